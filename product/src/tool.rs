@@ -1,4 +1,5 @@
-//! The supported vendor installers. To add an installer, define another [`Tool`] here.
+//! The supported vendor installers, and the objects that belong to MKE. To add an installer, define
+//! another [`Tool`] here.
 
 use std::fmt;
 
@@ -72,3 +73,92 @@ pub const LABEL_VERSION: &str = "com.mirantis.launchpad.version";
 pub const LABEL_REQUEST: &str = "com.mirantis.launchpad.request";
 
 pub const UPGRADE_OPERATION: &str = "upgrade";
+
+/// The volume with the server certificate, which the user may have supplied.
+pub(crate) const MKE_SERVER_CERTIFICATES: &str = "ucp-controller-server-certs";
+
+/// The volumes of MKE, as listed in `ee/ucp/ucp-architecture.md` of github.com/docker/docs.
+pub(crate) const MKE_VOLUMES: [&str; 14] = [
+    "ucp-auth-api-certs",
+    "ucp-auth-store-certs",
+    "ucp-auth-store-data",
+    "ucp-auth-worker-certs",
+    "ucp-auth-worker-data",
+    "ucp-client-root-ca",
+    "ucp-cluster-root-ca",
+    "ucp-controller-client-certs",
+    MKE_SERVER_CERTIFICATES,
+    "ucp-kv",
+    "ucp-kv-certs",
+    "ucp-metrics-data",
+    "ucp-metrics-inventory",
+    "ucp-node-certs",
+];
+
+/// Services and containers that belong to MKE if their image is unknown.
+const MKE_PARTS: [&str; 20] = [
+    "ucp-agent",
+    "ucp-agent-s390x",
+    "ucp-agent-win",
+    "ucp-auth-api",
+    "ucp-auth-store",
+    "ucp-auth-worker",
+    "ucp-client-root-ca",
+    "ucp-cluster-agent",
+    "ucp-cluster-root-ca",
+    "ucp-controller",
+    "ucp-kube-apiserver",
+    "ucp-kube-controller-manager",
+    "ucp-kube-proxy",
+    "ucp-kube-scheduler",
+    "ucp-kubelet",
+    "ucp-kv",
+    "ucp-manager-agent",
+    "ucp-proxy",
+    "ucp-swarm-manager",
+    "ucp-uninstall-agent",
+];
+
+/// Returns whether a service or container is a part of MKE that a restore recreates. `image` may be
+/// an id, or empty. Interlock is excluded, because backups do not contain its configuration.
+pub(crate) fn is_mke_part(name: &str, image: &str) -> bool {
+    if !name.starts_with("ucp-") || name.starts_with("ucp-interlock") {
+        return false;
+    }
+    if let Some(image) = image_name(image) {
+        return image == MKE.image_name || image.starts_with("ucp-");
+    }
+    // The container of a task is named `SERVICE.NODE.TASK`.
+    let name = name.split('.').next().unwrap_or(name);
+    MKE_PARTS.contains(&name) || name.starts_with("ucp-worker-agent")
+}
+
+/// Returns `name` of `registry:5000/path/name:tag@digest`, or `None` for an id or an empty string.
+fn image_name(image: &str) -> Option<&str> {
+    let id = image.strip_prefix("sha256:").unwrap_or(image);
+    if matches!(id.len(), 0 | 12 | 64) && id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
+    image.rsplit('/').next()?.split([':', '@']).next()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_of_mke_are_identified_by_image_and_otherwise_by_name() {
+        for (name, image, expected) in [
+            ("ucp-kv", "hub:5000/mke/ucp-etcd:3.8.8@sha256:ab", true),
+            ("ucp-phase2", "mirantis/ucp:3.8.8", true),
+            ("ucp-proxy", "059996616c0b", true),
+            ("ucp-worker-agent-x.node.task", "", true),
+            ("ucp-interlock", "mirantis/ucp-interlock:3.8.8", false),
+            ("ucp-exporter", "ucp-tools/exporter:1", false),
+            ("ucp-backup-agent", "sha256:059996616c0b", false),
+            ("debug", "mirantis/ucp-dsinfo:3.8.8", false),
+        ] {
+            assert_eq!(is_mke_part(name, image), expected, "{name}");
+        }
+    }
+}

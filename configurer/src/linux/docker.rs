@@ -35,6 +35,9 @@ const MEMBERSHIP: &str = include_str!("../scripts/read_membership.sh");
 /// Removes MKE containers repeatedly, because MKE agents can create new ones while stopping.
 const REMOVE_MKE: &str = include_str!("../scripts/remove_mke_containers.sh");
 
+/// Arguments: volumes (separated by spaces), containers.
+const REMOVE_MKE_PARTS: &str = include_str!("../scripts/remove_mke_parts.sh");
+
 const REMOVE_MSR: &str = include_str!("../scripts/remove_msr_containers.sh");
 
 impl DockerOps for Linux {
@@ -93,6 +96,15 @@ impl DockerOps for Linux {
 
     fn remove_mke(&self) -> Command {
         Command::script(REMOVE_MKE, Effect::Change)
+            .title("remove the containers and volumes of MKE")
+            .timeout(Duration::from_secs(300))
+            .docker()
+    }
+
+    fn remove_mke_parts(&self, containers: &[String], volumes: &[&str]) -> Command {
+        Command::script(REMOVE_MKE_PARTS, Effect::Change)
+            .arg(volumes.join(" "))
+            .args(containers.iter().cloned())
             .title("remove the containers and volumes of MKE")
             .timeout(Duration::from_secs(300))
             .docker()

@@ -32,8 +32,13 @@ pub trait DockerOps {
     /// node, separated by spaces.
     fn membership(&self) -> Command;
 
-    /// Removes the containers and volumes of MKE.
+    /// Removes the MKE installer, the Kubernetes containers, and all containers and volumes named
+    /// `ucp-*`.
     fn remove_mke(&self) -> Command;
+
+    /// Removes the MKE installer, the Kubernetes containers, and the named containers and volumes
+    /// of MKE. Missing objects are ignored.
+    fn remove_mke_parts(&self, containers: &[String], volumes: &[&str]) -> Command;
 
     /// Removes the containers and volumes of MSR, including the images that were pushed to MSR.
     fn remove_msr(&self) -> Command;

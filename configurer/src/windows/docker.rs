@@ -10,6 +10,12 @@ use super::{
 use crate::docker::count_images;
 use crate::platform::{DockerOps, RegistryLogin};
 
+/// The only volume of MKE on a worker. The removal script treats it as a prefix.
+const WORKER_VOLUME: &str = "ucp-node-certs";
+
+/// A prefix that matches no volume, because names cannot contain a slash.
+const NO_VOLUME: &str = "none/";
+
 impl DockerOps for Windows {
     fn log_in(&self, run: &str, login: &RegistryLogin) -> Command {
         change_command(&scripts::LOG_IN, "docker login", SHORT_TIMEOUT)
@@ -59,6 +65,17 @@ impl DockerOps for Windows {
         let title = "remove the containers and volumes of MKE";
         let limit = Duration::from_secs(300);
         change_command(&scripts::REMOVE_CONTAINERS, title, limit).args(["ucp-", "ucp-", "k8s_"])
+    }
+
+    fn remove_mke_parts(&self, containers: &[String], volumes: &[&str]) -> Command {
+        let title = "remove the containers and volumes of MKE";
+        let volume = match volumes.contains(&WORKER_VOLUME) {
+            true => WORKER_VOLUME,
+            false => NO_VOLUME,
+        };
+        change_command(&scripts::REMOVE_CONTAINERS, title, Duration::from_secs(300))
+            .args([volume, "k8s_", "ucp$"])
+            .args(containers.iter().map(|name| format!("{name}$")))
     }
 
     fn remove_msr(&self) -> Command {

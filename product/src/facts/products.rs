@@ -22,8 +22,11 @@ pub struct MkeOnHost {
     /// An MKE container that started less than ten minutes ago.
     #[serde(skip)]
     pub recently_started: Option<String>,
-    /// The swarm services whose names start with `ucp-`. Only set on managers.
+    /// The swarm services of MKE, without Interlock. Only set on managers.
     pub services: Vec<String>,
+    /// Whether any service or container is named `ucp-*`, even one that is not a part of MKE.
+    #[serde(skip)]
+    pub has_prefixed_names: bool,
     /// The HTTP status of `/_ping` on this host, if the controller responded.
     pub ping: Option<u16>,
     /// Whether the port of the controller refused the connection.

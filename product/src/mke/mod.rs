@@ -12,6 +12,7 @@ pub(crate) mod inspect_mke;
 pub mod install_mke;
 pub mod install_mke_certificates;
 pub(crate) mod installer_config;
+pub(crate) mod parts;
 pub(crate) mod remains;
 pub(crate) mod restore_marker;
 pub mod server_certificates;

@@ -1,4 +1,5 @@
-//! Removes MKE's leftovers: first its services, then its containers on all hosts in parallel.
+//! Removes everything that is named like a part of MKE, for `reset`: first the services, then the
+//! containers on all hosts in parallel.
 
 use std::time::Duration;
 

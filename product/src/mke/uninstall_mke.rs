@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::facts::{Facts, MkeOnHost};
 use crate::installer;
 use crate::installer::operation::Operation;
-use crate::mke::remains;
+use crate::mke::{parts, remains};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::{MKE, Tool};
 
@@ -44,10 +44,15 @@ impl fmt::Display for Uninstall {
     }
 }
 
-fn has_parts(facts: &Facts) -> bool {
-    !facts.mke.containers.is_empty()
-        || !facts.mke.services.is_empty()
-        || facts.installers.contains_key(MKE.container)
+/// What the vendor's uninstaller does with MKE's configuration objects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Configs {
+    Keep,
+    Purge,
+}
+
+fn has_remains(facts: &Facts) -> bool {
+    parts::exist(facts) || facts.mke.has_prefixed_names
 }
 
 #[async_trait]
@@ -67,29 +72,10 @@ impl Phase<MkeDomain> for UninstallMke {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Uninstall> {
-        let cluster = &hosts.cluster;
-        let Some(leader) = cluster.leader else {
-            return Plan::skip("there is no manager");
+        let step = match removal(hosts, has_remains) {
+            Ok(step) => step,
+            Err(reason) => return Plan::skip(reason),
         };
-        let version = cluster.mke_version().map(str::to_owned);
-        if version.is_none() && !hosts.facts().any(|(_, facts)| has_parts(facts)) {
-            return Plan::skip("MKE is not installed");
-        }
-        let cluster_id = hosts
-            .facts_of(leader)
-            .and_then(Facts::cluster_id)
-            .map(str::to_owned);
-        let why = match &version {
-            Some(_) => "the cluster is reset",
-            None => "parts of MKE are on the hosts",
-        };
-        let change = Uninstall {
-            version,
-            cluster_id,
-        };
-        let step = Step::new(leader, change, why, Disruption::Destroy)
-            .doing([Effect::RemovesMke])
-            .for_cluster();
         let loss = "MKE, with its users, its settings and all Kubernetes workloads";
         step.losing_all(LossKind::Cluster, loss, [Resource::Mke])
             .losing_all(LossKind::Cluster, remains::LOSS, remains::NAMES)
@@ -97,7 +83,7 @@ impl Phase<MkeDomain> for UninstallMke {
     }
 
     fn predict(&self, _: &Step<&Uninstall>, hosts: &mut Hosts) {
-        let concerned = hosts.facts().filter(|(_, facts)| has_parts(facts));
+        let concerned = hosts.facts().filter(|(_, facts)| has_remains(facts));
         let concerned: Vec<HostId> = concerned.map(|(id, _)| id).collect();
         for id in concerned {
             let facts = &mut hosts[id].facts;
@@ -117,30 +103,75 @@ impl Phase<MkeDomain> for UninstallMke {
         step: &Step<&Uninstall>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let is_running = |facts: &Facts| {
-            let found = facts.installers.get(MKE.container);
-            found.is_some_and(|found| found.running)
-        };
-        if let (Some(version), Some(id)) = (&step.change.version, &step.change.cluster_id) {
-            let facts = &mut hosts[step.host].facts;
-            let operation = operation(&cx.run, version, id);
-            match installer::run(cx, step.host, &operation, facts).await {
-                Ok(()) => {}
-                // After an interrupt, the uninstaller keeps running; the next run attaches to it.
-                Err(failure) if is_running(facts) => return Err(failure),
-                Err(failure) => cx.warn(
-                    Some(step.host),
-                    format!("{failure}; MKE is removed by hand instead"),
-                    None,
-                ),
-            }
-        }
+        run_uninstaller(cx, step, hosts, Configs::Purge).await?;
         remains::remove(cx, step.host, hosts).await
     }
 }
 
-fn operation(run: &Run, version: &str, cluster_id: &str) -> Operation {
-    let mut flags = vec![format!("--id {cluster_id}"), "--purge-config".to_owned()];
+/// Returns the step without its losses, or the reason to skip it. `is_due` reports whether a host
+/// has anything to remove.
+pub(crate) fn removal(
+    hosts: &Hosts,
+    is_due: fn(&Facts) -> bool,
+) -> Result<Step<Uninstall>, &'static str> {
+    let cluster = &hosts.cluster;
+    let leader = cluster.leader.ok_or("there is no manager")?;
+    let version = cluster.mke_version().map(str::to_owned);
+    if version.is_none() && !hosts.facts().any(|(_, facts)| is_due(facts)) {
+        return Err("MKE is not installed");
+    }
+    let cluster_id = hosts
+        .facts_of(leader)
+        .and_then(Facts::cluster_id)
+        .map(str::to_owned);
+    let why = match &version {
+        Some(_) => "the cluster is reset",
+        None => "parts of MKE are on the hosts",
+    };
+    let change = Uninstall {
+        version,
+        cluster_id,
+    };
+    Ok(Step::new(leader, change, why, Disruption::Destroy)
+        .doing([Effect::RemovesMke])
+        .for_cluster())
+}
+
+/// Runs the vendor's uninstaller, unless MKE is only partly installed. Its failure is a warning,
+/// because the caller removes what is left.
+pub(crate) async fn run_uninstaller(
+    cx: &Context<MkeDomain>,
+    step: &Step<&Uninstall>,
+    hosts: &mut Hosts,
+    configs: Configs,
+) -> Result<(), Failure> {
+    let (Some(version), Some(id)) = (&step.change.version, &step.change.cluster_id) else {
+        return Ok(());
+    };
+    let is_running = |facts: &Facts| {
+        let found = facts.installers.get(MKE.container);
+        found.is_some_and(|found| found.running)
+    };
+    let facts = &mut hosts[step.host].facts;
+    let operation = operation(&cx.run, version, id, configs);
+    match installer::run(cx, step.host, &operation, facts).await {
+        Ok(()) => {}
+        // After an interrupt, the uninstaller keeps running; the next run attaches to it.
+        Err(failure) if is_running(facts) => return Err(failure),
+        Err(failure) => cx.warn(
+            Some(step.host),
+            format!("{failure}; MKE is removed by hand instead"),
+            None,
+        ),
+    }
+    Ok(())
+}
+
+fn operation(run: &Run, version: &str, cluster_id: &str, configs: Configs) -> Operation {
+    let mut flags = vec![format!("--id {cluster_id}")];
+    if configs == Configs::Purge {
+        flags.push("--purge-config".to_owned());
+    }
     // With this flag, the user manages the network plugin and its files.
     if run.config.mke.install_flags.has("--unmanaged-cni") {
         flags.push("--unmanaged-cni".to_owned());

@@ -1,12 +1,14 @@
-//! Uninstalls MKE, because the vendor's tool restores only into a swarm without it.
+//! Uninstalls MKE, because the vendor's tool restores only into a swarm without it. Unlike
+//! `reset`, it keeps what no backup contains: configs, secrets, Interlock, and the objects of users.
 
 use async_trait::async_trait;
-use phase::{Context, Effect, Failure, Phase, Plan, Resource, Scope, Step};
+use phase::{Context, Effect, Failure, LossKind, Phase, Plan, Resource, Scope, Step};
 use serde_json::{Value, json};
 
 use crate::backup::store::VerifiedBackup;
+use crate::mke::parts;
 use crate::mke::restore_marker::mark;
-use crate::mke::uninstall_mke::{Uninstall, UninstallMke};
+use crate::mke::uninstall_mke::{Configs, Uninstall, UninstallMke, removal, run_uninstaller};
 use crate::mke::upgrade_mke::managers;
 use crate::restore::restore_mke::is_under_way;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -49,20 +51,17 @@ impl Phase<MkeDomain> for RemoveMke {
         if is_under_way(hosts, &self.0) {
             return Plan::skip("the restore of an earlier run is under way");
         }
-        let mut plan = UninstallMke.plan(hosts);
-        if let Plan::Steps(steps) = &mut plan {
-            let planned_at = hosts.run.cache::<PlannedAt>();
-            let now = *planned_at.0.get_or_init(|| hosts.run.clock.now() as i64);
-            for step in steps {
-                "a backup replaces it".clone_into(&mut step.why);
-                step.effects.push(Effect::ReplacesMke);
-                let losses = step.losses.iter_mut();
-                for of_mke in losses.filter(|one| one.covers.contains(&Resource::Mke)) {
-                    of_mke.what = loss(self.0.created, now);
-                }
-            }
-        }
-        plan
+        let mut step = match removal(hosts, parts::exist) {
+            Ok(step) => step,
+            Err(reason) => return Plan::skip(reason),
+        };
+        let planned_at = hosts.run.cache::<PlannedAt>();
+        let now = *planned_at.0.get_or_init(|| hosts.run.clock.now() as i64);
+        "a backup replaces it".clone_into(&mut step.why);
+        step.effects.push(Effect::ReplacesMke);
+        let loss = loss(self.0.created, now);
+        step.losing_all(LossKind::Cluster, loss, [Resource::Mke])
+            .into()
     }
 
     /// The id of a swarm that this run creates is unknown when the plan is made.
@@ -91,7 +90,12 @@ impl Phase<MkeDomain> for RemoveMke {
             &self.0.labels(&cx.run),
         )
         .await?;
-        observed(cx, &managers(hosts), UninstallMke.run(cx, step, hosts)).await
+        let managers = managers(hosts);
+        let remove = async {
+            run_uninstaller(cx, step, hosts, Configs::Keep).await?;
+            parts::remove(cx, step.host, hosts).await
+        };
+        observed(cx, &managers, remove).await
     }
 }
 

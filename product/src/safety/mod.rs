@@ -203,7 +203,9 @@ pub(crate) fn check_transition(
     if let Some(step) = step {
         check_restart(step, start, before, after)?;
     }
-    if !declares(LossKind::Cluster) && !declares(LossKind::Membership) {
+    // A restore replaces MKE, but keeps the swarm and its nodes.
+    let replaces_mke = step.is_some_and(|step| step.has(Effect::ReplacesMke));
+    if replaces_mke || !declares(LossKind::Cluster) && !declares(LossKind::Membership) {
         check_identity(start, before, after)?;
     }
     check_earlier_registry(start, before, after)?;

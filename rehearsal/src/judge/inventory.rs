@@ -30,6 +30,12 @@ const MKE_STATE: &str = "ucp-cluster-state";
 /// The service that runs MKE on every node.
 const MKE_AGENT: &str = "ucp-agent";
 
+/// The volumes of the fake MKE. The list is independent of the product's, which it checks.
+const MKE_VOLUMES: [&str; 2] = ["ucp-controller-server-certs", "ucp-node-certs"];
+
+/// The services of the fake MKE, except for transient ones.
+const MKE_SERVICES: [&str; 2] = [MKE_AGENT, "ucp-uninstall-agent"];
+
 /// Name prefix of MSR volumes.
 const MSR_VOLUMES: &str = "dtr-";
 
@@ -227,15 +233,19 @@ impl Cluster {
         for (id, node) in &self.nodes {
             node.check(world, swarm, id, steps, violations);
         }
+        let may_lose_mke = steps.covers(&Resource::Mke);
         for (kind, name, _) in self.objects.difference(&objects_of(world, swarm)) {
             let what = match name.as_str() {
+                name if may_lose_mke && *kind == "service" && MKE_SERVICES.contains(&name) => {
+                    continue;
+                }
                 name if steps.covers_name(name) => continue,
                 CANARY => format!("the {kind} of a user is gone"),
                 name => format!("the {kind} `{name}` is gone"),
             };
             violations.add(Invariant::Data, what);
         }
-        if steps.covers(&Resource::Mke) {
+        if may_lose_mke {
             return;
         }
         if self.mke.is_some() && self.mke != mke_id(world, swarm) {
@@ -308,8 +318,12 @@ impl Node {
         // Replica removal runs on another replica's host, so the step may not name this host.
         let may_lose_msr =
             steps.declares(LossKind::MsrReplica) || steps.declares(LossKind::Registry);
+        let may_lose_mke = steps.covers(&Resource::Mke);
         for data in before.difference(&data_of(world, self.host)) {
             let what = match data {
+                Data::Volume(name, _) if may_lose_mke && MKE_VOLUMES.contains(&name.as_str()) => {
+                    continue;
+                }
                 _ if may_lose_msr && data.is_volume(MSR_VOLUMES) => continue,
                 Data::Volume(name, _) if steps.covers_name(name) => continue,
                 Data::Container => "a user's container".to_owned(),

@@ -11,7 +11,7 @@ use crate::facts::swarm::SWARM_NOT_LISTED;
 use crate::facts::{
     Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, Swarm, UnitState,
 };
-use crate::tool::TOOLS;
+use crate::tool::{TOOLS, is_mke_part};
 
 /// The API responses in one part of the output. Each body is followed by its HTTP status and URL.
 struct Responses {
@@ -373,6 +373,10 @@ impl ApiContainer {
         self.state == "running"
     }
 
+    fn is_mke_part(&self) -> bool {
+        is_mke_part(self.name(), &self.image)
+    }
+
     /// Returns whether the status shows a start within the last ten minutes.
     fn has_just_started(&self) -> bool {
         match self.status.split(' ').collect::<Vec<_>>()[..] {
@@ -419,6 +423,12 @@ struct ServiceSpec {
     task_template: Value,
 }
 
+impl ApiService {
+    fn image(&self) -> Option<&str> {
+        self.spec.task_template["ContainerSpec"]["Image"].as_str()
+    }
+}
+
 fn mke(
     responses: &Responses,
     containers: &[ApiContainer],
@@ -439,21 +449,25 @@ fn mke(
     let named = named.and_then(Value::as_str);
     let mut names: Vec<String> = containers
         .iter()
-        .map(ApiContainer::name)
-        .filter(|name| name.starts_with("ucp-") || name.starts_with("k8s_"))
-        .map(str::to_owned)
+        .filter(|one| one.is_mke_part() || one.name().starts_with("k8s_"))
+        .map(|one| one.name().to_owned())
         .collect();
     names.sort();
     let services: Vec<ApiService> = swarm.get("/services");
     let deployed_version = services
         .iter()
         .find(|one| matches!(one.spec.name.as_str(), "ucp-agent" | "ucp-manager-agent"))
-        .and_then(|one| one.spec.task_template["ContainerSpec"]["Image"].as_str())
+        .and_then(ApiService::image)
         .map(tag);
+    let has_prefixed_names = services
+        .iter()
+        .map(|one| one.spec.name.as_str())
+        .chain(containers.iter().map(ApiContainer::name))
+        .any(|name| name.starts_with("ucp-"));
     let mut services: Vec<String> = services
         .into_iter()
+        .filter(|one| is_mke_part(&one.spec.name, one.image().unwrap_or_default()))
         .map(|one| one.spec.name)
-        .filter(|name| name.starts_with("ucp-"))
         .collect();
     services.sort();
     MkeOnHost {
@@ -464,10 +478,11 @@ fn mke(
         agents,
         recently_started: containers
             .iter()
-            .find(|one| one.name().starts_with("ucp-") && one.has_just_started())
+            .find(|one| one.is_mke_part() && one.has_just_started())
             .map(|one| one.name().to_owned()),
         containers: names,
         services,
+        has_prefixed_names,
         ping: ping
             .good()
             .first()
