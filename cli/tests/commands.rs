@@ -115,6 +115,8 @@ mod reset;
 mod restore;
 #[path = "commands/restore_msr.rs"]
 mod restore_msr;
+#[path = "commands/restore_removal.rs"]
+mod restore_removal;
 #[path = "commands/reviewed.rs"]
 mod reviewed;
 #[path = "commands/roll.rs"]

@@ -4,14 +4,17 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Resource, Scope, Step};
 use serde::Serialize;
 
+use crate::facts::MkeOnHost;
+use crate::mke::parts;
 use crate::recovery::wait_for_mke::has_healthy_mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::join_swarm::{Join, JoinSwarm};
 use crate::swarm::majority::former_managers;
 use crate::swarm::{health, leave};
+use crate::tool::{MKE, MKE_SERVER_CERTIFICATES, MKE_VOLUMES};
 
 pub(crate) struct LeaveOldSwarm;
 
@@ -22,6 +25,13 @@ impl fmt::Display for Discard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("discard the old swarm state")
     }
+}
+
+/// Returns the volumes that a former manager discards. Its old etcd could split the recovered one.
+/// The server certificate stays, because the user may have supplied it.
+fn stale_volumes() -> impl Iterator<Item = &'static str> {
+    let all = MKE_VOLUMES.into_iter();
+    all.filter(|name| *name != MKE_SERVER_CERTIFICATES)
 }
 
 #[async_trait]
@@ -44,10 +54,12 @@ impl Phase<MkeDomain> for LeaveOldSwarm {
         let steps = former_managers(hosts).into_iter().map(|id| {
             let why = "its node was removed from the recovered swarm";
             let loss = format!(
-                "the old swarm state of `{}`, and its running tasks",
+                "the old swarm state of `{}`, its running tasks, and its copy of MKE's data",
                 hosts.run.name(id)
             );
-            Step::new(id, Discard, why, Disruption::Destroy).losing(LossKind::Membership, loss)
+            let volumes = Vec::from_iter(stale_volumes().map(Resource::Prefixed));
+            let step = Step::new(id, Discard, why, Disruption::Destroy);
+            step.losing_all(LossKind::Membership, loss, volumes)
         });
         Plan::steps_or_skip(
             steps.collect(),
@@ -56,12 +68,15 @@ impl Phase<MkeDomain> for LeaveOldSwarm {
     }
 
     fn predict(&self, step: &Step<&Discard>, hosts: &mut Hosts) {
-        hosts[step.host].facts.forget_swarm();
+        let facts = &mut hosts[step.host].facts;
+        facts.forget_swarm();
+        facts.mke = MkeOnHost::default();
+        facts.installers.remove(MKE.container);
         hosts[step.host].notes.has_left_old_swarm = true;
     }
 
     fn changes(&self) -> Option<Aspect> {
-        Some(Aspect::Membership)
+        Some(Aspect::Everything)
     }
 
     async fn run(
@@ -70,8 +85,12 @@ impl Phase<MkeDomain> for LeaveOldSwarm {
         step: &Step<&Discard>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let platform = hosts[step.host].facts.platform()?;
-        leave(cx, step.host, &*platform).await
+        let facts = &hosts[step.host].facts;
+        let platform = facts.platform()?;
+        // Leave first: the agent of the old swarm would recreate the containers.
+        leave(cx, step.host, &*platform).await?;
+        let volumes = Vec::from_iter(stale_volumes());
+        parts::remove_from_host(cx, step.host, facts, &volumes).await
     }
 }
 
