@@ -105,6 +105,8 @@ mod ports;
 mod preconditions;
 #[path = "commands/recover.rs"]
 mod recover;
+#[path = "commands/recover_evidence.rs"]
+mod recover_evidence;
 #[path = "commands/recovery_guide.rs"]
 mod recovery_guide;
 #[path = "commands/registries.rs"]

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use config::{Reads, Suggest};
 use phase::{Effect, Ending, Mode};
 use product::commands::recover::{needs_restore, recover};
-use product::run::{Hosts, Job};
+use product::run::Job;
+use product::run::lost::{has_rejoined, optional_hosts};
 
 use crate::arguments::{RecoverArguments, RecoveryOptions};
 use crate::backups::{self, Prompt};
-use crate::commands::backup::optional_hosts;
 use crate::commands::{bundle, restore};
 use crate::configuration;
 use crate::consent;
@@ -24,9 +24,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
     let mut request = request(world, "recover", options)?;
     let lost: BTreeSet<String> = arguments.lost.iter().cloned().collect();
-    request.inputs.optional = optional_hosts(&config, |host, name| {
-        lost.contains(name) || lost.contains(host.address())
-    });
+    request.inputs.optional = optional_hosts(&config, &lost);
     request.inputs.job = Job::Recover { lost };
     request.inputs.bundle = bundle::open(world, &config, options.bundle.as_deref()).await?;
     let store = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
@@ -60,21 +58,6 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
         _ => {}
     }
     outcome::conclude(world, &finished, &options.print)
-}
-
-/// Returns whether every name in `--lost` is that of a host which is a manager again.
-fn has_rejoined(hosts: &Hosts, lost: &[String]) -> bool {
-    let run = &hosts.run;
-    lost.iter().all(|lost| {
-        hosts.facts().any(|(id, facts)| {
-            let names = [
-                run.name(id),
-                run.host_config(id).address(),
-                &facts.system.hostname,
-            ];
-            facts.swarm.is_manager && names.contains(&lost.as_str())
-        })
-    })
 }
 
 /// Returns the request of a command that always needs confirmation.

@@ -1,9 +1,11 @@
 //! Prepares the rehearsal of `restore` or `recover`: backs the simulated cluster up, and loses managers.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use config::{Config, Role};
-use fleet::Fleet;
+use config::{Config, Host, Role};
+use fleet::{Fleet, HostId};
+use product::run::lost::is_name_of;
 use tempfile::TempDir;
 
 use crate::arguments::{RehearseArguments, RehearsedCommand};
@@ -16,8 +18,10 @@ const NOTICE: Duration = Duration::from_secs(60);
 pub(super) struct Drill {
     /// Holds the backups of the simulated cluster, apart from those of the real one.
     backups: TempDir,
-    /// The name and the address of each manager to lose. Empty for `restore`.
-    lost: Vec<(String, String)>,
+    /// The name and the configuration of each manager.
+    managers: Vec<(String, Host)>,
+    /// The names of the managers to lose. Empty for `restore`.
+    lost: Vec<String>,
 }
 
 impl Drill {
@@ -26,8 +30,10 @@ impl Drill {
         arguments: &RehearseArguments,
         config: &Config,
     ) -> Result<Option<Self>, CliError> {
+        let hosts = config.host_names().into_iter().zip(config.hosts.clone());
+        let managers = Vec::from_iter(hosts.filter(|(_, host)| host.role == Role::Manager));
         let lost = match arguments.command {
-            RehearsedCommand::Recover => lost_managers(&arguments.lost, config)?,
+            RehearsedCommand::Recover => lost_managers(&arguments.lost, &managers)?,
             _ if !arguments.lost.is_empty() => {
                 let text = "`--lost` needs `--command recover`";
                 return Err(CliError::Usage(text.to_owned()));
@@ -38,7 +44,11 @@ impl Drill {
             }
         };
         let backups = tempfile::tempdir().map_err(local)?;
-        Ok(Some(Self { backups, lost }))
+        Ok(Some(Self {
+            backups,
+            managers,
+            lost,
+        }))
     }
 
     /// Prepares the hosts, and returns the arguments to add to the command line `words`.
@@ -48,6 +58,8 @@ impl Drill {
         setting: Setting,
         words: &[String],
     ) -> Result<Vec<String>, CliError> {
+        let lost = self.lost.iter().map(|name| self.find_manager(fleet, name));
+        let lost = lost.collect::<Result<Vec<HostId>, CliError>>()?;
         let directory = format!("--backup-dir={}", self.backups.path().display());
         let config = words.iter().skip_while(|word| *word != "--config").take(2);
         let mut backup = vec!["launchpad", "backup", &directory];
@@ -58,7 +70,7 @@ impl Drill {
         })?;
         let subject = match self.lost.is_empty() {
             true => self.backup_file()?,
-            false => self.lose_managers(fleet).await,
+            false => self.lose_managers(fleet, &lost).await,
         };
         Ok(vec![subject, directory, "--yes".to_owned()])
     }
@@ -73,16 +85,29 @@ impl Drill {
         file.ok_or_else(|| local(std::io::ErrorKind::NotFound.into()))
     }
 
+    /// Returns the manager with a configured name, or with a simulated name, address or node id.
+    fn find_manager(&self, fleet: &Fleet, given: &str) -> Result<HostId, CliError> {
+        let found = self.managers.iter().find_map(|(name, host)| {
+            fleet.world(|world| {
+                let id = world.host_at(host.address())?;
+                let membership = world.engine(id).membership.as_ref();
+                let is_named = is_name_of(given, host, name, None)
+                    || world.host_at(given) == Some(id)
+                    || membership.is_some_and(|own| own.node == given);
+                is_named.then_some(id)
+            })
+        });
+        let unknown = || format!("`{given}` in `--lost` is not a manager of the configuration");
+        found.ok_or_else(|| CliError::Usage(unknown()))
+    }
+
     /// Switches the managers off, and returns the `--lost` flag.
-    async fn lose_managers(&self, fleet: &Fleet) -> String {
-        for (_, address) in &self.lost {
-            if let Some(host) = fleet.world(|world| world.host_at(address)) {
-                fleet.power_off(host);
-            }
+    async fn lose_managers(&self, fleet: &Fleet, lost: &[HostId]) -> String {
+        for host in BTreeSet::from_iter(lost) {
+            fleet.power_off(*host);
         }
         tokio::time::sleep(NOTICE).await;
-        let names: Vec<&str> = self.lost.iter().map(|(name, _)| name.as_str()).collect();
-        format!("--lost={}", names.join(","))
+        format!("--lost={}", self.lost.join(","))
     }
 }
 
@@ -91,26 +116,16 @@ fn local(source: std::io::Error) -> CliError {
     CliError::Local { what, source }
 }
 
-fn lost_managers(named: &[String], config: &Config) -> Result<Vec<(String, String)>, CliError> {
-    let hosts = config.host_names().into_iter().zip(&config.hosts);
-    let managers = hosts.filter(|(_, host)| host.role == Role::Manager);
-    let managers: Vec<_> = managers
-        .map(|(name, host)| (name, host.address().to_owned()))
-        .collect();
+/// Returns the names of the managers to lose: by default, all but the first.
+fn lost_managers(named: &[String], managers: &[(String, Host)]) -> Result<Vec<String>, CliError> {
     if managers.len() < 2 {
         return Err(
             CliError::Usage("a cluster with one manager has no survivor".to_owned())
                 .hint("rehearse `--command restore`"),
         );
     }
-    if named.is_empty() {
-        return Ok(managers[1..].to_vec());
-    }
-    let find = |wanted: &String| {
-        let mut all = managers.iter();
-        let found = all.find(|(name, address)| name == wanted || address == wanted);
-        let unknown = || format!("`{wanted}` in `--lost` is not a manager of the configuration");
-        found.cloned().ok_or_else(|| CliError::Usage(unknown()))
-    };
-    named.iter().map(find).collect()
+    Ok(match named.is_empty() {
+        true => managers[1..].iter().map(|(name, _)| name.clone()).collect(),
+        false => named.to_vec(),
+    })
 }

@@ -266,7 +266,7 @@ say engine $?
 case $text in *'"DockerRootDir":"'*) ;; *) printf '%s end 0\n' "$mark"; exit 0 ;; esac
 # Keeps only what is read below: `${text#*pattern}` takes quadratic time, 0.1 s for these answers in dash.
 text=$(printf '%s\n' "$text" |
-  grep -oE '"DockerRootDir":"[^"]*"|"ControlAvailable":[a-z]*|"Id":"|"/dtr-nginx-|"PrivatePort":443,"PublicPort":[0-9]*')
+  grep -oE '"DockerRootDir":"[^"]*"|"ControlAvailable":[a-z]*|"LocalNodeState":"inactive"|"Id":"|"/dtr-nginx-|"PrivatePort":443,"PublicPort":[0-9]*')
 case $text in
   *'"/dtr-nginx-'*)
     replica=yes
@@ -285,6 +285,13 @@ esac
 manages=${text#*'"ControlAvailable":'}
 root=${text#*'"DockerRootDir":"'}
 root=${root%%'"'*}
+# An engine that has failed to restart its manager reports no swarm, but still has the files.
+case $text in
+  *'"LocalNodeState":"inactive"'*)
+    text=yes
+    [ ! -d "$root/swarm/raft" ] || say unloaded-swarm 0
+    ;;
+esac
 if [ -n "$all" ]; then
   if [ "$root" != "$data" ] && [ -f "$root/docker.lic" ]; then
     text=$(sha256sum "$root/docker.lic")

@@ -174,9 +174,16 @@ impl Facts {
         }
     }
 
-    /// Returns whether a running engine is a node, even a locked or failed one.
+    /// Returns whether a running engine is a node, even a locked, failed or unloaded one.
     pub fn has_swarm_state(&self) -> bool {
-        !matches!(self.swarm.state, SwarmState::Unknown | SwarmState::Inactive)
+        self.swarm.has_unloaded_state
+            || !matches!(self.swarm.state, SwarmState::Unknown | SwarmState::Inactive)
+    }
+
+    /// Returns whether the engine has the state of a manager, but cannot read it until it is
+    /// restarted or unlocked.
+    pub fn has_dormant_manager(&self) -> bool {
+        self.swarm.has_unloaded_state || self.swarm.state == SwarmState::Locked
     }
 
     /// Returns whether the engine responds.

@@ -1,6 +1,6 @@
 //! Facts that are probed only if a plan needs them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use configurer::docker::UnavailableImage;
@@ -68,6 +68,14 @@ pub struct Probed {
     /// The term and the index of the last entry in the raft log. Only probed by `recover`.
     #[serde(skip)]
     pub raft_position: Option<(u64, u64)>,
+    /// Whether the node's key is encrypted: the only sign of autolock in a swarm without a leader.
+    /// Only probed by `recover`.
+    #[serde(skip)]
+    pub has_encrypted_key: bool,
+    /// The node ids of the missing managers whose swarm port this host reaches. `None` if that is
+    /// unknown. Only probed if the plan forces a new swarm.
+    #[serde(skip)]
+    pub reached_managers: Option<BTreeSet<String>>,
     /// The MSR database volumes. Only probed on MSR hosts without a replica.
     #[serde(skip)]
     pub msr_databases: Vec<String>,

@@ -32,6 +32,13 @@ pub struct Swarm {
     /// The address of each manager that the node knows, by node id. Also known without a leader.
     #[serde(skip)]
     pub managers: BTreeMap<String, String>,
+    /// The swarm port of each of these managers, by node id.
+    #[serde(skip)]
+    pub manager_ports: BTreeMap<String, u16>,
+    /// Whether the engine reports no swarm although it has the raft files of a manager. A failed
+    /// `--force-new-cluster` leaves this state, and a restart of the engine loads the files.
+    #[serde(skip)]
+    pub has_unloaded_state: bool,
     /// The node's certificate in PEM format. Only read by `status`.
     #[serde(skip)]
     pub certificate: Option<String>,

@@ -16,6 +16,7 @@ use config::{Config, Role};
 use configurer::ports::{Firewall, Port};
 use phase::{Failure, HostId};
 use rig::{Command, Host};
+use tokio::time::Instant;
 
 use crate::facts::Facts;
 pub use crate::ports::judge::{Closed, Untested};
@@ -226,6 +227,22 @@ pub async fn test(run: &Run, parties: Vec<Participant>) -> Tested {
     let routes = routes(&peers, &needs(&run.config));
     let reports = session::test(&peers, &routes, lines).await;
     judge::judge(&peers, &routes, &reports, &|id| run.name(id).to_owned())
+}
+
+/// Returns the addresses and TCP ports among `targets` that accept a connection from a host.
+/// Returns `None` if none does, and the host could not test all of them by the deadline.
+pub(crate) async fn reachable_from(
+    run: &Run,
+    id: HostId,
+    facts: &Facts,
+    targets: &[(&str, u16)],
+    deadline: Instant,
+) -> Option<BTreeSet<(String, u16)>> {
+    let party = Participant::new(run, id, facts).ok()??;
+    let report = session::dial_only(&party.host, party.command, targets, deadline).await;
+    let is_dialled = |(address, _): &(&str, u16)| report.dialled.contains(*address);
+    let is_complete = report.failure.is_none() && targets.iter().all(is_dialled);
+    (is_complete || !report.open.is_empty()).then_some(report.open)
 }
 
 #[cfg(test)]

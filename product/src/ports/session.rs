@@ -113,6 +113,30 @@ pub(super) async fn test(
     reports.into_iter().map(|(_, report)| report).collect()
 }
 
+/// Makes one host dial TCP ports, and returns the results that it has reported by the deadline.
+pub(super) async fn dial_only(
+    host: &Host,
+    command: Command,
+    targets: &[(&str, u16)],
+    deadline: Instant,
+) -> HostReport {
+    let no_ports = BTreeSet::new();
+    let Ok(mut session) = timeout_at(deadline, Session::begin(host, command, &no_ports)).await
+    else {
+        return HostReport::default();
+    };
+    let order =
+        |(address, port): &(&str, u16)| Order::Dial(address, &[Port::tcp(*port)]).to_string();
+    let orders: Vec<String> = targets.iter().map(order).collect();
+    if timeout_at(deadline, session.dial(&orders)).await.is_err() {
+        session.fail("the host does not answer in time");
+    }
+    let report = std::mem::take(&mut session.report);
+    // Dropping the session at the deadline also ends the remote command.
+    let _ = timeout_at(deadline, session.end()).await;
+    report
+}
+
 async fn in_order<T, F>(work: impl Iterator<Item = F>, at_once: usize) -> Vec<(usize, T)>
 where
     F: Future<Output = (usize, T)>,

@@ -15,6 +15,7 @@ use serde::Serialize;
 use crate::discovery::gather;
 use crate::facts::{Facts, LABEL_REMOVED_MANAGERS, SwarmState};
 use crate::mke::restore_marker::{RECOVERING, mark};
+use crate::recovery::addresses::Addresses;
 use crate::recovery::validate_recovery::select;
 use crate::recovery::wait_for_mke::has_mke;
 use crate::run::cluster::removed_managers;
@@ -31,8 +32,8 @@ pub(crate) struct ForceNewSwarm;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Force {
-    /// The advertised address, including the port. `None` if an interrupted run has already forced
-    /// the swarm.
+    /// The address and port at which the swarm knows the manager. `None` if an interrupted run has
+    /// already forced the swarm.
     advertise: Option<String>,
     /// The names of the managers to remove, by node id.
     removed: BTreeMap<String, String>,
@@ -104,7 +105,8 @@ impl Phase<MkeDomain> for ForceNewSwarm {
         // After a lost connection, the earlier attempt may have succeeded.
         let is_due = !hosts[id].facts.swarm.is_leader;
         if let Some(advertise) = step.change.advertise.as_ref().filter(|_| is_due) {
-            let facts = force_on(cx, id, advertise).await?;
+            let addresses = Addresses::read(cx, id, &hosts[id].facts).await?;
+            let facts = force_on(cx, id, addresses, advertise).await?;
             hosts[id].facts.update(facts);
         }
         if has_mke(hosts) {
@@ -120,8 +122,12 @@ fn force(hosts: &Hosts, swarm: &Leaderless<'_>) -> Option<Step<Force>> {
     let survivor = select(hosts, swarm).ok()?.survivor;
     let own = swarm.node_of(survivor)?;
     let others = swarm.managers.keys().filter(|node| *node != own);
+    let (address, port) = swarm.endpoint(own)?;
     let change = Force {
-        advertise: Some(hosts.run.swarm_address(survivor, &hosts[survivor].facts)),
+        advertise: Some(match address.contains(':') {
+            true => format!("[{address}]:{port}"),
+            false => format!("{address}:{port}"),
+        }),
         removed: others
             .map(|node| (node.clone(), swarm.name(node).to_owned()))
             .collect(),
@@ -152,15 +158,17 @@ fn finish(hosts: &Hosts) -> Option<Step<Force>> {
 }
 
 /// Forces a new raft group on a manager, and returns its facts once it leads. The swarm keeps its id,
-/// its join tokens and its objects.
+/// its join tokens and its objects. The node keeps `addresses`, with `advertise` as the default.
 pub(crate) async fn force_on(
     cx: &Context<MkeDomain>,
     id: HostId,
+    addresses: Addresses,
     advertise: &str,
 ) -> Result<Facts, Failure> {
+    cx.progress(id, "waiting for the engine to force a new swarm");
     let command = Command::change("docker")
         .args(["swarm", "init", "--force-new-cluster"])
-        .args(["--advertise-addr", advertise])
+        .args(addresses.into_flags(advertise))
         .timeout(FORCE_TIMEOUT)
         .sensitive_output()
         .docker();

@@ -1,4 +1,4 @@
-//! Finds out which hosts have the state of a manager, and how recent that state is.
+//! Finds out which hosts have the state of a manager, how recent it is, and whether it is encrypted.
 
 use std::time::Duration;
 
@@ -47,6 +47,7 @@ impl Observe<MkeDomain> for InspectRaft {
             Some("absent") => false,
             _ => return Err(Failure::new(format!("{FAILED}: unexpected output"))),
         };
+        facts.probed.has_encrypted_key = text.lines().nth(1) == Some("encrypted yes");
         facts.probed.raft_position = position(&text);
         Ok(())
     }

@@ -1,8 +1,11 @@
 //! Recovers a swarm that has lost the majority of its managers, following
 //! <https://docs.mirantis.com/mke/3.7/ops/disaster-recovery/disaster-recovery-swarm/recover-losing-quorum.html>.
 
+pub(crate) mod addresses;
+pub(crate) mod evidence;
 pub(crate) mod force_new_swarm;
 pub(crate) mod inspect_raft;
+pub(crate) mod probe_lost_managers;
 pub(crate) mod rejoin_managers;
 pub(crate) mod validate_recovery;
 mod wait;

@@ -7,9 +7,12 @@ use phase::{Check, Finding, HostId};
 
 use crate::facts::{LABEL_REMOVED_MANAGERS, SwarmState};
 use crate::mke::restore_marker::{RECOVERING, RESTORING, is_marked};
+use crate::recovery::evidence;
 use crate::recovery::wait_for_mke::is_unhealthy;
 use crate::run::cluster::removed_managers;
+use crate::run::lost::{hosts_named, named_hosts};
 use crate::run::{Hosts, MkeDomain};
+use crate::swarm::checks::unloaded_state;
 use crate::swarm::majority::{Leaderless, node_of, stale_copy};
 use crate::swarm::unlisted_nodes::belongs_to;
 
@@ -25,8 +28,15 @@ impl Check<MkeDomain> for ValidateRecovery {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        let Some(swarm) = Leaderless::of(hosts) else {
-            let refusal = stale_copy(hosts).or_else(|| nothing_to_force(hosts));
+        let swarm = Leaderless::of(hosts);
+        let dormant = dormant_managers(hosts, swarm.is_none() && hosts.cluster.nodes.is_empty());
+        if !dormant.is_empty() {
+            return dormant;
+        }
+        let Some(swarm) = swarm else {
+            let refusal = stale_copy(hosts)
+                .or_else(|| nothing_to_force(hosts))
+                .or_else(|| unreachable_after_recovery(hosts));
             return Vec::from_iter(refusal.or_else(|| unrelated_failure(hosts)));
         };
         match select(hosts, &swarm) {
@@ -34,6 +44,24 @@ impl Check<MkeDomain> for ValidateRecovery {
             Err(finding) => vec![finding],
         }
     }
+}
+
+/// Reports state that an engine has not loaded, unless `--lost` gives it up. If no manager runs,
+/// also reports autolock: unlocking a minority would not help.
+fn dormant_managers(hosts: &Hosts, is_none_running: bool) -> Vec<Finding> {
+    let named = named_hosts(hosts);
+    let needed = hosts
+        .facts()
+        .filter(|(id, _)| is_none_running || !named.contains(id));
+    let mut found = Vec::from_iter(needed.filter_map(|(id, facts)| unloaded_state(id, facts)));
+    if is_none_running
+        && hosts
+            .facts()
+            .any(|(_, facts)| facts.probed.has_encrypted_key)
+    {
+        found.push(evidence::autolock(hosts));
+    }
+    found
 }
 
 /// The manager that a swarm is recovered from.
@@ -44,7 +72,7 @@ pub(super) struct Selection {
 }
 
 /// Selects the survivor with the newest state, or returns why the swarm must not be recovered.
-pub(super) fn select(hosts: &Hosts, swarm: &Leaderless<'_>) -> Result<Selection, Finding> {
+pub(super) fn select<'h>(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Selection, Finding> {
     let run = &hosts.run;
     let (count, all) = (swarm.survivors.len(), swarm.managers.len());
     if swarm.has_majority() {
@@ -110,53 +138,120 @@ pub(super) fn select(hosts: &Hosts, swarm: &Leaderless<'_>) -> Result<Selection,
     })
 }
 
+/// The names in `--lost`, sorted by what is known about them.
+#[derive(Default)]
+struct Named<'h> {
+    /// The node ids of the managers that are identified.
+    nodes: BTreeSet<&'h str>,
+    /// The configured managers whose node is unknown.
+    hosts: BTreeSet<HostId>,
+    /// The names that match neither a node nor a host.
+    others: Vec<&'h str>,
+}
+
+impl<'h> Named<'h> {
+    fn of(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Self, Finding> {
+        let mut named = Self::default();
+        for name in hosts.run.lost_managers() {
+            let refuse = |problem: &str| {
+                let message = format!("`{name}` in `--lost` {problem}");
+                Err(Finding::error(None, message, swarm.hint()))
+            };
+            let mut managers = swarm.managers.iter();
+            let manager = managers.find(|(node, address)| *node == name || *address == name);
+            match (manager, &hosts_named(hosts, name)[..]) {
+                (Some((node, _)), _) => drop(named.nodes.insert(node)),
+                (None, []) => named.others.push(name),
+                (None, &[host]) => match swarm.node_of(host) {
+                    Some(node) => drop(named.nodes.insert(node)),
+                    None if hosts.run.is_manager(host) => drop(named.hosts.insert(host)),
+                    None => return refuse("is not a manager"),
+                },
+                (None, _) => return refuse("matches several hosts"),
+            }
+        }
+        Ok(named)
+    }
+}
+
 /// Returns the node ids of the managers in `--lost`, which must include every missing manager.
 ///
-/// Without a leader, the names of nodes are unknown. Names that are not in the configuration are
-/// therefore accepted if there are as many of them as there are missing managers left.
+/// Without a leader, the names of nodes are unknown, and so is the node of an unreachable host with
+/// another SSH address. Such names are accepted by their number: each missing manager needs one
+/// name, and has at most one host and one host name.
 fn resolve<'h>(
-    hosts: &Hosts,
+    hosts: &'h Hosts,
     swarm: &Leaderless<'h>,
 ) -> Result<(BTreeSet<&'h str>, Option<Finding>), Finding> {
-    let run = &hosts.run;
-    let (mut lost, mut unknown) = (BTreeSet::new(), Vec::new());
-    for name in run.lost_managers() {
-        let mut managers = swarm.managers.iter();
-        let manager = managers.find(|(node, address)| *node == name || *address == name);
-        let host = run.ids().find(|id| {
-            let hostname = hosts.facts_of(*id).map(|facts| &facts.system.hostname);
-            run.name(*id) == name
-                || run.host_config(*id).address() == name
-                || hostname == Some(name)
-        });
-        let node = manager.map(|(node, _)| node.as_str());
-        match (node.or_else(|| swarm.node_of(host?)), host) {
-            (Some(node), _) => drop(lost.insert(node)),
-            (None, Some(host)) if !run.is_manager(host) => {
-                let message = format!("`{name}` in `--lost` is not a manager");
-                return Err(Finding::error(None, message, swarm.hint()));
-            }
-            (None, _) => unknown.push(name.as_str()),
-        }
-    }
-    let unnamed = swarm.names(swarm.missing().filter(|node| !lost.contains(node)));
-    if unnamed.len() != unknown.len() {
-        let missing = swarm.names(swarm.missing()).join(", ");
+    let (run, named) = (&hosts.run, Named::of(hosts, swarm)?);
+    let with_host: BTreeSet<&str> = run.ids().filter_map(|id| swarm.node_of(id)).collect();
+    let without_host = swarm
+        .missing()
+        .filter(|node| !with_host.contains(node))
+        .count();
+    let unnamed = swarm.names(swarm.missing().filter(|node| !named.nodes.contains(node)));
+    let missing = swarm.names(swarm.missing());
+    let mut unknown = Vec::from_iter(named.hosts.iter().map(|id| run.name(*id)));
+    unknown.extend(&named.others);
+    if unknown.len() < unnamed.len()
+        || named.hosts.len() > without_host
+        || named.others.len() > missing.len()
+    {
         let message = format!(
-            "`--lost` does not match the swarm: it has {} managers, of which {missing} cannot be found",
-            swarm.managers.len()
+            "`--lost` does not match the swarm: it has {} managers, of which {} cannot be found",
+            swarm.managers.len(),
+            missing.join(", ")
         );
         return Err(Finding::error(None, message, swarm.hint()));
     }
+    let mut unreachable = unreachable_and_unnamed(hosts);
+    unreachable.retain(|id| swarm.node_of(*id).is_none());
+    if named.hosts.len() + unreachable.len() > without_host {
+        return Err(unaccounted(hosts, &unreachable));
+    }
     let assumption = (!unknown.is_empty()).then(|| {
+        let meant = match unknown.len() == unnamed.len() {
+            true => unnamed.join(", "),
+            false => format!("no other managers than {}", missing.join(", ")),
+        };
         let message = format!(
-            "the swarm cannot list the names of its nodes: assuming that `{}` means {}",
-            unknown.join(","),
-            unnamed.join(", ")
+            "the swarm cannot list the names of its nodes: assuming that `{}` means {meant}",
+            unknown.join(",")
         );
         Finding::warning(None, message, "check these addresses before you confirm")
     });
-    Ok((lost, assumption))
+    Ok((named.nodes, assumption))
+}
+
+/// Returns the configured managers that have no facts, and that `--lost` does not name directly.
+fn unreachable_and_unnamed(hosts: &Hosts) -> Vec<HostId> {
+    let (mut managers, named) = (hosts.run.managers(), named_hosts(hosts));
+    managers.retain(|id| hosts.facts_of(*id).is_none() && !named.contains(id));
+    managers
+}
+
+fn unaccounted(hosts: &Hosts, unreachable: &[HostId]) -> Finding {
+    let names = Vec::from_iter(unreachable.iter().map(|id| hosts.run.name(*id)));
+    let message = format!(
+        "`--lost` does not account for all managers that cannot be reached: {}",
+        names.join(", ")
+    );
+    let hint = "fix the connection to the managers that still exist, and remove the others from `spec.hosts`";
+    Finding::error(None, message, hint)
+}
+
+/// Reports unreachable managers of a swarm that is already recovered. The removed nodes are no longer
+/// listed, so each unknown name stands for one host, provided that no member of the swarm is missing.
+fn unreachable_after_recovery(hosts: &Hosts) -> Option<Finding> {
+    let unreachable = unreachable_and_unnamed(hosts);
+    let lost = hosts.run.lost_managers().iter();
+    let unknown = lost.filter(|name| hosts_named(hosts, name).is_empty());
+    let lacks_member = hosts.cluster.nodes.iter().any(|(id, node)| {
+        let is_reached = || hosts.facts().any(|(_, facts)| belongs_to(facts, id, node));
+        node.is_manager() && !node.is_expelled() && !is_reached()
+    });
+    let allowed = if lacks_member { 0 } else { unknown.count() };
+    (unreachable.len() > allowed).then(|| unaccounted(hosts, &unreachable))
 }
 
 /// Refuses a swarm that needs no recovery or has no survivor. A recovered swarm is accepted, so that
@@ -175,12 +270,11 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
             hint,
         ));
     }
-    let run = &hosts.run;
+    let named = named_hosts(hosts);
     let recovered = hosts.facts().find(|(id, facts)| {
         let node = facts.node_id().and_then(|own| facts.nodes.get(own));
-        let names = [run.name(*id), run.host_config(*id).address()];
         node.is_some_and(|node| node.labels.contains_key(LABEL_REMOVED_MANAGERS))
-            && names.iter().any(|name| run.lost_managers().contains(*name))
+            && named.contains(id)
     });
     if let Some((id, _)) = recovered {
         let message = "`--lost` names the manager that the swarm was recovered from";
@@ -210,10 +304,8 @@ fn names_a_later_loss(hosts: &Hosts) -> bool {
     let mut names = down
         .iter()
         .flat_map(|(id, address)| [id, address, &nodes[id].hostname]);
-    let is_named = |host: &HostId| lost.contains(hosts.run.name(*host));
-    let mut named_hosts = hosts.run.ids().filter(is_named);
-    names.any(|name| lost.contains(name))
-        || named_hosts.any(|host| node_of(hosts, &down, host).is_some())
+    let is_down = |host| node_of(hosts, &down, host).is_some();
+    names.any(|name| lost.contains(name)) || named_hosts(hosts).into_iter().any(is_down)
 }
 
 /// Warns about an MKE that has failed only after the recovery had ended.

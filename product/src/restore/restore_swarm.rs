@@ -17,6 +17,7 @@ use crate::discovery::gather;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::mke::restore_marker::mark;
+use crate::recovery::addresses::{self, Addresses};
 use crate::recovery::force_new_swarm::{force_on, record_and_remove};
 use crate::restore::read;
 use crate::restore::validate_restore::restores_swarm;
@@ -131,7 +132,9 @@ impl Phase<MkeDomain> for RestoreSwarm {
             unpack(cx, id, facts, &self.0).await?;
         }
         wait_until_loaded(cx, id).await?;
-        let facts = force_on(cx, id, &cx.run.swarm_address(id, facts)).await?;
+        let mut addresses = Addresses::read(cx, id, facts).await?;
+        addresses.drop_foreign(cx, id, facts);
+        let facts = force_on(cx, id, addresses, &cx.run.swarm_address(id, facts)).await?;
         mark(cx, id, &facts, &self.0.labels(&cx.run)).await?;
         let host = HostState::<MkeDomain>::observed(facts);
         let mut removed = removed_managers(std::iter::once(&host));
@@ -155,14 +158,22 @@ async fn unpack(
     if let Some((message, hint)) = other_engine(backup, facts.engine_version()) {
         return Err(Failure::new(message).hint(hint));
     }
+    let own = Vec::from_iter(addresses::own(facts).map(|address| address.to_string()));
     let command = Command::script(UNPACK, Effect::Change)
         .arg(facts.engine_data())
+        .arg(own.join(" "))
         .elevated();
     let input = Input::Reader(read(backup, Part::Swarm)?);
     let (title, failed) = ("unpack the swarm state", "cannot restore the swarm");
     let sent = UploadProgress::new(0);
-    let unpacked = upload(cx, id, command, title, input, &sent, failed).await;
-    unpacked.map(drop)
+    let printed = upload(cx, id, command, title, input, &sent, failed).await?;
+    if let Some(address) = printed
+        .lines()
+        .find_map(|line| line.strip_prefix("dropped "))
+    {
+        addresses::warn_dropped(cx, id, "--listen-addr", address);
+    }
+    Ok(())
 }
 
 /// Waits until the engine runs as a manager. It has no leader yet, unless it was the only manager.

@@ -1,6 +1,7 @@
 # Gives an engine that is in no swarm the swarm state from standard input, and restarts it.
 #
 # $1 the engine's data directory
+# $2 the addresses that this host can listen on, separated by spaces
 set -eu
 cd "$1"
 if [ -e swarm/docker-state.json ]; then
@@ -14,7 +15,19 @@ trap 'exit 1' HUP INT PIPE TERM
 rm -rf "$staged"
 mkdir -m 700 "$staged"
 tar -xzf - -C "$staged"
-test -f "$staged/swarm/docker-state.json"
+state=$staged/swarm/docker-state.json
+test -f "$state"
+# A manager does not start if it cannot bind its address.
+listen=$(sed -n 's/.*"ListenAddr":"\([^"]*\)".*/\1/p' "$state")
+address=$(printf '%s' "${listen%:*}" | tr -d '[]')
+case " $2 " in
+  *" ${address:-0.0.0.0} "*) ;;
+  *)
+    changed=$(sed "s/\"ListenAddr\":\"[^\"]*:/\"ListenAddr\":\"0.0.0.0:/" "$state")
+    printf '%s\n' "$changed" >"$state"
+    echo "dropped $listen"
+    ;;
+esac
 if [ -d /run/systemd/system ]; then systemctl stop docker.socket docker.service; else rc-service docker stop; fi
 rm -rf swarm
 mv "$staged/swarm" swarm

@@ -253,7 +253,9 @@ fn mke_state<'a>(mut managers: impl Iterator<Item = &'a Facts> + Clone) -> Mke {
         EngineState::Silent(_) => true,
         // Services cannot be listed while the swarm has no leader.
         EngineState::Running => {
-            facts.swarm.state == SwarmState::Unknown || facts.is_without_leader()
+            facts.swarm.state == SwarmState::Unknown
+                || facts.is_without_leader()
+                || facts.has_dormant_manager()
         }
         EngineState::Absent => false,
     });

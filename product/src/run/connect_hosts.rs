@@ -39,7 +39,11 @@ impl Observe<MkeDomain> for Connect {
         let mut connecting = Connecting::clone(&self.0);
         // A plan is still useful without some of the workers.
         let is_dispensable = connecting.dry_run && MkeDomain::may_be_excluded(&cx.run, id);
-        if is_dispensable || cx.run.inputs.optional.contains(&id) {
+        let is_optional = cx.run.inputs.optional.contains(&id);
+        if is_optional && cx.run.is_manager(id) && !cx.run.lost_managers().is_empty() {
+            cx.progress(id, "waiting for one login attempt: the manager may be lost");
+            connecting.backoff.deadline = Duration::ZERO;
+        } else if is_dispensable || is_optional {
             connecting.backoff.deadline = OPTIONAL_DEADLINE;
         }
         let (name, config) = (cx.run.name(id), cx.run.host_config(id));

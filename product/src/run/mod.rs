@@ -13,6 +13,7 @@ mod inputs;
 mod job;
 pub mod linux_host;
 pub mod lock;
+pub mod lost;
 pub(crate) mod receive;
 pub mod retry;
 mod settings;

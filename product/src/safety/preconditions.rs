@@ -18,6 +18,8 @@ use crate::mke::inspect_mke::{InspectMke, unasked_managers};
 use crate::mke::{self, restore_marker};
 use crate::msr;
 use crate::msr::inspect_msr::InspectMsr;
+use crate::recovery::evidence;
+use crate::recovery::probe_lost_managers::ProbeLostManagers;
 use crate::run::{Hosts, MkeDomain};
 use crate::safety::may_run_manager;
 use crate::swarm::checks::{self, Purpose};
@@ -40,6 +42,10 @@ enum Precondition {
     /// Settings that the engine cannot validate are started on one host before others get them.
     SettingsProved,
     NoOldNode,
+    /// No host reaches the swarm port of a missing manager, and at least one host has tried.
+    ManagersAreLost,
+    /// The manager starts without an unlock key.
+    KeyIsPlain,
     /// A later step has this effect.
     FollowedBy(Effect),
 }
@@ -62,6 +68,7 @@ fn required(effects: &[Effect]) -> impl Iterator<Item = Precondition> {
             Effect::Reboots => &[StartsAtBoot, NotInUseAsBastion],
             Effect::WritesEngineSettings => &[EngineReturns, SettingsProved],
             Effect::UpgradesMke => &[Majorities],
+            Effect::ForcesSwarm => &[ManagersAreLost, KeyIsPlain],
             Effect::Joins => &[NoOldNode],
             Effect::ReplacesMke => &[FollowedBy(Effect::RestoresMke)],
             Effect::ReplacesMsr => &[FollowedBy(Effect::RestoresMsr)],
@@ -99,6 +106,14 @@ pub(crate) fn check_plan(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
         ClusterIsSteady => unsteady(start, plan, &hosts),
         HostIsSound => unsound(start, plan, &hosts),
         NoAutolock => Vec::from_iter(autolock(start, &hosts)),
+        ManagersAreLost => evidence::running_managers(start),
+        KeyIsPlain
+            if hosts
+                .iter()
+                .any(|id| start[*id].facts.probed.has_encrypted_key) =>
+        {
+            vec![evidence::autolock(start)]
+        }
         SettingsProved => Vec::from_iter(unproved(start, plan)),
         FollowedBy(effect) if !plan.has(effect) => {
             vec![bug(
@@ -136,6 +151,10 @@ pub(crate) fn probes(
             volumes: false,
         }),
         Box::new(InspectRoutes(of(NotInUseAsBastion).any(is_worker))),
+        Box::new(match subjects.contains_key(&ManagersAreLost) {
+            true => ProbeLostManagers::of(start),
+            false => ProbeLostManagers::default(),
+        }),
     ]
 }
 

@@ -20,7 +20,7 @@ pub struct Nodes {
     pub total: usize,
 }
 
-/// Reports a swarm without a leader, former managers, and a swarm with another name.
+/// Reports a swarm without a leader, former managers, a swarm with another name, and autolock.
 pub(super) fn check_swarm(hosts: &Hosts, problems: &mut Problems<'_>) {
     if hosts.cluster.nodes.is_empty() {
         problems.extend(checks::without_leader(hosts));
@@ -29,6 +29,18 @@ pub(super) fn check_swarm(hosts: &Hosts, problems: &mut Problems<'_>) {
     problems.extend(checks::clones(hosts));
     if let Some((message, _)) = cluster_name::mismatch(hosts) {
         problems.error(None, &message, "check `metadata.name` and `spec.hosts`");
+    }
+    let managers = hosts
+        .cluster
+        .nodes
+        .values()
+        .filter(|node| node.is_manager());
+    if managers.count() > 1 && hosts.facts().any(|(_, facts)| facts.swarm.has_autolock) {
+        problems.warning(
+            None,
+            "the swarm has autolock enabled, so it cannot be recovered if it loses most of its managers",
+            "keep the unlock key and a recent backup, or run `docker swarm update --autolock=false` on a manager",
+        );
     }
 }
 
@@ -99,6 +111,9 @@ fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
 /// Reports what a running engine says about its own node.
 fn membership(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     let (run, nodes, swarm) = (&hosts.run, &hosts.cluster.nodes, &facts.swarm);
+    if let Some(finding) = checks::unloaded_state(id, facts) {
+        return problems.extend([finding]);
+    }
     let plan = || run_hint(run, Suggest::Plan);
     let info = || exec_hint(run, id, "docker info");
     let is_listed = facts.node_id().is_some_and(|own| nodes.contains_key(own));

@@ -58,7 +58,8 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     // the same swarm as the other hosts. In both cases, do not advise any node to leave.
     let may_be_member = |id: &HostId| {
         let facts = hosts.facts_of(*id);
-        is_unresponsive(facts) || facts.is_some_and(Facts::is_rejoining)
+        is_unresponsive(facts)
+            || facts.is_some_and(|facts| facts.is_rejoining() || facts.has_dormant_manager())
     };
     let is_known = match cluster.has_swarm() {
         true => !cluster.nodes.is_empty(),
@@ -142,7 +143,7 @@ pub(crate) fn clones(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-/// Reports nodes whose swarm is locked, has an error, or cannot be listed.
+/// Reports nodes whose swarm is locked, is not loaded, has an error, or cannot be listed.
 pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
@@ -163,11 +164,27 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
                     reason.to_owned(),
                     "check that `docker node ls` and `docker service ls` work on the host, then run again",
                 ),
-                _ => return None,
+                _ => return unloaded_state(id, facts),
             };
             Some(Finding::error(id, message, hint))
         })
         .collect()
+}
+
+/// Reports a host that has the state of a manager, although its engine reports no swarm.
+pub(crate) fn unloaded_state(id: HostId, facts: &Facts) -> Option<Finding> {
+    facts.swarm.has_unloaded_state.then(|| {
+        Finding::error(
+            id,
+            "the host has the state of a swarm manager, but its engine has not loaded it",
+            format!(
+                "run `{}` on the host to load it. Only if that state is no longer needed, stop the engine and \
+                 remove `{}/swarm`: on the last manager, this deletes all services, configs and secrets",
+                facts.engine_command("restart"),
+                facts.engine_data()
+            ),
+        )
+    })
 }
 
 /// Reports that the swarm has no leader although all managers respond. The managers probably cannot

@@ -1,16 +1,19 @@
 //! Removes every host from the swarm: workers first, then managers one at a time, the leader last.
 
 use std::fmt;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Role;
 use phase::{
-    ConcurrencyClass, Context, Disruption, Failure, LossKind, Phase, Plan, Resource, Rollout,
-    Scope, Step,
+    ConcurrencyClass, Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Resource,
+    Rollout, Scope, Step,
 };
+use rig::{Command, Effect};
 use serde::Serialize;
 
-use crate::facts::{EngineState, Facts, NodeState, SwarmState};
+use crate::facts::{Facts, NodeState};
+use crate::run::retry::run_with_retry;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::unlisted_nodes::unlisted_nodes;
 use crate::swarm::{LABEL_MSR, leave};
@@ -26,13 +29,9 @@ impl fmt::Display for Leave {
     }
 }
 
-/// Returns whether a host is in a swarm, even one that is locked or has an error.
+/// Returns whether a host is in a swarm, even one that is locked, is not loaded or has an error.
 fn is_in_swarm(facts: &Facts) -> bool {
-    facts.engine.state == EngineState::Running
-        && !matches!(
-            facts.swarm.state,
-            SwarmState::Unknown | SwarmState::Inactive
-        )
+    facts.engine_runs() && facts.has_swarm_state()
 }
 
 /// Describes the unlisted nodes that are lost when the swarm is dissolved, if there are any.
@@ -136,7 +135,27 @@ impl Phase<MkeDomain> for LeaveSwarm {
         step: &Step<&Leave>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let platform = hosts[step.host].facts.platform()?;
+        let facts = &hosts[step.host].facts;
+        if facts.swarm.has_unloaded_state {
+            return remove_unloaded_state(cx, step.host, facts).await;
+        }
+        let platform = facts.platform()?;
         leave(cx, step.host, &*platform).await
     }
+}
+
+/// Removes the files that `docker swarm leave` removes. The engine refuses to leave a swarm that it
+/// has not loaded, and the next engine on this host would load it again.
+async fn remove_unloaded_state(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+) -> Result<(), Failure> {
+    let command = Command::script(r#"rm -rf "${1:?}"/swarm/*"#, Effect::Change)
+        .arg(facts.engine_data())
+        .title("remove the state of the swarm")
+        .timeout(Duration::from_secs(180))
+        .elevated();
+    let failed = "cannot remove the state of the swarm";
+    run_with_retry(cx, id, failed, command).await.map(drop)
 }

@@ -15,6 +15,7 @@ pub(crate) struct Leaderless<'h> {
     hosts: &'h Hosts,
     /// The address of each manager, by node id.
     pub(crate) managers: &'h BTreeMap<String, String>,
+    ports: &'h BTreeMap<String, u16>,
     /// The reachable hosts that still have the state of a manager, by node id.
     pub(crate) survivors: BTreeMap<&'h str, HostId>,
 }
@@ -39,6 +40,7 @@ impl<'h> Leaderless<'h> {
         (!managers.is_empty()).then_some(Self {
             hosts,
             managers,
+            ports: &newest.swarm.manager_ports,
             survivors,
         })
     }
@@ -57,6 +59,11 @@ impl<'h> Leaderless<'h> {
     /// Returns the id of the manager node that a host has, or had before it was lost.
     pub(crate) fn node_of(&self, host: HostId) -> Option<&'h str> {
         node_of(self.hosts, self.managers, host)
+    }
+
+    /// Returns the address and the swarm port of a manager.
+    pub(crate) fn endpoint(&self, node: &str) -> Option<(&'h str, u16)> {
+        Some((self.managers.get(node)?, *self.ports.get(node)?))
     }
 
     /// Returns the configured name of a manager, or else its address.

@@ -122,6 +122,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         started: started.map(Known::Is),
     };
     let pem = |name: &str| part(name).text().filter(|text| !text.is_empty());
+    let managers = || remote_managers(&value["Swarm"]["RemoteManagers"]);
     facts.swarm = Swarm {
         state: text("/Swarm/LocalNodeState").unwrap_or_default().into(),
         node_id: known("/Swarm/NodeID"),
@@ -135,7 +136,9 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         address: text("/Swarm/NodeAddr").and_then(|address| address.parse().ok()),
         has_autolock: value.pointer("/Swarm/Cluster/Spec/EncryptionConfig/AutoLockManagers")
             == Some(&Value::Bool(true)),
-        managers: remote_managers(&value["Swarm"]["RemoteManagers"]),
+        managers: managers().map(|(node, at, _)| (node, at)).collect(),
+        manager_ports: managers().map(|(node, _, port)| (node, port)).collect(),
+        has_unloaded_state: part("unloaded-swarm").first() == "yes",
         certificate: pem("swarm-certificate"),
         authority: pem("swarm-authority"),
         address_pools: value
@@ -174,15 +177,14 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     facts.certificates = hashes(&part("certificates"));
 }
 
-/// Returns the address of each manager without its port, by node id.
-fn remote_managers(list: &Value) -> BTreeMap<String, String> {
-    let manager = |one: &Value| {
-        let (address, _port) = one["Addr"].as_str()?.rsplit_once(':')?;
+/// Returns the node id, the address and the port of each manager.
+fn remote_managers(list: &Value) -> impl Iterator<Item = (String, String, u16)> {
+    list.as_array().into_iter().flatten().filter_map(|one| {
+        let (address, port) = one["Addr"].as_str()?.rsplit_once(':')?;
         let node = one["NodeID"].as_str().filter(|id| !id.is_empty())?;
-        Some((node.to_owned(), address.trim_matches(['[', ']']).to_owned()))
-    };
-    let list = list.as_array().into_iter().flatten();
-    list.filter_map(manager).collect()
+        let address = address.trim_matches(['[', ']']);
+        Some((node.to_owned(), address.to_owned(), port.parse().ok()?))
+    })
 }
 
 fn why_silent(responses: &Responses, info: &Value) -> String {
