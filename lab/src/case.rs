@@ -16,6 +16,7 @@ mod msr;
 mod outages;
 mod ports;
 mod recovery;
+mod recovery_refusals;
 mod refusal;
 mod reset;
 mod runner;
@@ -130,7 +131,7 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "recovery",
-        about: "recover after two lost managers, and a swarm backup restored on new ones, keep the workloads",
+        about: "recover after two lost managers, and a swarm backup restored on new ones, keep workloads and settings",
         hosts: &["m1", "m2", "m3", "w1"],
         flavour: Flavour::Bare,
         from: State::Bare,
@@ -331,6 +332,16 @@ const CASES: &[Case] = &[
         leaves: State::Used,
         tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::power_cut(scene)),
+    },
+    Case {
+        name: "hard/recovery-refusals",
+        about: "recover refuses while the other managers run but reject the login, and with autolock",
+        hosts: &["m1", "m2", "m3", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(recovery_refusals::run(scene)),
     },
     Case {
         name: "hard/window",

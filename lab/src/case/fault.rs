@@ -180,6 +180,14 @@ END
         },
     },
     Fault {
+        name: "forced-with-autolock",
+        case: "hard/recovery-refusals",
+        moment: "after-autolock",
+        about: "the swarm is forced despite autolock",
+        sign: "the swarm state of the survivor",
+        plant: |lab| Box::pin(on(lab, "m1", "! docker swarm init --force-new-cluster")),
+    },
+    Fault {
         name: "majority-lost",
         case: "upgrade",
         moment: "manager-stopped",

@@ -1,6 +1,7 @@
 //! Disasters: two of three managers are destroyed, and later all of them.
 
 use anyhow::{Context, Result};
+use serde_json::{Value, json};
 
 use super::interrupted::wait_for;
 use super::{Scene, converged};
@@ -23,16 +24,24 @@ const IDS: &str = "docker info --format '{{.Swarm.Cluster.ID}}'
 const RUNS: &str =
     "sleep 1; docker service ls --format '{{.Name}} {{.Replicas}}' | grep -qx 'canary 1/1'";
 
+/// Prints the settings of the swarm that [`save_config`] changes.
+const SETTINGS: &str = "docker info --format '{{with .Swarm.Cluster}}{{.DefaultAddrPool}} {{.SubnetSize}} \
+    {{.DataPathPort}} {{.Spec.CAConfig.NodeCertExpiry}}{{end}}'";
+
+/// The engine's record of the addresses of its node.
+const NODE_STATE: &str = "/var/lib/docker/swarm/docker-state.json";
+
 /// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    scene.install().await?;
+    let config = save_config(scene)?;
+    launchpad(scene, &["apply", "-c", &config]).await?;
+    converged::check(scene, MKE_VERSIONS[0]).await?;
     let survivor = scene.lab.host("m1")?.clone();
     survivor.sh(PLANT).await?;
     wait_for(&survivor, RUNS).await?;
     let planted = survivor.sh(IDS).await?.stdout;
 
     // The configuration still has the lost managers.
-    let config = scene.save(&scene.lab.config())?;
     let mut lost = Vec::new();
     for name in ["m2", "m3"] {
         let host = scene.lab.host(name)?.clone();
@@ -46,11 +55,18 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let what = "the states of the survivor and the worker";
     scene.check_equal(what, states.stdout.trim(), "Ready\nReady");
     add_hosts(scene, &["m4", "m5"]).await?;
-    let config = scene.save(&scene.lab.config())?;
+    let config = save_config(scene)?;
     launchpad(scene, &["apply", "-c", &config]).await?;
     scene.moment("after-recover").await?;
     check(scene, &planted, "after recover").await?;
 
+    // Any follower may be backed up, and launchpad joins nodes with the default addresses.
+    for name in ["m4", "m5"] {
+        let host = scene.lab.host(name)?;
+        let ip = host.ip;
+        let edit = format!(r#"s/0.0.0.0:/{ip}:/; s/"DataPathAddr":""/"DataPathAddr":"{ip}"/"#);
+        host.sh(&format!("sed -i '{edit}' {NODE_STATE}")).await?;
+    }
     let backup = launchpad(scene, &["backup", "--swarm", "--yes", "-c", &config]).await?;
     let backup = backup.lines().find(|line| line.starts_with('/'));
     let backup = backup.context("`backup` has printed no path")?;
@@ -60,10 +76,25 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     scene.lab.forget_host_keys()?;
     // Any of the followers may have been backed up.
     add_hosts(scene, &["m1", "m4", "m5"]).await?;
-    let config = scene.save(&scene.lab.config())?;
+    let config = save_config(scene)?;
     let restore = ["restore", backup, "--swarm", "--yes", "-c", &config];
     launchpad(scene, &restore).await?;
     check(scene, &planted, "after restore").await
+}
+
+/// Saves a configuration in which the swarm and the node of `m1` have non-default settings.
+fn save_config(scene: &Scene) -> Result<String> {
+    let ip = scene.lab.host("m1")?.ip;
+    let flags = json!([
+        "--default-addr-pool=10.200.0.0/16",
+        "--default-addr-pool-mask-length=25",
+        "--data-path-port=4790",
+        "--cert-expiry=1000h",
+        format!("--data-path-addr={ip}"),
+        format!("--listen-addr={ip}:2377"),
+    ]);
+    let config = scene.lab.config();
+    scene.save(&config.with("/spec/mcr/swarmInstallFlags", flags))
 }
 
 /// Runs a command that must succeed, and returns its output.
@@ -80,13 +111,32 @@ async fn add_hosts(scene: &mut Scene, names: &[&str]) -> Result<()> {
     scene.lab.add_hosts(&names, Flavour::Bare).await
 }
 
-/// Checks that the cluster is healthy, that every manager has the planted objects, and that the service runs.
+/// Checks that the cluster is healthy, that every manager has the planted objects and the settings,
+/// and that the service runs.
 async fn check(scene: &mut Scene, planted: &str, when: &str) -> Result<()> {
     converged::check(scene, MKE_VERSIONS[0]).await?;
     let managers: Vec<Host> = scene.lab.managers().into_iter().cloned().collect();
+    let mut with_addresses = 0;
     for host in &managers {
         let what = format!("{when}, the swarm and its objects on {}", host.name);
         scene.check_equal(&what, host.sh(IDS).await?.stdout.as_str(), planted);
+        let what = format!("{when}, the settings of the swarm on {}", host.name);
+        let wanted = "[10.200.0.0/16] 25 4790 1000h0m0s";
+        scene.check_equal(&what, host.sh(SETTINGS).await?.text(), wanted);
+        with_addresses += usize::from(has_own_addresses(host).await?);
     }
+    // The other managers have joined since.
+    let what = format!("{when}, the managers that have kept their addresses");
+    scene.check_equal(&what, with_addresses, 1);
     wait_for(&managers[0], RUNS).await
+}
+
+/// Returns whether a node has the address of its host as its listen, advertise and data path address.
+async fn has_own_addresses(host: &Host) -> Result<bool> {
+    let state = host.sh(&format!("cat {NODE_STATE}")).await?;
+    let state: Value = serde_json::from_str(state.text())?;
+    let with_port = format!("{}:2377", host.ip);
+    Ok(state["ListenAddr"] == with_port
+        && state["AdvertiseAddr"] == with_port
+        && state["DataPathAddr"] == host.ip.to_string())
 }

@@ -1,0 +1,110 @@
+//! `recover` refuses while the other managers still run, and if the swarm has autolock.
+
+use std::time::Duration;
+
+use anyhow::Result;
+
+use super::Scene;
+use super::interrupted::wait_for;
+use super::refusal::{Refusal, refused};
+use crate::lab::Host;
+
+/// Includes the 30 s for which launchpad waits for an election.
+const WITHIN: Duration = Duration::from_secs(120);
+
+const KEYS: &str = "/run/lab/authorized_keys";
+
+/// Runs the test case.
+pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
+    scene.install().await?;
+    let config = scene.save(&scene.lab.config())?;
+    let survivor = scene.lab.host("m1")?.clone();
+    let others = [scene.lab.host("m2")?.clone(), scene.lab.host("m3")?.clone()];
+    let lost = format!("{},{}", others[0].ip, others[1].ip);
+    let recover = ["recover", "--lost", &lost, "--yes", "-c", &config];
+
+    while_others_run(scene, &survivor, &others, &recover).await?;
+    with_autolock(scene, &survivor, &others, &recover).await?;
+    after_failed_force(scene, &survivor, &config).await
+}
+
+/// The other managers are cut off from the survivor and reject the login, but the worker reaches them.
+async fn while_others_run(
+    scene: &mut Scene,
+    survivor: &Host,
+    others: &[Host; 2],
+    recover: &[&str],
+) -> Result<()> {
+    let rule = format!("INPUT -s {},{} -j DROP", others[0].ip, others[1].ip);
+    survivor.sh(&format!("iptables -I {rule}")).await?;
+    for host in others {
+        host.sh(&format!("mv {KEYS} {KEYS}.off")).await?;
+    }
+    wait_for(survivor, "! docker node ls").await?;
+    wait_for(&others[0], "docker node ls").await?;
+    let worker = scene.lab.host("w1")?.ip;
+    let reached = |host: &Host| format!("`{}` is not lost: {worker} reached it", host.ip);
+    let refusal = Refusal {
+        when: "while the other managers run",
+        within: WITHIN,
+        says: &[&reached(&others[0]), &reached(&others[1]), "fix the login"],
+        never_says: &["autolock"],
+    };
+    refused(scene, recover, &refusal).await?;
+
+    // The survivor rejoins only if it was not forced.
+    survivor.sh(&format!("iptables -D {rule}")).await?;
+    let reachable = "docker node ls --format '{{.ManagerStatus}}' | grep -cE 'Leader|Reachable'";
+    wait_for(survivor, &format!("test \"$({reachable})\" = 3")).await
+}
+
+async fn with_autolock(
+    scene: &mut Scene,
+    survivor: &Host,
+    others: &[Host; 2],
+    recover: &[&str],
+) -> Result<()> {
+    wait_for(survivor, "docker swarm update --autolock=true").await?;
+    let key = "/var/lib/docker/swarm/certificates/swarm-node.key";
+    wait_for(survivor, &format!("grep -q ENCRYPTED {key}")).await?;
+    for host in others {
+        scene.lab.lose(host).await?;
+    }
+    wait_for(survivor, "! docker node ls").await?;
+    let refusal = Refusal {
+        when: "with autolock",
+        within: WITHIN,
+        says: &["autolock enabled", "docker swarm unlock", "backup list"],
+        never_says: &["is not lost", "no host could test"],
+    };
+    refused(scene, recover, &refusal).await?;
+    scene.moment("after-autolock").await?;
+    let what = "the swarm state of the survivor";
+    scene.check_equal(what, swarm_state(survivor).await?.as_str(), "active");
+    Ok(())
+}
+
+/// Forces the swarm by hand, which fails and leaves the engine `inactive` with its raft files.
+async fn after_failed_force(scene: &mut Scene, survivor: &Host, config: &str) -> Result<()> {
+    if swarm_state(survivor).await? == "active" {
+        survivor
+            .sh("! docker swarm init --force-new-cluster")
+            .await?;
+    }
+    let refusal = Refusal {
+        when: "after a failed `--force-new-cluster`",
+        within: WITHIN,
+        says: &["has not loaded it", "systemctl restart docker"],
+        never_says: &["swarm leave", "not in the swarm"],
+    };
+    refused(scene, &["status", "-c", config], &refusal).await?;
+    survivor.sh("systemctl restart docker").await?;
+    let what = "the swarm state after the suggested restart";
+    scene.check_equal(what, swarm_state(survivor).await?.as_str(), "locked");
+    Ok(())
+}
+
+async fn swarm_state(host: &Host) -> Result<String> {
+    let state = host.sh("docker info --format '{{.Swarm.LocalNodeState}}'");
+    Ok(state.await?.text().to_owned())
+}
