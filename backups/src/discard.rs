@@ -3,7 +3,8 @@
 use std::io;
 
 use async_trait::async_trait;
-use product::backup::store::{BackupStore, BackupWriter, Details, Part, SavedBackup};
+use product::archive::stored_backup::{Details, Origin, Part, StoredBackup};
+use product::backup::store::{BackupStore, BackupWriter, SavedBackup};
 use secrecy::SecretString;
 
 /// Accepts backups, and discards them.
@@ -15,12 +16,12 @@ impl BackupStore for NullStore {
         SecretString::from("rehearsed")
     }
 
-    async fn open(&self, _: &str, version: &str) -> io::Result<Box<dyn BackupWriter>> {
-        Ok(Box::new(DiscardedBackup(version.to_owned())))
+    async fn open(&self, origin: Origin) -> io::Result<Box<dyn BackupWriter>> {
+        Ok(Box::new(DiscardedBackup(origin)))
     }
 
     async fn open_part(&self, _: Part, _: Details) -> io::Result<Box<dyn BackupWriter>> {
-        Ok(Box::new(DiscardedBackup(String::new())))
+        Ok(Box::new(DiscardedBackup(Origin::default())))
     }
 
     fn kept(&self) -> Vec<SavedBackup> {
@@ -28,8 +29,8 @@ impl BackupStore for NullStore {
     }
 }
 
-/// A backup made during a rehearsal. Keeps the MKE version and discards the content.
-struct DiscardedBackup(String);
+/// A backup made during a rehearsal. Keeps its origin and discards the content.
+struct DiscardedBackup(Origin);
 
 #[async_trait]
 impl BackupWriter for DiscardedBackup {
@@ -39,10 +40,13 @@ impl BackupWriter for DiscardedBackup {
 
     async fn keep(self: Box<Self>) -> io::Result<SavedBackup> {
         Ok(SavedBackup {
-            version: self.0,
-            file: "/dev/null".to_owned(),
+            backup: StoredBackup {
+                file: "/dev/null".to_owned(),
+                origin: self.0,
+                parts: [(Part::Mke, Details::new())].into(),
+                damage: None,
+            },
             key_file: None,
-            parts: [Part::Mke].into(),
         })
     }
 }

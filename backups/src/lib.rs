@@ -1,31 +1,36 @@
 //! Local storage for backups. A backup is a file of MKE, and other files whose names extend its name.
+//! The catalogue of `product` decides which backup is used or removed.
 //!
 //! | module | contains |
 //! |---|---|
 //! | `manifest` | the names of the files, and what the manifest records |
 //! | `store` | writes backups |
 //! | `discard` | the store of rehearsals |
-//! | `listing` | finds the backups of a cluster |
-//! | `retention` | removes old backups |
+//! | `listing` | finds backups |
+//! | `removal` | removes a backup that is not in use |
 //! | `verification` | checks and opens a backup |
-//! | `passphrase` | the format of key and passphrase files |
+//! | `proof` | reads a file as an archive |
+//! | `held` | a file that stays readable after it was removed |
+//! | `passphrase` | the format of passphrases in files and variables |
 //! | `sys` | code that depends on the operating system |
 //! | `openpgp` | encrypts and decrypts streams |
 
 mod discard;
+mod held;
 mod listing;
 mod manifest;
 mod openpgp;
 mod passphrase;
-mod retention;
+mod proof;
+mod removal;
 mod store;
 mod sys;
 mod verification;
 
 pub use discard::NullStore;
-pub use listing::{Listed, list};
-pub use manifest::key_file;
+pub use listing::list;
+pub use manifest::{key_file, record_rename};
 pub use passphrase::{MAX_PASSPHRASE_LEN, passphrase_in};
-pub use retention::{Fate, after_backup, before_backup, remove};
+pub use removal::remove;
 pub use store::open;
-pub use verification::{Checked, Unusable};
+pub use verification::{Checked, Unusable, damage};

@@ -1,80 +1,53 @@
-//! Finds the backups of a cluster in a directory.
+//! Finds the backups that launchpad has made.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use jiff::Timestamp;
-use product::backup::store::{ExistingBackup, MSR_VERSION, Part};
+use product::archive::stored_backup::{Details, Origin, Part, StoredBackup};
 
-use crate::manifest::{Manifest, Origin};
-use crate::verification::check_files;
+use crate::manifest::{Manifest, origin_of_file, part_file};
 
-/// Maximum age of a backup that counts as fresh, in seconds.
-const MAX_FRESH_AGE: i64 = 3600;
-
-/// A backup as its name and its manifest describe it. The content is not verified.
-#[derive(Debug, Clone)]
-pub struct Listed {
-    /// The file of MKE.
-    pub path: PathBuf,
-    /// The swarm id.
-    pub cluster: String,
-    /// The MKE release.
-    pub version: String,
-    /// Unix seconds.
-    pub created: i64,
-    pub parts: BTreeSet<Part>,
-}
-
-/// Lists the backups with the name of this cluster, newest first. A directory that cannot be read
-/// has none.
-pub fn list(directory: &Path, name: &str) -> Vec<Listed> {
-    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let found = entries.filter_map(|entry| {
-        let path = entry.path();
-        let origin = Origin::of_file(&path).filter(|origin| origin.name == name)?;
-        let parts = match Manifest::read(&path) {
-            Ok(Some(manifest)) => manifest.parts.into_keys().collect(),
-            // The verification reports a damaged manifest.
-            Ok(None) | Err(_) => [Part::Mke].into(),
-        };
-        Some(Listed {
-            path,
-            cluster: origin.cluster,
-            version: origin.version,
-            created: origin.created,
-            parts,
-        })
-    });
-    let mut found: Vec<Listed> = found.collect();
-    found.sort_by_key(|one| (Reverse(one.created), one.path.clone()));
+/// Lists the backups of all clusters, newest first. A directory that cannot be read has none. Of the
+/// content, only the sizes of the files are checked.
+pub fn list(directories: &[PathBuf]) -> Vec<StoredBackup> {
+    let entries = directories.iter().flat_map(std::fs::read_dir).flatten();
+    let found = entries.flatten().filter_map(|entry| read(&entry.path()));
+    let mut found: Vec<StoredBackup> = found.collect();
+    found.sort_by_key(|one| (Reverse(one.origin.created), one.file.clone()));
     found
 }
 
-/// Finds the fresh backups of a cluster, newest first, and checks them without a passphrase.
-pub(crate) fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<ExistingBackup> {
-    let now = now.as_second();
-    let all = list(directory, name).into_iter();
-    let fresh = all.filter(|one| one.created >= now - MAX_FRESH_AGE);
-    let checked = fresh.map(|one| ExistingBackup {
-        problem: match one.created > now {
-            true => Some("the time in its name is in the future".to_owned()),
-            false => check_files(&one.path)
-                .err()
-                .map(|(_, error)| error.to_string()),
-        },
-        msr_version: msr_version(&one.path),
-        cluster: one.cluster,
-        version: one.version,
-        file: one.path.display().to_string(),
-    });
-    checked.collect()
-}
-
-fn msr_version(backup: &Path) -> Option<String> {
-    let mut entry = Manifest::read(backup).ok()??.parts.remove(&Part::Msr)?;
-    entry.details.remove(MSR_VERSION)
+fn read(path: &Path) -> Option<StoredBackup> {
+    let named = origin_of_file(path)?;
+    let mut backup = StoredBackup {
+        file: path.display().to_string(),
+        origin: named.clone(),
+        parts: [(Part::Mke, Details::new())].into(),
+        damage: None,
+    };
+    match Manifest::read(path) {
+        Ok(Some(manifest)) => {
+            backup = manifest.describe(path);
+            backup.origin = Origin {
+                name: named.name,
+                cluster: named.cluster,
+                version: named.version,
+                created: named.created,
+                ..backup.origin
+            };
+        }
+        Ok(None) => {}
+        Err(error) => backup.damage = Some(format!("cannot read its manifest: {error}")),
+    }
+    let has_content = |part: &Part| {
+        part_file(path, *part)
+            .metadata()
+            .is_ok_and(|it| it.len() > 0)
+    };
+    if let Some(part) = backup.parts.keys().find(|part| !has_content(part)) {
+        backup.damage = Some(format!("the part {part} is missing or empty"));
+    }
+    Some(backup)
 }
 
 #[cfg(test)]
@@ -82,29 +55,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_only_recent_backups_of_this_cluster() {
-        let names = [
-            "prod-mke-3.8.8-20261221T201500Z-ab1.tar.gpg",
-            "prod-mke-3.8.8-20261221T201500Z-ab1.tar.gpg.key",
-            "prod-mke-3.9.0-rc1-20261221T201600Z-cd2.tar.gpg",
-            "prod-mke-3.7.1-20261221T180000Z-ab1.tar.gpg",
-            "prod-east-mke-3.8.12-20261221T201500Z-ab1.tar.gpg",
-            "notes.txt",
-        ];
-
+    fn finds_only_files_with_the_name_of_a_backup() {
         let directory = tempfile::tempdir().unwrap();
-        let backup = "-----BEGIN PGP MESSAGE-----\n\nAAAA\n-----END PGP MESSAGE-----\n";
-        for name in names {
-            std::fs::write(directory.path().join(name), backup).unwrap();
+        for (name, content) in [
+            ("prod-mke-3.8.8-20261221T201500Z-ab1.tar.gpg", "x"),
+            ("prod-mke-3.8.8-20261221T201500Z-ab1.tar.gpg.key", "x"),
+            ("prod-east-mke-3.9.0-rc1-20261221T201600Z-cd2.tar.gpg", ""),
+            ("backup.tar", "x"),
+        ] {
+            std::fs::write(directory.path().join(name), content).unwrap();
         }
-        let now = "2026-12-21T20:30:00Z".parse().unwrap();
 
-        let found = fresh(directory.path(), "prod", now);
+        let found = list(&[directory.path().to_owned()]);
 
-        let found: Vec<_> = found
-            .iter()
-            .map(|one| (&*one.cluster, &*one.version, one.problem.as_deref()))
-            .collect();
-        assert_eq!(found, [("cd2", "3.9.0-rc1", None), ("ab1", "3.8.8", None)]);
+        let found = found.iter().map(|one| {
+            let Origin { name, version, .. } = &one.origin;
+            (&**name, &**version, one.damage.is_some())
+        });
+        assert_eq!(
+            Vec::from_iter(found),
+            [("prod-east", "3.9.0-rc1", true), ("prod", "3.8.8", false)]
+        );
     }
 }

@@ -4,7 +4,6 @@
 //! the other files are derived from it, so a manifest contains no paths.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -12,9 +11,11 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use localfile::private::{persist, temp_file_beside};
-use product::backup::store::{Details, Part};
+use product::archive::stored_backup::{Details, Origin, Part, StoredBackup};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+
+use crate::held::Held;
 
 pub(crate) const FORMAT: u32 = 1;
 const MAX_MANIFEST_SIZE: usize = 1 << 20;
@@ -28,19 +29,6 @@ pub(crate) struct Manifest {
     #[serde(flatten)]
     pub(crate) origin: Origin,
     pub(crate) parts: BTreeMap<Part, Entry>,
-}
-
-/// What was backed up, and when.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Origin {
-    /// The `metadata.name` of the cluster.
-    pub(crate) name: String,
-    /// The swarm id.
-    pub(crate) cluster: String,
-    /// The MKE release.
-    pub(crate) version: String,
-    /// Unix seconds.
-    pub(crate) created: i64,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -73,36 +61,64 @@ impl Manifest {
         writeln!(temporary, "{}", serde_json::to_string_pretty(self)?)?;
         persist(temporary, &path)
     }
+
+    /// Returns the backup as the catalogue sees it.
+    pub(crate) fn describe(self, backup: &Path) -> StoredBackup {
+        let parts = self.parts.into_iter();
+        StoredBackup {
+            file: backup.display().to_string(),
+            origin: self.origin,
+            parts: parts.map(|(part, entry)| (part, entry.details)).collect(),
+            damage: None,
+        }
+    }
 }
 
-impl Origin {
-    /// Parses the name of the file of MKE.
-    pub(crate) fn of_file(backup: &Path) -> Option<Self> {
-        let stem = backup.file_name()?.to_str()?.strip_suffix(EXTENSION)?;
-        let (rest, cluster) = stem.rsplit_once('-')?;
-        let (rest, time) = rest.rsplit_once('-')?;
-        let (name, version) = rest.rsplit_once("-mke-")?;
-        let time = DateTime::strptime(TIME, time).ok()?;
-        Some(Self {
-            name: name.to_owned(),
-            cluster: cluster.to_owned(),
-            version: version.to_owned(),
-            created: Offset::UTC.to_timestamp(time).ok()?.as_second(),
-        })
-    }
+/// Records the new name of the cluster in the manifest of a backup, if it has one.
+pub fn record_rename(backup: &Path, name: &str) -> io::Result<()> {
+    let Some(mut manifest) = Manifest::read(backup)? else {
+        return Ok(());
+    };
+    manifest.origin.renamed_to = Some(name.to_owned());
+    manifest.write(backup)
+}
 
-    pub(crate) fn file_name(&self) -> String {
-        let Self {
-            name,
-            cluster,
-            version,
-            created,
-        } = self;
-        let time = Timestamp::from_second(*created)
-            .unwrap_or_default()
-            .strftime(TIME);
-        format!("{name}-mke-{version}-{time}-{cluster}{EXTENSION}")
-    }
+/// Parses the name of the file of MKE.
+pub(crate) fn origin_of_file(backup: &Path) -> Option<Origin> {
+    let stem = backup.file_name()?.to_str()?.strip_suffix(EXTENSION)?;
+    let (rest, cluster) = stem.rsplit_once('-')?;
+    let (rest, time) = rest.rsplit_once('-')?;
+    let (name, version) = rest.rsplit_once("-mke-")?;
+    let time = DateTime::strptime(TIME, time).ok()?;
+    Some(Origin {
+        name: name.to_owned(),
+        cluster: cluster.to_owned(),
+        version: version.to_owned(),
+        created: Offset::UTC.to_timestamp(time).ok()?.as_second(),
+        ..Origin::default()
+    })
+}
+
+pub(crate) fn file_name(origin: &Origin) -> String {
+    let Origin {
+        name,
+        cluster,
+        version,
+        ..
+    } = origin;
+    let time = Timestamp::from_second(origin.created).unwrap_or_default();
+    format!(
+        "{name}-mke-{version}-{}-{cluster}{EXTENSION}",
+        time.strftime(TIME)
+    )
+}
+
+/// Returns the file of MKE, given any file of a backup. The vendor's files may have any name.
+pub(crate) fn main_file(path: &Path) -> PathBuf {
+    let ends = [".json", ".key", ".msr.gpg", ".swarm.gpg"];
+    let main = ends.iter().find_map(|end| path.to_str()?.strip_suffix(end));
+    let main = main.filter(|main| main.ends_with(EXTENSION) || Path::new(main).is_file());
+    main.map_or(path, Path::new).to_owned()
 }
 
 pub(crate) fn part_file(backup: &Path, part: Part) -> PathBuf {
@@ -130,8 +146,8 @@ pub(crate) fn require_regular(path: &Path) -> io::Result<()> {
     }
 }
 
-pub(crate) fn checksum(path: &Path) -> io::Result<String> {
-    let mut file = BufReader::new(File::open(path)?);
+pub(crate) fn checksum(file: Held) -> io::Result<String> {
+    let mut file = BufReader::with_capacity(64 << 10, file);
     let mut hash = Sha256::new();
     while let piece @ [_, ..] = file.fill_buf()? {
         hash.update(piece);

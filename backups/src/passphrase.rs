@@ -1,4 +1,6 @@
-//! Reads files that hold a passphrase.
+//! Reads a passphrase from the text of a file or a variable.
+
+use secrecy::{ExposeSecret as _, SecretString};
 
 /// Maximum size of such a file, in bytes.
 pub const MAX_PASSPHRASE_LEN: usize = 4096;
@@ -12,4 +14,19 @@ pub fn passphrase_in(text: &str) -> Option<&str> {
         lines.retain(|line| !line.trim().is_empty());
     }
     lines.pop().filter(|_| lines.is_empty())
+}
+
+/// Returns the passphrase of a new backup. A variable with several lines is taken as it is.
+pub(crate) fn normalised(given: &SecretString) -> SecretString {
+    passphrase_in(given.expose_secret()).map_or_else(|| given.clone(), SecretString::from)
+}
+
+/// Returns the passphrases that a backup may have been made with. Earlier versions kept the line end
+/// of a variable, and the byte order mark of a file.
+pub(crate) fn spellings(given: &SecretString) -> Vec<SecretString> {
+    let line = normalised(given);
+    let line = line.expose_secret();
+    let ends = ["", "\n", "\r", "\r\n"].map(|end| format!("{line}{end}").into());
+    let others = [format!("\u{feff}{line}").into(), given.clone()];
+    ends.into_iter().chain(others).collect()
 }

@@ -9,34 +9,44 @@ use std::thread::JoinHandle;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use localfile::private::{PRIVATE, create_private_dirs, temp_file_beside};
-use product::backup::store::{BackupStore, BackupWriter, Backups, Details, Part, SavedBackup};
+use product::archive::stored_backup::{Details, Origin, Part, SWARM_EXPIRES, UNPROVED};
+use product::backup::store::{BackupStore, BackupWriter, Backups, SavedBackup};
 use secrecy::{ExposeSecret as _, SecretString};
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt as _;
 
-use crate::manifest::{Entry, FORMAT, Manifest, Origin, checksum, key_file, part_file};
-use crate::{listing, openpgp, sys};
+use crate::held::Held;
+use crate::manifest::{Entry, FORMAT, Manifest, checksum, file_name, key_file, part_file};
+use crate::{list, openpgp, passphrase, proof, sys, verification};
 
 /// Minimum free disk space for a backup, in bytes.
 const MIN_FREE_SPACE: u64 = 1 << 30;
+/// Maximum age of a backup that an upgrade relies on, in seconds.
+const MAX_FRESH_AGE: i64 = 3600;
 
-/// Opens the store of the cluster `name`. Without a passphrase, a key is generated. An empty
-/// `directory` means that there is no home directory.
+/// Opens the store of the cluster `name`. New backups go to the first of `directories`, which is
+/// empty if there is no home directory. Without a passphrase, a key is generated.
 pub fn open(
-    directory: PathBuf,
+    directories: &[PathBuf],
     name: &str,
-    passphrase: Option<SecretString>,
-    now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
+    given: Option<&SecretString>,
+    now: Timestamp,
 ) -> Backups {
+    let directory = directories.first().cloned().unwrap_or_default();
+    let (mut stored, fresh_since) = (list(directories), now.as_second() - MAX_FRESH_AGE);
+    for one in &mut stored {
+        if one.origin.created >= fresh_since && one.origin.current_name() == name {
+            one.damage = verification::damage(&one.file);
+        }
+    }
     Backups {
-        fresh: listing::fresh(&directory, name, now()),
+        stored: stored.into(),
+        fresh_since,
         obstacle: obstacle(&directory),
         store: Arc::new(DirectoryStore {
-            has_own_key: passphrase.is_none(),
-            passphrase: passphrase.unwrap_or_else(generate),
+            has_own_key: given.is_none(),
+            passphrase: given.map_or_else(generate, passphrase::normalised),
             directory,
-            name: name.to_owned(),
-            now,
             kept: Arc::default(),
         }),
     }
@@ -77,12 +87,9 @@ fn generate() -> SecretString {
 #[derive(Clone)]
 struct DirectoryStore {
     directory: PathBuf,
-    /// The `metadata.name` of the cluster.
-    name: String,
     passphrase: SecretString,
     /// Whether the passphrase was generated. If so, it is saved next to each backup.
     has_own_key: bool,
-    now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
     /// The backups of this run, oldest first.
     kept: Arc<Mutex<Vec<Manifest>>>,
 }
@@ -93,14 +100,8 @@ impl BackupStore for DirectoryStore {
         self.passphrase.clone()
     }
 
-    async fn open(&self, cluster: &str, version: &str) -> io::Result<Box<dyn BackupWriter>> {
+    async fn open(&self, origin: Origin) -> io::Result<Box<dyn BackupWriter>> {
         create_private_dirs(&self.directory).map_err(io::Error::other)?;
-        let origin = Origin {
-            name: self.name.clone(),
-            cluster: cluster.to_owned(),
-            version: version.to_owned(),
-            created: (self.now)().as_second(),
-        };
         let mut manifest = Manifest {
             format: FORMAT,
             origin,
@@ -121,7 +122,7 @@ impl BackupStore for DirectoryStore {
 
     fn kept(&self) -> Vec<SavedBackup> {
         let all = self.manifests();
-        all.iter().map(|one| self.saved(one, Part::Mke)).collect()
+        all.iter().map(|one| self.saved(one)).collect()
     }
 }
 
@@ -131,18 +132,16 @@ impl DirectoryStore {
     }
 
     fn path(&self, manifest: &Manifest) -> PathBuf {
-        self.directory.join(manifest.origin.file_name())
+        self.directory.join(file_name(&manifest.origin))
     }
 
-    fn saved(&self, manifest: &Manifest, part: Part) -> SavedBackup {
+    fn saved(&self, manifest: &Manifest) -> SavedBackup {
         let backup = self.path(manifest);
         SavedBackup {
-            version: manifest.origin.version.clone(),
-            file: part_file(&backup, part).display().to_string(),
             key_file: self
                 .has_own_key
                 .then(|| key_file(&backup).display().to_string()),
-            parts: manifest.parts.keys().copied().collect(),
+            backup: manifest.clone().describe(&backup),
         }
     }
 
@@ -227,18 +226,20 @@ struct Pending {
 }
 
 impl Pending {
-    /// Gives the file its name, and then adds it to the manifest.
+    /// Proves the file, gives it its name, and then adds it to the manifest.
     fn place(self) -> io::Result<SavedBackup> {
         let Self {
             store,
             mut manifest,
             part,
-            details,
+            mut details,
             temporary,
         } = self;
         let backup = store.path(&manifest);
         temporary.as_file().sync_all()?;
-        let sha256 = checksum(temporary.path())?;
+        let written = Held::open(temporary.path())?;
+        let sha256 = checksum(written.clone())?;
+        details.extend(prove(&written, &store.passphrase)?);
         let is_new = manifest.parts.is_empty();
         if is_new && store.has_own_key {
             // Write the key first, because the backup is useless without it.
@@ -251,12 +252,24 @@ impl Pending {
         };
         manifest.parts.insert(part, Entry { sha256, details });
         manifest.write(&backup)?;
-        let saved = store.saved(&manifest, part);
+        let saved = store.saved(&manifest);
         let mut kept = store.manifests();
         kept.retain(|other| store.path(other) != backup);
         kept.push(manifest);
         Ok(saved)
     }
+}
+
+/// Returns the detail that the proof of a new file adds to the manifest, if any.
+fn prove(file: &Held, passphrase: &SecretString) -> io::Result<Option<(String, String)>> {
+    let proved = match proof::is_encrypted(file)? {
+        true => proof::prove(file, Some(passphrase)).map_err(|flaw| flaw.to_string()),
+        false => Err("it is not encrypted in a known format".to_owned()),
+    };
+    Ok(match proved {
+        Ok(expires) => expires.map(|at| (SWARM_EXPIRES.to_owned(), at.to_string())),
+        Err(reason) => Some((UNPROVED.to_owned(), reason)),
+    })
 }
 
 fn write_key(path: &Path, key: &SecretString) -> io::Result<()> {
@@ -277,14 +290,12 @@ mod tests {
         for has_own_key in [false, true] {
             let store = DirectoryStore {
                 directory: directory.path().to_owned(),
-                name: "toy".to_owned(),
                 passphrase: generate(),
                 has_own_key,
-                now: Arc::new(Timestamp::default),
                 kept: Arc::default(),
             };
-            let writer = store.open("swarm", "3.8.8").await.unwrap();
-            files.push(PathBuf::from(writer.keep().await.unwrap().file));
+            let writer = store.open(Origin::default()).await.unwrap();
+            files.push(PathBuf::from(writer.keep().await.unwrap().backup.file));
         }
 
         assert!(files[0] < files[1], "{files:?}");

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use rustix::fs::{Access, access, statvfs};
@@ -19,4 +20,9 @@ pub(crate) fn free_space(directory: &Path) -> Option<u64> {
 
 pub(crate) fn pipe_as_file(pipe: io::PipeWriter) -> File {
     OwnedFd::from(pipe).into()
+}
+
+/// Reads at a position, without moving that of the file.
+pub(crate) fn read_at(file: &File, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+    file.read_at(buffer, position)
 }

@@ -1,17 +1,19 @@
-//! Verifies a stored backup, and opens its parts.
+//! Verifies a stored backup, and holds its parts open.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use product::archive::stored_backup::{Details, Part, SWARM_EXPIRES, UNPROVED};
 use product::backup::check::BackupCheck;
-use product::backup::store::{BackupSource, Details, Part, VerifiedBackup};
-use secrecy::{ExposeSecret as _, SecretString};
+use product::backup::store::{BackupSource, VerifiedBackup};
+use secrecy::SecretString;
 
-use crate::manifest::{Manifest, Origin, checksum, manifest_file, part_file, require_regular};
-use crate::openpgp;
+use crate::held::Held;
+use crate::manifest::{Manifest, checksum, main_file, manifest_file, origin_of_file, part_file};
+use crate::proof::{self, Flaw, Stream};
+use crate::{openpgp, passphrase};
 
 /// A file of a backup is damaged, or cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -26,76 +28,136 @@ pub struct Checked {
     /// The file of MKE.
     pub backup: PathBuf,
     manifest: Option<Manifest>,
+    files: BTreeMap<Part, File>,
+}
+
+struct File {
+    held: Held,
+    is_encrypted: bool,
 }
 
 impl Checked {
-    /// Checks the checksums. `backup` is the file of MKE or the manifest.
-    pub fn of(mut backup: PathBuf) -> Result<Self, Unusable> {
-        if backup.extension().is_some_and(|end| end == "json") {
-            backup.set_extension("");
+    /// Opens the files, and checks the checksums. `path` is any file of the backup.
+    pub fn of(path: &Path) -> Result<Self, Unusable> {
+        let backup = main_file(path);
+        let mke = File::open(&backup)?;
+        let manifest = Manifest::read(&backup);
+        let manifest = manifest.map_err(|error| unusable(&manifest_file(&backup), error))?;
+        let mut files = BTreeMap::from([(Part::Mke, mke)]);
+        for (part, entry) in manifest.iter().flat_map(|manifest| &manifest.parts) {
+            let path = part_file(&backup, *part);
+            if *part != Part::Mke {
+                files.insert(*part, File::open(&path)?);
+            }
+            let found = checksum(files[part].held.clone());
+            if found.map_err(|error| unusable(&path, error))? != entry.sha256 {
+                return Err(damaged(&path, "its checksum differs from the manifest"));
+            }
         }
-        let manifest = check_files(&backup).map_err(|(file, source)| unusable(&file, source))?;
-        Ok(Self { backup, manifest })
+        Ok(Self {
+            backup,
+            manifest,
+            files,
+        })
     }
 
-    /// Decrypts every part to its end. Returns `None` if the passphrase is wrong.
-    pub fn verify(self, passphrase: SecretString) -> Result<Option<VerifiedBackup>, Unusable> {
-        let Self { backup, manifest } = self;
-        let mut candidates = vec![passphrase];
-        let (origin, parts): (_, BTreeMap<Part, Details>) = if let Some(manifest) = manifest {
-            let parts = manifest.parts.into_iter();
-            let parts = parts.map(|(part, entry)| (part, entry.details));
-            (Some(manifest.origin), parts.collect())
-        } else {
-            // Versions without manifests took the byte order mark of a file as part of the passphrase.
-            candidates.push(format!("\u{feff}{}", candidates[0].expose_secret()).into());
-            (
-                Origin::of_file(&backup),
+    pub fn needs_passphrase(&self) -> bool {
+        self.files.values().any(|file| file.is_encrypted)
+    }
+
+    /// Reads every part to its end. Returns `None` if the passphrase is wrong or missing.
+    pub fn verify(self, given: Option<&SecretString>) -> Result<Option<VerifiedBackup>, Unusable> {
+        let spellings = given.map(passphrase::spellings).unwrap_or_default();
+        let encrypted = self.files.values().find(|file| file.is_encrypted);
+        let passphrase = encrypted.and_then(|file| {
+            let fits = |one: &SecretString| !openpgp::is_wrong_passphrase(file.held.clone(), one);
+            spellings.into_iter().find(fits)
+        });
+        if encrypted.is_some() && passphrase.is_none() {
+            return Ok(None);
+        }
+        let Self {
+            backup,
+            manifest,
+            files,
+        } = self;
+        let described = manifest.map(|manifest| manifest.describe(&backup));
+        let (origin, mut parts) = match described {
+            Some(described) => (Some(described.origin), described.parts),
+            None => (
+                origin_of_file(&backup),
                 [(Part::Mke, Details::new())].into(),
-            )
+            ),
         };
-        let file = backup.display().to_string();
-        let names: Vec<Part> = parts.keys().copied().collect();
-        let source = unlock(&backup, &names, candidates)?;
-        Ok(source.map(|source| VerifiedBackup {
-            file,
-            name: origin.as_ref().map(|origin| origin.name.clone()),
-            cluster: origin.as_ref().map(|origin| origin.cluster.clone()),
+        let (mut unproved, mut is_opaque) = (BTreeMap::new(), false);
+        for (part, details) in &mut parts {
+            let (file, path) = (&files[part], part_file(&backup, *part));
+            // The checksum shows that such a file is what the vendor's tool has written.
+            let is_known = details.contains_key(UNPROVED);
+            let passphrase = passphrase.as_ref().filter(|_| file.is_encrypted);
+            match proof::prove(&file.held, passphrase) {
+                Ok(expires) => {
+                    details.extend(expires.map(|at| (SWARM_EXPIRES.to_owned(), at.to_string())));
+                }
+                Err(flaw @ (Flaw::Damaged(_) | Flaw::WrongPassphrase)) if !is_known => {
+                    return Err(damaged(&path, &flaw.to_string()));
+                }
+                Err(flaw) if !is_known && !file.is_encrypted => {
+                    let what = format!("`{}` is not a backup", path.display());
+                    let source = io::Error::other(format!("it is not encrypted, and {flaw}"));
+                    return Err(Unusable { what, source });
+                }
+                Err(flaw) => {
+                    is_opaque |= *part == Part::Mke && !matches!(flaw, Flaw::NoArchive(_));
+                    unproved.insert(*part, flaw.to_string());
+                }
+            }
+        }
+        let is_unlisted =
+            |part: &Part| !parts.contains_key(part) && part_file(&backup, *part).exists();
+        Ok(Some(VerifiedBackup {
+            file: backup.display().to_string(),
             version: origin.as_ref().map(|origin| origin.version.clone()),
-            created: origin.map(|origin| origin.created),
+            origin,
+            unlisted_parts: [Part::Msr, Part::Swarm]
+                .into_iter()
+                .filter(is_unlisted)
+                .collect(),
             parts,
-            source: Arc::new(source),
+            unproved,
+            source: Arc::new(Files {
+                files,
+                passphrase,
+                is_opaque,
+            }),
         }))
     }
 }
 
-/// Makes the checks that need no passphrase, and returns the manifest. An error names the file.
-pub(crate) fn check_files(backup: &Path) -> Result<Option<Manifest>, (PathBuf, io::Error)> {
-    check_message(backup).map_err(|error| (backup.to_owned(), error))?;
-    let manifest = Manifest::read(backup).map_err(|error| (manifest_file(backup), error))?;
-    for (part, entry) in manifest.iter().flat_map(|manifest| &manifest.parts) {
-        let file = part_file(backup, *part);
-        match require_regular(&file).and_then(|()| checksum(&file)) {
-            Ok(found) if found == entry.sha256 => {}
-            Ok(_) => return Err((file, damaged("its checksum differs from the manifest"))),
-            Err(error) => return Err((file, error)),
+/// Makes the checks that need no passphrase, and returns what is wrong.
+pub fn damage(backup: &str) -> Option<String> {
+    let Unusable { source, .. } = Checked::of(Path::new(backup)).err()?;
+    Some(source.to_string())
+}
+
+impl File {
+    /// Opens a file. If it is encrypted, makes the same checks that apply to an incoming backup.
+    fn open(path: &Path) -> Result<Self, Unusable> {
+        let cannot_read = |error| unusable(path, error);
+        let held = Held::open(path).map_err(cannot_read)?;
+        let is_encrypted = proof::is_encrypted(&held).map_err(cannot_read)?;
+        let mut check = BackupCheck::default();
+        let mut checked = held.clone().take(if is_encrypted { u64::MAX } else { 1 });
+        io::copy(&mut checked, &mut check).map_err(cannot_read)?;
+        match check.problem() {
+            Some(problem) => Err(damaged(path, problem)),
+            None => Ok(Self { held, is_encrypted }),
         }
     }
-    Ok(manifest)
 }
 
-/// Makes the same checks that apply to an incoming backup.
-fn check_message(path: &Path) -> io::Result<()> {
-    require_regular(path)?;
-    let mut check = BackupCheck::default();
-    io::copy(&mut File::open(path)?, &mut check)?;
-    check
-        .problem()
-        .map_or(Ok(()), |problem| Err(damaged(problem)))
-}
-
-fn damaged(problem: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, problem)
+fn damaged(file: &Path, problem: &str) -> Unusable {
+    unusable(file, io::Error::new(io::ErrorKind::InvalidData, problem))
 }
 
 fn unusable(file: &Path, source: io::Error) -> Unusable {
@@ -106,46 +168,27 @@ fn unusable(file: &Path, source: io::Error) -> Unusable {
     Unusable { what, source }
 }
 
-/// Decrypts all parts with the first passphrase that opens them. Returns `None` if none does.
-fn unlock(
-    backup: &Path,
-    parts: &[Part],
-    candidates: Vec<SecretString>,
-) -> Result<Option<Files>, Unusable> {
-    let mut result = Ok(None);
-    for passphrase in candidates {
-        let files = Files {
-            backup: backup.to_owned(),
-            passphrase,
-        };
-        // The file has passed its checks, so only the passphrase can keep it from opening.
-        if files.read(Part::Mke).is_err() {
-            continue;
-        }
-        let decrypt = |part: &Part| {
-            let read = files
-                .read(*part)
-                .and_then(|mut plain| io::copy(&mut plain, &mut io::sink()));
-            read.map(drop)
-                .map_err(|error| unusable(&part_file(backup, *part), damaged(&error.to_string())))
-        };
-        match parts.iter().try_for_each(decrypt) {
-            Ok(()) => return Ok(Some(files)),
-            Err(error) => result = Err(error),
-        }
-    }
-    result
-}
-
-/// The files of a backup, with their passphrase.
+/// The open files of a backup, with their passphrase.
 struct Files {
-    backup: PathBuf,
-    passphrase: SecretString,
+    files: BTreeMap<Part, File>,
+    passphrase: Option<SecretString>,
+    /// Whether our reader cannot decrypt the part `Mke`.
+    is_opaque: bool,
 }
 
 impl BackupSource for Files {
-    fn read(&self, part: Part) -> io::Result<Box<dyn Read + Send>> {
-        let file = File::open(part_file(&self.backup, part))?;
-        openpgp::decrypt(file, &self.passphrase)
+    fn read(&self, part: Part) -> io::Result<Stream> {
+        let file = self.files.get(&part).ok_or(io::ErrorKind::NotFound)?;
+        let held = file.held.clone();
+        match self.passphrase.as_ref().filter(|_| file.is_encrypted) {
+            Some(_) if part == Part::Mke && self.is_opaque => Ok(Box::new(held)),
+            Some(passphrase) => openpgp::decrypt(held, passphrase),
+            // An operator may have compressed the vendor's archive.
+            None => proof::unzip(held),
+        }
+    }
+
+    fn vendor_passphrase(&self) -> Option<SecretString> {
+        self.passphrase.clone().filter(|_| self.is_opaque)
     }
 }

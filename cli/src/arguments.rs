@@ -39,7 +39,9 @@ mod validate;
 use clap::{ColorChoice, Parser, Subcommand};
 
 pub(crate) use self::apply::{ApplyArguments, ChangeOptions, PlanArguments};
-pub(crate) use self::backup::{BackupArguments, BackupCommand, BackupOptions, StoredOptions};
+pub(crate) use self::backup::{
+    BackupArguments, BackupCommand, BackupOptions, SourceOptions, StoredOptions,
+};
 pub(crate) use self::bundle::BundleArguments;
 pub(crate) use self::check::{CheckCommand, CheckPortsArguments, CheckSshArguments};
 pub(crate) use self::client_config::ClientConfigArguments;

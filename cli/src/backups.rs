@@ -1,19 +1,22 @@
 //! Connects the crate `backups` with flags, prompts and messages.
 
 mod finder;
+mod keep;
 mod passphrase;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use backups::{Checked, Fate, Listed, Unusable};
+use backups::{Checked, Unusable};
 use config::Config;
-use product::backup::store::{Backups, SavedBackup, VerifiedBackup};
-use product::commands::backup::need_for_old_backups;
+use product::archive::stored_backup::{Part, StoredBackup};
+use product::backup::store::{Backups, VerifiedBackup};
+use product::catalogue::Catalogue;
 use product::run::Hosts;
 
 pub(crate) use self::finder::finder;
-use crate::arguments::BackupOptions;
+pub(crate) use self::keep::{preview_prune, prune};
+use crate::arguments::{BackupOptions, SourceOptions};
 use crate::error::CliError;
 use crate::signals::interruptible;
 use crate::world::World;
@@ -38,18 +41,23 @@ pub(crate) async fn prepare(
     if !world.policy.stores_results && options.backup_dir.is_none() {
         return Ok(Backups {
             store: Arc::new(backups::NullStore),
-            fresh: Vec::new(),
+            stored: Arc::default(),
+            fresh_since: 0,
             obstacle: None,
         });
     }
-    let directory = directory(world, config, options);
+    let directories = directories(world, config, options);
     let mut given = passphrase::given(world, options).await?;
     if given.is_none() && prompt == Prompt::Allowed {
-        let question = "Passphrase for the backup (empty: generate a key): ";
-        given = passphrase::ask(world, question).await?;
+        given = passphrase::ask_for_new(world).await?;
     }
-    let now = Arc::clone(&world.now);
-    Ok(backups::open(directory, &config.name, given, now))
+    let now = (world.now)();
+    Ok(backups::open(
+        &directories,
+        &config.name,
+        given.as_ref(),
+        now,
+    ))
 }
 
 /// Returns the backup directory. The path is empty if neither `--backup-dir` nor a home is set.
@@ -60,6 +68,20 @@ pub(crate) fn directory(world: &World, config: &Config, options: &BackupOptions)
         Some(path) => world.current_dir.join(path),
         None => world.home.as_ref().map(of_home).unwrap_or_default(),
     }
+}
+
+/// Returns the backup directory first. Without `--backup-dir`, those of all other names follow,
+/// because the cluster may have had one of them.
+fn directories(world: &World, config: &Config, options: &BackupOptions) -> Vec<PathBuf> {
+    let own = directory(world, config, options);
+    let clusters = own
+        .ancestors()
+        .nth(2)
+        .filter(|_| options.backup_dir.is_none());
+    let entries = clusters.into_iter().flat_map(std::fs::read_dir).flatten();
+    let others = entries.flatten().map(|entry| entry.path().join("backups"));
+    let others = Vec::from_iter(others.filter(|other| *other != own));
+    [vec![own], others].concat()
 }
 
 /// Returns whether `file` is only a name, and the current directory has no such file.
@@ -74,18 +96,21 @@ pub(crate) fn locate(
     options: &BackupOptions,
     file: &Path,
 ) -> PathBuf {
-    match is_bare_name(world, file) {
-        true => directory(world, config, options).join(file),
-        false => file.to_owned(),
+    if !is_bare_name(world, file) {
+        return file.to_owned();
     }
+    let directories = directories(world, config, options);
+    let mut paths = directories.iter().map(|directory| directory.join(file));
+    let found = paths.find(|path| path.exists());
+    found.unwrap_or_else(|| directory(world, config, options).join(file))
 }
 
-/// Lists the backups with the name of this cluster, newest first.
-pub(crate) fn list(world: &World, config: &Config, options: &BackupOptions) -> Vec<Listed> {
-    backups::list(&directory(world, config, options), &config.name)
+/// Lists the backups of all clusters, newest first.
+pub(crate) fn list(world: &World, config: &Config, options: &BackupOptions) -> Vec<StoredBackup> {
+    backups::list(&directories(world, config, options))
 }
 
-/// Checks and decrypts a backup. `path` is the file of MKE or the manifest.
+/// Checks and reads a backup, and holds it open. `path` is any of its files.
 pub(crate) async fn verify(
     world: &mut World,
     path: &Path,
@@ -93,58 +118,86 @@ pub(crate) async fn verify(
 ) -> Result<VerifiedBackup, CliError> {
     let local = |Unusable { what, source }| CliError::Local { what, source };
     let path = world.current_dir.join(path);
-    let checked = interruptible(world, move || Checked::of(path).map_err(local)).await??;
-    let (passphrase, place) = passphrase::find(world, &checked.backup, options).await?;
-    let file = checked.backup.display();
+    let checked = interruptible(world, move || Checked::of(&path).map_err(local)).await??;
+    let (passphrase, place) = match checked.needs_passphrase() {
+        true => Some(passphrase::find(world, &checked.backup, options).await?),
+        false => None,
+    }
+    .unzip();
+    let (file, place) = (checked.backup.display(), place.unwrap_or_default());
     let wrong = format!("the passphrase {place} does not open the backup `{file}`");
     let hint = "pass the passphrase or the key of this backup with `--passphrase-file`";
-    let opened = interruptible(world, move || checked.verify(passphrase).map_err(local)).await??;
+    let verify = move || checked.verify(passphrase.as_ref()).map_err(local);
+    let opened = interruptible(world, verify).await??;
     opened.ok_or_else(|| CliError::Prepare(wrong).hint(hint))
 }
 
-/// Removes the backups of a swarm that are older than the `count` newest. Failures are warnings,
-/// because the new backup is complete.
-pub(crate) fn prune(world: &mut World, hosts: &Hosts, new: &SavedBackup, count: usize) {
-    for old in removable(world, hosts, backups::after_backup(hosts, new, count)) {
-        let shown = old.display();
-        match backups::remove(&old) {
-            Ok(()) => world.inform(&format!("Removed the backup `{shown}`")),
-            Err(error) => world.say(&format!(
-                "warning: cannot remove the backup `{shown}`: {error}"
-            )),
+/// Returns the error for the first of `parts` that launchpad cannot read as an archive.
+pub(crate) fn unproved(backup: &VerifiedBackup, parts: &[Part]) -> Option<CliError> {
+    let (part, reason) = parts
+        .iter()
+        .find_map(|it| backup.unproved.get_key_value(it))?;
+    let file = &backup.file;
+    let message = format!("the part {part} of the backup `{file}` is unproved: {reason}");
+    Some(CliError::Prepare(message).hint(
+        "use another backup. Only if `gpg --decrypt FILE | tar --list` shows its content, restore it with \
+         `--allow-unproved`",
+    ))
+}
+
+/// Returns the error for parts that lie beside a backup without a manifest.
+pub(crate) fn unlisted_parts(backup: &VerifiedBackup) -> Option<CliError> {
+    let parts = Vec::from_iter(backup.unlisted_parts.iter().map(Part::to_string));
+    (!parts.is_empty()).then(|| {
+        let (file, parts) = (&backup.file, parts.join(", "));
+        CliError::Prepare(format!(
+            "the manifest `{file}.json` is missing or incomplete, so only MKE can be restored, and not: {parts}"
+        ))
+        .hint("copy the manifest together with the other files of the backup")
+    })
+}
+
+/// Opens the backup whose `parts` a run restores.
+pub(crate) async fn open_source(
+    world: &mut World,
+    (config, options): (&Config, &BackupOptions),
+    file: &Path,
+    (source, parts): (&SourceOptions, &[Part]),
+) -> Result<VerifiedBackup, CliError> {
+    let file = locate(world, config, options, file);
+    let mut backup = verify(world, &file, options).await?;
+    match unproved(&backup, parts) {
+        Some(error) if !source.allow_unproved => return Err(error),
+        Some(error) => world.say(&format!("warning: {error}")),
+        None => {}
+    }
+    if let Some(error) = unlisted_parts(&backup) {
+        world.say(&error.text_as("warning"));
+    }
+    if let Some(stated) = &source.mke_version {
+        let recorded = backup.version.get_or_insert_with(|| stated.to_string());
+        if recorded != stated.as_str() {
+            return Err(CliError::Usage(format!(
+                "the backup is of MKE {recorded}, and `--mke-version` is {stated}"
+            )));
         }
     }
+    Ok(backup)
 }
 
-/// Names the backups that [`prune`] would remove after a complete backup.
-pub(crate) fn preview_prune(
-    world: &mut World,
-    hosts: &Hosts,
-    options: &BackupOptions,
-    with_swarm: bool,
-    count: usize,
-) {
-    let all = list(world, &hosts.run.config, options);
-    let older = backups::before_backup(hosts, &all, (world.now)().as_second(), with_swarm, count);
-    for old in removable(world, hosts, older) {
-        world.inform(&format!("Would remove the backup `{}`", old.display()));
+/// Records the configured name in the cluster's backups, so that they are found without a swarm.
+pub(crate) fn record_rename(world: &mut World, hosts: &Hosts, options: &BackupOptions) {
+    let config = &hosts.run.config;
+    let stored = list(world, config, options);
+    let catalogue = Catalogue::new(hosts, &stored);
+    for StoredBackup { file, origin, .. } in &stored {
+        if catalogue.is_own(origin)
+            && origin.current_name() != config.name
+            && let Err(error) = backups::record_rename(Path::new(file), &config.name)
+        {
+            world.say(&format!(
+                "warning: cannot record the new name in the manifest of `{file}`: {error}"
+            ));
+        }
     }
-}
-
-/// Returns the backups to remove, and says why the others are kept.
-fn removable(world: &mut World, hosts: &Hosts, older: Vec<(PathBuf, Fate)>) -> Vec<PathBuf> {
-    if let Some(reason) = need_for_old_backups(hosts) {
-        world.say(&format!("warning: `--keep` removes nothing: {reason}"));
-        return Vec::new();
-    }
-    let removable = older.into_iter().filter_map(|(path, fate)| {
-        let reason = match fate {
-            Fate::Remove => return Some(path),
-            Fate::KeepForMsr => "because the new backup lacks MSR",
-            Fate::KeepForSwarm => "the newest backup that includes the swarm",
-        };
-        world.inform(&format!("Kept `{}`, {reason}", path.display()));
-        None
-    });
-    removable.collect()
 }

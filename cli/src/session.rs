@@ -164,6 +164,10 @@ pub(crate) async fn run_with_prompts(
         reports_newer_engines: request.mode == Mode::Plan,
         debug,
         stores_backups: request.backups.is_some(),
+        stored_backups: request
+            .backups
+            .map(|it| Arc::clone(&it.stored))
+            .unwrap_or_default(),
         logins,
         compatibility: config::World::compatibility(world).clone(),
         ..request.inputs.clone()
@@ -246,7 +250,7 @@ pub(crate) async fn run_with_prompts(
         report,
         mode: request.mode,
         allowed_unreachable: options.allow_unreachable,
-        backups: kept.map(|backup| backup.file).collect(),
+        backups: kept.map(|saved| saved.backup.file).collect(),
         run,
         style,
         summary: finished,
@@ -343,13 +347,8 @@ fn save_generated_password(world: &mut World, run: &Run) {
 
 /// Prints the paths of the saved backups and their key files.
 fn print_backups(world: &mut World, backups: &Backups) {
-    for SavedBackup {
-        version,
-        file,
-        key_file,
-        ..
-    } in backups.store.kept()
-    {
+    for SavedBackup { backup, key_file } in backups.store.kept() {
+        let (version, file) = (backup.origin.version, backup.file);
         world.inform(&format!("The backup of MKE {version} is in `{file}`"));
         if let Some(key_file) = key_file {
             world.say(&format!(

@@ -31,8 +31,12 @@ mod apply;
 mod backup;
 #[path = "commands/backup_files.rs"]
 mod backup_files;
+#[path = "commands/backup_proof.rs"]
+mod backup_proof;
 #[path = "commands/bundle.rs"]
 mod bundle;
+#[path = "commands/catalogue.rs"]
+mod catalogue;
 #[path = "commands/check.rs"]
 mod check;
 #[path = "commands/cleanups.rs"]
@@ -276,6 +280,8 @@ struct Given {
     home: Option<tempfile::TempDir>,
     /// The reply to every prompt. `None` means that there is no terminal.
     answer: Option<&'static str>,
+    /// A terminal with other replies than `answer`.
+    ask: Option<Arc<dyn Ask>>,
     /// Environment variables in addition to the admin password.
     environment: BTreeMap<String, String>,
     /// The boot id of the machine that runs launchpad.
@@ -341,6 +347,9 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     let asked = Capture::default();
     if let Some(answer) = given.answer {
         world.ask = Arc::new(FixedReply(answer, asked.clone()));
+    }
+    if let Some(ask) = given.ask {
+        world.ask = ask;
     }
     let line = format!("launchpad {}", words.join(" "));
     let words = std::iter::once("launchpad").chain(words.iter().copied());

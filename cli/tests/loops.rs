@@ -6,6 +6,7 @@
 //! - `trial`: runs a command on three managers and a worker, and injects one fault. Rerunning the
 //!   command must converge to the result of a fault-free run.
 //! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
+//! - `disasters`: damages a cluster, and then does only what the hints of `status` say.
 //! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.
 //! - `hops`: injects one fault into `apply --multi-hop`. Every eleventh seed only.
@@ -29,8 +30,12 @@ mod changes;
 mod cluster;
 #[path = "loops/damage.rs"]
 mod damage;
+#[path = "loops/disasters.rs"]
+mod disasters;
 #[path = "loops/draft.rs"]
 mod draft;
+#[path = "loops/estate.rs"]
+mod estate;
 #[path = "loops/event.rs"]
 mod event;
 #[path = "loops/good.rs"]
@@ -83,6 +88,11 @@ fn whatever_happens_the_same_command_converges() {
 #[test]
 fn whatever_changes_the_invariants_hold() {
     run_trials(changes::run);
+}
+
+#[test]
+fn whatever_is_lost_the_hints_lead_home() {
+    run_trials(disasters::run);
 }
 
 #[test]

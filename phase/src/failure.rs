@@ -23,6 +23,9 @@ pub struct Failure {
     pub command: Option<FailedCommand>,
     /// A suggested next step for the user.
     pub hint: Option<String>,
+    /// A stable name of the problem, if its hint needs a person.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
     /// Whether the host was unreachable.
     pub unreachable: bool,
     /// Whether to exclude this host and continue, regardless of the exclusion budget.
@@ -54,6 +57,7 @@ impl Failure {
             phase: None,
             command: None,
             hint: None,
+            id: None,
             unreachable: false,
             excludes_host: false,
             stops_run: false,

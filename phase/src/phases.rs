@@ -68,6 +68,8 @@ pub struct Finding {
     /// A suggested fix.
     pub hint: Option<String>,
     pub severity: Severity,
+    /// A stable name for programs. Set if the hint needs a person, or is about a warning.
+    pub id: Option<&'static str>,
 }
 
 impl Finding {
@@ -75,6 +77,7 @@ impl Finding {
         Failure {
             host: self.host.map(|host| roster.name(host).to_owned()),
             hint: self.hint,
+            id: self.id.map(str::to_owned),
             ..Failure::new(self.message)
         }
     }
@@ -89,7 +92,14 @@ impl Finding {
             message: message.into(),
             hint: Some(hint.into()),
             severity: Severity::Error,
+            id: None,
         }
+    }
+
+    #[must_use]
+    pub fn with_id(mut self, id: &'static str) -> Self {
+        self.id = Some(id);
+        self
     }
 
     pub fn warning(

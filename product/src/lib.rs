@@ -9,9 +9,10 @@
 //! | module | contents |
 //! |---|---|
 //! | [`tool`] | the table of the vendor's installers |
-//! | [`archive`] | file formats: image archives and offline bundles |
+//! | [`archive`] | file formats: image archives, offline bundles, manifests of backups |
 //! | [`facts`] | the observed state of one host, and the parser of the discovery script |
 //! | [`run`] | the immutable context of a run, connections, and the run lock |
+//! | [`catalogue`] | whose backup this is, which one is used, and which may be removed |
 //! | [`discovery`] | reads the facts of hosts |
 //! | [`ports`] | tests the ports between hosts |
 //! | [`host`] | the operating system: checks, preparation, hooks, reboots, cleanup |
@@ -35,6 +36,7 @@
 
 pub mod archive;
 pub mod backup;
+pub mod catalogue;
 pub mod client_bundle;
 pub mod commands;
 pub mod discovery;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use clap::{Args, Subcommand};
+use config::Version;
 use secrecy::SecretString;
 
 use super::{ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting};
@@ -17,9 +18,23 @@ pub(crate) struct BackupOptions {
     /// Backup passphrase file [default: `$MKE_BACKUP_PASSPHRASE`, or a generated key]
     #[arg(long, value_name = "FILE")]
     pub(crate) passphrase_file: Option<PathBuf>,
-    /// The content of that file. It may be a pipe, which can be read only once.
+    /// The content of that file, or else the variable. The file may be a pipe, which can be read only once.
     #[arg(skip)]
-    pub(crate) passphrase: OnceLock<SecretString>,
+    pub(crate) passphrase: OnceLock<Option<SecretString>>,
+}
+
+/// What the operator states about the backup to restore.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct SourceOptions {
+    /// MKE release of a backup that the vendor's tool has made
+    #[arg(long, value_name = "VERSION", value_parser = Version::parse)]
+    pub(crate) mke_version: Option<Version>,
+    /// Restore the backup even if it is of another cluster
+    #[arg(long)]
+    pub(crate) allow_foreign: bool,
+    /// Restore the backup even if launchpad cannot read it as an archive
+    #[arg(long)]
+    pub(crate) allow_unproved: bool,
 }
 
 #[derive(Debug, Clone, Args)]
@@ -59,7 +74,7 @@ pub(crate) enum BackupCommand {
     /// List the backups of the cluster, newest first
     #[command(after_help = "Example: launchpad backup list -c prod.yaml")]
     List(StoredOptions),
-    /// Check that a backup is intact, and that the passphrase opens it
+    /// Check that a backup is intact, and read it as an archive
     #[command(after_help = "Example: launchpad backup verify --passphrase-file backup.key")]
     Verify {
         /// Path or name of a backup or its manifest [default: the newest backup of the cluster]

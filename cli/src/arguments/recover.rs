@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::{BackupOptions, ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions};
+use super::{
+    BackupOptions, ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions, SourceOptions,
+};
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RecoverArguments {
@@ -15,6 +17,11 @@ pub(crate) struct RecoverArguments {
     #[arg(long, required = true, value_delimiter = ',', value_name = "NODES",
         value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) lost: Vec<String>,
+    /// Backup to restore if MKE stays unhealthy [default: a new one of the survivor, or else the newest]
+    #[arg(long = "backup", value_name = "FILE")]
+    pub(crate) file: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) source: SourceOptions,
     #[command(flatten)]
     pub(crate) options: RecoveryOptions,
 }

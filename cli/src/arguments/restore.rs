@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::RecoveryOptions;
+use super::{RecoveryOptions, SourceOptions};
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RestoreArguments {
@@ -17,6 +17,14 @@ pub(crate) struct RestoreArguments {
     /// Also restore the metadata of MSR, after MKE; volumes with images are kept
     #[arg(long)]
     pub(crate) msr: bool,
+    /// Restore only the metadata of MSR, and leave MKE as it is
+    #[arg(long, conflicts_with_all = ["swarm", "msr"])]
+    pub(crate) only_msr: bool,
+    /// Skip the backup of the MKE and MSR that are replaced
+    #[arg(long)]
+    pub(crate) no_backup: bool,
+    #[command(flatten)]
+    pub(crate) source: SourceOptions,
     #[command(flatten)]
     pub(crate) options: RecoveryOptions,
 }

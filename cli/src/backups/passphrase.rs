@@ -21,14 +21,26 @@ pub(super) async fn given(
     options: &BackupOptions,
 ) -> Result<Option<SecretString>, CliError> {
     if let Some(known) = options.passphrase.get() {
-        return Ok(Some(known.clone()));
+        return Ok(known.clone());
     }
-    if let Some(path) = &options.passphrase_file {
-        let passphrase = read(world, path).await?;
-        return Ok(Some(options.passphrase.get_or_init(|| passphrase).clone()));
+    let given = match &options.passphrase_file {
+        Some(path) => Some(read(world, path).await?),
+        None => variable(world),
+    };
+    Ok(options.passphrase.get_or_init(|| given).clone())
+}
+
+/// Returns the variable with its line end, which backups of earlier versions may need.
+fn variable(world: &mut World) -> Option<SecretString> {
+    let text = SecretString::from(world.var(VARIABLE)?);
+    if text.expose_secret().trim_matches(['\r', '\n']).is_empty() {
+        world.say_with_hint(
+            &format!("warning: `{VARIABLE}` is empty, and is ignored"),
+            "set it: without a passphrase, a new backup gets a generated key that is stored beside it",
+        );
+        return None;
     }
-    let text = world.var(VARIABLE).filter(|text| !text.is_empty());
-    Ok(text.map(SecretString::from))
+    Some(text)
 }
 
 async fn read(world: &mut World, path: &Path) -> Result<SecretString, CliError> {
@@ -47,11 +59,22 @@ async fn read(world: &mut World, path: &Path) -> Result<SecretString, CliError> 
     Ok(SecretString::from(line))
 }
 
+/// Asks twice for the passphrase of a new backup, because a typo would lock it for good.
+pub(super) async fn ask_for_new(world: &mut World) -> Result<Option<SecretString>, CliError> {
+    let question = "Passphrase for the backup (empty: generate a key): ";
+    let Some(first) = ask(world, question).await? else {
+        return Ok(None);
+    };
+    match ask(world, "Repeat the passphrase: ").await? {
+        Some(second) if second.expose_secret() == first.expose_secret() => Ok(Some(first)),
+        _ => Err(CliError::Prepare(
+            "the two passphrases differ, so no backup was made".to_owned(),
+        )),
+    }
+}
+
 /// Asks on the terminal. Returns `None` if there is none, or if the answer is empty.
-pub(super) async fn ask(
-    world: &mut World,
-    question: &'static str,
-) -> Result<Option<SecretString>, CliError> {
+async fn ask(world: &mut World, question: &'static str) -> Result<Option<SecretString>, CliError> {
     let ask = Arc::clone(&world.ask);
     let answer = interruptible(world, move || ask.secret(question)).await?;
     let answer = answer.map_err(|source| CliError::Local {

@@ -7,7 +7,7 @@ use product::commands::supported::Purpose;
 use product::run::{ApplyJob, Job, RunInputs};
 
 use crate::arguments::{ApplyArguments, ChangeOptions, on};
-use crate::backups::{Prompt, prepare};
+use crate::backups::{Prompt, prepare, record_rename};
 use crate::commands::bundle;
 use crate::configuration;
 use crate::consent::ConfirmPolicy;
@@ -57,6 +57,9 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
             if let Some(warning) = reviewed.and_then(|saved| saved.omitted(&finished.report.plan)) {
                 let hint = "check that the configuration and the flags are those of the plan";
                 world.say_with_hint(&warning, hint);
+            }
+            if finished.run.apply_options().renames && world.policy.stores_results {
+                record_rename(world, &finished.report.hosts, &arguments.backup);
             }
             let config = &finished.run.config;
             world.inform(&format!("  MKE: {}", config.mke_url()));

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 
 use config::{Config, Host, Reads, Role};
 use phase::{Ending, HostId, Mode};
-use product::backup::store::Part;
+use product::archive::stored_backup::{Part, StoredBackup};
+use product::backup::store::SavedBackup;
 use product::commands::backup::backup;
 
 use crate::arguments::{BackupArguments, BackupCommand, OutputFormat};
@@ -54,17 +55,11 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
     if finished.report.ending == Ending::Planned {
         output::print_plan(world, &finished, &arguments.print)?;
         if let Some(count) = arguments.keep {
-            preview_prune(
-                world,
-                hosts,
-                &arguments.backup,
-                arguments.swarm,
-                count.into(),
-            );
+            preview_prune(world, hosts, arguments.swarm, count.into());
         }
     }
-    for kept in backups.store.kept() {
-        world.inform(&contents(&kept.parts, &finished.run.config));
+    for SavedBackup { backup: kept, .. } in backups.store.kept() {
+        world.inform(&contents(&kept, &finished.run.config));
         if arguments.print.output == OutputFormat::Table {
             world.print(&format!("{}\n", kept.file))?;
         }
@@ -87,7 +82,7 @@ pub(super) fn optional_hosts(
 }
 
 /// Says what a backup includes, and what it does not.
-fn contents(parts: &BTreeSet<Part>, config: &Config) -> String {
+fn contents(backup: &StoredBackup, config: &Config) -> String {
     let has_msr = config.hosts.iter().any(|host| host.role == Role::Msr);
     let all = [
         (Part::Mke, "MKE with its Kubernetes objects"),
@@ -96,7 +91,7 @@ fn contents(parts: &BTreeSet<Part>, config: &Config) -> String {
     ];
     let names = |is_included: bool| {
         let relevant = all.iter().filter(|(part, _)| has_msr || *part != Part::Msr);
-        let chosen = relevant.filter(|(part, _)| parts.contains(part) == is_included);
+        let chosen = relevant.filter(|(part, _)| backup.has(*part) == is_included);
         chosen.map(|(_, name)| *name).collect::<Vec<_>>()
     };
     let missing = [vec!["images", "volumes"], names(false)].concat();

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use config::{Reads, Suggest};
+use config::{Config, Reads, Suggest};
 use phase::{Effect, Ending, Mode};
-use product::commands::recover::{needs_restore, recover};
+use product::archive::stored_backup::Part;
+use product::backup::store::VerifiedBackup;
+use product::commands::recover::{Sources, needs_restore, recover};
 use product::run::Job;
 use product::run::lost::{has_rejoined, optional_hosts};
 
@@ -27,10 +29,18 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     request.inputs.optional = optional_hosts(&config, &lost);
     request.inputs.job = Job::Recover { lost };
     request.inputs.bundle = bundle::open(world, &config, options.bundle.as_deref()).await?;
+    let chosen = chosen_backup(world, &config, arguments).await?;
     let store = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
     request.backups = Some(&store);
     let finder = backups::finder(world, &config, &options.backup).await?;
-    let phases = |connecting, display| recover(connecting, store.clone(), finder(display));
+    let phases = |connecting, display| {
+        let sources = Sources {
+            chosen,
+            allows_foreign: arguments.source.allow_foreign,
+            finder: finder(display),
+        };
+        recover(connecting, store.clone(), sources)
+    };
     let finished = session::run_with_prompts(world, &request, config, phases).await?;
     let (hosts, config) = (&finished.report.hosts, &finished.run.config);
     match finished.report.ending {
@@ -42,8 +52,15 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
             }
         }
         Ending::Done => {
-            if finished.report.plan.has(Effect::RestoresMke) {
+            let mut plans = finished
+                .report
+                .earlier_plans
+                .iter()
+                .chain([&finished.report.plan]);
+            if plans.any(|plan| plan.has(Effect::RestoresMke)) {
                 restore::print_client_bundles(world, &hosts.run.config, true);
+            } else if arguments.file.is_some() {
+                world.inform("MKE needs no restore, so `--backup` was not used");
             }
             let replace = match has_rejoined(hosts, &arguments.lost) {
                 true => "",
@@ -58,6 +75,24 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
         _ => {}
     }
     outcome::conclude(world, &finished, &options.print)
+}
+
+/// Opens the file of `--backup`, so that a bad one is refused before any change.
+async fn chosen_backup(
+    world: &mut World,
+    config: &Config,
+    arguments: &RecoverArguments,
+) -> Result<Option<VerifiedBackup>, CliError> {
+    let Some(file) = &arguments.file else {
+        return Ok(None);
+    };
+    let (place, source) = ((config, &arguments.options.backup), &arguments.source);
+    let backup = backups::open_source(world, place, file, (source, &[Part::Mke])).await?;
+    if backup.version.is_none() {
+        let message = "the MKE release of the backup is unknown".to_owned();
+        return Err(CliError::Usage(message).hint("state it with `--mke-version`"));
+    }
+    Ok(Some(backup))
 }
 
 /// Returns the request of a command that always needs confirmation.

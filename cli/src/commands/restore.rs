@@ -1,10 +1,11 @@
-//! `launchpad restore`: replaces MKE with a backup, in the same swarm or on new hosts.
+//! `launchpad restore`: replaces MKE or MSR with a backup, in the same swarm or on new hosts.
 
 use config::{Config, Reads, Suggest};
 use phase::{Ending, Known};
+use product::archive::stored_backup::Part;
 use product::commands::restore::restore;
 use product::commands::supported::Purpose;
-use product::run::Job;
+use product::run::{Job, RestoreJob};
 
 use crate::arguments::RestoreArguments;
 use crate::backups::{self, Prompt};
@@ -20,33 +21,41 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
     let options = &arguments.options;
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
     let mut request = recover::request(world, "restore", options)?;
-    request.inputs.job = Job::Restore {
+    let job = RestoreJob {
         swarm: arguments.swarm,
-        msr: arguments.msr,
+        mke: !arguments.only_msr,
+        msr: arguments.msr || arguments.only_msr,
+        allows_foreign: arguments.source.allow_foreign,
+        skips_backup: arguments.no_backup,
     };
-    let file = backups::locate(world, &config, &options.backup, &arguments.file);
-    let backup = backups::verify(world, &file, &options.backup).await?;
-    let current = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
+    let parts = [
+        (Part::Mke, job.mke),
+        (Part::Msr, job.msr),
+        (Part::Swarm, job.swarm),
+    ];
+    let parts = Vec::from_iter(
+        parts
+            .into_iter()
+            .filter_map(|(part, is_set)| is_set.then_some(part)),
+    );
+    let (place, source) = ((&config, &options.backup), (&arguments.source, &parts[..]));
+    let backup = backups::open_source(world, place, &arguments.file, source).await?;
+    let store = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
     request.purpose = Some(Purpose::Install);
-    request.backups = Some(&current);
+    request.backups = Some(&store);
+    request.inputs.job = Job::Restore(job);
     request.inputs.bundle = bundle::open(world, &config, options.bundle.as_deref()).await?;
-    let phases = |connecting| {
-        restore(
-            connecting,
-            backup.clone(),
-            Some(current.clone()),
-            &request.inputs.job,
-        )
-    };
+    let current = (!job.skips_backup).then(|| store.clone());
+    let phases = |connecting| restore(connecting, backup.clone(), current, job);
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &options.print)?,
-        Ending::Done | Ending::Partial => {
+        Ending::Done | Ending::Partial if job.mke => {
             let swarm = finished.report.hosts.cluster.swarm_id.as_ref();
-            let is_same_swarm = swarm.and_then(Known::get) == backup.cluster.as_ref();
+            let is_same_swarm = swarm.and_then(Known::get) == backup.swarm();
             print_client_bundles(world, &finished.run.config, is_same_swarm);
         }
-        Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
+        _ => {}
     }
     outcome::conclude(world, &finished, &options.print)
 }

@@ -46,6 +46,7 @@ fn every_kind_of_suggestion_parses_and_keeps_its_values() {
     let on_cluster = [
         Apply,
         Backup,
+        BackUpSwarm,
         Bundle,
         CheckPorts,
         CheckSsh { host },
@@ -68,11 +69,11 @@ fn every_kind_of_suggestion_parses_and_keeps_its_values() {
         Reset,
         Restore {
             backup: odd,
-            msr: true,
+            options: &["--msr"],
         },
         Restore {
             backup: "a b",
-            msr: false,
+            options: &[],
         },
         Roll {
             only: &[host],

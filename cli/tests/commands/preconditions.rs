@@ -189,3 +189,24 @@ async fn a_failed_start_does_not_revert_to_a_file_with_another_data_root() {
     site.on("m1", "grep /var/lib/docker /etc/docker/daemon.json")
         .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_that_the_engine_cannot_validate_blocks_only_its_own_host() {
+    let mut site = Site::bare(&["m1", "m2", "m3"], &[]);
+    (site.channel, site.mke) = ("stable-20.10", "3.6.11");
+    site.fleet
+        .add_engine_repository(config::REPO_URL, site.channel);
+    site.expect("apply", 0).await;
+    settle().await;
+    let edit = write_settings(r#"{"log-driver": "no-such-driver"}"#);
+    for host in ["m2", "m3"] {
+        site.on(host, &edit).await;
+    }
+    settle().await;
+
+    site.expect_refusal("roll --yes --reboot", "cannot validate `log-driver`")
+        .await;
+    let backup = site.expect("backup --swarm --yes", 0).await;
+
+    assert_has(&backup.stderr, "m1: stop the engine");
+}

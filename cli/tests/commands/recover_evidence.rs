@@ -56,7 +56,7 @@ async fn refuses_if_a_worker_reaches_managers_that_reject_the_login() {
 async fn one_host_must_be_able_to_probe() {
     let site = three_managers().await;
     lose_majority(&site).await;
-    let remove_bash = "rm -f /bin/bash /usr/bin/bash";
+    let remove_bash = "sed -i s,/bin/bash,/bin/sh, /etc/passwd; rm -f /bin/bash /usr/bin/bash";
 
     site.on("m1", remove_bash).await;
     site.expect("recover --lost m2,m3 --dry-run", 3).await;

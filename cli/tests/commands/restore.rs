@@ -109,7 +109,7 @@ async fn refuses_wrong_backups_before_any_change() {
     let line = format!("{restore} --passphrase-file {}", wrong.display());
     site.expect_refusal(&line, "passphrase").await;
     site.name = "other";
-    site.expect_refusal(&restore, "is of the cluster `toy`")
+    site.expect_refusal(&restore, "belong to the cluster `toy`")
         .await;
     site.name = "toy";
     site.hosts = [("m2", "")].into();

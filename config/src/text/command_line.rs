@@ -14,6 +14,7 @@ pub type KeptFlags = BTreeMap<String, Vec<String>>;
 pub enum Suggest<'a> {
     Apply,
     Backup,
+    BackUpSwarm,
     /// With a placeholder for the host to download on.
     Bundle,
     CheckPorts,
@@ -54,7 +55,7 @@ pub enum Suggest<'a> {
     Reset,
     Restore {
         backup: &'a str,
-        msr: bool,
+        options: &'a [&'a str],
     },
     Roll {
         only: &'a [&'a str],
@@ -87,11 +88,15 @@ impl Suggest<'_> {
         match self {
             Self::Apply => ("apply", vec![]),
             Self::Backup => ("backup", vec![]),
+            Self::BackUpSwarm => ("backup", owned(&["--swarm"])),
             Self::Bundle => ("bundle", option("from", "HOST")),
             Self::CheckPorts => ("check ports", vec![]),
             Self::CheckSsh { host } => ("check ssh", owned(&["-t", host])),
             Self::DescribeMke => ("describe", owned(&["mke"])),
             Self::DescribeMsr => ("describe", owned(&["msr"])),
+            Self::Exec { host, .. } if host.contains(',') => {
+                ("exec", owned(&["-t", host, "--all", "--sudo"]))
+            }
             Self::Exec { host, .. } => ("exec", owned(&["-t", host, "--sudo"])),
             Self::Explain { code } => ("explain", owned(code.as_slice())),
             Self::FleetDown { directory } => ("fleet down", option("directory", directory)),
@@ -108,9 +113,9 @@ impl Suggest<'_> {
             Self::Rehearse { .. } => ("rehearse", vec![]),
             Self::Rename => ("apply", owned(&["--rename"])),
             Self::Reset => ("reset", vec![]),
-            Self::Restore { backup, msr } => {
+            Self::Restore { backup, options } => {
                 let backup = (!backup.starts_with('-')).then_some(backup);
-                let words = backup.into_iter().chain(msr.then_some("--msr"));
+                let words = backup.into_iter().chain(options.iter().copied());
                 ("restore", words.map(str::to_owned).collect())
             }
             Self::Roll { only, .. } => ("roll", option("only", &only.join(","))),

@@ -94,7 +94,7 @@ async fn after_failed_force(scene: &mut Scene, survivor: &Host, config: &str) ->
     let refusal = Refusal {
         when: "after a failed `--force-new-cluster`",
         within: WITHIN,
-        says: &["has not loaded it", "systemctl restart docker"],
+        says: &["the state of a swarm manager", "systemctl restart docker"],
         never_says: &["swarm leave", "not in the swarm"],
     };
     refused(scene, &["status", "-c", config], &refusal).await?;

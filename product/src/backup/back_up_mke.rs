@@ -5,32 +5,27 @@ use std::fmt;
 use async_trait::async_trait;
 use config::Suggest;
 use phase::{
-    Check, Context, Disruption, Effect, Failure, Finding, HostId, Known, Phase, Plan, Scope, Step,
+    Check, Context, Disruption, Effect, Failure, Finding, HostId, Phase, Plan, Scope, Step,
     StepKind,
 };
 use serde::Serialize;
 
+use crate::archive::stored_backup::{MSR_VERSION, Part, Reason, StoredBackup, UNPROVED};
 use crate::backup::image;
-use crate::backup::store::{Backups, ExistingBackup};
+use crate::backup::origin::origin;
+use crate::backup::store::Backups;
 use crate::backup::stream::take;
-use crate::mke::restore_marker::{RESTORED_FROM, is_marked};
+use crate::catalogue::Catalogue;
+use crate::catalogue::lineage::RESTORED_FROM;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::majority::stale_copy;
 
 #[derive(Clone)]
 pub struct BackUpMke {
-    pub reason: BackupReason,
+    /// For an upgrade, an existing fresh backup is sufficient.
+    pub reason: Reason,
     /// `None` with `--no-backup`.
     pub backups: Option<Backups>,
-}
-
-/// The reason for a backup.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BackupReason {
-    /// The user ran `launchpad backup`.
-    Request,
-    /// MKE or MSR will be upgraded. An existing fresh backup is sufficient.
-    Upgrade,
 }
 
 #[derive(Debug, Serialize)]
@@ -45,12 +40,6 @@ impl fmt::Display for BackUp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "back up MKE {} to this machine", self.version)
     }
-}
-
-/// Returns the swarm id, which distinguishes clusters with the same name.
-fn id_of(cluster: &Cluster) -> &str {
-    let id = cluster.swarm_id.as_ref().and_then(Known::get);
-    id.map_or("unknown", String::as_str)
 }
 
 /// Returns the installed release of MKE if MKE or MSR will be upgraded. The users and teams of MSR
@@ -68,76 +57,107 @@ fn manager(hosts: &Hosts) -> Option<HostId> {
     Some(*other.unwrap_or(&leader))
 }
 
-/// Returns the fresh backup files whose names match this cluster and the release being upgraded.
-fn candidates<'a>(
-    backups: &'a Backups,
-    run: &'a Run,
-    cluster: &'a Cluster,
-) -> impl Iterator<Item = &'a ExistingBackup> {
-    let version = before_upgrade(run, cluster);
-    backups.fresh.iter().filter(move |found| {
-        found.cluster == id_of(cluster) && Some(found.version.as_str()) == version
-    })
+/// Returns the fresh backups of the release being upgraded, each with what speaks against it.
+fn candidates<'a>(backups: &Backups, hosts: &'a Hosts) -> Vec<(&'a StoredBackup, Option<&'a str>)> {
+    let (catalogue, version) = (
+        Catalogue::of(hosts),
+        before_upgrade(&hosts.run, &hosts.cluster),
+    );
+    let fresh = catalogue.current().filter(|found| {
+        found.origin.created >= backups.fresh_since && Some(&*found.origin.version) == version
+    });
+    let problem = |found: &'a StoredBackup| match catalogue.is_from_future(found) {
+        true => Some("the time in its name is in the future"),
+        false => found.damage.as_deref(),
+    };
+    fresh.map(|found| (found, problem(found))).collect()
 }
 
 /// Returns the existing backup that an upgrade relies on.
-fn usable<'a>(
-    backups: &'a Backups,
-    run: &'a Run,
-    cluster: &'a Cluster,
-) -> Option<&'a ExistingBackup> {
-    // After a restore, the newest backup may be that of the MKE which the restore has replaced.
-    if is_marked(cluster, RESTORED_FROM) {
+fn usable<'a>(backups: &Backups, hosts: &'a Hosts) -> Option<&'a StoredBackup> {
+    let cluster = &hosts.cluster;
+    // The manifests of earlier versions do not show which state a restore has replaced.
+    if cluster.is_marked(RESTORED_FROM) {
         return None;
     }
     // A backup from before an upgrade of MSR does not match the registry that runs now.
-    let has_current_msr = |found: &ExistingBackup| match &found.msr_version {
-        Some(saved) => cluster.steady_msr.as_ref().is_none_or(|now| now == saved),
+    let has_current_msr = |found: &StoredBackup| match found.detail(Part::Msr, MSR_VERSION) {
+        Some(saved) => {
+            cluster.steady_msr.as_ref().is_none_or(|now| now == saved)
+                && Catalogue::of(hosts).has_current_msr(found)
+        }
         None => cluster.outdated_msr.is_none(),
     };
-    candidates(backups, run, cluster)
-        .find(|found| found.problem.is_none() && has_current_msr(found))
+    let mut all = candidates(backups, hosts).into_iter();
+    let found = all.find(|(found, problem)| problem.is_none() && has_current_msr(found));
+    found.map(|(found, _)| found)
 }
 
 /// Reports the existing backup that an upgrade relies on or, if there is none, the ignored files.
-fn existing(backups: &Backups, run: &Run, cluster: &Cluster) -> Vec<Finding> {
-    if let Some(ExistingBackup { file, .. }) = usable(backups, run, cluster) {
-        let message = format!("the upgrade relies on the backup `{file}`, and makes no new one");
-        let backup = run.config.command_line(Suggest::Backup);
+fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
+    if let Some(found) = usable(backups, hosts) {
+        let file = &found.file;
+        let unproved = found.unproved().map_or("", |_| "unproved ");
+        let message =
+            format!("the upgrade relies on the {unproved}backup `{file}`, and makes no new one");
+        let backup = hosts.run.config.command_line(Suggest::Backup);
         let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
         return vec![Finding::warning(None, message, hint)];
     }
-    let ignored =
-        candidates(backups, run, cluster).filter_map(|ExistingBackup { file, problem, .. }| {
-            let message = format!("the backup `{file}` is ignored: {}", problem.as_ref()?);
-            let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
-            Some(Finding::warning(None, message, hint))
-        });
+    let all = candidates(backups, hosts).into_iter();
+    let ignored = all.filter_map(|(StoredBackup { file, .. }, problem)| {
+        let message = format!("the backup `{file}` is ignored: {}", problem?);
+        let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
+        Some(Finding::warning(None, message, hint))
+    });
     ignored.collect()
 }
 
+/// Warns if launchpad could not read the part that it has just stored.
+pub(crate) fn warn_if_unproved(cx: &Context<MkeDomain>, backup: &StoredBackup, part: Part) {
+    if let Some(reason) = backup.detail(part, UNPROVED) {
+        let message = format!("the backup of {part} is kept, but unproved: {reason}");
+        let hint = "check that `gpg --decrypt FILE | tar --list` reads it. A restore needs `--allow-unproved`";
+        cx.warn(None, message, Some(hint));
+    }
+}
+
+/// Explains that a restore stops because the backup of a working `product` has failed.
+pub(crate) fn unwaived(failure: Failure, product: &str) -> Failure {
+    let advice = failure.hint.as_deref().unwrap_or("run again");
+    let hint = format!(
+        "{product} may work, so it is left as it is: {advice}. To replace it without a backup, run the same \
+         command with `--no-backup`"
+    );
+    failure.hint(hint)
+}
+
 impl BackUpMke {
+    /// Returns the release to back up, unless an existing backup turns out to be sufficient.
+    pub(crate) fn wanted<'a>(&self, run: &Run, cluster: &'a Cluster) -> Option<&'a str> {
+        self.backups.as_ref()?;
+        match self.reason {
+            Reason::Upgrade => before_upgrade(run, cluster),
+            Reason::Requested | Reason::Replaced | Reason::Salvaged => cluster.mke_version(),
+        }
+    }
+
     /// Returns the release to back up and the destination, if a backup is needed.
-    pub(crate) fn due<'a>(
-        &'a self,
-        run: &'a Run,
-        cluster: &'a Cluster,
-    ) -> Option<(&'a str, &'a Backups)> {
-        let backups = self.backups.as_ref()?;
-        let version = match self.reason {
-            BackupReason::Request => cluster.mke_version()?,
-            BackupReason::Upgrade if usable(backups, run, cluster).is_some() => return None,
-            BackupReason::Upgrade => before_upgrade(run, cluster)?,
-        };
-        Some((version, backups))
+    pub(crate) fn due<'a>(&'a self, hosts: &'a Hosts) -> Option<(&'a str, &'a Backups)> {
+        let (version, backups) = (
+            self.wanted(&hosts.run, &hosts.cluster)?,
+            self.backups.as_ref()?,
+        );
+        let is_covered = self.reason == Reason::Upgrade && usable(backups, hosts).is_some();
+        (!is_covered).then_some((version, backups))
     }
 
     /// Reports that a backup is needed, but cannot be stored.
     pub(crate) fn obstacle(&self, hosts: &Hosts) -> Option<Finding> {
-        let (_, backups) = self.due(&hosts.run, &hosts.cluster)?;
+        let (_, backups) = self.due(hosts)?;
         let or_skip = match self.reason {
-            BackupReason::Request => "",
-            BackupReason::Upgrade => ", or pass `--no-backup`",
+            Reason::Upgrade => ", or pass `--no-backup`",
+            Reason::Requested | Reason::Replaced | Reason::Salvaged => "",
         };
         let hint = format!("name another directory with `--backup-dir`{or_skip}");
         Some(Finding::error(None, backups.obstacle.as_ref()?, hint))
@@ -155,10 +175,10 @@ impl BackUpMke {
         let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
         let (manager, image) = image::provide(cx, hosts, chosen, version).await?;
         let selinux = hosts[manager].facts.system.selinux_enforcing;
-        let store = &*backups.store;
-        let cluster = id_of(&hosts.cluster).to_owned();
-        let kept = take(cx, manager, &image, (&cluster, version), selinux, store).await?;
-        cx.progress(chosen, format!("the backup is in `{}`", kept.file));
+        let origin = origin(hosts, version, self.reason);
+        let kept = take(cx, manager, &image, origin, selinux, &*backups.store).await?;
+        cx.progress(chosen, format!("the backup is in `{}`", kept.backup.file));
+        warn_if_unproved(cx, &kept.backup, Part::Mke);
         Ok(())
     }
 }
@@ -176,7 +196,7 @@ impl Phase<MkeDomain> for BackUpMke {
     }
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        Scope::Together(match self.due(run, cluster) {
+        Scope::Together(match self.wanted(run, cluster) {
             Some(_) => run.managers(),
             None => Vec::new(),
         })
@@ -184,7 +204,7 @@ impl Phase<MkeDomain> for BackUpMke {
 
     fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
         let (run, cluster) = (&hosts.run, &hosts.cluster);
-        let due = self.due(run, cluster);
+        let due = self.due(hosts);
         let (Some((version, _)), Some(manager)) = (due, manager(hosts)) else {
             return Plan::skip("no backup is needed");
         };
@@ -193,11 +213,11 @@ impl Phase<MkeDomain> for BackUpMke {
             image: format!("{}/ucp:{version}", run.config.mke.image_repo),
         };
         let why = match self.reason {
-            BackupReason::Request => "you asked for it",
-            BackupReason::Upgrade if cluster.outdated_mke(run).is_none() => {
+            Reason::Requested | Reason::Replaced | Reason::Salvaged => "you asked for it",
+            Reason::Upgrade if cluster.outdated_mke(run).is_none() => {
                 "MSR will be upgraded, and there is no fresh backup"
             }
-            BackupReason::Upgrade => "MKE will be upgraded, and there is no fresh backup",
+            Reason::Upgrade => "MKE will be upgraded, and there is no fresh backup",
         };
         let step = Step::new(manager, change, why, Disruption::Live).doing([Effect::BacksUp]);
         step.for_cluster().of_kind(StepKind::Backup).into()
@@ -230,17 +250,17 @@ impl Check<MkeDomain> for BackUpMke {
         if let Some(obstacle) = self.obstacle(hosts) {
             return vec![obstacle];
         }
-        let due = self.due(&hosts.run, &hosts.cluster);
+        let due = self.due(hosts);
         match due {
-            None if self.reason == BackupReason::Request => vec![Finding::error(
+            None if self.reason == Reason::Requested => vec![Finding::error(
                 None,
                 "there is nothing to back up: MKE is not installed, or the swarm has no leader",
                 format!("see `{}`", hosts.run.config.command_line(Suggest::Status)),
             )],
-            Some(_) if self.reason == BackupReason::Request => Vec::from_iter(stale_copy(hosts)),
+            Some(_) if self.reason == Reason::Requested => Vec::from_iter(stale_copy(hosts)),
             Some(_) | None => match &self.backups {
                 Some(backups) => {
-                    let mut found = existing(backups, &hosts.run, &hosts.cluster);
+                    let mut found = existing(backups, hosts);
                     found.extend(due.and_then(|(version, _)| image::finding(hosts, version)));
                     found
                 }

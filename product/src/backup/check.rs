@@ -1,4 +1,4 @@
-//! Checks that a backup is a complete, encrypted OpenPGP message (RFC 4880), without decrypting it.
+//! Checks that an OpenPGP message (RFC 4880) is complete, without decrypting it.
 
 use std::io;
 
@@ -32,18 +32,22 @@ impl BackupCheck {
         self.packets.update(piece);
     }
 
-    /// Returns the reason why the data received so far is not a valid backup, if any.
+    /// Returns whether the data begins like a passphrase-encrypted message.
+    pub fn is_encrypted(&self) -> bool {
+        let first = self.first.first();
+        self.first.starts_with(BEGIN) || first.is_some_and(|tag| PASSPHRASE_PACKETS.contains(tag))
+    }
+
+    /// Returns the damage that the data received so far shows, if any. An unknown format shows none.
     pub fn problem(&self) -> Option<&'static str> {
-        let Some(first) = self.first.first() else {
+        if self.first.is_empty() {
             return Some("it is empty");
-        };
+        }
         let is_complete = if self.first.starts_with(BEGIN) {
             // Blocks that were never written read as zeros.
             !self.has_nul && self.last.trim_ascii_end().ends_with(END)
-        } else if PASSPHRASE_PACKETS.contains(first) {
-            self.packets.is_complete()
         } else {
-            return Some("it is not encrypted");
+            !self.is_encrypted() || self.packets.is_complete()
         };
         (!is_complete).then_some("it is incomplete")
     }
@@ -145,7 +149,7 @@ mod tests {
         assert_eq!(problem(&message), None);
         assert_eq!(problem(&message[..1000]), Some("it is incomplete"));
         assert_eq!(problem(&with_hole), Some("it is incomplete"));
-        assert_eq!(problem(b"./ucp-kv/data"), Some("it is not encrypted"));
+        assert_eq!(problem(b"./ucp-kv/data"), None);
         assert_eq!(problem(b""), Some("it is empty"));
     }
 

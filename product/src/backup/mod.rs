@@ -4,6 +4,7 @@
 pub mod back_up_mke;
 pub mod check;
 mod image;
+pub mod origin;
 pub mod store;
 pub(crate) mod stream;
-pub(crate) mod swarm;
+pub mod swarm;

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use phase::{Context, Failure, HostId};
 use rig::command::{Command, Effect};
 
+use crate::archive::stored_backup::Origin;
 use crate::backup::check::BackupCheck;
 use crate::backup::store::{BackupStore, BackupWriter, SavedBackup};
 use crate::run::MkeDomain;
@@ -21,11 +22,11 @@ pub(crate) async fn take(
     cx: &Context<MkeDomain>,
     host: HostId,
     image: &str,
-    (cluster, version): (&str, &str),
+    origin: Origin,
     selinux: bool,
     store: &dyn BackupStore,
 ) -> Result<SavedBackup, Failure> {
-    let draft = store.open(cluster, version).await.map_err(cannot_write)?;
+    let draft = store.open(origin).await.map_err(cannot_write)?;
     // The tool needs access to the engine's socket, which SELinux would deny.
     let option = if selinux {
         "--security-opt=label=disable"

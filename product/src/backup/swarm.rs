@@ -8,12 +8,16 @@ use std::time::Duration;
 use async_trait::async_trait;
 use phase::{Cleanup, Context, Disruption, Failure, HostId, Known, Phase, Plan, Scope, Step};
 use rig::command::{Command, Effect};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use serde::Serialize;
 
-use crate::backup::store::{BackupWriter, Backups, Details, Part};
+use crate::archive::stored_backup::{Details, Part, SWARM_ADDRESS, SWARM_ENGINE};
+use crate::backup::back_up_mke::warn_if_unproved;
+use crate::backup::store::{BackupWriter, Backups};
 use crate::backup::stream::cannot_write;
 use crate::engine::restart::{start, wait_until_ready};
-use crate::facts::Facts;
+use crate::facts::{Certificate, Facts, UnitState};
 use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health;
@@ -21,11 +25,6 @@ use crate::swarm::majority::former_managers;
 
 const BACK_UP: &str = include_str!("scripts/back_up_swarm.sh");
 const FAILED: &str = "cannot back up the swarm";
-
-/// The key of the manager's address in the details of the part. A restore needs the same address.
-pub(crate) const ADDRESS: &str = "address";
-/// The key of the engine version in the details of the part. A restore needs the same version.
-pub(crate) const ENGINE: &str = "engine";
 
 pub(crate) struct BackUpSwarm(pub(crate) Backups);
 
@@ -58,7 +57,11 @@ impl Phase<MkeDomain> for BackUpSwarm {
         let former = former_managers(hosts);
         let members = hosts.facts();
         let members = members.filter(|(id, facts)| !facts.nodes.is_empty() && !former.contains(id));
-        let chosen = members.min_by_key(|(_, facts)| facts.restart_order());
+        let chosen = members.min_by_key(|(_, facts)| {
+            let engine = &facts.engine;
+            let may_not_return = engine.has_edited_settings || engine.unit == UnitState::Masked;
+            (may_not_return, facts.restart_order())
+        });
         let steps = chosen.map(|(id, _)| {
             let step = Step::new(id, CopyState, "you asked for it", Disruption::Restart);
             step.on_failure(Cleanup::Restore("start the engine"))
@@ -102,7 +105,8 @@ impl Phase<MkeDomain> for BackUpSwarm {
             let command = ended.as_failed("back up the swarm".to_owned());
             return Err(Failure::new(FAILED).command(command));
         }
-        part.keep().await.map_err(cannot_write)?;
+        let kept = part.keep().await.map_err(cannot_write)?;
+        warn_if_unproved(cx, &kept.backup, Part::Swarm);
         wait_until_ready(cx, id, &*facts.platform()?, true).await?;
         health::gate(cx, id, hosts).await
     }
@@ -118,14 +122,20 @@ impl Phase<MkeDomain> for BackUpSwarm {
     }
 }
 
+/// Returns when a certificate in PEM format expires, in Unix seconds.
+pub fn certificate_expiry(pem: &[u8]) -> Option<i64> {
+    let certificate = Certificate::read(&CertificateDer::from_pem_slice(pem).ok()?)?;
+    certificate.expires().as_secs().try_into().ok()
+}
+
 fn details(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Details {
     let engine = facts.engine_version().unwrap_or_default();
     Details::from([
         (
-            ADDRESS.to_owned(),
+            SWARM_ADDRESS.to_owned(),
             cx.run.advertise_address(id, facts).clone(),
         ),
-        (ENGINE.to_owned(), engine.to_owned()),
+        (SWARM_ENGINE.to_owned(), engine.to_owned()),
     ])
 }
 

@@ -3,7 +3,8 @@
 use config::Role;
 use phase::{Check, Manager, Repair};
 
-use crate::backup::back_up_mke::{BackUpMke, BackupReason};
+use crate::archive::stored_backup::Reason;
+use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::Backups;
 use crate::commands::lists::{self, List};
 use crate::commands::validate_facts::ValidateFacts;
@@ -34,7 +35,7 @@ use crate::swarm::prune;
 
 pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDomain> {
     let back_up = BackUpMke {
-        reason: BackupReason::Upgrade,
+        reason: Reason::Upgrade,
         backups,
     };
     let checks: Vec<Box<dyn Check<MkeDomain>>> = vec![

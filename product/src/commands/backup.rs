@@ -2,7 +2,8 @@
 
 use phase::{AnyPhase, Manager};
 
-use crate::backup::back_up_mke::{BackUpMke, BackupReason};
+use crate::archive::stored_backup::{Reason, StoredBackup};
+use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::Backups;
 use crate::backup::swarm::BackUpSwarm;
 use crate::commands::lists::command;
@@ -16,7 +17,7 @@ use crate::run::{Hosts, MkeDomain};
 pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Manager<MkeDomain> {
     let swarm = BackUpSwarm(backups.clone());
     let back_up = BackUpMke {
-        reason: BackupReason::Request,
+        reason: Reason::Requested,
         backups: Some(backups),
     };
     let mut list: Vec<Box<dyn AnyPhase<MkeDomain>>> = vec![
@@ -33,8 +34,13 @@ pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Man
     }
 }
 
-/// Returns why the cluster may need one of its older backups, which must then not be removed.
-pub fn need_for_old_backups(hosts: &Hosts) -> Option<String> {
+/// Returns why none of the backups that are older than `new` may be removed.
+pub fn need_for_old_backups(hosts: &Hosts, new: &StoredBackup) -> Option<String> {
     let unfinished = restore_marker::finding(hosts).map(|finding| finding.message);
-    unfinished.or_else(|| is_unhealthy(hosts).then(|| "MKE is not healthy".to_owned()))
+    unfinished
+        .or_else(|| is_unhealthy(hosts).then(|| "MKE is not healthy".to_owned()))
+        .or_else(|| {
+            new.unproved()
+                .map(|_| "the new backup is unproved".to_owned())
+        })
 }

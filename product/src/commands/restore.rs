@@ -2,7 +2,8 @@
 
 use phase::{FirstPlan, Manager, Repair};
 
-use crate::backup::back_up_mke::{BackUpMke, BackupReason};
+use crate::archive::stored_backup::Reason;
+use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::{Backups, VerifiedBackup};
 use crate::commands::lists::{self, List};
 use crate::commands::validate_hosts::ValidateHosts;
@@ -25,17 +26,17 @@ use crate::restore::validate_msr_login::ValidateMsrLogin;
 use crate::restore::validate_msr_restore::ValidateMsrRestore;
 use crate::restore::validate_restore::{ValidateRestore, restores_swarm};
 use crate::run::connect::Connecting;
-use crate::run::{Hosts, Job, MkeDomain};
+use crate::run::{Hosts, MkeDomain, RestoreJob};
 
-/// Restores `backup`. If `backups` is given, first tries to store a backup of the current MKE there.
+/// Restores `backup`. If `backups` is given, first stores a backup of what is replaced there.
 pub fn restore(
     connecting: Connecting,
     backup: VerifiedBackup,
     backups: Option<Backups>,
-    job: &Job,
+    job: RestoreJob,
 ) -> Manager<MkeDomain> {
-    let with_msr = matches!(job, Job::Restore { msr: true, .. });
-    let back_up = BackUpCurrentMke::new(backups.clone());
+    let with_msr = job.msr;
+    let back_up = BackUpCurrentMke::new(backups.clone(), Reason::Replaced);
     let mut list: List = vec![Box::new(RunHooks(HookStage::BeforeApply))];
     list.extend(lists::engines());
     list.extend(lists::restarts());
@@ -46,18 +47,22 @@ pub fn restore(
         Box::new(RemoveNodes::Lost),
         Box::new(WaitForWorkers),
         Box::new(back_up.clone()),
-        Box::new(RemoveMke(backup.clone())),
-        Box::new(InstallMkeCertificates),
-        Box::new(RestoreMke(backup.clone())),
     ]);
+    if job.mke {
+        list.extend::<List>(vec![
+            Box::new(RemoveMke(backup.clone())),
+            Box::new(InstallMkeCertificates),
+            Box::new(RestoreMke(backup.clone())),
+        ]);
+    }
     list.extend(lists::joins());
     if with_msr {
         list.extend(restore_msr(&backup, backups));
     }
-    list.extend(lists::finish(match job {
+    list.extend(lists::finish(match job.swarm {
         // The restored swarm has the nodes of the old hosts.
-        Job::Restore { swarm: true, .. } => vec![Box::new(RemoveNodes::All)],
-        _ => Vec::new(),
+        true => vec![Box::new(RemoveNodes::All)],
+        false => Vec::new(),
     }));
     // A restore does not need the old replicas to respond.
     let msr = InspectMsr {
@@ -85,7 +90,7 @@ pub fn restore(
 
 /// The vendor's tools for MSR need a healthy MKE, even for a backup.
 fn restore_msr(backup: &VerifiedBackup, backups: Option<Backups>) -> List {
-    let reason = BackupReason::Request;
+    let reason = Reason::Replaced;
     vec![
         Box::new(ValidateMsrLogin),
         Box::new(BackUpMsr(BackUpMke { reason, backups })),

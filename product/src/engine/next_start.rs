@@ -59,15 +59,33 @@ fn failed_start(run: &Run, facts: &Facts, text: Option<&str>) -> Option<Hazard> 
         ));
     }
     let path = facts.paths().daemon_json;
+    let Some(defect) = defect(run, facts, text?) else {
+        return untested_edit(facts, text?);
+    };
     Some(Hazard::new(
-        format!(
-            "the engine would not start again: {path} {}",
-            defect(run, facts, text?)?
-        ),
+        format!("the engine would not start again: {path} {defect}"),
         format!(
             "correct {path} on the host, or `mcrConfig` if it has the setting. Do not delete the file: \
              without a `data-root` that it may set, the engine does not find its data"
         ),
+    ))
+}
+
+/// Returns a hazard if a running engine would start with a manual edit that only a start can test.
+fn untested_edit(facts: &Facts, text: &str) -> Option<Hazard> {
+    let is_current = facts.files.texts.daemon_json.as_deref() == Some(text);
+    if !(is_current && facts.engine.has_edited_settings && cannot_validate(facts)) {
+        return None;
+    }
+    let settings = parse(Some(text)).ok()?.into_iter().collect();
+    let (key, _) = config::settings_to_validate(&settings).pop_first()?;
+    let path = facts.paths().daemon_json;
+    Some(Hazard::new(
+        format!(
+            "the engine may not start again: {path} was edited after its start, and it cannot validate `{key}`"
+        ),
+        "move the setting to `mcrConfig`, where it is tested on one host first, or restart the engine \
+         by hand and check that it starts",
     ))
 }
 

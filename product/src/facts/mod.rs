@@ -186,6 +186,11 @@ impl Facts {
         self.swarm.has_unloaded_state || self.swarm.state == SwarmState::Locked
     }
 
+    /// Returns whether the host is a node, or could turn out to be one once its engine works.
+    pub(crate) fn may_have_swarm(&self) -> bool {
+        self.has_swarm_state() || self.is_unresponsive() || !self.has_root()
+    }
+
     /// Returns whether the engine responds.
     pub fn engine_runs(&self) -> bool {
         self.engine.state == EngineState::Running

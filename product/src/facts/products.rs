@@ -14,6 +14,9 @@ pub struct MkeOnHost {
     /// The version that the manager agent service deploys. Only set on managers.
     #[serde(skip)]
     pub deployed_version: Option<String>,
+    /// The id of that service.
+    #[serde(skip)]
+    pub agent_service: Option<String>,
     /// The number of running MKE agents. Two agents run during the handover between versions.
     #[serde(skip)]
     pub agents: usize,

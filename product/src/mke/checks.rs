@@ -5,6 +5,7 @@ use std::time::Duration;
 use config::{Hop, Suggest, Version};
 use phase::{Finding, HostId};
 
+use crate::catalogue::Catalogue;
 use crate::engine::{configure_mcr, versions};
 use crate::facts::{EngineState, Facts};
 use crate::installer::operation::{Found, Operation};
@@ -30,8 +31,9 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
              an unhealthy cluster",
             format!(
                 "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
-                 stopped. Only if this is a failed first install, run `{}`: it destroys the cluster, with \
-                 the swarm, MKE's data and MSR's images",
+                 stopped. If it has worked before, {}. Only if this is a failed first install, run `{}`: it \
+                 destroys the cluster, with the swarm, MKE's data and MSR's images",
+                Catalogue::of(hosts).way_back(),
                 run.config.command_line(Suggest::Reset)
             ),
         )],
@@ -74,13 +76,16 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
 /// Returns a message and a hint if a cluster without MKE had it before. Its name is recorded only
 /// after an install.
 pub(crate) fn removal(hosts: &Hosts) -> Option<(&'static str, String)> {
-    (!cluster_name::recorded(&hosts.cluster).is_empty()).then(|| {
-        let hint = format!(
-            "to keep its users, settings and Kubernetes objects, `restore` a backup instead: `{}` shows them",
-            hosts.run.config.command_line(Suggest::ListBackups)
-        );
-        ("MKE was removed from this cluster, and `apply` installs an empty one", hint)
-    })
+    let catalogue = Catalogue::of(hosts);
+    let message = if !cluster_name::recorded(&hosts.cluster).is_empty() {
+        "MKE was removed from this cluster, and `apply` installs an empty one"
+    } else {
+        catalogue.best().or_else(|| catalogue.before_install())?;
+        "there are backups of a cluster with this name, and `apply` installs an empty MKE"
+    };
+    let way_back = catalogue.way_back();
+    let hint = format!("to keep its users, settings and Kubernetes objects, {way_back}");
+    Some((message, hint))
 }
 
 /// Returns whether this run might repair a manager whose engine fails to start, either by changing

@@ -24,6 +24,7 @@ use crate::mke::api::ca::cluster_ca;
 use crate::mke::installer_config;
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::lineage_label;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -238,6 +239,7 @@ impl Phase<MkeDomain> for InstallMke {
             return keep(cx, step, &operation, hosts).await;
         }
         if hosts[step.host].notes.mke_install == Attempt::NotStarted {
+            lineage_label::record_install(cx, hosts, |it| it.after_mke_install()).await?;
             if step.change.earlier_attempt == Some(Earlier::Remove) {
                 inventory::remove(cx, step.host, Product::Mke, is_left_by_installer).await?;
                 hosts[step.host].facts.installers.remove(MKE.container);

@@ -7,7 +7,7 @@ use config::Suggest;
 use phase::{Context, Failure, Finding, HostId};
 
 use crate::facts::Facts;
-use crate::run::{Cluster, Hosts, MkeDomain};
+use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 
@@ -20,48 +20,30 @@ pub(crate) const RESTORING_MSR: &str = "com.mirantis.launchpad.restoring-msr";
 /// Like [`RESTORING_MSR`], but set from the start of the restore, while the old MSR is still intact.
 pub(crate) const MSR_PENDING: &str = "com.mirantis.launchpad.restoring-with-msr";
 
-/// The id of the swarm whose backup was last restored in this one.
-pub(crate) const RESTORED_FROM: &str = "com.mirantis.launchpad.restored-from";
-
 /// Set from the recovery of the swarm until MKE is healthy or restored. Only then may `recover`
 /// restore MKE.
 pub(crate) const RECOVERING: &str = "com.mirantis.launchpad.recovering";
 
-/// Returns the nodes on which a label has a value, each with that value.
-pub(crate) fn marked<'c>(
-    cluster: &'c Cluster,
-    label: &'c str,
-) -> impl Iterator<Item = (&'c str, &'c str)> {
-    cluster.nodes.iter().filter_map(move |(id, node)| {
-        let value = node.labels.get(label).filter(|value| !value.is_empty())?;
-        Some((id.as_str(), value.as_str()))
-    })
-}
-
-pub(crate) fn is_marked(cluster: &Cluster, label: &str) -> bool {
-    marked(cluster, label).next().is_some()
-}
-
 /// Returns whether this run repeats a restore that has begun to replace MSR.
 pub(crate) fn repeats_msr_restore(hosts: &Hosts) -> bool {
-    hosts.run.replaces_msr() && is_marked(&hosts.cluster, RESTORING_MSR)
+    hosts.run.replaces_msr() && hosts.cluster.is_marked(RESTORING_MSR)
 }
 
-/// Reports a restore that has not finished. The command for MSR restores MKE, too.
+/// Reports a restore that has not finished, with the command that repeats it.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    let kinds = [
-        (RESTORING_MSR, "MSR", true),
-        (MSR_PENDING, "MSR", true),
-        (RESTORING, "MKE", false),
+    let kinds: [(_, _, &[&str]); 3] = [
+        (MSR_PENDING, "MSR", &["--msr"]),
+        (RESTORING, "MKE", &[]),
+        (RESTORING_MSR, "MSR", &["--only-msr"]),
     ];
-    kinds.into_iter().find_map(|(label, product, msr)| {
-        let (node, file) = marked(&hosts.cluster, label).next()?;
-        let command = Suggest::Restore { backup: file, msr };
+    kinds.into_iter().find_map(|(label, product, options)| {
+        let (node, backup) = hosts.cluster.marked(label).next()?;
+        let command = Suggest::Restore { backup, options };
         Some(Finding::error(
             None,
-            format!("the restore of {product} from the backup `{file}` has not finished"),
+            format!("the restore of {product} from the backup `{backup}` has not finished"),
             format!(
-                "run `{}` again, with the same directory and passphrase. Only to give the restore up, run \
+                "run `{}` again, with the same directory, passphrase and options. Only to give the restore up, run \
                  `docker node update --label-rm {label} {node}` on a manager: `apply` then installs an empty {product} if there is none",
                 hosts.run.config.command_line(command)
             ),

@@ -16,6 +16,7 @@ use secrecy::SecretString;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::catalogue::Catalogue;
 use crate::discovery::{emit_versions, gather};
 use crate::facts::{Facts, InstallerContainer};
 use crate::installer;
@@ -402,13 +403,18 @@ async fn explain_failure(
     };
     let releases = releases(hosts, &seen);
     let message = format!("the upgrade to MKE {to} {outcome} ({releases})");
-    let hint = "correct the cause, then run the same command again";
+    let again = "correct the cause, then run the same command again";
+    let hint = failure.hint.as_deref().unwrap_or(again);
+    let hint = match Catalogue::of(hosts).before_upgrade() {
+        Some(undo) => format!("{hint}. To go back instead, run `{undo}`"),
+        None => hint.to_owned(),
+    };
     let mut causes = vec![failure.message];
     causes.extend(failure.causes);
     Failure {
         message,
         causes,
-        hint: failure.hint.or_else(|| Some(hint.to_owned())),
+        hint: Some(hint),
         ..failure
     }
 }

@@ -12,8 +12,11 @@ use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, St
 use serde::Serialize;
 
 use crate::archive::images::plain_name;
-use crate::backup::back_up_mke::BackUpMke;
-use crate::backup::store::{BackupWriter, Details, MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part};
+use crate::archive::stored_backup::{
+    Details, MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, Reason,
+};
+use crate::backup::back_up_mke::{BackUpMke, unwaived, warn_if_unproved};
+use crate::backup::store::BackupWriter;
 use crate::backup::stream::{IDLE_TIMEOUT, cannot_write};
 use crate::facts::Health;
 use crate::images::pull::pull_installer;
@@ -60,14 +63,14 @@ impl Phase<MkeDomain> for BackUpMsr {
     }
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        Scope::Together(match self.0.due(run, cluster) {
+        Scope::Together(match self.0.wanted(run, cluster) {
             Some(_) => msr::participants(run, cluster),
             None => Vec::new(),
         })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
-        if self.0.due(&hosts.run, &hosts.cluster).is_none() {
+        if self.0.due(hosts).is_none() {
             return Plan::skip("no backup is needed");
         }
         if repeats_msr_restore(hosts) {
@@ -102,7 +105,14 @@ impl Phase<MkeDomain> for BackUpMsr {
         step: &Step<&BackUp>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
+        let is_replaced = self.0.reason == Reason::Replaced;
+        // The step has chosen the healthiest replica.
+        let serves = hosts[step.host].facts.msr_health().is_healthy();
         match self.take(cx, step.host, step.change, hosts).await {
+            Err(failure) if is_replaced && (failure.stops_run || failure.unreachable) => {
+                Err(failure)
+            }
+            Err(failure) if is_replaced && serves => Err(unwaived(failure, "MSR").stopping_run()),
             Err(failure) if !cx.stop.is_stopping() => {
                 let said = failure
                     .command
@@ -171,7 +181,9 @@ impl BackUpMsr {
             );
             return Err(failure.command(ended.as_failed(format!("docker run {image} backup"))));
         }
-        archive.writer.keep().await.map(drop).map_err(cannot_write)
+        let kept = archive.writer.keep().await.map_err(cannot_write)?;
+        warn_if_unproved(cx, &kept.backup, Part::Msr);
+        Ok(())
     }
 }
 

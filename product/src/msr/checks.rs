@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use config::{MsrFit, Role, Version};
 use phase::Finding;
 
+use crate::catalogue::Catalogue;
 use crate::facts::{Facts, MsrProblem};
 use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
 use crate::run::Hosts;
@@ -26,6 +27,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(ports(hosts));
     found.extend(only_on_unlisted_nodes(hosts));
     found.extend(earlier_data(hosts));
+    found.extend(lost_registry(hosts));
     found.extend(remove_msr_replicas::findings(hosts));
     found
 }
@@ -179,6 +181,23 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
         Finding::error(id, message, hint)
     };
     msr::troubled(hosts).map(finding).collect()
+}
+
+/// Warns that an empty registry is installed, although a backup has the lost one.
+fn lost_registry(hosts: &Hosts) -> Option<Finding> {
+    let catalogue = Catalogue::of(hosts);
+    hosts
+        .cluster
+        .mke_version()
+        .filter(|_| catalogue.has_lost_msr())?;
+    Some(Finding::warning(
+        None,
+        "MSR has no replica, and `apply` installs an empty registry",
+        format!(
+            "to keep its repositories, run `{}`",
+            catalogue.msr_command()?
+        ),
+    ))
 }
 
 /// Prevents installing an empty registry if the previous one can be rebuilt from its volumes.

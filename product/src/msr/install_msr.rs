@@ -11,6 +11,7 @@ use crate::installer::operation::{Found, Operation};
 use crate::msr::{self, ReplicaIdSequence, certificate, new_replica};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::lineage_label;
 use crate::tool::MSR;
 
 pub struct InstallMsr;
@@ -131,6 +132,7 @@ impl Phase<MkeDomain> for InstallMsr {
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
+        lineage_label::record_install(cx, hosts, |it| it.after_msr_install()).await?;
         let node = &hosts[step.host].facts.system.hostname;
         let mut operation = operation(hosts, node, step.change.replica.as_deref());
         if let Some(operation) = &mut operation {

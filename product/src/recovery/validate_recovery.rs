@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use config::Suggest;
 use phase::{Check, Finding, HostId};
 
+use crate::archive::stored_backup::Origin;
+use crate::catalogue::Catalogue;
 use crate::facts::{LABEL_REMOVED_MANAGERS, SwarmState};
-use crate::mke::restore_marker::{RECOVERING, RESTORING, is_marked};
+use crate::mke::restore_marker::{RECOVERING, RESTORING};
 use crate::recovery::evidence;
 use crate::recovery::wait_for_mke::is_unhealthy;
 use crate::run::cluster::removed_managers;
@@ -16,7 +18,8 @@ use crate::swarm::checks::unloaded_state;
 use crate::swarm::majority::{Leaderless, node_of, stale_copy};
 use crate::swarm::unlisted_nodes::belongs_to;
 
-pub(crate) struct ValidateRecovery;
+/// Holds the origin of the file in `--backup`, unless `--allow-foreign` accepts any.
+pub(crate) struct ValidateRecovery(pub(crate) Option<Origin>);
 
 impl Check<MkeDomain> for ValidateRecovery {
     fn id(&self) -> &'static str {
@@ -32,6 +35,18 @@ impl Check<MkeDomain> for ValidateRecovery {
         let dormant = dormant_managers(hosts, swarm.is_none() && hosts.cluster.nodes.is_empty());
         if !dormant.is_empty() {
             return dormant;
+        }
+        if let Some(origin) = &self.0
+            && Catalogue::of(hosts).is_of_another(origin)
+        {
+            let message = format!(
+                "the backup is of another cluster: `{}`, with the swarm {}",
+                origin.current_name(),
+                origin.cluster
+            );
+            let hint =
+                "check the file in `--backup`. To restore it here anyway, add `--allow-foreign`";
+            return vec![Finding::error(None, message, hint)];
         }
         let Some(swarm) = swarm else {
             let refusal = stale_copy(hosts)
@@ -311,8 +326,8 @@ fn names_a_later_loss(hosts: &Hosts) -> bool {
 /// Warns about an MKE that has failed only after the recovery had ended.
 fn unrelated_failure(hosts: &Hosts) -> Option<Finding> {
     let cluster = &hosts.cluster;
-    let is_under_way = is_marked(cluster, RECOVERING)
-        || is_marked(cluster, RESTORING)
+    let is_under_way = cluster.is_marked(RECOVERING)
+        || cluster.is_marked(RESTORING)
         || cluster.nodes.values().any(|node| node.is_expelled());
     (is_unhealthy(hosts) && !is_under_way).then(|| {
         let message = "MKE is not healthy, but the recovery is not the cause: it is left as it is";

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::discovery::gather;
 use crate::facts::Facts;
-use crate::mke::restore_marker::{RECOVERING, clear, is_marked};
+use crate::mke::restore_marker::{RECOVERING, clear};
 use crate::recovery::wait::wait_at_most;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::majority::former_managers;
@@ -39,10 +39,10 @@ pub(super) fn has_healthy_mke(hosts: &Hosts) -> bool {
 /// Returns whether the swarm was forced, and MKE has not been seen healthy since.
 fn is_recovering(hosts: &Hosts) -> bool {
     let mut notes = hosts.iter().map(|(_, host)| &host.notes);
-    notes.any(|notes| !notes.removed_managers.is_empty()) || is_marked(&hosts.cluster, RECOVERING)
+    notes.any(|notes| !notes.removed_managers.is_empty()) || hosts.cluster.is_marked(RECOVERING)
 }
 
-pub(super) fn has_mke(hosts: &Hosts) -> bool {
+pub(crate) fn has_mke(hosts: &Hosts) -> bool {
     managers(hosts).any(|facts| !facts.mke.containers.is_empty() || !facts.mke.services.is_empty())
 }
 

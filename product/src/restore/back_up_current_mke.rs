@@ -1,23 +1,29 @@
-//! Tries to back up an MKE that is about to be replaced. It may be broken, so a failure of the
-//! vendor's tool is a warning.
+//! Backs up an MKE that is about to be replaced. A failure of the vendor's tool is a warning only if
+//! MKE is known to be broken.
 
 use async_trait::async_trait;
 use phase::{Check, Context, Failure, Finding, Phase, Plan, Scope, Step};
 
-use crate::backup::back_up_mke::{BackUp, BackUpMke, BackupReason};
+use crate::archive::stored_backup::Reason;
+use crate::backup::back_up_mke::{BackUp, BackUpMke, unwaived};
 use crate::backup::store::Backups;
-use crate::mke::restore_marker::{RESTORING, is_marked, repeats_msr_restore};
+use crate::facts::Health;
+use crate::mke::restore_marker::{RESTORING, repeats_msr_restore};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 #[derive(Clone)]
 pub(crate) struct BackUpCurrentMke(BackUpMke);
 
 impl BackUpCurrentMke {
-    pub(crate) fn new(backups: Option<Backups>) -> Self {
-        Self(BackUpMke {
-            reason: BackupReason::Request,
-            backups,
-        })
+    pub(crate) fn new(backups: Option<Backups>, reason: Reason) -> Self {
+        Self(BackUpMke { reason, backups })
+    }
+
+    /// `recover` has already waited in vain for MKE to answer.
+    fn is_broken(&self, hosts: &Hosts) -> bool {
+        let mut managers = hosts.facts().filter(|(_, facts)| facts.swarm.is_manager);
+        self.0.reason == Reason::Salvaged
+            || managers.all(|(_, facts)| facts.mke_health() == Health::Unhealthy)
     }
 }
 
@@ -38,14 +44,22 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
-        if is_marked(&hosts.cluster, RESTORING) || repeats_msr_restore(hosts) {
+        if hosts.cluster.is_marked(RESTORING) || repeats_msr_restore(hosts) {
             return Plan::skip("an earlier run has begun the restore");
+        }
+        // A backup of MSR is a part of one of MKE.
+        if !hosts.run.replaces_mke() && hosts.cluster.steady_msr.is_none() {
+            return Plan::skip("neither MKE nor a working MSR is replaced");
         }
         let Plan::Steps(mut steps) = self.0.plan(hosts) else {
             return Plan::skip("there is nothing to back up");
         };
+        let why = match self.is_broken(hosts) {
+            true => "MKE is unhealthy, so the restore continues if this fails",
+            false => "the restore stops if this fails",
+        };
         for step in &mut steps {
-            "MKE will be replaced, even if it is too broken for a backup".clone_into(&mut step.why);
+            why.clone_into(&mut step.why);
         }
         Plan::Steps(steps)
     }
@@ -62,7 +76,12 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
             Err(failure)
                 if !failure.unreachable && !failure.stops_run && !cx.stop.is_stopping() =>
             {
+                if !self.is_broken(hosts) {
+                    return Err(unwaived(failure, "MKE"));
+                }
                 let message = format!("the current MKE is not backed up: {failure}");
+                let said = failure.command.iter().flat_map(|it| it.stderr_tail.last());
+                let message = said.fold(message, |message, line| format!("{message}: {line}"));
                 cx.warn(Some(step.host), message, None);
                 Ok(())
             }

@@ -8,6 +8,7 @@ pub(crate) mod remove_msr;
 pub(crate) mod restore_mke;
 pub(crate) mod restore_msr;
 pub(crate) mod restore_swarm;
+mod validate_backup;
 pub(crate) mod validate_msr_login;
 pub(crate) mod validate_msr_restore;
 pub(crate) mod validate_restore;
@@ -16,7 +17,8 @@ use std::io::Read;
 
 use phase::Failure;
 
-use crate::backup::store::{Part, VerifiedBackup};
+use crate::archive::stored_backup::Part;
+use crate::backup::store::VerifiedBackup;
 
 /// Opens the decrypted content of a part.
 fn read(backup: &VerifiedBackup, part: Part) -> Result<Box<dyn Read + Send>, Failure> {

@@ -59,7 +59,7 @@ impl Phase<MkeDomain> for RemoveMke {
         let now = *planned_at.0.get_or_init(|| hosts.run.clock.now() as i64);
         "a backup replaces it".clone_into(&mut step.why);
         step.effects.push(Effect::ReplacesMke);
-        let loss = loss(self.0.created, now);
+        let loss = loss(self.0.origin.as_ref().map(|it| it.created), now);
         step.losing_all(LossKind::Cluster, loss, [Resource::Mke])
             .into()
     }

@@ -1,22 +1,26 @@
-//! Streams a backup to the vendor's tool. The backup is decrypted on this machine, so the passphrase
-//! never reaches a host, and nothing is written to the host's disk.
+//! Streams a backup to the vendor's tool. Nothing is written to the host's disk, and the passphrase
+//! reaches the host only if this machine cannot decrypt the backup.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
-use crate::backup::store::{Part, VerifiedBackup};
+use crate::archive::stored_backup::Part;
+use crate::backup::store::VerifiedBackup;
+use crate::catalogue::Catalogue;
 use crate::installer;
-use crate::installer::operation::{Found, Operation, take_secrets};
+use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::install_mke::settle;
-use crate::mke::restore_marker::{RECOVERING, RESTORING, clear, mark, marked};
+use crate::mke::restore_marker::{RECOVERING, RESTORING, clear, mark};
 use crate::mke::upgrade_mke::managers;
 use crate::restore::read;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::observed;
+use crate::swarm::lineage_label;
 use crate::tool::MKE;
 
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -48,23 +52,40 @@ impl fmt::Display for Restore {
     }
 }
 
-fn operation(run: &Run) -> Operation {
-    let mut flags = run.install_flags().only(&SHARED_FLAGS);
+fn operation(run: &Run, backup: &VerifiedBackup) -> Operation {
+    let given = run.install_flags().only(&SHARED_FLAGS);
+    // These addresses are those of the host that ran the install. The swarm knows those of this one.
+    let is_address = |flag: &&str| {
+        given
+            .value(flag)
+            .is_some_and(|it| it.parse::<IpAddr>().is_ok())
+    };
+    let foreign = ["--data-path-addr", "--host-address"].into_iter();
+    let mut given = given.without(&Vec::from_iter(foreign.filter(is_address)));
+    let mut secrets = take_secrets(&mut given);
+    let mut flags = given.shell_words();
+    if let Some(passphrase) = backup.source.vendor_passphrase() {
+        flags.push(r#"--passphrase "$LAUNCHPAD_PASSPHRASE""#.to_owned());
+        secrets.push(Secret::Variable("LAUNCHPAD_PASSPHRASE", passphrase));
+    }
     Operation {
         tool: &MKE,
         name: "restore",
         image: run.mke_installer(),
         version: run.config.mke.version.to_string(),
-        secrets: take_secrets(&mut flags),
-        flags: flags.shell_words(),
+        secrets,
+        flags,
         deadline: RESTORE_TIMEOUT,
     }
 }
 
 /// Returns the manager on which an earlier run's restore of this backup runs, or has succeeded.
 fn restoring_manager(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostId> {
-    marked(&hosts.cluster, RESTORING).find(|(_, file)| *file == backup.file_name())?;
-    let operation = operation(&hosts.run);
+    hosts
+        .cluster
+        .marked(RESTORING)
+        .find(|(_, file)| *file == backup.file_name())?;
+    let operation = operation(&hosts.run, backup);
     hosts.facts().find_map(|(id, facts)| {
         let found = facts.installers.get(MKE.container)?;
         let is_alive = found.running || found.exit_code == 0;
@@ -97,7 +118,7 @@ impl Phase<MkeDomain> for RestoreMke {
         let Some(manager) = earlier.or(hosts.cluster.leader) else {
             return Plan::skip("there is no manager");
         };
-        let Operation { version, flags, .. } = operation(&hosts.run);
+        let Operation { version, flags, .. } = operation(&hosts.run, &self.0);
         let change = Restore {
             version,
             backup: self.0.file_name().to_owned(),
@@ -130,10 +151,14 @@ impl Phase<MkeDomain> for RestoreMke {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let managers = managers(hosts);
+        let lineage = Catalogue::of(hosts).after_mke_restore(self.0.origin.as_ref());
         let (id, facts) = (step.host, &mut hosts[step.host].facts);
         mark(cx, id, facts, &self.0.labels(&cx.run)).await?;
         let input = read(&self.0, Part::Mke)?;
-        let operation = operation(&cx.run);
+        let operation = operation(&cx.run, &self.0);
+        if let Some(passphrase) = self.0.source.vendor_passphrase() {
+            cx.run.host(id)?.redact(&passphrase);
+        }
         let restore = installer::run_with_input(cx, id, &operation, facts, input);
         let restored = observed(cx, &managers, restore).await;
         restored.map_err(|failure| match failure.hint {
@@ -141,6 +166,7 @@ impl Phase<MkeDomain> for RestoreMke {
             None => failure.hint("run the same command again, or restore another backup"),
         })?;
         facts.update(settle(cx, id, &step.change.version).await?);
+        lineage_label::record(cx, id, facts, &lineage).await?;
         clear(cx, id, facts, &[RESTORING, RECOVERING]).await
     }
 }

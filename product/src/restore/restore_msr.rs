@@ -12,7 +12,9 @@ use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, St
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::backup::store::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, VerifiedBackup};
+use crate::archive::stored_backup::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part};
+use crate::backup::store::VerifiedBackup;
+use crate::catalogue::Catalogue;
 use crate::discovery::gather;
 use crate::installer;
 use crate::installer::operation::Operation;
@@ -20,6 +22,7 @@ use crate::mke::restore_marker::{MSR_PENDING, RESTORING_MSR, clear, mark};
 use crate::msr;
 use crate::restore::read;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::lineage_label;
 
 /// The flags of `install` that `restore` does not have, or that the backup determines.
 const OTHER_FLAGS: [&str; 6] = [
@@ -130,6 +133,10 @@ impl Phase<MkeDomain> for RestoreMsr {
         })?;
         msr::gate(cx, id, hosts).await?;
         let facts = gather(&cx.run, leader).await?;
+        if let Some(origin) = &self.0.origin {
+            let lineage = Catalogue::of(hosts).after_msr_restore(origin);
+            lineage_label::record(cx, leader, &facts, &lineage).await?;
+        }
         clear(cx, leader, &facts, &[RESTORING_MSR, MSR_PENDING]).await
     }
 }

@@ -11,8 +11,8 @@ use phase::{
 use rig::{Command, Effect};
 use serde::Serialize;
 
-use crate::backup::store::{Part, VerifiedBackup};
-use crate::backup::swarm::{ADDRESS, ENGINE};
+use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_ENGINE, SWARM_EXPIRES};
+use crate::backup::store::VerifiedBackup;
 use crate::discovery::gather;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
@@ -20,6 +20,7 @@ use crate::mke::restore_marker::mark;
 use crate::recovery::addresses::{self, Addresses};
 use crate::recovery::force_new_swarm::{force_on, record_and_remove};
 use crate::restore::read;
+use crate::restore::validate_backup::{repeated, unlisted_part};
 use crate::restore::validate_restore::restores_swarm;
 use crate::run::cluster::removed_managers;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -42,11 +43,20 @@ impl fmt::Display for Restore {
 
 /// Returns the manager on which the swarm is restored, or why there is none.
 pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, Finding> {
-    let Some(address) = backup.detail(Part::Swarm, ADDRESS) else {
-        let hint = "leave `--swarm` out: MKE is then restored in a new swarm";
-        let message = "the backup does not include the swarm";
-        return Err(Finding::error(None, message, hint));
+    let without = repeated(hosts, backup, &[], &["--swarm"]);
+    let without = format!(
+        "to restore MKE in a new swarm, without services, configs and secrets, run `{without}`"
+    );
+    let Some(address) = backup.detail(Part::Swarm, SWARM_ADDRESS) else {
+        let lacking = || Finding::error(None, "the backup does not include the swarm", &without);
+        return Err(unlisted_part(backup, Part::Swarm).unwrap_or_else(lacking));
     };
+    if let Some(days) = expiry(hosts, backup) {
+        let message = format!(
+            "the certificate in the backup of the swarm expired {days} days ago, so no engine loads it"
+        );
+        return Err(Finding::error(None, message, without));
+    }
     let run = &hosts.run;
     let mut managers = hosts.facts().filter(|(id, _)| run.is_manager(*id));
     let found = managers.find(|(id, facts)| run.advertise_address(*id, facts) == address);
@@ -54,7 +64,7 @@ pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, F
         Finding::error(
             None,
             format!("the swarm was backed up on {address}, and no manager has this address"),
-            "give one of the new managers this address, or leave `--swarm` out",
+            format!("give one of the new managers this address; or, {without}"),
         )
     })?;
     let engine = facts.engine_version();
@@ -64,9 +74,16 @@ pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, F
     }
 }
 
+/// Returns the days since the node's certificate in the backup has expired, if it has.
+pub(super) fn expiry(hosts: &Hosts, backup: &VerifiedBackup) -> Option<i64> {
+    let expires: i64 = backup.detail(Part::Swarm, SWARM_EXPIRES)?.parse().ok()?;
+    let since = hosts.run.clock.now() as i64 - expires;
+    (since >= 0).then_some(since / 86_400)
+}
+
 /// Returns a message and a hint if `version` is known, and not that of the backed-up engine.
 fn other_engine(backup: &VerifiedBackup, version: Option<&str>) -> Option<(String, String)> {
-    let (wanted, version) = (backup.detail(Part::Swarm, ENGINE)?, version?);
+    let (wanted, version) = (backup.detail(Part::Swarm, SWARM_ENGINE)?, version?);
     let release = |text| config::Version::parse(text).ok().map(|one| one.release());
     (release(wanted) != release(version)).then(|| {
         (
@@ -113,7 +130,7 @@ impl Phase<MkeDomain> for RestoreSwarm {
         swarm.state = SwarmState::Active;
         swarm.is_manager = true;
         swarm.node_id = Some(Known::AfterApply);
-        swarm.cluster_id = Some(self.0.cluster.clone().map_or(Known::AfterApply, Known::Is));
+        swarm.cluster_id = Some(self.0.swarm().cloned().map_or(Known::AfterApply, Known::Is));
     }
 
     fn changes(&self) -> Option<Aspect> {

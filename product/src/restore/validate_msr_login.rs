@@ -1,5 +1,5 @@
-//! Tests the login of the MSR installer before anything of MSR is removed. This is possible only after
-//! the restore of MKE, which brings back the passwords of the backup.
+//! Tests the login of the MSR installer before anything of MSR is removed. If MKE is restored, too, this
+//! must follow, because that brings back the passwords of the backup.
 
 use std::fmt;
 use std::time::Duration;
@@ -24,7 +24,7 @@ pub(crate) struct TestLogin;
 
 impl fmt::Display for TestLogin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("log in to the restored MKE as the MSR installer will")
+        f.write_str("log in to MKE as the MSR installer will")
     }
 }
 
@@ -69,7 +69,7 @@ impl Phase<MkeDomain> for ValidateMsrLogin {
                 Ok(()) => Ok(Polled::Done(())),
                 // Never repeat a rejected login: MKE may lock the account.
                 Err(error) if error.is_final() => {
-                    let message = "the restored MKE rejects the login, so MSR is left as it is";
+                    let message = "MKE rejects the login, so MSR is left as it is";
                     Err(Failure::new(message).caused_by(&error).hint(hint(&cx.run)))
                 }
                 Err(error) => Ok(Polled::NotYet(chain(&error))),
@@ -85,5 +85,9 @@ fn hint(run: &Run) -> String {
         true => "`--ucp-password` in `spec.msr.installFlags`",
         false => "`spec.mke.adminPassword`",
     };
-    format!("set {key} to the password at the time of the backup, then run the same command again")
+    let which = match run.replaces_mke() {
+        true => "the password at the time of the backup",
+        false => "the current password",
+    };
+    format!("set {key} to {which}, then run the same command again")
 }

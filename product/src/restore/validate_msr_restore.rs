@@ -3,11 +3,13 @@
 use config::{MsrFit, Role, Suggest, Version};
 use phase::{Check, Finding};
 
-use crate::backup::store::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, VerifiedBackup};
+use crate::archive::stored_backup::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part};
+use crate::backup::store::VerifiedBackup;
 use crate::facts::NodeState;
-use crate::mke::restore_marker::{RESTORING_MSR, is_marked};
+use crate::mke::restore_marker::RESTORING_MSR;
 use crate::msr;
 use crate::restore::restore_msr::original_host;
+use crate::restore::validate_backup::unlisted_part;
 use crate::restore::validate_restore::{OTHER_ENGINE_HINT, running_installer};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::LABEL_MSR;
@@ -30,7 +32,8 @@ impl Check<MkeDomain> for ValidateMsrRestore {
         if !hosts.run.replaces_msr() {
             return Vec::from_iter(left_out(hosts, &self.0).filter(|_| !has_stopped));
         }
-        if let Some(error) = mismatch(hosts, &self.0) {
+        if let Some(error) = unlisted_part(&self.0, Part::Msr).or_else(|| mismatch(hosts, &self.0))
+        {
             return vec![error];
         }
         let absent = absent_hosts(hosts);
@@ -48,7 +51,7 @@ impl Check<MkeDomain> for ValidateMsrRestore {
 /// Warns if the cluster will have no MSR, although the backup has one.
 fn left_out(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     backup.detail(Part::Msr, MSR_VERSION).zip(hosts.run.msr())?;
-    let message = match is_marked(&hosts.cluster, RESTORING_MSR) {
+    let message = match hosts.cluster.is_marked(RESTORING_MSR) {
         true => "the restore of MSR has not finished, and this run does not finish it",
         false => "MSR is not restored, and the next `apply` installs an empty one",
     };
@@ -74,7 +77,7 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         ));
     };
     let Some(wanted) = run.msr().map(|msr| msr.version.as_str()) else {
-        let hint = "add the hosts of MSR to `spec.hosts`, or leave `--msr` out";
+        let hint = "add the hosts of MSR to `spec.hosts`, or restore only MKE";
         return Some(Finding::error(None, "no host has the role `msr`", hint));
     };
     if wanted != version {

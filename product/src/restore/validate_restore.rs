@@ -1,17 +1,21 @@
-//! Checks that a backup belongs to this cluster, and that the hosts are ready for its restore.
+//! Checks that the hosts are ready for the restore of a backup.
 
 use config::{Fit, Suggest, Version};
 use phase::phases::Severity;
-use phase::{Check, Finding, Known};
+use phase::{Check, Finding};
 
-use crate::backup::store::{Part, VerifiedBackup};
-use crate::mke::restore_marker::{RESTORED_FROM, RESTORING, is_marked, marked};
+use crate::archive::stored_backup::Part;
+use crate::backup::store::VerifiedBackup;
+use crate::catalogue::lineage::RESTORED_FROM;
+use crate::facts::Node;
+use crate::mke::restore_marker::RESTORING;
 use crate::restore::restore_mke::is_under_way;
 use crate::restore::restore_swarm;
-use crate::run::cluster::Mke;
+use crate::restore::validate_backup::{origin, release, repeated};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::checks::Purpose;
-use crate::swarm::{self, cluster_name, prune};
+use crate::swarm::unlisted_nodes::orphans;
+use crate::swarm::{self, prune};
 use crate::tool::{LABEL_OPERATION, MKE, Tool};
 use crate::{engine, mke};
 
@@ -31,6 +35,10 @@ impl Check<MkeDomain> for ValidateRestore {
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let mut found = Vec::from_iter(release(hosts, &self.0));
         found.extend(origin(hosts, &self.0));
+        match hosts.run.replaces_mke() {
+            true => found.extend(absent_managers(hosts)),
+            false => found.extend(working_mke(hosts, &self.0)),
+        }
         if restores_swarm(hosts) {
             // Workers that have survived are in a swarm without managers until then.
             found.extend(restore_swarm::target(hosts, &self.0).err());
@@ -49,7 +57,7 @@ impl Check<MkeDomain> for ValidateRestore {
         found.extend(engine::checks::without_repositories(hosts));
         found.extend(engine::checks::conflicting_packages(hosts));
         found.extend(mke::checks::old_engine(hosts));
-        found.extend(installed_engine(hosts));
+        found.extend(installed_engine(hosts).filter(|_| hosts.run.replaces_mke()));
         found.extend(mke::certificate_checks::findings(hosts));
         let old_nodes = prune::findings(hosts).into_iter();
         found.extend(old_nodes.filter(|finding| finding.severity == Severity::Error));
@@ -62,22 +70,6 @@ pub(crate) fn restores_swarm(hosts: &Hosts) -> bool {
     hosts.run.restores_swarm() && !hosts.cluster.has_swarm()
 }
 
-fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    let wanted = hosts.run.config.mke.version.as_str();
-    let (message, hint) = match backup.version.as_deref() {
-        Some(version) if version == wanted => return None,
-        Some(version) => (
-            format!("the backup is of MKE {version}, and `spec.mke.version` is {wanted}"),
-            format!("only the same release can restore it: set `spec.mke.version` to {version}"),
-        ),
-        None => (
-            "the release and the cluster of the backup are unknown".to_owned(),
-            "give the file its original name, and keep its manifest beside it".to_owned(),
-        ),
-    };
-    Some(Finding::error(None, message, hint))
-}
-
 /// Reports an installed engine that does not fit the release of the backup. A restore neither upgrades
 /// nor downgrades engines, and the vendor's tool would fail only after the removal of MKE.
 fn installed_engine(hosts: &Hosts) -> Option<Finding> {
@@ -85,7 +77,7 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
     let wanted = &mke.version;
     let installed = hosts.cluster.mke_version();
     let replaces_other_release = installed.is_some_and(|it| it != wanted.as_str());
-    hosts.facts().find_map(|(id, facts)| {
+    let unfit = hosts.facts().filter_map(|(id, facts)| {
         let engine = Version::parse(facts.engine_version()?).ok()?;
         let (problem, is_refused) = match inputs.compatibility.fits(wanted, &engine) {
             Fit::Yes => return None,
@@ -102,46 +94,59 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
             }
             false => Finding::warning(id, message, OTHER_ENGINE_HINT),
         })
+    });
+    unfit.min_by_key(|finding| finding.severity != Severity::Error)
+}
+
+/// Requires a working MKE for a restore of MSR alone.
+fn working_mke(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
+    let is_working = hosts.cluster.mke_version().is_some()
+        && !hosts.cluster.is_marked(RESTORING)
+        && hosts
+            .facts()
+            .any(|(_, facts)| facts.mke_health().is_healthy());
+    // The first plan starts stopped engines.
+    let is_known = !hosts.facts().any(|(_, facts)| facts.is_unresponsive());
+    (!is_working && is_known).then(|| {
+        let both = repeated(hosts, backup, &["--msr"], &["--only-msr"]);
+        let hint = format!("repair MKE first. To restore both, run `{both}`");
+        Finding::error(None, "`--only-msr` needs a healthy MKE", hint)
     })
 }
 
-/// Rejects the backup of another cluster. A swarm with another id is accepted only if it is empty, or
-/// if this cluster was restored in it before.
-fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    let (config, cluster) = (&hosts.run.config, &hosts.cluster);
-    let list = config.command_line(Suggest::ListBackups);
-    if let Some(name) = backup.name.as_ref().filter(|name| **name != config.name) {
-        return Some(Finding::error(
-            None,
-            format!(
-                "the backup is of the cluster `{name}`, and the configuration is for `{}`",
-                config.name
-            ),
-            format!("`{list}` shows the backups of this cluster"),
-        ));
-    }
-    if let Some((message, hint)) = cluster_name::mismatch(hosts) {
-        return Some(Finding::error(None, message, hint));
-    }
-    let here = cluster.swarm_id.as_ref().and_then(Known::get)?;
-    let there = backup.cluster.as_ref()?;
-    let is_empty = cluster.mke == Mke::Absent && cluster_name::recorded(cluster).is_empty();
-    let is_heir = marked(cluster, RESTORED_FROM).any(|(_, swarm)| swarm == there);
-    (here != there && !is_empty && !is_heir).then(|| {
+/// Rejects managers that are down and not listed. They keep their copy of MKE's data.
+fn absent_managers(hosts: &Hosts) -> Vec<Finding> {
+    let removed = prune::removed(hosts);
+    let absent = orphans(hosts).into_iter().filter(|(id, node)| {
+        node.is_down()
+            && node.is_manager()
+            && !node.is_expelled()
+            && prune::wiped_host(hosts, node).is_none()
+            && !removed.iter().any(|one| one == id)
+    });
+    let finding = |(_, node): (_, &Node)| {
+        let remove = match prune::is_ours(node) {
+            true => "set `spec.cluster.prune: true`",
+            false => "remove it with `docker node demote` and `docker node rm`",
+        };
         Finding::error(
             None,
-            format!("the backup is of the swarm {there}, and the hosts are in the swarm {here}"),
             format!(
-                "check the addresses in `spec.hosts`, and the backup (`{list}`). A backup of another swarm can \
-                 be restored only on hosts without a cluster"
+                "the manager `{}` is down, and would return with the replaced MKE",
+                node.hostname
             ),
+            format!("start its host and add it to `spec.hosts`. If it is lost, {remove}"),
         )
-    })
+        .with_id("old-node")
+    };
+    absent.map(finding).collect()
 }
 
 /// Warns if a new swarm is created although the backup has the old one.
 fn unused_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    let is_unused = !hosts.cluster.has_swarm() && backup.parts.contains_key(&Part::Swarm);
+    let is_unused = !hosts.cluster.has_swarm()
+        && restore_swarm::expiry(hosts, backup).is_none()
+        && backup.parts.contains_key(&Part::Swarm);
     // A stopped engine may be in a swarm.
     (is_unused && !hosts.facts().any(|(_, facts)| facts.is_unresponsive())).then(|| {
         let message = "MKE is restored in a new swarm, without services, configs and secrets";
@@ -153,19 +158,22 @@ fn unused_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
 fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let cluster = &hosts.cluster;
     let here = cluster.swarm_id.as_ref()?.get();
-    let is_other = here.is_some() && here != backup.cluster.as_ref();
-    if !hosts.run.restores_swarm() || !is_other && is_marked(cluster, RESTORING) {
+    let is_other = here.is_some() && here != backup.swarm();
+    if !hosts.run.restores_swarm() || !is_other && cluster.is_marked(RESTORING) {
         return None;
     }
     let is_in_use = hosts
         .facts()
         .any(|(_, facts)| facts.mke_health().is_healthy());
     Some(
-        if is_other || is_in_use && !is_marked(cluster, RESTORED_FROM) {
+        if is_other || is_in_use && !cluster.is_marked(RESTORED_FROM) {
             Finding::error(
                 None,
                 "the hosts are in a swarm, and `--swarm` never replaces one",
-                "leave `--swarm` out to restore only MKE, or restore on hosts without a cluster",
+                format!(
+                    "restore on hosts without a cluster. To restore only MKE, run `{}`",
+                    repeated(hosts, backup, &[], &["--swarm"])
+                ),
             )
         } else {
             Finding::warning(

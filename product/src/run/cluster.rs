@@ -29,6 +29,9 @@ pub struct Cluster {
     pub install_under_way: Option<String>,
     /// Whether a manager has an upgrade container from an earlier run.
     pub has_upgrade_under_way: bool,
+    /// Whether an upgrade of MKE or MSR has begun, and has not reached all hosts.
+    #[serde(skip)]
+    pub is_mixed: bool,
     /// The version of MSR, if it is older than the configured one and its upgrade has not begun.
     #[serde(skip)]
     pub outdated_msr: Option<String>,
@@ -92,6 +95,19 @@ impl Cluster {
     pub fn has_swarm(&self) -> bool {
         self.swarm_id.is_some()
     }
+
+    /// Returns the nodes on which a label has a value, each with that value. An empty value counts
+    /// as absent.
+    pub(crate) fn marked<'c>(&'c self, label: &'c str) -> impl Iterator<Item = (&'c str, &'c str)> {
+        self.nodes.iter().filter_map(move |(id, node)| {
+            let value = node.labels.get(label).filter(|value| !value.is_empty())?;
+            Some((id.as_str(), value.as_str()))
+        })
+    }
+
+    pub(crate) fn is_marked(&self, label: &str) -> bool {
+        self.marked(label).next().is_some()
+    }
 }
 
 /// Derives the cluster-wide facts from the host facts.
@@ -145,7 +161,15 @@ where
         let is_new = !host.facts.swarm.is_member() && run.may_change(id);
         is_new && run.needs_pulled_images(id, &host.facts)
     };
+    let steady_msr = msr_version(run, hosts, |msr, first| msr.version == first.version);
+    let has_replica = |id: &HostId| hosts.get(id).is_some_and(|host| host.facts.has_replica());
+    let releases = hosts.values().map(|host| &host.facts.mke.proxy_version);
+    let mut releases = releases.flatten();
+    let first_release = releases.next();
     Cluster {
+        is_mixed: has_upgrade_under_way
+            || releases.any(|release| Some(release) != first_release)
+            || steady_msr.is_none() && run.msr_hosts().iter().any(has_replica),
         leader: leader
             .map(|(id, _)| *id)
             .or_else(|| run.managers().into_iter().next()),
@@ -161,7 +185,7 @@ where
         install_under_way: install.map(|found| found.label(LABEL_VERSION).to_owned()),
         has_upgrade_under_way,
         outdated_msr: msr_version(run, hosts, |msr, _| run.is_msr_outdated(Some(msr))),
-        steady_msr: msr_version(run, hosts, |msr, first| msr.version == first.version),
+        steady_msr,
         mke_install_flags: hosts
             .values()
             .find_map(|host| host.facts.files.owned.mke_install_flags.clone()),

@@ -11,6 +11,7 @@ use phase::{Bound, HostId};
 use serde::{Deserialize, Serialize};
 
 use crate::archive::offline_bundle::OfflineBundle;
+use crate::archive::stored_backup::StoredBackup;
 use crate::run::{Job, Run};
 
 /// The options from the command line and the environment.
@@ -35,6 +36,8 @@ pub struct RunInputs {
     pub compatibility: Compatibility,
     /// Whether backups can be stored; false with `--no-backup`.
     pub stores_backups: bool,
+    /// The backups of all clusters in the backup directory, newest first.
+    pub stored_backups: Arc<[StoredBackup]>,
     /// `--bundle`: the source of packages and images.
     pub bundle: Option<Arc<OfflineBundle>>,
 }
@@ -53,6 +56,7 @@ impl Default for RunInputs {
             logins: Vec::new(),
             compatibility: Compatibility::shipped().clone(),
             stores_backups: false,
+            stored_backups: Arc::default(),
             bundle: None,
         }
     }

@@ -16,11 +16,7 @@ pub enum Job {
     Plain,
     Apply(ApplyJob),
     Roll(RollJob),
-    /// Restores MKE, and the swarm and MSR if they are selected.
-    Restore {
-        swarm: bool,
-        msr: bool,
-    },
+    Restore(RestoreJob),
     /// `lost` names the managers that are permanently lost.
     Recover {
         lost: BTreeSet<String>,
@@ -42,6 +38,36 @@ pub struct ApplyJob {
     pub is_multi_hop: bool,
     /// Whether the run is a hop that must not begin until the cluster is healthy.
     pub requires_health: bool,
+}
+
+/// What `restore` replaces, and which of its safeguards are waived.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct RestoreJob {
+    /// `--swarm`.
+    pub swarm: bool,
+    /// False with `--only-msr`.
+    pub mke: bool,
+    /// `--msr` or `--only-msr`.
+    pub msr: bool,
+    /// `--allow-foreign`: accept the backup of another cluster.
+    pub allows_foreign: bool,
+    /// `--no-backup`: do not back up what is replaced.
+    pub skips_backup: bool,
+}
+
+impl RestoreJob {
+    /// Returns the flags that select this job.
+    pub(crate) fn flags(self) -> Vec<&'static str> {
+        let all = [
+            ("--swarm", self.swarm),
+            ("--msr", self.msr && self.mke),
+            ("--only-msr", self.msr && !self.mke),
+            ("--allow-foreign", self.allows_foreign),
+            ("--no-backup", self.skips_backup),
+        ];
+        let set = all.into_iter().filter(|(_, is_set)| *is_set);
+        set.map(|(flag, _)| flag).collect()
+    }
 }
 
 /// What `roll` does on each selected host.
@@ -85,23 +111,31 @@ impl Run {
         }
     }
 
+    /// Returns the options of a restore. Other commands restore nothing.
+    pub(crate) fn restore_options(&self) -> RestoreJob {
+        match self.inputs.job {
+            Job::Restore(options) => options,
+            _ => RestoreJob::default(),
+        }
+    }
+
     /// Returns whether MKE is installed again, whatever its current state.
     pub(crate) fn replaces_mke(&self) -> bool {
-        matches!(self.inputs.job, Job::Restore { .. })
+        self.restore_options().mke
     }
 
     pub(crate) fn replaces_msr(&self) -> bool {
-        matches!(self.inputs.job, Job::Restore { msr: true, .. })
+        self.restore_options().msr
     }
 
     pub(crate) fn restores_swarm(&self) -> bool {
-        matches!(self.inputs.job, Job::Restore { swarm: true, .. })
+        self.restore_options().swarm
     }
 
     /// Returns whether a running node is neither reconfigured nor restarted. Without a working MKE,
     /// its workloads could not move.
     pub(crate) fn keeps_settings(&self, facts: &Facts) -> bool {
-        self.replaces_mke() && facts.has_swarm_state()
+        matches!(self.inputs.job, Job::Restore(_)) && facts.has_swarm_state()
     }
 
     pub(crate) fn collects_packages(&self) -> bool {

@@ -35,7 +35,7 @@ pub use configurer::docker::RegistryLogin;
 pub use self::cluster::Cluster;
 pub use self::domain::{Aspect, Hosts, MkeDomain};
 pub use self::inputs::{Clock, DrainSettings, RunInputs};
-pub use self::job::{ApplyJob, Job, RollJob};
+pub use self::job::{ApplyJob, Job, RestoreJob, RollJob};
 
 pub struct Run {
     pub config: Config,

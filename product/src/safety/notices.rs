@@ -10,6 +10,7 @@ use crate::facts::{Facts, Health};
 use crate::mke::upgrade_mke::releases_workers;
 use crate::run::{DrainSettings, Hosts};
 use crate::safety::preconditions::runs_alone;
+use crate::swarm::majority::Leaderless;
 use crate::swarm::unlisted_nodes::unlisted_nodes;
 
 /// Maximum number of hosts that a notice names.
@@ -51,6 +52,9 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
     for step in steps {
         if step.has(Effect::UpgradesMke) && step.kind != StepKind::Recovery {
             step.notices.extend(unlisted.clone());
+        }
+        if step.has(Effect::ForcesSwarm) {
+            step.notices.extend(other_survivors(start, &step.host));
         }
         let node = restarted(step);
         // The outage of a cluster that is too small for a quorum says more.
@@ -98,15 +102,30 @@ fn unlisted_workers(start: &Hosts) -> Option<String> {
     })
 }
 
-/// Returns the outage of a step that replaces MKE on all managers.
+/// Returns the notice for the managers that have survived, but are not the one that is `forced`.
+fn other_survivors(start: &Hosts, forced: &str) -> Option<String> {
+    let survivors = Leaderless::of(start)?.survivors.into_values();
+    let names = survivors.map(|id| start.run.name(id));
+    let names: Vec<&str> = names.filter(|name| *name != forced).collect();
+    (!names.is_empty()).then(|| {
+        let names = names.join(", ");
+        format!("Survivors: the state of {names} is discarded for a new join once MKE works.")
+    })
+}
+
+/// Returns the outage of a step that replaces MKE or MSR on all hosts.
 fn mke_outage(step: &PlannedStep) -> Option<&'static str> {
     step.effects.iter().find_map(|effect| match effect {
         Effect::UpgradesMke => {
             Some("Outage: MKE's API can be unavailable while the managers are upgraded.")
         }
         Effect::RestoresMke => {
-            Some("Outage: MKE's API is unavailable until the restore has finished.")
+            Some("Outage: MKE's API and all Kubernetes workloads are down until the restore has finished.")
         }
+        Effect::RestoresMsr => Some("Outage: the registry is down until the restore has finished."),
+        Effect::ForcesSwarm => Some(
+            "Outage: if MKE must be restored next, its API and all Kubernetes workloads are down meanwhile.",
+        ),
         _ => None,
     })
 }

@@ -1,10 +1,12 @@
-//! Reports a missing or old backup.
+//! Reports a missing, old or expired backup.
 
 use config::Suggest;
 use serde::Serialize;
 
 use super::DAY_SECONDS;
 use super::problem::{Problems, run_hint};
+use crate::archive::stored_backup::{Part, StoredBackup};
+use crate::catalogue::Catalogue;
 use crate::run::Hosts;
 
 const MAX_AGE_DAYS: i64 = 7;
@@ -14,30 +16,56 @@ pub struct Backup {
     pub file: String,
     /// In seconds since the Unix epoch.
     pub created: i64,
-    #[serde(skip)]
-    pub swarm_id: String,
 }
 
-/// Returns the newest backup. Those of an earlier swarm with the same name do not count.
-pub(super) fn check(
-    hosts: &Hosts,
-    backups: &[Backup],
-    now: i64,
-    problems: &mut Problems<'_>,
-) -> Option<Backup> {
-    let swarm_id = hosts.cluster.swarm_id.as_ref().and_then(|id| id.get());
-    let counts =
-        |one: &&Backup| one.created <= now && swarm_id.is_none_or(|id| *id == one.swarm_id);
-    let own = backups.iter().filter(counts);
-    let last = own.max_by_key(|one| one.created);
-    let message = match last {
-        None => Some("there is no backup of this cluster".to_owned()),
-        Some(last) => (now - last.created > MAX_AGE_DAYS * DAY_SECONDS)
-            .then(|| format!("the last backup is older than {MAX_AGE_DAYS} days")),
-    };
+/// Returns the newest backup of the current MKE.
+pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Option<Backup> {
+    let catalogue = Catalogue::of(hosts);
+    let last = catalogue.usable().next();
     // Without a working MKE, the next step would fail.
-    if let Some(message) = message.filter(|_| hosts.cluster.mke_version().is_some()) {
-        problems.warning(None, &message, &run_hint(&hosts.run, Suggest::Backup));
+    if hosts.cluster.mke_version().is_some() {
+        problems.extend(catalogue.earlier_backups());
+        let newest = catalogue.current().next();
+        if let Some(message) = newest.and_then(flaw).or_else(|| age(last, now)) {
+            problems.warning(None, &message, &run_hint(&hosts.run, Suggest::Backup));
+        }
+        let swarm = catalogue.usable().find(|backup| backup.has(Part::Swarm));
+        if let Some(message) = swarm.and_then(|backup| expiry(backup, now)) {
+            problems.warning(None, &message, &run_hint(&hosts.run, Suggest::BackUpSwarm));
+        }
     }
-    last.cloned()
+    last.map(|backup| Backup {
+        file: backup.file.clone(),
+        created: backup.origin.created,
+    })
+}
+
+fn flaw(backup: &StoredBackup) -> Option<String> {
+    let unproved = || {
+        let (part, reason) = backup.unproved()?;
+        Some(format!("is unproved ({part}: {reason})"))
+    };
+    let damaged = backup.damage.as_ref();
+    let flaw = damaged.map(|damage| format!("is damaged ({damage})"));
+    Some(format!("the newest backup {}", flaw.or_else(unproved)?))
+}
+
+fn age(last: Option<&StoredBackup>, now: i64) -> Option<String> {
+    match last {
+        None => Some("there is no backup of this cluster".to_owned()),
+        Some(last) => (now - last.origin.created > MAX_AGE_DAYS * DAY_SECONDS)
+            .then(|| format!("the last backup is older than {MAX_AGE_DAYS} days")),
+    }
+}
+
+fn expiry(backup: &StoredBackup, now: i64) -> Option<String> {
+    let left = backup.swarm_expires()? - now;
+    let state = match left {
+        ..=0 => "has expired".to_owned(),
+        _ if left < MAX_AGE_DAYS * DAY_SECONDS => format!("expires within {MAX_AGE_DAYS} days"),
+        _ => return None,
+    };
+    Some(format!(
+        "the certificate in the last backup of the swarm {state}, and a restore needs a valid one"
+    ))
 }

@@ -83,7 +83,7 @@ pub(super) fn check(
                 Err(reason) => {
                     let message = format!("{name} cannot be read: {reason}");
                     let hint = match kind {
-                        Kind::Mke | Kind::Msr => "check that sshd allows TCP forwarding".to_owned(),
+                        Kind::Mke | Kind::Msr => "run again if the server is starting; otherwise, check that sshd allows TCP forwarding".to_owned(),
                         Kind::SwarmNode | Kind::SwarmAuthority => exec_hint(run, id, "docker info"),
                     };
                     problems.error(id, &message, &hint);

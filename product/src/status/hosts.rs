@@ -24,7 +24,11 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
         let check = Suggest::CheckSsh {
             host: run.name(*id),
         };
-        problems.error(*id, &reason(run, *id, failure), &run_hint(run, check));
+        problems.lost(
+            run.name(*id),
+            &reason(run, *id, failure),
+            &run_hint(run, check),
+        );
     }
     for (id, facts) in survey.hosts.facts() {
         if facts.has_root() {

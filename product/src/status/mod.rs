@@ -9,6 +9,7 @@
 //! | `survey` | asks the hosts |
 //! | `login` | tests the administrator's login |
 //! | `problem` | problems, and how equal ones are folded |
+//! | `disasters` | the states that only a restore ends |
 //! | `hosts` | hosts that do not answer, engines, disks |
 //! | `nodes` | the swarm and its nodes |
 //! | `products` | MKE and MSR |
@@ -17,6 +18,7 @@
 
 mod backups;
 mod certificates;
+mod disasters;
 mod groups;
 mod hosts;
 mod login;
@@ -37,6 +39,7 @@ pub use self::problem::{Level, Problem};
 pub use self::survey::{Survey, survey};
 
 use self::problem::Problems;
+use crate::catalogue::Catalogue;
 
 const DAY_SECONDS: i64 = 86_400;
 
@@ -56,23 +59,27 @@ pub struct Status {
     /// The days until the first certificate of each kind expires.
     pub certificate_days: BTreeMap<&'static str, i64>,
     pub last_backup: Option<Backup>,
+    /// Whether the hosts show which swarm they belong to, and so which backups are its own.
+    #[serde(skip)]
+    pub is_identified: bool,
     /// Errors first.
     pub problems: Vec<Problem>,
 }
 
 impl Status {
     /// Judges the answers of the hosts at `now`, in seconds since the Unix epoch.
-    pub fn of(survey: &Survey, backups: &[Backup], now: i64) -> Self {
+    pub fn of(survey: &Survey, now: i64) -> Self {
         let hosts = &survey.hosts;
         let mut problems = Problems::new(&hosts.run);
         nodes::check_swarm(hosts, &mut problems);
+        problems.extend(disasters::finding(hosts));
         hosts::check(survey, &mut problems);
         let nodes = nodes::check(hosts, &mut problems);
         products::check(hosts, &mut problems);
         products::check_login(survey, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);
-        let last_backup = backups::check(hosts, backups, now, &mut problems);
+        let last_backup = backups::check(hosts, now, &mut problems);
         Self {
             cluster: hosts.run.config.name.clone(),
             healthy: problems.is_healthy(),
@@ -82,6 +89,7 @@ impl Status {
             versions,
             certificate_days,
             last_backup,
+            is_identified: Catalogue::of(hosts).is_identified(),
             problems: problems.sorted(),
         }
     }

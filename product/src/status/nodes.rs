@@ -70,16 +70,16 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Nodes>
     let is_complete = silent.all(|id| node_of(hosts, id).is_some());
     let mut ordered: Vec<_> = nodes
         .iter()
-        .map(|(id, node)| (owners.get(id.as_str()).copied(), node))
+        .map(|(id, node)| (owners.get(id.as_str()).copied(), id, node))
         .collect();
-    ordered.sort_by_key(|(owner, node)| (owner.is_none(), *owner, &node.hostname));
-    for (owner, node) in ordered {
+    ordered.sort_by_key(|(owner, _, node)| (owner.is_none(), *owner, &node.hostname));
+    for (owner, id, node) in ordered {
         let name = owner.map_or(node.hostname.as_str(), |id| run.name(id));
         state(hosts, name, node, problems);
         if owner.is_none() && is_complete {
             let hint = "add its host to `spec.hosts`, or set `spec.cluster.prune` to remove it";
-            let message = "the node is not in the configuration";
-            problems.add(Level::Warning, Some(name), message, hint);
+            let message = format!("the node is not in the configuration (node id {id})");
+            problems.add(Level::Warning, Some(name), &message, hint);
         }
     }
     Some(Nodes {
@@ -148,8 +148,7 @@ fn membership(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<
 fn state(hosts: &Hosts, name: &str, node: &Node, problems: &mut Problems<'_>) {
     let run = &hosts.run;
     if node.is_down() {
-        let hint = "start its host and engine; if it is lost, replace it in `spec.hosts`";
-        problems.add(Level::Error, Some(name), "the node is down", hint);
+        problems.lost(name, "the node is down", "start its host and engine");
     } else if !is_ready(node) {
         let hint = "check again in a minute: nodes report late after an election";
         problems.add(Level::Error, Some(name), "the node is not ready", hint);

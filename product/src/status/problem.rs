@@ -18,6 +18,8 @@ pub enum Level {
 #[derive(Debug, Serialize)]
 pub struct Problem {
     pub level: Level,
+    /// A stable name for programs, if the hint needs a person or follows from a warning.
+    pub id: Option<&'static str>,
     /// The hosts or nodes that have the problem. Empty for a problem of the cluster.
     pub hosts: Vec<String>,
     pub message: String,
@@ -52,28 +54,41 @@ impl<'r> Problems<'r> {
                 Severity::Warning => Level::Warning,
             };
             let name = finding.host.map(|id| run.name(id));
-            self.add(
-                level,
-                name,
-                &finding.message,
-                &finding.hint.unwrap_or_default(),
-            );
+            let hint = finding.hint.unwrap_or_default();
+            self.add(level, name, &finding.message, &hint).id = finding.id;
         }
     }
 
     /// Adds a problem of the cluster, or of the host or node with this name.
-    pub(super) fn add(&mut self, level: Level, name: Option<&str>, message: &str, hint: &str) {
-        let name = name.map(str::to_owned);
-        let is_equal = |one: &&mut Problem| one.level == level && one.message == message;
-        match self.all.iter_mut().find(is_equal) {
-            Some(equal) => equal.hosts.extend(name),
-            None => self.all.push(Problem {
+    pub(super) fn add(
+        &mut self,
+        level: Level,
+        name: Option<&str>,
+        message: &str,
+        hint: &str,
+    ) -> &mut Problem {
+        let is_equal = |one: &Problem| one.level == level && one.message == message;
+        let index = self.all.iter().position(is_equal).unwrap_or_else(|| {
+            self.all.push(Problem {
                 level,
-                hosts: name.into_iter().collect(),
+                id: None,
+                hosts: Vec::new(),
                 message: message.to_owned(),
                 hint: hint.to_owned(),
-            }),
-        }
+            });
+            self.all.len() - 1
+        });
+        self.all[index].hosts.extend(name.map(str::to_owned));
+        &mut self.all[index]
+    }
+
+    /// Adds the error of a member that is down. `first` is what to try before it is replaced.
+    pub(super) fn lost(&mut self, name: &str, message: &str, first: &str) {
+        let hint = format!(
+            "{first}. If the host is lost for good, replace it in `spec.hosts`, set `spec.cluster.prune: true`, and {}",
+            run_hint(self.run, Suggest::Apply)
+        );
+        self.add(Level::Error, Some(name), message, &hint).id = Some("host-lost");
     }
 
     /// Returns whether there is no error so far.

@@ -17,10 +17,8 @@ use crate::swarm::unlisted_nodes::unlisted;
 pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
     let run = &hosts.run;
     let plan = run_hint(run, Suggest::Plan);
-    let restore = restore_marker::finding(hosts);
     // A restore of MKE removes it for a while; one of MSR needs a healthy MKE.
-    let is_replaced = restore_marker::is_marked(&hosts.cluster, restore_marker::RESTORING);
-    problems.extend(restore);
+    let is_replaced = hosts.cluster.is_marked(restore_marker::RESTORING);
     match &hosts.cluster.mke {
         _ if is_replaced => {}
         Mke::Installed(_) => {
@@ -33,8 +31,10 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
         // The managers that did not answer may have it.
         Mke::Absent if run.managers().iter().all(|id| hosts.get(*id).is_some()) => {
             match mke::checks::removal(hosts) {
-                Some((message, hint)) => problems.error(None, message, &hint),
-                None => problems.error(None, "MKE is not installed", &plan),
+                Some((message, hint)) if hosts.cluster.has_swarm() => {
+                    problems.error(None, message, &hint)
+                }
+                _ => problems.error(None, "MKE is not installed", &plan),
             }
         }
         Mke::Absent | Mke::Unknown if problems.is_healthy() => {
@@ -145,8 +145,11 @@ fn other_replicas(hosts: &Hosts, problems: &mut Problems<'_>) {
     let found: BTreeSet<&str> = found.map(String::as_str).collect();
     for (replica, is_healthy) in msr::members(hosts) {
         if !is_healthy && !found.contains(replica) {
-            let hint = "start its host and engine; if it is lost, replace it in `spec.hosts`";
-            problems.add(Level::Error, Some(replica), "the MSR replica is down", hint);
+            problems.lost(
+                replica,
+                "the MSR replica is down",
+                "start its host and engine",
+            );
         }
     }
 }

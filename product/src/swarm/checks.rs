@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use config::Role;
+use config::{Role, Suggest};
 use phase::{Finding, HostId};
 
+use crate::catalogue::Catalogue;
 use crate::facts::{Facts, SwarmState};
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
@@ -65,7 +66,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
         true => !cluster.nodes.is_empty(),
         false => !managers.iter().any(may_be_member),
     };
-    let mut foreign = BTreeSet::new();
+    let (mut foreign, mut orphans) = (BTreeSet::new(), Vec::new());
     for (id, facts) in hosts.facts().filter(|_| is_known) {
         let Some(node) = facts.node_id().filter(|_| facts.swarm.is_member()) else {
             continue;
@@ -74,6 +75,10 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
             continue;
         }
         foreign.insert(id);
+        if is_orphan(hosts, facts) {
+            orphans.push(id);
+            continue;
+        }
         let hint = if facts.swarm.is_manager {
             "check the address of this host in the configuration: it is a manager of another cluster. Only \
              if it has to move, run `docker swarm leave --force` on it: that cluster may lose its quorum, and \
@@ -91,6 +96,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
             found.push(Finding::error(id, message, hint));
         }
     }
+    found.extend(orphaned_workers(hosts, &orphans));
     // A node's role in another swarm is irrelevant.
     for (id, facts) in hosts.facts().filter(|(id, _)| !foreign.contains(id)) {
         let is = if facts.swarm.is_manager {
@@ -111,6 +117,44 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
         }
     }
     found
+}
+
+/// Returns whether a host is a worker of this cluster, whose managers have all lost their state.
+fn is_orphan(hosts: &Hosts, facts: &Facts) -> bool {
+    let run = &hosts.run;
+    let is_listed = |address: &String| {
+        let mut all = hosts.facts();
+        all.any(|(id, other)| run.is_manager(id) && run.advertise_address(id, other) == *address)
+    };
+    !hosts.cluster.has_swarm()
+        && !facts.swarm.is_manager
+        && (facts.swarm.managers.values().any(is_listed) || Catalogue::of(hosts).is_identified())
+}
+
+fn orphaned_workers(hosts: &Hosts, orphans: &[HostId]) -> Option<Finding> {
+    let (run, catalogue) = (&hosts.run, Catalogue::of(hosts));
+    let known = hosts[*orphans.first()?].facts.swarm.managers.values();
+    let names: Vec<&str> = orphans.iter().map(|id| run.name(*id)).collect();
+    let message = format!(
+        "no manager in `spec.hosts` has the swarm of {}, whose managers were at {}",
+        phase::fold::some(&names),
+        Vec::from_iter(known.map(String::as_str)).join(", ")
+    );
+    let leave = run.config.command_line(Suggest::Exec {
+        host: &names.join(","),
+        command: &["docker", "swarm", "leave"],
+    });
+    let leave = format!("run `{leave}`, which stops their tasks");
+    let remedy = match catalogue.best() {
+        Some(backup) if catalogue.can_restore_swarm(backup) && !run.replaces_mke() => {
+            catalogue.way_back()
+        }
+        _ if run.replaces_mke() => format!("{leave}, and then restore again"),
+        _ => format!("{leave}, and then {}", catalogue.way_back()),
+    };
+    let hint =
+        format!("if one of those still runs, list it. Only if all are lost for good, {remedy}");
+    Some(Finding::error(None, message, hint))
 }
 
 /// Reports hosts that share a node id. A drain or removal of one would hit the other.

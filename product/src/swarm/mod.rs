@@ -10,6 +10,7 @@ pub(crate) mod install_settings;
 pub mod join_swarm;
 pub mod label_nodes;
 pub mod leave_swarm;
+pub(crate) mod lineage_label;
 pub(crate) mod majority;
 pub(crate) mod node_changes;
 pub(crate) mod nodes;

@@ -132,7 +132,7 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
     let gets_replica = hosts.run.role(host) == Role::Msr && !facts.has_replica();
     let is_blocking = joins_as_manager || (gets_replica && facts.system.hostname == node.hostname);
     match is_blocking && hosts.run.may_change(host) {
-        true => Finding::error(host, message, hint),
+        true => Finding::error(host, message, hint).with_id("old-node"),
         false => Finding::warning(host, message, hint),
     }
 }

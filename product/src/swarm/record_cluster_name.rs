@@ -1,4 +1,4 @@
-//! Records the cluster name as a label on the managers.
+//! Records the cluster name as a label on the managers, and passes the lineage on to new ones.
 
 use std::fmt;
 
@@ -6,11 +6,12 @@ use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
+use crate::catalogue::lineage;
 use crate::facts::Facts;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::cluster_name::LABEL;
 use crate::swarm::node_changes::Change;
-use crate::swarm::{cluster_name, nodes};
+use crate::swarm::{cluster_name, lineage_label, nodes};
 
 pub struct RecordClusterName;
 
@@ -53,10 +54,13 @@ impl Phase<MkeDomain> for RecordClusterName {
     fn plan(&self, hosts: &Hosts) -> Plan<RecordName> {
         let name = cluster_name::wanted(hosts);
         let renames = hosts.run.apply_options().renames;
+        let lineage = lineage::labelled(&hosts.cluster);
         let lacks_name = |facts: &Facts| {
             let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
             let recorded = node.and_then(|node| node.labels.get(LABEL));
-            facts.swarm.is_manager && recorded.is_none_or(|recorded| renames && recorded != name)
+            let has_lineage = node.is_some_and(|node| node.labels.contains_key(lineage::LABEL));
+            let is_due = recorded.is_none_or(|recorded| renames && recorded != name);
+            facts.swarm.is_manager && (is_due || lineage.is_some() && !has_lineage)
         };
         let managers = hosts.facts().filter(|(_, facts)| lacks_name(facts));
         let managers: Vec<HostId> = managers.map(|(id, _)| id).collect();
@@ -92,7 +96,10 @@ impl Phase<MkeDomain> for RecordClusterName {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let leader = cx.run.manager(step.host)?;
-        let change = Change::set_labels([(LABEL, step.change.name.as_str())]);
+        let lineage = lineage::labelled(&hosts.cluster).map(|it| lineage_label::text(&it));
+        let lineage = lineage.as_deref().map(|text| (lineage::LABEL, text));
+        let name = [(LABEL, step.change.name.as_str())];
+        let change = Change::set_labels(name.into_iter().chain(lineage));
         let labelled = step.change.managers.iter().map(|&id| {
             let (leader, change, node) = (&leader, &change, hosts[id].facts.node_id());
             async move {

@@ -30,8 +30,9 @@ const MKE_STATE: &str = "ucp-cluster-state";
 /// The service that runs MKE on every node.
 const MKE_AGENT: &str = "ucp-agent";
 
-/// The volumes of the fake MKE. The list is independent of the product's, which it checks.
-const MKE_VOLUMES: [&str; 2] = ["ucp-controller-server-certs", "ucp-node-certs"];
+/// The volumes of the fake MKE, and that of etcd, which tests add. The list is independent of the
+/// product's, which it checks.
+const MKE_VOLUMES: [&str; 3] = ["ucp-controller-server-certs", "ucp-node-certs", "ucp-kv"];
 
 /// The services of the fake MKE, except for transient ones.
 const MKE_SERVICES: [&str; 2] = [MKE_AGENT, "ucp-uninstall-agent"];

@@ -115,7 +115,7 @@ impl Judge {
         let converges = match state.job {
             Job::Apply(_) => true,
             // A restore does not reconfigure running engines.
-            Job::Restore { .. } => inventory.is_empty(),
+            Job::Restore(_) => inventory.is_empty(),
             _ => false,
         };
         if let Some(next_plan) = state.next_plan.filter(|_| is_done && converges) {

@@ -1,11 +1,14 @@
 //! `launchpad backup list` and `launchpad backup verify`. Neither connects to a host.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use ::backups::Listed;
-use config::Reads;
+use config::{Config, Reads};
 use jiff::Timestamp;
-use product::backup::store::Part;
+use product::archive::stored_backup::{
+    Condition, Details, Origin, Part, Reason, SWARM_EXPIRES, StoredBackup, UNPROVED,
+};
+use product::catalogue;
 use report::printable::printable;
 use serde::Serialize;
 use serde_json::json;
@@ -24,18 +27,67 @@ struct Row {
     mke_version: Option<String>,
     swarm_id: Option<String>,
     parts: Vec<Part>,
+    reason: Option<Reason>,
+    condition: Option<Condition>,
+    unproved: Vec<Part>,
+    swarm_expires: Option<String>,
+}
+
+impl Row {
+    fn new(file: String, origin: Option<Origin>, parts: &BTreeMap<Part, Details>) -> Self {
+        let expires = parts.get(&Part::Swarm).and_then(|it| it.get(SWARM_EXPIRES));
+        let unproved = parts.iter().filter(|(_, it)| it.contains_key(UNPROVED));
+        Self {
+            file,
+            created: origin.as_ref().and_then(|it| time(it.created)),
+            mke_version: origin.as_ref().map(|it| it.version.clone()),
+            reason: origin.as_ref().map(|it| it.reason),
+            condition: origin.as_ref().map(|it| it.condition),
+            swarm_id: origin.map(|it| it.cluster),
+            parts: parts.keys().copied().collect(),
+            unproved: unproved.map(|(part, _)| *part).collect(),
+            swarm_expires: expires.and_then(|seconds| time(seconds.parse().ok()?)),
+        }
+    }
+
+    /// Returns what distinguishes the backup from an ordinary one.
+    fn notes(&self) -> impl Iterator<Item = String> {
+        let reason = self.reason.and_then(|reason| match reason {
+            Reason::Requested => None,
+            Reason::Upgrade => Some("made before an upgrade"),
+            Reason::Replaced => Some("the state that a restore has replaced"),
+            Reason::Salvaged => Some("salvaged by `recover`"),
+        });
+        let condition = self.condition.and_then(|condition| match condition {
+            Condition::Healthy => None,
+            Condition::Upgrading => Some("an upgrade had not finished"),
+            Condition::Unhealthy => Some("MKE was not healthy"),
+        });
+        let unproved = self
+            .unproved
+            .iter()
+            .map(|part| format!("{part} is unproved"));
+        let expires = self
+            .swarm_expires
+            .iter()
+            .map(|at| format!("the swarm expires at {at}"));
+        let words = reason.into_iter().chain(condition).map(str::to_owned);
+        words.chain(unproved).chain(expires)
+    }
 }
 
 pub(super) async fn list(world: &mut World, options: &StoredOptions) -> Result<u8, CliError> {
-    let (found, if_empty) = find(world, options).await?;
-    let rows = found.into_iter().map(|one| Row {
-        file: one.path.display().to_string(),
-        created: time(one.created),
-        mke_version: Some(one.version),
-        swarm_id: Some(one.cluster),
-        parts: one.parts.into_iter().collect(),
-    });
-    let rows: Vec<Row> = rows.collect();
+    let config = configuration::load(world, &options.cluster, Reads::Cluster).await?;
+    let (found, if_empty) = find(world, &config, options)?;
+    for StoredBackup { file, damage, .. } in &found {
+        if let Some(damage) = damage {
+            world.say(&printable(&format!(
+                "warning: the backup `{file}` is damaged: {damage}"
+            )));
+        }
+    }
+    let rows = found.into_iter();
+    let rows = Vec::from_iter(rows.map(|one| Row::new(one.file, Some(one.origin), &one.parts)));
     match options.output {
         OutputFormat::Json => world.print(&pretty(&json!(rows)))?,
         OutputFormat::Table if rows.is_empty() => world.inform(&if_empty),
@@ -57,34 +109,58 @@ pub(super) async fn verify(
         // A path needs no configuration.
         Some(path) => path.to_owned(),
         None => {
-            let (found, if_empty) = find(world, options).await?;
-            let newest = found.into_iter().next();
-            newest.ok_or(CliError::Prepare(if_empty))?.path
+            let config = configuration::load(world, &options.cluster, Reads::Cluster).await?;
+            newest(world, &config, options)?
         }
     };
     let backup = backups::verify(world, &file, &options.backup).await?;
-    let row = Row {
-        file: backup.file,
-        created: backup.created.and_then(time),
-        mke_version: backup.version,
-        swarm_id: backup.cluster,
-        parts: backup.parts.into_keys().collect(),
-    };
+    let all = [Part::Mke, Part::Msr, Part::Swarm];
+    if let Some(error) = backups::unproved(&backup, &all).or(backups::unlisted_parts(&backup)) {
+        return Err(error);
+    }
+    let mut row = Row::new(backup.file, backup.origin, &backup.parts);
+    row.unproved.clear();
     world.print(&match options.output {
         OutputFormat::Json => pretty(&json!(row)),
         OutputFormat::Table => text(&[row]),
     })?;
-    world.inform("The backup is intact, and the passphrase opens it");
+    world.inform("The backup is intact, and was read to its end");
     Ok(DONE)
 }
 
-/// Returns the backups of the cluster, and the message for the case that there are none.
-async fn find(
+/// Returns the newest backup of the configured hosts. Another cluster may have the same name.
+fn newest(
     world: &mut World,
+    config: &Config,
     options: &StoredOptions,
-) -> Result<(Vec<Listed>, String), CliError> {
-    let config = configuration::load(world, &options.cluster, Reads::Cluster).await?;
-    let directory = backups::directory(world, &config, &options.backup);
+) -> Result<PathBuf, CliError> {
+    let (found, if_empty) = find(world, config, options)?;
+    let is_listed = |address: &String| config.hosts.iter().any(|host| host.address() == address);
+    let fits = |one: &&StoredBackup| {
+        one.origin.managers.is_empty() || one.origin.managers.values().any(is_listed)
+    };
+    if let Some(own) = found.iter().find(fits) {
+        return Ok(PathBuf::from(&own.file));
+    }
+    let other = found.first().ok_or(CliError::Prepare(if_empty))?;
+    world.say_with_hint(
+        "warning: the newest backup with this name was made on other managers than those in `spec.hosts`",
+        "unless the managers were replaced since, it is the backup of another cluster",
+    );
+    Ok(PathBuf::from(&other.file))
+}
+
+/// Returns the backups of the cluster, and the message for the case that there are none.
+fn find(
+    world: &World,
+    config: &Config,
+    options: &StoredOptions,
+) -> Result<(Vec<StoredBackup>, String), CliError> {
+    let directory = backups::directory(world, config, &options.backup);
+    if directory.as_os_str().is_empty() {
+        let message = "there is no home directory, where backups are stored".to_owned();
+        return Err(CliError::Prepare(message).hint("name the directory with `--backup-dir`"));
+    }
     let shown = directory.display();
     if let Err(source) = directory.read_dir()
         && source.kind() != std::io::ErrorKind::NotFound
@@ -92,22 +168,35 @@ async fn find(
         let what = format!("cannot list the backups in `{shown}`");
         return Err(CliError::Local { what, source });
     }
-    let if_empty = format!("`{shown}` has no backup of the cluster `{}`", config.name);
-    Ok((backups::list(world, &config, &options.backup), if_empty))
+    let stored = backups::list(world, config, &options.backup);
+    let own = Vec::from_iter(
+        catalogue::of_name(&stored, &config.name)
+            .into_iter()
+            .cloned(),
+    );
+    let mut if_empty = format!("`{shown}` has no backup of the cluster `{}`", config.name);
+    if let Some(other) = stored
+        .iter()
+        .find(|one| Path::new(&one.file).starts_with(&directory))
+    {
+        let name = printable(other.origin.current_name());
+        if_empty += &format!(", but has backups of `{name}`, which may be its earlier name");
+    }
+    Ok((own, if_empty))
 }
 
 fn time(seconds: i64) -> Option<String> {
     Some(Timestamp::from_second(seconds).ok()?.to_string())
 }
 
-/// Lists the backups of one directory. A table with their paths would not fit on a terminal.
+/// Lists the backups below their directories. A table with their paths would not fit on a terminal.
 fn text(rows: &[Row]) -> String {
-    let mut lines = Vec::new();
+    let (mut lines, mut shown) = (Vec::new(), "");
     for row in rows {
         let (directory, name) = row
             .file
             .split_at(row.file.rfind('/').map_or(0, |at| at + 1));
-        if lines.is_empty() && !directory.is_empty() {
+        if std::mem::replace(&mut shown, directory) != directory {
             lines.push(directory.to_owned());
         }
         let parts: Vec<String> = row.parts.iter().map(Part::to_string).collect();
@@ -118,6 +207,8 @@ fn text(rows: &[Row]) -> String {
         ];
         let facts: Vec<String> = facts.into_iter().flatten().collect();
         lines.extend([format!("  {name}"), format!("    {}", facts.join("  "))]);
+        let notes = Vec::from_iter(row.notes()).join("; ");
+        lines.extend((!notes.is_empty()).then(|| format!("    {notes}")));
     }
     let lines = lines.iter().map(|line| printable(line).into_owned() + "\n");
     lines.collect()

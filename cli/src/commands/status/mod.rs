@@ -5,9 +5,9 @@ mod screen;
 
 use std::sync::Arc;
 
-use config::{Config, Reads};
+use config::Reads;
 use product::run::{Clock, Run, RunInputs};
-use product::status::{Backup, Status, survey};
+use product::status::{Status, survey};
 
 use crate::arguments::{BackupOptions, OutputFormat, StatusArguments};
 use crate::error::{self, CliError};
@@ -27,17 +27,24 @@ pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Resul
         false => hosts.silent().read_only(),
     };
     let redactor = connecting.redactor.clone();
-    let backups = stored_backups(world, &config, arguments);
+    let options = BackupOptions {
+        backup_dir: arguments.backup_dir.clone(),
+        ..BackupOptions::default()
+    };
+    let inputs = RunInputs {
+        stored_backups: backups::list(world, &config, &options).into(),
+        ..RunInputs::default()
+    };
     let now = Arc::clone(&world.now);
     let clock = Clock(Arc::new(move || now().as_duration().as_secs_f64()));
-    let run = Run::new(config, (world.run_id)(), RunInputs::default(), clock);
+    let run = Run::new(config, (world.run_id)(), inputs, clock);
     let survey = tokio::select! {
         survey = survey(Arc::new(run), connecting, arguments.timeout) => survey,
         Some(signal) = next_signal(&mut world.signals) => return Err(CliError::Interrupted(signal)),
     };
     writer.flush().await;
     let now = (world.now)().as_second();
-    let mut status = Status::of(&survey, &backups, now);
+    let mut status = Status::of(&survey, now);
     for problem in &mut status.problems {
         problem.message = redactor.apply(&problem.message).into_owned();
     }
@@ -53,18 +60,4 @@ pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Resul
     } else {
         error::FAILED
     })
-}
-
-fn stored_backups(world: &World, config: &Config, arguments: &StatusArguments) -> Vec<Backup> {
-    let options = BackupOptions {
-        backup_dir: arguments.backup_dir.clone(),
-        ..BackupOptions::default()
-    };
-    let all = backups::list(world, config, &options).into_iter();
-    let all = all.map(|one| Backup {
-        file: one.path.display().to_string(),
-        created: one.created,
-        swarm_id: one.cluster,
-    });
-    all.collect()
 }

@@ -66,7 +66,12 @@ fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
             _ => format!("{} expired", label(key)),
         });
     let backup = status.last_backup.as_ref();
-    let backup = backup.map_or_else(|| "none".to_owned(), |last| age(now - last.created));
+    let none = if status.is_identified {
+        "none"
+    } else {
+        "unknown"
+    };
+    let backup = backup.map_or_else(|| none.to_owned(), |last| age(now - last.created));
     let mut all = vec![("Managers", group(&status.managers))];
     let replicas = status.msr_replicas.as_ref();
     all.extend(replicas.map(|replicas| ("MSR replicas", group(replicas))));

@@ -414,6 +414,8 @@ impl ApiContainer {
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct ApiService {
+    #[serde(rename = "ID")]
+    id: Option<String>,
     spec: ServiceSpec,
 }
 
@@ -456,11 +458,11 @@ fn mke(
         .collect();
     names.sort();
     let services: Vec<ApiService> = swarm.get("/services");
-    let deployed_version = services
+    let agent = services
         .iter()
-        .find(|one| matches!(one.spec.name.as_str(), "ucp-agent" | "ucp-manager-agent"))
-        .and_then(ApiService::image)
-        .map(tag);
+        .find(|one| matches!(one.spec.name.as_str(), "ucp-agent" | "ucp-manager-agent"));
+    let agent_service = agent.and_then(|one| one.id.clone());
+    let deployed_version = agent.and_then(ApiService::image).map(tag);
     let has_prefixed_names = services
         .iter()
         .map(|one| one.spec.name.as_str())
@@ -477,6 +479,7 @@ fn mke(
         is_port_closed: ping.status == 7,
         proxy_version: proxy.map(|one| tag(named.unwrap_or(&one.image))),
         deployed_version,
+        agent_service,
         agents,
         recently_started: containers
             .iter()

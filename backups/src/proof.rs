@@ -1,0 +1,185 @@
+//! Proves that a file is a backup: decrypts it, and reads it as a tar archive with content.
+//!
+//! The members of the vendor's archives are not documented, so none is required.
+
+use std::io::{self, BufRead as _, BufReader, Read};
+
+use flate2::bufread::MultiGzDecoder;
+use product::backup::check::BackupCheck;
+use product::backup::swarm::certificate_expiry;
+use secrecy::SecretString;
+
+use crate::held::Held;
+use crate::openpgp;
+
+/// The certificate of the manager in a backup of the swarm.
+const NODE_CERTIFICATE: &[u8] = b"swarm/certificates/swarm-node.crt";
+const MAX_CERTIFICATE_SIZE: u64 = 1 << 20;
+const GZIP: &[u8] = b"\x1f\x8b";
+
+pub(crate) type Stream = Box<dyn Read + Send>;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Flaw {
+    #[error("the passphrase does not open it")]
+    WrongPassphrase,
+    /// The message uses something that our reader lacks.
+    #[error("cannot decrypt it: {0}")]
+    Undecryptable(io::Error),
+    /// Decryption has begun, and failed later.
+    #[error("{0}")]
+    Damaged(io::Error),
+    #[error("{0}")]
+    NoArchive(io::Error),
+}
+
+pub(crate) fn is_encrypted(file: &Held) -> io::Result<bool> {
+    let mut check = BackupCheck::default();
+    io::copy(&mut file.clone().take(64), &mut check)?;
+    Ok(check.is_encrypted())
+}
+
+/// Returns the expiry of the node's certificate, if the archive has one. `passphrase` is `None` for
+/// a file that is not encrypted.
+pub(crate) fn prove(file: &Held, passphrase: Option<&SecretString>) -> Result<Option<i64>, Flaw> {
+    let Some(passphrase) = passphrase else {
+        let read = unzip(file.clone()).and_then(|plain| read_archive(plain, true));
+        return read.map_err(Flaw::NoArchive);
+    };
+    if openpgp::is_wrong_passphrase(file.clone(), passphrase) {
+        return Err(Flaw::WrongPassphrase);
+    }
+    let plain = openpgp::decrypt(file.clone(), passphrase).map_err(Flaw::Undecryptable)?;
+    let mut plain = Watched::new(plain);
+    let read = unzip(&mut plain).and_then(|plain| read_archive(plain, false));
+    // The integrity of a message is known only at its end.
+    if plain.error.is_none() {
+        let _ = io::copy(&mut plain, &mut io::sink());
+    }
+    match plain.error {
+        Some(error) => Err(Flaw::Damaged(io::Error::other(error))),
+        None => read.map_err(Flaw::NoArchive),
+    }
+}
+
+/// Decompresses a stream if it is in the format of gzip.
+pub(crate) fn unzip<'r>(stream: impl Read + Send + 'r) -> io::Result<Box<dyn Read + Send + 'r>> {
+    let mut stream = BufReader::with_capacity(64 << 10, stream);
+    Ok(match stream.fill_buf()?.starts_with(GZIP) {
+        true => Box::new(MultiGzDecoder::new(stream)),
+        false => Box::new(stream),
+    })
+}
+
+/// `needs_end` requires the end marker, which alone shows that an unencrypted archive is complete.
+fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<Option<i64>> {
+    let mut archive = tar::Archive::new(Watched::new(stream));
+    let (mut has_content, mut expires) = (false, None);
+    // The errors of `tar` quote the content, which may be secret.
+    let invalid = |_| io::Error::other("it is not a complete tar archive");
+    // Without `raw`, long names of any size are read into memory.
+    for entry in archive.entries()?.raw(true) {
+        let entry = entry.map_err(invalid)?;
+        has_content |= entry.header().entry_type().is_file() && entry.size() > 0;
+        if *entry.path_bytes() == *NODE_CERTIFICATE {
+            let mut pem = Vec::new();
+            entry.take(MAX_CERTIFICATE_SIZE).read_to_end(&mut pem)?;
+            expires = certificate_expiry(&pem);
+        }
+    }
+    let mut rest = archive.into_inner();
+    if !has_content {
+        return Err(io::Error::other("the archive in it is empty"));
+    }
+    if needs_end && rest.is_at_end {
+        return Err(io::Error::other("the archive in it is incomplete"));
+    }
+    // The checksum of gzip follows the archive.
+    io::copy(&mut rest, &mut io::sink())?;
+    Ok(expires)
+}
+
+/// A reader that remembers how its stream has ended.
+struct Watched<R> {
+    stream: R,
+    is_at_end: bool,
+    error: Option<String>,
+}
+
+impl<R> Watched<R> {
+    fn new(stream: R) -> Self {
+        Self {
+            stream,
+            is_at_end: false,
+            error: None,
+        }
+    }
+}
+
+impl<R: Read> Read for Watched<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.stream.read(buffer);
+        match &read {
+            Ok(count) => self.is_at_end |= *count == 0 && !buffer.is_empty(),
+            Err(error) => self.error = Some(error.to_string()),
+        }
+        read
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+
+    fn archive(content: &[u8]) -> Vec<u8> {
+        let mut archive = tar::Builder::new(Vec::new());
+        let mut header = tar::Header::new_ustar();
+        header.set_size(content.len() as u64);
+        archive.append_data(&mut header, "any", content).unwrap();
+        archive.into_inner().unwrap()
+    }
+
+    fn flaw(content: &[u8], encrypted_with: Option<&str>, given: Option<&str>) -> String {
+        let mut file = tempfile::NamedTempFile::new().unwrap();
+        match encrypted_with {
+            Some(text) => openpgp::encrypt(content, file.reopen().unwrap(), &text.into()).unwrap(),
+            None => file.write_all(content).unwrap(),
+        }
+        let proved = prove(
+            &Held::open(file.path()).unwrap(),
+            given.map(Into::into).as_ref(),
+        );
+        proved.err().map(|it| it.to_string()).unwrap_or_default()
+    }
+
+    #[test]
+    fn accepts_only_complete_archives_with_content() {
+        let good = archive(&[7; 600]);
+        let mut zipped = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        zipped.write_all(&good).unwrap();
+        let zipped = zipped.finish().unwrap();
+
+        for (content, expected) in [
+            (&good[..], ""),
+            (&zipped, ""),
+            (&archive(b""), "the archive in it is empty"),
+            (&[0; 2048], "the archive in it is empty"),
+            (&good[..700], "it is not a complete tar archive"),
+            (&[b's'; 2048], "it is not a complete tar archive"),
+        ] {
+            assert_eq!(flaw(content, None, None), expected);
+            assert_eq!(flaw(content, Some("right"), Some("right")), expected);
+        }
+        let cut = flaw(&good[..1536], None, None);
+        assert_eq!(cut, "the archive in it is incomplete");
+    }
+
+    #[test]
+    fn recognises_a_wrong_passphrase() {
+        let wrong = flaw(&archive(b"x"), Some("right"), Some("wrong"));
+
+        assert_eq!(wrong, "the passphrase does not open it");
+    }
+}

@@ -1,0 +1,188 @@
+//! What is known about a stored backup without its passphrase. The field names of [`Origin`] and
+//! [`Lineage`] are stored in manifests and node labels.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// One file of a backup. Every backup has the part `Mke`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Part {
+    Mke,
+    Msr,
+    Swarm,
+}
+
+impl fmt::Display for Part {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Mke => "MKE",
+            Self::Msr => "MSR",
+            Self::Swarm => "swarm",
+        })
+    }
+}
+
+/// What a restore must know about a part, such as versions and ids. It is not encrypted.
+pub type Details = BTreeMap<String, String>;
+
+/// The detail of the part `Msr` that holds the MSR release.
+pub const MSR_VERSION: &str = "version";
+/// The detail of the part `Msr` that holds the id of the replica that was backed up.
+pub const MSR_REPLICA: &str = "replica";
+/// The detail of the part `Msr` that holds the host name of that replica.
+pub const MSR_HOSTNAME: &str = "hostname";
+/// The detail of the part `Swarm` that holds the manager's address. A restore needs the same one.
+pub const SWARM_ADDRESS: &str = "address";
+/// The detail of the part `Swarm` that holds the engine version. A restore needs the same one.
+pub const SWARM_ENGINE: &str = "engine";
+/// The detail of the part `Swarm` that holds the expiry of the node's certificate, in Unix seconds.
+pub const SWARM_EXPIRES: &str = "expires";
+/// The detail of any part that says why launchpad could not read it when it was made.
+pub const UNPROVED: &str = "unproved";
+
+/// What was backed up, when and why. Older manifests and file names give only the first four fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// The `metadata.name` of the cluster.
+    pub name: String,
+    /// The swarm id.
+    pub cluster: String,
+    /// The MKE release.
+    pub version: String,
+    /// Unix seconds.
+    pub created: i64,
+    /// The name that `apply --rename` has given the cluster since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed_to: Option<String>,
+    #[serde(default)]
+    pub reason: Reason,
+    #[serde(default)]
+    pub condition: Condition,
+    /// The configured address of each manager, by node id. A swarm without a leader reports the ids
+    /// of its managers, but not its own.
+    #[serde(default)]
+    pub managers: BTreeMap<String, String>,
+    /// The id of the service that runs MKE on the managers. Every install creates a new one.
+    #[serde(default)]
+    pub agent: Option<String>,
+    #[serde(default)]
+    pub lineage: Lineage,
+}
+
+impl Origin {
+    /// Returns the latest known name of the cluster.
+    pub fn current_name(&self) -> &str {
+        self.renamed_to.as_deref().unwrap_or(&self.name)
+    }
+
+    /// Returns the id of the swarm, and of all swarms whose MKE it has inherited.
+    pub fn swarms(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.cluster).chain(&self.lineage.swarms)
+    }
+}
+
+/// Why a backup was made.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Reason {
+    /// MKE or MSR was about to be upgraded.
+    Upgrade,
+    /// A restore was about to replace this state.
+    Replaced,
+    /// `recover` has copied an MKE that had lost its majority.
+    Salvaged,
+    #[default]
+    #[serde(other)]
+    Requested,
+}
+
+/// The state of the cluster during a backup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Condition {
+    #[default]
+    Healthy,
+    /// An upgrade of MKE or MSR had not finished.
+    Upgrading,
+    /// MKE was healthy on no manager, or a restore had not finished.
+    #[serde(other)]
+    Unhealthy,
+}
+
+/// Where the data of MKE and MSR comes from. The default describes a first install.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Lineage {
+    /// The number of changes. If the labels of two nodes differ, the higher one counts.
+    pub revision: u64,
+    /// The generation of MKE in its swarm. Each restore and each further install begins a new one.
+    pub mke: u64,
+    /// The generation of MSR. Each further install begins a new one, and a restore returns to that
+    /// of the backup.
+    pub msr: u64,
+    /// Whether MSR was restored since it was installed.
+    pub is_msr_restored: bool,
+    /// The backups that were restored on the way to this state, oldest first.
+    pub ancestors: Vec<Ancestor>,
+    /// The swarms whose MKE was ever restored in this cluster.
+    pub swarms: BTreeSet<String>,
+}
+
+/// A generation of MKE, as far as a restore has brought it back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ancestor {
+    pub swarm: String,
+    pub mke: u64,
+    /// The time of the restored backup. Later backups of this generation hold discarded changes.
+    pub until: i64,
+}
+
+/// A backup that launchpad has made, as its name and its manifest describe it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredBackup {
+    /// The path of the part `Mke`.
+    pub file: String,
+    pub origin: Origin,
+    pub parts: BTreeMap<Part, Details>,
+    /// Why the files cannot be used, as far as they were checked.
+    pub damage: Option<String>,
+}
+
+impl StoredBackup {
+    /// Returns the name of the backup without its directory.
+    pub fn name(&self) -> &str {
+        file_name(&self.file)
+    }
+
+    pub fn has(&self, part: Part) -> bool {
+        self.parts.contains_key(&part)
+    }
+
+    pub fn detail(&self, part: Part, key: &str) -> Option<&str> {
+        Some(self.parts.get(&part)?.get(key)?)
+    }
+
+    /// Returns a part that launchpad could not read when it was made, and the reason.
+    pub fn unproved(&self) -> Option<(Part, &str)> {
+        let reason = |part: &Part| Some((*part, self.detail(*part, UNPROVED)?));
+        self.parts.keys().find_map(reason)
+    }
+
+    /// Returns when the part `Swarm` can no longer be restored, in Unix seconds.
+    pub fn swarm_expires(&self) -> Option<i64> {
+        self.detail(Part::Swarm, SWARM_EXPIRES)?.parse().ok()
+    }
+
+    /// Returns whether the backup includes a swarm that is not known to have expired at `now`.
+    pub fn has_valid_swarm(&self, now: i64) -> bool {
+        self.has(Part::Swarm) && self.swarm_expires().is_none_or(|expires| now < expires)
+    }
+}
+
+/// Returns the last component of a local path.
+pub(crate) fn file_name(path: &str) -> &str {
+    path.rsplit(std::path::is_separator).next().unwrap_or(path)
+}

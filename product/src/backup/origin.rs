@@ -1,0 +1,44 @@
+//! Describes the cluster for the manifest of a new backup.
+
+use phase::Known;
+
+use crate::archive::stored_backup::{Condition, Origin, Reason};
+use crate::backup::image::healthy_managers;
+use crate::catalogue::{Catalogue, lineage};
+use crate::mke::{restore_marker, upgrade_mke};
+use crate::run::Hosts;
+
+/// Returns the origin of a backup of MKE `version` that is made now.
+pub fn origin(hosts: &Hosts, version: &str, reason: Reason) -> Origin {
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
+    let managers = cluster.nodes.iter().filter(|(_, node)| node.is_manager());
+    let managers = managers.map(|(node_id, node)| {
+        let mut all = hosts.facts();
+        let host = all.find(|(_, facts)| facts.node_id() == Some(node_id));
+        let address = host.map_or(&*node.address, |(id, _)| run.host_config(id).address());
+        (node_id.clone(), address.to_owned())
+    });
+    let swarm = cluster.swarm_id.as_ref().and_then(Known::get);
+    Origin {
+        name: run.config.name.clone(),
+        cluster: swarm.map_or("unknown", String::as_str).to_owned(),
+        version: version.to_owned(),
+        created: run.clock.now() as i64,
+        renamed_to: None,
+        reason,
+        condition: condition(hosts),
+        managers: managers.collect(),
+        agent: lineage::agent(hosts).map(str::to_owned),
+        lineage: Catalogue::of(hosts).lineage().clone(),
+    }
+}
+
+fn condition(hosts: &Hosts) -> Condition {
+    if healthy_managers(hosts).is_empty() || restore_marker::finding(hosts).is_some() {
+        Condition::Unhealthy
+    } else if hosts.cluster.is_mixed || !upgrade_mke::held(hosts).is_empty() {
+        Condition::Upgrading
+    } else {
+        Condition::Healthy
+    }
+}

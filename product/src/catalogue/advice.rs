@@ -1,0 +1,109 @@
+//! The hints that lead from a disaster to the right restore.
+
+use config::Suggest;
+use phase::{Finding, HostId};
+
+use crate::archive::stored_backup::{Condition, Part, SWARM_ADDRESS, StoredBackup};
+use crate::catalogue::Catalogue;
+use crate::run::Run;
+
+/// The flag of `restore` that accepts the backup of another cluster.
+pub(crate) const ALLOW_FOREIGN: &str = "--allow-foreign";
+
+impl Catalogue<'_> {
+    /// Returns the next step for a cluster without a working MKE, as an imperative phrase.
+    pub(crate) fn way_back(&self) -> String {
+        match self.best().or_else(|| self.before_install()) {
+            Some(backup) => format!("run `{}`", self.restore_command(backup)),
+            None => {
+                let list = self.hosts.run.config.command_line(Suggest::ListBackups);
+                format!("`restore` a backup (`{list}` shows those in the backup directory)")
+            }
+        }
+    }
+
+    /// Returns the command that restores everything of `backup` that the cluster has lost.
+    pub(crate) fn restore_command(&self, backup: &StoredBackup) -> String {
+        let (run, cluster) = (&self.hosts.run, &self.hosts.cluster);
+        let with_swarm = self.can_restore_swarm(backup);
+        let is_same_swarm = with_swarm || cluster.has_swarm() && self.is_own(&backup.origin);
+        // Hosts of MSR that have gone silent together with all managers are replaced with them.
+        let has_replica = self.hosts.facts().any(|(_, facts)| facts.has_replica());
+        let has_lost_msr = self.has_lost_msr() || with_swarm && !has_replica;
+        let has_msr = is_same_swarm && !has_lost_msr && self.has_current_msr(backup);
+        let flags = [
+            ("--swarm", with_swarm),
+            (
+                "--msr",
+                backup.has(Part::Msr) && run.msr().is_some() && !has_msr,
+            ),
+            (ALLOW_FOREIGN, self.is_foreign(backup)),
+        ];
+        let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
+        command(run, backup, &Vec::from_iter(flags.map(|(flag, _)| flag)))
+    }
+
+    fn is_foreign(&self, backup: &StoredBackup) -> bool {
+        self.hosts.cluster.has_swarm() && !self.is_own(&backup.origin)
+    }
+
+    /// Returns whether a manager has the address that the swarm needs, or may still get it.
+    pub(crate) fn can_restore_swarm(&self, backup: &StoredBackup) -> bool {
+        let run = &self.hosts.run;
+        let address = backup.detail(Part::Swarm, SWARM_ADDRESS);
+        let fits = |id: HostId| {
+            let facts = self.hosts.facts_of(id);
+            facts.is_none_or(|facts| Some(&*run.advertise_address(id, facts)) == address)
+        };
+        !self.hosts.cluster.has_swarm()
+            && backup.has_valid_swarm(self.now)
+            && run.managers().into_iter().any(fits)
+    }
+
+    /// Returns whether all hosts of MSR answer, and none has a replica.
+    pub(crate) fn has_lost_msr(&self) -> bool {
+        let (hosts, run) = (self.hosts, &self.hosts.run);
+        let is_empty = |id: HostId| {
+            let facts = hosts.facts_of(id);
+            facts.is_some_and(|facts| !facts.is_unresponsive() && !facts.has_replica())
+        };
+        run.msr().is_some() && run.msr_hosts().into_iter().all(is_empty)
+    }
+
+    /// Returns the command that undoes an unfinished upgrade, with the last backup from before it.
+    pub(crate) fn before_upgrade(&self) -> Option<String> {
+        let mut usable = self.usable();
+        let backup = usable.find(|backup| backup.origin.condition == Condition::Healthy)?;
+        Some(self.restore_command(backup))
+    }
+
+    /// Returns the command that brings a lost registry back.
+    pub(crate) fn msr_command(&self) -> Option<String> {
+        let current = || self.usable().find(|backup| self.has_current_msr(backup));
+        let backup = self.before_msr_install().or_else(current)?;
+        Some(command(&self.hosts.run, backup, &["--only-msr"]))
+    }
+
+    /// Warns that MKE or MSR was installed empty, although backups of an earlier one are stored.
+    pub(crate) fn earlier_backups(&self) -> Option<Finding> {
+        let (product, backup, restore) = match self.before_install() {
+            Some(backup) => ("MKE", backup, self.restore_command(backup)),
+            None => ("MSR", self.before_msr_install()?, self.msr_command()?),
+        };
+        let message = format!(
+            "the backup `{}` has the name of this cluster, but is of another installation of {product}",
+            backup.name()
+        );
+        let hint = format!(
+            "if this {product} was installed in its place by mistake, run `{restore}`. Otherwise, move the \
+             backups of that installation to another directory"
+        );
+        Some(Finding::warning(None, message, hint).with_id("earlier-backups"))
+    }
+}
+
+fn command(run: &Run, backup: &StoredBackup, options: &[&str]) -> String {
+    let backup = backup.name();
+    run.config
+        .command_line(Suggest::Restore { backup, options })
+}
