@@ -294,7 +294,7 @@ fn recover_finishes_its_interrupted_restore() {
 fn restore_starts_a_killed_engine() {
     let fault = Fault::At(
         HostId(0),
-        "remove the services of MKE",
+        "remove the containers and volumes of MKE",
         Event::parse("do: kill-engine"),
     );
 
