@@ -306,6 +306,21 @@ fn restore_starts_a_killed_engine() {
     ));
 }
 
+/// On Windows workers, MKE has services of other names.
+#[test]
+fn restore_replaces_the_agents_of_windows_workers() {
+    let mut site = Site::PLAIN;
+    site.machines[3] = Machine::Windows;
+    let fault = Fault::At(HostId(0), "docker pull", Event::Abort(1));
+
+    assert_passes(recovery::trial(
+        &site,
+        Command::RestoreSwarm,
+        HostId(0),
+        fault,
+    ));
+}
+
 fn assert_passes(result: Result<(), String>) {
     result.unwrap_or_else(|why| panic!("{why}"));
 }

@@ -35,7 +35,12 @@ const MKE_AGENT: &str = "ucp-agent";
 const MKE_VOLUMES: [&str; 3] = ["ucp-controller-server-certs", "ucp-node-certs", "ucp-kv"];
 
 /// The services of the fake MKE, except for transient ones.
-const MKE_SERVICES: [&str; 2] = [MKE_AGENT, "ucp-uninstall-agent"];
+const MKE_SERVICES: [&str; 4] = [
+    MKE_AGENT,
+    "ucp-agent-win",
+    "ucp-uninstall-agent",
+    "ucp-uninstall-agent-win",
+];
 
 /// Name prefix of MSR volumes.
 const MSR_VOLUMES: &str = "dtr-";
