@@ -34,6 +34,7 @@ const USES: &[&str] = &[
     "restore",
     "restore --swarm",
     "restore --msr",
+    "restore --only-msr",
 ];
 
 /// The commands that refuse a healthy cluster, with the words of the manual.
