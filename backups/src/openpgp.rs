@@ -64,7 +64,8 @@ pub(crate) fn is_wrong_passphrase(file: Held, passphrase: &SecretString) -> bool
         Ok(_) => false,
         Err(_) => true,
     };
-    !packets.is_empty() && packets.iter().all(|it| is_supported(it)) && packets.iter().all(rejects)
+    // Both tests derive a key, which is slow by design. The right passphrase needs only the first.
+    !packets.is_empty() && packets.iter().all(rejects) && packets.iter().all(|it| is_supported(it))
 }
 
 /// Returns whether our reader knows the cipher and the key derivation of a packet.
