@@ -160,7 +160,7 @@ END
     },
     Fault {
         name: "command-repeated",
-        case: "roll",
+        case: "hard/roll",
         moment: "after-roll",
         about: "the command runs twice on a worker",
         sign: "the runs of the command on w2",
@@ -439,7 +439,7 @@ END
     },
     Fault {
         name: "engine-not-enabled",
-        case: "mixed",
+        case: "hard/mixed",
         moment: "after-apply",
         about: "the engine of a host with Rocky Linux does not start with it",
         sign: "the engine of w2",
