@@ -69,8 +69,8 @@ mod windows;
 
 use std::ops::Range;
 
-/// Number of seeds that `cargo test` runs.
-const SEEDS: u64 = 50;
+/// Number of seeds that `cargo test` runs. `./dev check` continues from here.
+const SEEDS: u64 = 20;
 
 fn seeds() -> Range<u64> {
     let Ok(text) = std::env::var("SIMULATE_SEEDS") else {
