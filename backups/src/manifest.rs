@@ -107,10 +107,10 @@ pub(crate) fn file_name(origin: &Origin) -> String {
         ..
     } = origin;
     let time = Timestamp::from_second(origin.created).unwrap_or_default();
-    format!(
-        "{name}-mke-{version}-{}-{cluster}{EXTENSION}",
-        time.strftime(TIME)
-    )
+    let time = time.strftime(TIME);
+    // Hosts report these fields, and must not choose the directory.
+    format!("{name}-mke-{version}-{time}-{cluster}{EXTENSION}")
+        .replace(|c| std::path::is_separator(c) || char::is_control(c), "_")
 }
 
 /// Returns the file of MKE, given any file of a backup. The vendor's files may have any name.
@@ -155,4 +155,24 @@ pub(crate) fn checksum(file: Held) -> io::Result<String> {
         file.consume(length);
     }
     Ok(hex::encode(hash.finalize()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_name_has_no_directory() {
+        let origin = Origin {
+            name: "../a\n".to_owned(),
+            version: "3.8.8".to_owned(),
+            cluster: "b/c".to_owned(),
+            ..Origin::default()
+        };
+
+        assert_eq!(
+            file_name(&origin),
+            ".._a_-mke-3.8.8-19700101T000000Z-b_c.tar.gpg"
+        );
+    }
 }
