@@ -13,19 +13,22 @@ const VENDOR_BACKUP: &str =
 /// A backup of MKE, MSR and the swarm, as the release 32c7200a has written it.
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/backups/32c7200a");
 
-const REMOVE_FAULT: &str = "rm /usr/local/bin/docker";
+pub(crate) const REMOVE_FAULT: &str = "rm /usr/local/bin/docker";
 
-/// Gives the backups on a host a fault of the fake, until [`REMOVE_FAULT`] is run.
-async fn set_fault(site: &Site, host: &str, variable: &str) {
-    let wrapper = format!(
+/// Returns a script that gives an operation of the fake a fault, until [`REMOVE_FAULT`] is run.
+pub(crate) fn faulty_docker(operation: &str, variable: &str) -> String {
+    format!(
         r#"cat >/usr/local/bin/docker <<'END'
 #!/bin/sh
-case "$*" in run*' backup'*|create*' backup'*) verb=$1; shift; set -- "$verb" --env {variable} "$@" ;; esac
+case "$*" in run*' {operation}'*|create*' {operation}'*) verb=$1; shift; set -- "$verb" --env {variable} "$@" ;; esac
 exec /usr/bin/docker "$@"
 END
 chmod 755 /usr/local/bin/docker"#
-    );
-    site.on(host, &wrapper).await;
+    )
+}
+
+async fn set_fault(site: &Site, host: &str, variable: &str) {
+    site.on(host, &faulty_docker("backup", variable)).await;
 }
 
 fn with_passphrase(value: &str) -> Given {
@@ -94,11 +97,15 @@ async fn restores_backups_of_the_vendors_tool_under_any_name() {
                 .await
         };
 
-        expect(format!("backup verify {}", file.display()), 0).await;
+        let verified = expect(format!("backup verify {}", file.display()), 0).await;
         let restore = format!("restore {} --yes", file.display());
         let unknown = expect(restore.clone(), 1).await;
         expect(format!("{restore} --mke-version 3.8.8"), 0).await;
 
+        assert_has(
+            &verified.stderr,
+            "cannot tell whether it is a backup of MKE",
+        );
         assert_has(&unknown.stderr, "--mke-version 3.8.8`");
         settle().await;
     }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::backup_proof::faulty_docker;
 use crate::restore::Backup;
 use crate::site::{Site, assert_has, settle};
 use crate::{Ran, run_in};
@@ -101,6 +102,39 @@ async fn the_backup_of_another_cluster_with_this_name_needs_a_flag() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_configuration_of_another_cluster_neither_names_nor_removes_backups() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let first = Backup::of(&site, "backup").await;
+    site.name = "other";
+
+    let ran = first.expect(&site, "backup --keep 1", 0).await;
+    site.wipe("m1").await;
+    let status = first.expect(&site, "status", 1).await;
+
+    assert!(first.file.exists());
+    assert_has(&ran.stdout, "/toy-mke-");
+    assert_has(&ran.stderr, "belong to the cluster `toy`");
+    assert!(!status.stdout.contains("restore"), "{}", status.stdout);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_install_of_msr_is_no_reason_to_move_its_backups_away() {
+    let site = Site::installed(&["m1", "r1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    let lose = "docker rm -f $(docker ps -aq --filter name=dtr-) && \
+        docker volume rm $(docker volume ls -q | grep dtr-)";
+    site.on("r1", lose).await;
+    site.on("r1", &faulty_docker("install", "UCP_SIM_FAIL=full"))
+        .await;
+    backup.expect(&site, "apply", 1).await;
+
+    let status = backup.expect(&site, "status", 1).await.stdout;
+
+    assert_has(&status, &format!("restore {} --only-msr", backup.name()));
+    assert!(!status.contains("another installation"), "{status}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_swarm_without_a_leader_recognises_only_its_own_backups() {
     let (site, twin) = (
         Site::installed(&["m1", "m2"], &[]).await,
@@ -137,9 +171,11 @@ async fn keep_spares_the_backups_from_before_an_empty_install() {
         }
         settle().await;
 
+        let empty = backup.expect(&site, "status", 0).await;
         backup.another(&site, "backup --keep 1").await;
         let status = backup.expect(&site, "status", 0).await;
 
+        assert_has(&empty.stdout, "no usable backup of the current MKE");
         assert!(backup.file.exists(), "{install}");
         assert_has(&status.stdout, &format!("restore {}", backup.name()));
     }

@@ -7,6 +7,7 @@ use config::{KeptFlags, Suggest};
 use fleet::fault::{Blow, When};
 use regex::Regex;
 
+use crate::backup_proof::{REMOVE_FAULT, faulty_docker};
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, Ran, run_words};
 
@@ -171,6 +172,42 @@ async fn pasted_hint_finishes_a_failed_restore() {
 
     // This command accepts no flags for backups.
     follow(&site, ran, "client-config", "").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pasted_hint_undoes_the_failed_restore_of_a_file_from_elsewhere() {
+    let (site, ran) = backed_up(&["m1"]).await;
+    let elsewhere = tempfile::tempdir().unwrap();
+    let file = elsewhere.path().join("vendor.gpg");
+    std::fs::copy(ran.home.path().join("work").join(ran.stdout.trim()), &file).unwrap();
+    site.on("m1", &faulty_docker("restore", "UCP_SIM_FAIL=full"))
+        .await;
+    let options = format!("--mke-version 3.8.8 --yes {FLAGS}");
+    let restore = format!("launchpad restore {} {options}", file.display());
+    let ran = paste(&site, ran, &restore, 1).await;
+    site.on("m1", REMOVE_FAULT).await;
+
+    let ran = paste(&site, ran, &format!("launchpad apply {FLAGS}"), 1).await;
+    follow(&site, ran, "restore", "--yes").await;
+
+    site.expect("plan", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pasted_hint_of_status_finishes_a_recovery_while_the_lost_managers_are_listed() {
+    let (site, ran) = backed_up(&["m1", "m2", "m3"]).await;
+    for name in ["m2", "m3"] {
+        site.fleet.power_off(site.id(name));
+    }
+    settle().await;
+    let recover = format!("launchpad recover --lost m2,m3 --yes --timeout 2m {FLAGS}");
+    let ran = paste(&site, ran, &recover, 1).await;
+
+    let status = "launchpad status 'my prod.yaml' --backup-dir 'my backups'";
+    let ran = paste(&site, ran, status, 1).await;
+    follow(&site, ran, "recover", "--yes --passphrase-file my.key").await;
+
+    site.on("m1", "curl -fk https://127.0.0.1/_ping").await;
 }
 
 #[tokio::test(start_paused = true)]

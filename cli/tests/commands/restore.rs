@@ -149,8 +149,7 @@ async fn apply_installs_no_empty_mke_after_a_failed_restore() {
 
     let failed = site.expect(&backup.restore("--yes"), 1).await;
     let refused = site.expect_refusal("apply", "has not finished").await;
-    let name = backup.file.file_name().unwrap().display();
-    assert_has(&refused.stderr, &format!("`launchpad restore {name}`"));
+    assert_has(&refused.stderr, "repeat `restore` with the path");
     site.expect(&backup.restore("--yes"), 0).await;
 
     assert_has(&failed.stderr, "no space left");

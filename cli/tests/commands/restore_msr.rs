@@ -151,7 +151,8 @@ async fn interrupted_restore_blocks_apply_and_can_be_run_again() {
     assert_eq!(interrupted.status, 130, "{}", interrupted.stderr);
     assert_has(&early.stderr, "the MSR installer is still running");
     let (_, name) = backup.stdout.trim().rsplit_once('/').unwrap();
-    assert_has(&apply.stderr, &format!("`launchpad restore {name} --msr`"));
+    assert_has(&apply.stderr, name);
+    assert_has(&apply.stderr, "repeat `restore --msr` with the path");
     assert_has(&after_mke.stderr, "has not finished");
     assert!(!repeated.stderr.contains("Back up"), "{}", repeated.stderr);
     assert_eq!(status(&fleet, CONFIG).await, ("2.9.28".to_owned(), 3, 3));

@@ -18,6 +18,7 @@ use crate::backup::stream::take;
 use crate::catalogue::Catalogue;
 use crate::catalogue::lineage::RESTORED_FROM;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::cluster_name;
 use crate::swarm::majority::stale_copy;
 
 #[derive(Clone)]
@@ -257,7 +258,10 @@ impl Check<MkeDomain> for BackUpMke {
                 "there is nothing to back up: MKE is not installed, or the swarm has no leader",
                 format!("see `{}`", hosts.run.config.command_line(Suggest::Status)),
             )],
-            Some(_) if self.reason == Reason::Requested => Vec::from_iter(stale_copy(hosts)),
+            Some(_) if self.reason == Reason::Requested => {
+                let found = [stale_copy(hosts), cluster_name::finding(hosts)];
+                found.into_iter().flatten().collect()
+            }
             Some(_) | None => match &self.backups {
                 Some(backups) => {
                     let mut found = existing(backups, hosts);

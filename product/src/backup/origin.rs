@@ -7,6 +7,7 @@ use crate::backup::image::healthy_managers;
 use crate::catalogue::{Catalogue, lineage};
 use crate::mke::{restore_marker, upgrade_mke};
 use crate::run::Hosts;
+use crate::swarm::cluster_name;
 
 /// Returns the origin of a backup of MKE `version` that is made now.
 pub fn origin(hosts: &Hosts, version: &str, reason: Reason) -> Origin {
@@ -20,7 +21,8 @@ pub fn origin(hosts: &Hosts, version: &str, reason: Reason) -> Origin {
     });
     let swarm = cluster.swarm_id.as_ref().and_then(Known::get);
     Origin {
-        name: run.config.name.clone(),
+        // With the configuration of another cluster, this must not become one of its backups.
+        name: cluster_name::wanted(hosts).to_owned(),
         cluster: swarm.map_or("unknown", String::as_str).to_owned(),
         version: version.to_owned(),
         created: run.clock.now() as i64,

@@ -77,6 +77,17 @@ impl Catalogue<'_> {
         Some(self.restore_command(backup))
     }
 
+    /// Returns the command that undoes the unfinished restore of the file `name`, with the newest
+    /// backup of the MKE that it has removed.
+    pub(crate) fn before_restore(&self, name: &str) -> Option<String> {
+        let backup = self.stored.iter().find(|backup| {
+            self.is_of_this_generation(&backup.origin)
+                && self.is_usable(backup)
+                && backup.name() != name
+        })?;
+        Some(command(&self.hosts.run, backup, &[]))
+    }
+
     /// Returns the command that brings a lost registry back.
     pub(crate) fn msr_command(&self) -> Option<String> {
         let current = || self.usable().find(|backup| self.has_current_msr(backup));
@@ -88,6 +99,8 @@ impl Catalogue<'_> {
     pub(crate) fn earlier_backups(&self) -> Option<Finding> {
         let (product, backup, restore) = match self.before_install() {
             Some(backup) => ("MKE", backup, self.restore_command(backup)),
+            // An install that has failed leaves no other MSR.
+            None if self.has_lost_msr() => return None,
             None => ("MSR", self.before_msr_install()?, self.msr_command()?),
         };
         let message = format!(

@@ -82,17 +82,19 @@ impl<'a> Catalogue<'a> {
     /// Returns whether today's MKE descends from the state in a backup. It does not if a restore or
     /// another install has replaced that state.
     pub(crate) fn is_current(&self, origin: &Origin) -> bool {
-        let is_of = |swarm: &str, mke| origin.cluster == swarm && origin.lineage.mke == mke;
-        let is_running = self
-            .swarm
-            .is_some_and(|swarm| is_of(swarm, self.lineage.mke))
-            && !self.was_reinstalled_since(origin);
+        let is_running = self.is_of_this_generation(origin) && !self.was_reinstalled_since(origin);
         let is_kept = origin.reason != Reason::Replaced;
         let is_ancestor = self.lineage.ancestors.iter().any(|one| {
             let is_restored = origin.created == one.until;
-            is_of(&one.swarm, one.mke) && (is_restored || is_kept && origin.created < one.until)
+            let is_of_it = origin.cluster == one.swarm && origin.lineage.mke == one.mke;
+            is_of_it && (is_restored || is_kept && origin.created < one.until)
         });
         is_kept && is_running || is_ancestor
+    }
+
+    /// Returns whether launchpad has neither installed nor restored MKE since a backup.
+    fn is_of_this_generation(&self, origin: &Origin) -> bool {
+        self.swarm == Some(&origin.cluster) && origin.lineage.mke == self.lineage.mke
     }
 
     /// Recognises an install that launchpad has not recorded. An upgrade may replace the agent, too.

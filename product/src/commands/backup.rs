@@ -13,6 +13,7 @@ use crate::msr::back_up_msr::BackUpMsr;
 use crate::recovery::wait_for_mke::is_unhealthy;
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
+use crate::swarm::cluster_name;
 
 pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Manager<MkeDomain> {
     let swarm = BackUpSwarm(backups.clone());
@@ -38,6 +39,7 @@ pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Man
 pub fn need_for_old_backups(hosts: &Hosts, new: &StoredBackup) -> Option<String> {
     let unfinished = restore_marker::finding(hosts).map(|finding| finding.message);
     unfinished
+        .or_else(|| cluster_name::mismatch(hosts).map(|(message, _)| message))
         .or_else(|| is_unhealthy(hosts).then(|| "MKE is not healthy".to_owned()))
         .or_else(|| {
             new.unproved()

@@ -6,7 +6,9 @@
 use config::Suggest;
 use phase::{Context, Failure, Finding, HostId};
 
+use crate::catalogue::Catalogue;
 use crate::facts::Facts;
+use crate::run::cluster::removed_managers;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
@@ -38,16 +40,46 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     ];
     kinds.into_iter().find_map(|(label, product, options)| {
         let (node, backup) = hosts.cluster.marked(label).next()?;
-        let command = Suggest::Restore { backup, options };
+        let recover = finish_recovery(hosts).filter(|_| label == RESTORING);
+        let repeat = recover.unwrap_or_else(|| repeat(hosts, backup, options));
+        let undo = Catalogue::of(hosts).before_restore(backup);
+        let undo = undo.filter(|_| label == RESTORING).map(|restore| {
+            format!(" To go back to the last backup of the replaced MKE, run `{restore}`.")
+        });
         Some(Finding::error(
             None,
             format!("the restore of {product} from the backup `{backup}` has not finished"),
             format!(
-                "run `{}` again, with the same directory, passphrase and options. Only to give the restore up, run \
-                 `docker node update --label-rm {label} {node}` on a manager: `apply` then installs an empty {product} if there is none",
-                hosts.run.config.command_line(command)
+                "{repeat}.{} Only to give the restore up, run `docker node update --label-rm {label} {node}` on a \
+                 manager: `apply` then installs an empty {product} if there is none",
+                undo.unwrap_or_default()
             ),
         ))
+    })
+}
+
+/// The label has only the file name, which `restore` looks for in the backup directory.
+fn repeat(hosts: &Hosts, backup: &str, options: &[&str]) -> String {
+    let mut stored = hosts.run.inputs.stored_backups.iter();
+    if stored.any(|one| one.name() == backup) {
+        let restore = Suggest::Restore { backup, options };
+        let restore = hosts.run.config.command_line(restore);
+        return format!("run `{restore}` again, with the same passphrase and options");
+    }
+    let restore = [&["restore"], options].concat().join(" ");
+    format!("repeat `{restore}` with the path of that file, and the same passphrase and options")
+}
+
+/// Returns the next step if `recover` has not finished. Unlike `restore`, it accepts a configuration
+/// that still lists the lost managers.
+pub(crate) fn finish_recovery(hosts: &Hosts) -> Option<String> {
+    let lost = Vec::from_iter(removed_managers(hosts.iter().map(|(_, host)| host)));
+    (hosts.cluster.is_marked(RECOVERING) && !lost.is_empty()).then(|| {
+        let recover = Suggest::Recover { lost: &lost };
+        format!(
+            "run `{}` to finish the recovery; add `--backup FILE` if you want to choose the backup",
+            hosts.run.config.command_line(recover)
+        )
     })
 }
 

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use config::Suggest;
 use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
@@ -163,7 +164,10 @@ impl Phase<MkeDomain> for RestoreMke {
         let restored = observed(cx, &managers, restore).await;
         restored.map_err(|failure| match failure.hint {
             Some(_) => failure,
-            None => failure.hint("run the same command again, or restore another backup"),
+            None => failure.hint(format!(
+                "run the same command again, or restore another backup; `{}` names the last one of the replaced MKE",
+                cx.run.config.command_line(Suggest::Status)
+            )),
         })?;
         facts.update(settle(cx, id, &step.change.version).await?);
         lineage_label::record(cx, id, facts, &lineage).await?;

@@ -26,7 +26,7 @@ pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Opt
     if hosts.cluster.mke_version().is_some() {
         problems.extend(catalogue.earlier_backups());
         let newest = catalogue.current().next();
-        if let Some(message) = newest.and_then(flaw).or_else(|| age(last, now)) {
+        if let Some(message) = newest.and_then(flaw).or_else(|| age(&catalogue, last, now)) {
             problems.warning(None, &message, &run_hint(&hosts.run, Suggest::Backup));
         }
         let swarm = catalogue.usable().find(|backup| backup.has(Part::Swarm));
@@ -50,8 +50,11 @@ fn flaw(backup: &StoredBackup) -> Option<String> {
     Some(format!("the newest backup {}", flaw.or_else(unproved)?))
 }
 
-fn age(last: Option<&StoredBackup>, now: i64) -> Option<String> {
+fn age(catalogue: &Catalogue<'_>, last: Option<&StoredBackup>, now: i64) -> Option<String> {
     match last {
+        None if catalogue.has_own() => {
+            Some("there is no usable backup of the current MKE".to_owned())
+        }
         None => Some("there is no backup of this cluster".to_owned()),
         Some(last) => (now - last.origin.created > MAX_AGE_DAYS * DAY_SECONDS)
             .then(|| format!("the last backup is older than {MAX_AGE_DAYS} days")),

@@ -88,7 +88,7 @@ fn broken_mke(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
     };
     let hint = format!(
         "MKE may be starting: check again in a few minutes. If it stays down, {}",
-        catalogue.way_back()
+        restore_marker::finish_recovery(hosts).unwrap_or_else(|| catalogue.way_back())
     );
     Some(Finding::error(None, cause, hint))
 }

@@ -118,13 +118,19 @@ pub(super) async fn verify(
     if let Some(error) = backups::unproved(&backup, &all).or(backups::unlisted_parts(&backup)) {
         return Err(error);
     }
+    let verdict = match backup.origin {
+        Some(_) => "The backup is intact, and was read to its end",
+        None => {
+            "The archive was read to its end. launchpad has not made it, and cannot tell whether it is a backup of MKE"
+        }
+    };
     let mut row = Row::new(backup.file, backup.origin, &backup.parts);
     row.unproved.clear();
     world.print(&match options.output {
         OutputFormat::Json => pretty(&json!(row)),
         OutputFormat::Table => text(&[row]),
     })?;
-    world.inform("The backup is intact, and was read to its end");
+    world.inform(verdict);
     Ok(DONE)
 }
 
