@@ -218,7 +218,8 @@ impl Trial {
         let ran = self.estate.launchpad("status --output json").await?;
         // Warnings precede the document.
         let document = &ran.printed[ran.printed.find('{').unwrap_or_default()..];
-        let status: Value = serde_json::from_str(document).map_err(|_| ran.printed.clone())?;
+        let status: Value =
+            serde_json::from_str(document).map_err(|error| format!("{error}:\n{}", ran.printed))?;
         let problems = status["problems"].as_array().unwrap().iter();
         let is_error = |problem: &Value| problem["level"] == "error";
         let found = problems
