@@ -219,17 +219,41 @@ impl Repository {
     }
 }
 
-/// Extracts the channel from the content of a repository file.
+/// Extracts the channel of the first enabled entry from the content of a repository file. The
+/// vendor's install script writes an entry for every channel, and enables one.
 pub fn channel_of(text: &str) -> Option<&str> {
-    text.lines().map(str::trim).find_map(|line| {
+    let lines = Vec::from_iter(text.lines().map(str::trim));
+    // An entry of rpm begins with its `[id]`. Those of apt are separated by empty lines.
+    let has_sections = lines.iter().any(|line| line.starts_with('['));
+    let mut entries = lines
+        .split(|line| match has_sections {
+            true => line.starts_with('['),
+            false => line.is_empty(),
+        })
+        .filter(|entry| !entry.iter().any(|line| disables_entry(line)));
+    entries.find_map(channel_of_entry)
+}
+
+fn disables_entry(line: &str) -> bool {
+    let line = line.to_ascii_lowercase();
+    line.split_once(['=', ':']).is_some_and(|(key, value)| {
+        key.trim() == "enabled" && ["0", "no", "false", "off"].contains(&value.trim())
+    })
+}
+
+fn channel_of_entry<'a>(lines: &[&'a str]) -> Option<&'a str> {
+    lines.iter().find_map(|line| {
         if let Some(components) = line.strip_prefix("Components:") {
             return components.split_whitespace().next();
         }
         if let Some(channel) = line.strip_prefix("channel=") {
             return Some(channel);
         }
-        if let Some(url) = line.strip_prefix("baseurl=") {
-            let url = url.trim_end_matches('/');
+        // `dnf config-manager` writes spaces around the sign.
+        if let Some((key, url)) = line.split_once('=')
+            && key.trim() == "baseurl"
+        {
+            let url = url.trim().trim_end_matches('/');
             // A channel may contain a slash (`stable-29.2.1/fips`), so take everything after the
             // architecture.
             let behind = ["/$basearch/", "/x86_64/", "/aarch64/"]
@@ -370,5 +394,21 @@ mod tests {
         let line = "deb [arch=amd64] https://repos.mirantis.com/ubuntu jammy stable-20.10";
         assert_eq!(channel_of(line), Some("stable-20.10"));
         assert_eq!(channel_of("# nothing"), None);
+    }
+
+    #[test]
+    fn ignores_disabled_entries() {
+        let url = "https://repos.mirantis.com/rhel/9/$basearch";
+        for text in [
+            format!("[a]\nbaseurl={url}/stable\n\nenabled=0\n[b]\nbaseurl={url}/stable-25.0/fips"),
+            format!(
+                "[a]\nenabled = False\nbaseurl = {url}/test\n[b]\nbaseurl = {url}/stable-25.0/fips\nenabled = 1"
+            ),
+            "Components: stable\nEnabled: no\n\nComponents: stable-25.0/fips".to_owned(),
+        ] {
+            assert_eq!(channel_of(&text), Some("stable-25.0/fips"), "{text}");
+        }
+        let disabled = format!("[a]\nbaseurl={url}/stable\nenabled=0");
+        assert_eq!(channel_of(&disabled), None);
     }
 }
