@@ -1,7 +1,8 @@
 //! Parses installer logs without dropping any line.
 //!
 //! The known formats are logrus text (`time="…" level=info msg="two words"`, or an unquoted
-//! `msg=Done`, possibly with more fields), logrus JSON (`--jsonlog`), and plain lines.
+//! `msg=Done`, possibly with more fields), logrus JSON (`--jsonlog`), the terminal format of logrus
+//! (`FATA[0001] …`), which MSR's installer also uses without a terminal, and plain lines.
 
 use std::borrow::Cow;
 
@@ -26,7 +27,8 @@ pub struct LogLine<'a> {
 
 pub fn parse_line(line: &str) -> LogLine<'_> {
     let line = line.trim_end_matches(['\r', '\n']);
-    json(line).or_else(|| logrus(line)).unwrap_or(LogLine {
+    let parsed = json(line).or_else(|| logrus(line));
+    parsed.or_else(|| terminal(line)).unwrap_or(LogLine {
         level: Level::Info,
         message: Cow::Borrowed(line),
     })
@@ -37,7 +39,7 @@ fn level(text: &str) -> Level {
         "trace" | "debug" | "debu" => Level::Debug,
         "warning" | "warn" => Level::Warning,
         "error" | "erro" => Level::Error,
-        "fatal" | "fata" | "panic" => Level::Fatal,
+        "fatal" | "fata" | "panic" | "pani" => Level::Fatal,
         _ => Level::Info,
     }
 }
@@ -79,6 +81,18 @@ fn logrus(line: &str) -> Option<LogLine<'_>> {
     Some(LogLine {
         level: found_level?,
         message: message?,
+    })
+}
+
+/// Parses `WARN[0012] message` and `WARN message`.
+fn terminal(line: &str) -> Option<LogLine<'_>> {
+    let (prefix, message) = line.split_once(' ')?;
+    let (name, seconds) = prefix.split_at_checked(4)?;
+    let is_level = ["DEBU", "INFO", "WARN", "ERRO", "FATA", "PANI"].contains(&name);
+    let is_time = seconds.is_empty() || seconds.starts_with('[') && seconds.ends_with(']');
+    (is_level && is_time).then(|| LogLine {
+        level: level(name),
+        message: Cow::Borrowed(message.trim()),
     })
 }
 
@@ -150,12 +164,28 @@ mod tests {
     }
 
     #[test]
+    fn reads_the_terminal_format() {
+        for (text, level, message) in [
+            ("FATA[0001] no node `r1` ", Level::Fatal, "no node `r1`"),
+            (
+                "WARN[0012] a=b is ignored",
+                Level::Warning,
+                "a=b is ignored",
+            ),
+            ("INFO Joining", Level::Info, "Joining"),
+        ] {
+            assert_eq!(parse_line(text), line(level, message));
+        }
+    }
+
+    #[test]
     fn keeps_lines_in_unknown_formats_unchanged() {
         for text in [
             "Unable to find image",
             "a = b",
             "level=info but no message",
             "{not json",
+            "FATALITY is no level",
             "",
         ] {
             assert_eq!(parse_line(text), line(Level::Info, text));
