@@ -8,6 +8,7 @@ use insta::assert_snapshot;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tokio::sync::mpsc::unbounded_channel;
 
+use crate::site::{Site, assert_has};
 use crate::{Given, PASSWORD, Ran, bare, run, run_words, sent};
 
 pub(crate) const CONFIG: &str = "apiVersion: launchpad.mirantis.com/mke/v1.6
@@ -272,6 +273,28 @@ async fn reset_reports_replicas_that_it_could_not_remove() {
     assert_eq!(ran.status, 1, "{}", ran.stderr);
     let told = "left on 10.77.1.23: containers and volumes of MKE and MSR";
     assert!(ran.stderr.contains(told), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unsupported_combination_that_already_runs_is_only_a_warning() {
+    let mut site = Site::bare(&["m1", "r1"], &["r2"]);
+    site.mke = "3.8.12";
+    site.fleet.add_registry("registry.mirantis.com");
+    site.fleet
+        .add_engine_repository(config::REPO_URL, "stable-29.8.0");
+    site.expect("apply", 0).await;
+    let upgrade = "sed -i s/stable-25.0/stable-29.8.0/ /etc/apt/sources.list.d/mirantis.sources && \
+        apt-get update -q && apt-get install -y docker-ee docker-ee-cli containerd.io && sleep 120";
+    for host in ["m1", "r1"] {
+        site.on(host, upgrade).await;
+    }
+    site.channel = "stable-29.8.0";
+
+    let unchanged = site.expect("plan", 0).await;
+    site.hosts.insert("r2", "");
+
+    assert_has(&unchanged.stderr, "does not run on MCR 29");
+    site.expect_refusal("apply", "does not run on MCR 29").await;
 }
 
 #[tokio::test(start_paused = true)]

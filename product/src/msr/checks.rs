@@ -6,6 +6,7 @@ use config::{MsrFit, Role, Version};
 use phase::Finding;
 
 use crate::catalogue::Catalogue;
+use crate::engine::versions::needs_engine;
 use crate::facts::{Facts, MsrProblem};
 use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
 use crate::run::Hosts;
@@ -40,10 +41,13 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
         return Vec::new();
     };
     let incompatibility = run.config.msr_incompatibility(compatibility);
-    let incompatibility = incompatibility.map(|incompatibility| match incompatibility.is_refused {
-        true => Finding::error(None, incompatibility.message, incompatibility.hint),
-        false => Finding::warning(None, incompatibility.message, incompatibility.hint),
-    });
+    let incompatibility =
+        incompatibility.map(
+            |found| match found.is_refused && !is_installed(hosts, msr) {
+                true => Finding::error(None, found.message, found.hint),
+                false => Finding::warning(None, found.message, found.hint),
+            },
+        );
     // Engines are upgraded before replicas, so the installed MSR must also run on the new engines.
     let installed = msr::hosts_of_msr(hosts).filter_map(|(_, msr)| msr?.version.as_deref());
     let installed = installed.filter_map(|version| Version::parse(version).ok());
@@ -78,6 +82,20 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
         )
     });
     incompatibility.into_iter().chain(order).collect()
+}
+
+/// Returns whether the hosts of MSR already run the configured MSR, MKE and engine. A refusal would
+/// then prevent nothing, and block all other changes.
+fn is_installed(hosts: &Hosts, wanted: &config::Msr) -> bool {
+    let run = &hosts.run;
+    let is_done = |id| {
+        hosts.facts_of(id).is_some_and(|facts| {
+            let version = facts.msr.as_ref().and_then(|msr| msr.version.as_deref());
+            version == Some(wanted.version.as_str()) && !needs_engine(run, id, facts)
+        })
+    };
+    hosts.cluster.mke_version() == Some(run.config.mke.version.as_str())
+        && run.msr_hosts().into_iter().all(is_done)
 }
 
 /// Checks that the configured version can be reached in a single upgrade.
