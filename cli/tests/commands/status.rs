@@ -208,6 +208,18 @@ async fn only_backups_of_this_swarm_count() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn warns_about_what_patching_has_changed() {
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    site.on("w1", "sysctl -w net.ipv4.ip_forward=0").await;
+    site.channel = "stable-23.0";
+
+    let ran = site.expect("status", 0).await;
+
+    assert_has(&ran.stdout, "w1: IP forwarding is off");
+    assert_has(&ran.stdout, "is newer than the channel `stable-23.0`");
+}
+
+#[tokio::test(start_paused = true)]
 async fn unfinished_restore_is_an_error() {
     let site = Site::installed(&["m1"], &[]).await;
     let label = "com.mirantis.launchpad.restoring=a.tar.gpg";

@@ -6,7 +6,8 @@
 # $4 where the engine keeps its data; /var/lib/docker unless told
 # $5 names of the containers of installers; what they install has names that begin with them
 # $6 port of a replica of MSR
-# $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the swarm's certificates.
+# $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the swarm's certificates
+#    and IP forwarding.
 #    Or `table`, for `describe hosts`: prints only the name, system, addresses, engine and swarm of the host
 #
 # A header line is `<mark> <part> <exit status>`; the lines of its output follow. A part that does
@@ -300,6 +301,7 @@ if [ -n "$all" ]; then
   if [ -n "$brief" ]; then
     file swarm-certificate "$root/swarm/certificates/swarm-node.crt"
     file swarm-authority "$root/swarm/certificates/swarm-root-ca.crt"
+    line forwarding /proc/sys/net/ipv4/ip_forward
   fi
   certificates=$root/volumes/ucp-controller-server-certs/_data
   if cd "$certificates" 2>/dev/null; then

@@ -84,6 +84,9 @@ pub struct Network {
     /// Whether NetworkManager manages the interfaces of pods.
     #[serde(skip)]
     pub manages_pod_interfaces: bool,
+    /// Whether `net.ipv4.ip_forward` is known to be 0. Only `status` asks.
+    #[serde(skip)]
+    pub has_forwarding_off: bool,
 }
 
 /// An address with global scope.

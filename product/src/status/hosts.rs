@@ -1,4 +1,4 @@
-//! Reports hosts that do not answer, engines that do not run, and full disks.
+//! Reports hosts that do not answer, engines that do not run, disabled forwarding, and full disks.
 
 use std::collections::BTreeSet;
 
@@ -33,6 +33,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
     for (id, facts) in survey.hosts.facts() {
         if facts.has_root() {
             engine(run, id, facts, problems);
+            forwarding(id, facts, problems);
             disks(run, id, facts, problems);
             restart(survey, id, facts, problems);
         } else {
@@ -82,6 +83,18 @@ fn engine(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
         ),
     };
     problems.error(id, &message, &hint);
+}
+
+/// The engine enables forwarding when it starts, but hardening profiles disable it again.
+fn forwarding(id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
+    if facts.network.has_forwarding_off && facts.engine_runs() {
+        problems.warning(
+            id,
+            "IP forwarding is off, so containers may be unable to reach other hosts",
+            "run `sudo sysctl -w net.ipv4.ip_forward=1` on the host, and correct the setting in `/etc/sysctl.conf` \
+             or `/etc/sysctl.d`",
+        );
+    }
 }
 
 /// Warns about a running node that would not survive a restart.

@@ -1,6 +1,7 @@
 //! Reports hosts that run older versions than others, and versions that differ from the
 //! configuration.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use config::{Suggest, Version};
@@ -30,6 +31,7 @@ pub(super) fn check(
             run.msr().map(|msr| &msr.version),
         ),
     ];
+    beyond_channel(hosts, problems);
     let hint = run_hint(run, Suggest::Plan);
     let mut all = BTreeMap::new();
     for (key, installed, wanted) in products {
@@ -54,4 +56,18 @@ pub(super) fn check(
         all.insert(key, versions.into_iter().map(str::to_owned).collect());
     }
     all
+}
+
+/// Warns about engines that patching has taken past the channel, because `apply` refuses them.
+fn beyond_channel(hosts: &Hosts, problems: &mut Problems<'_>) {
+    let mcr = &hosts.run.config.mcr;
+    let engines = hosts.facts().filter(|_| !mcr.keeps_engine);
+    let engines = engines.filter_map(|(id, facts)| Some((id, facts.engine_version()?)));
+    for (id, version) in engines {
+        if mcr.compare(version) == Some(Ordering::Greater) {
+            let message = format!("MCR {version} is newer than the channel `{}`", mcr.channel);
+            let hint = "set `spec.mcr.channel` to the channel that it came from; until then, `apply` refuses to run";
+            problems.warning(id, &message, hint);
+        }
+    }
 }

@@ -74,6 +74,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
                 .good()
                 .iter()
                 .any(|line| line == "NetworkManager"),
+            has_forwarding_off: part("forwarding").first() == "0",
             ..Network::default()
         },
         files: Files {
