@@ -2,6 +2,7 @@
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    SanType,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -65,6 +66,26 @@ async fn assert_plan(config: &str, status: u8, words: &str) {
 /// Asserts that a plan refuses a server certificate that is signed by `root`.
 async fn assert_refused(root: &Issued, leaf: &Issued, words: &str) {
     assert_plan(&config(&root.certificate, &[leaf], &leaf.key), 1, words).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_installed_certificate_need_not_have_a_configured_name() {
+    let (fleet, root) = (bare(), root());
+    let mut params = server(VALID);
+    params.subject_alt_names = vec![SanType::DnsName("console.lab".try_into().unwrap())];
+    let leaf = issue(params, Some(&root));
+    let uploaded = config(&root.certificate, &[&leaf], &leaf.key);
+    let uploaded = uploaded.replace("--san=10.77.1.2", "--san=console.lab");
+    assert_eq!(run(&fleet, &uploaded, "apply").await.status, 0);
+    let restart = "role: manager\n    mcrConfig: {debug: true}";
+    let changed = CONFIG.replace("role: manager", restart);
+
+    for command in ["apply", "status", "client-config"] {
+        let ran = run(&fleet, &changed, command).await;
+
+        assert_eq!(ran.status, 0, "{command}: {}", ran.stderr);
+        assert!(!ran.stdout.contains("not valid for"), "{}", ran.stdout);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -22,6 +22,7 @@ use crate::facts::{EngineState, Facts};
 use crate::images::installer_names;
 use crate::images::pull::pull;
 use crate::installer;
+use crate::mke::api::ca::client_with;
 use crate::mke::api::login::{Credentials, ErrorResponse, LoginError, log_in, log_out};
 use crate::mke::api::{Api, ApiError};
 use crate::run::Run;
@@ -146,7 +147,10 @@ impl Downloader<'_> {
         let ca = self.ca(host, &facts, version).await?;
         // A swarm without a quorum reports no id. Its entries are then recognised by their address.
         let swarm = facts.cluster_id().unwrap_or(&self.run.config.name);
-        let api = self.api(id, &facts, &ca).map_err(AttemptError::Manager)?;
+        let api = self
+            .api(id, &facts, &ca)
+            .await
+            .map_err(AttemptError::Manager)?;
         // Ping before taking the lock, so that an unresponsive manager does not block the others.
         api.get(host, "/_ping", None, PING_TIMEOUT)
             .await
@@ -205,7 +209,7 @@ impl Downloader<'_> {
     }
 
     /// Returns a client that accepts a certificate for any name of the manager or the cluster.
-    fn api(&self, id: HostId, facts: &Facts, ca: &str) -> Result<Api, Failure> {
+    async fn api(&self, id: HostId, facts: &Facts, ca: &str) -> Result<Api, Failure> {
         let config = &self.run.config;
         let mut names = self.run.sans();
         names.push(self.run.host_config(id).address().to_owned());
@@ -213,9 +217,8 @@ impl Downloader<'_> {
         names.push(facts.system.hostname.clone());
         let url = config.mke_url();
         let authority = url.trim_start_matches("https://").trim_end_matches('/');
-        Api::try_new(ca, &names, config.mke.controller_port())
-            .map(|api| api.addressed_as(authority.to_owned()))
-            .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
+        let api = client_with(self.run, (id, Some(facts)), ca, &names).await?;
+        Ok(api.addressed_as(authority.to_owned()))
     }
 
     async fn log_in(&self, api: &Api, host: &Host) -> Result<SecretString, AttemptError> {

@@ -8,8 +8,8 @@ use secrecy::ExposeSecret as _;
 
 use crate::facts::Facts;
 use crate::installer;
+use crate::mke::api::ca;
 use crate::mke::api::login::{Credentials, LoginError, verify};
-use crate::mke::api::{Api, ca};
 use crate::run::{Hosts, Run};
 use crate::tool::MKE;
 
@@ -42,8 +42,7 @@ pub(super) async fn attempt(
         trusted = format!("{trusted}\n{}", own.ca.expose_secret());
     }
     let names = ca::names(&Hosts::new(Arc::clone(run), [(id, facts.clone())].into()));
-    let api = Api::try_new(&trusted, &names, mke.controller_port());
-    let api = api.map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))?;
+    let api = ca::client_with(run, (id, Some(facts)), &trusted, &names).await?;
     match verify(&api, host, credentials).await {
         Err(error) if !error.is_final() => Err(error.explain("cannot log in to MKE")),
         result => Ok(Some(result)),

@@ -1,8 +1,12 @@
 //! Obtains the CA for verifying the certificates of MKE's controllers.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use phase::{Context, Failure, HostId};
+use rig::Command;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use secrecy::ExposeSecret;
 
 use crate::discovery::gather;
@@ -11,11 +15,14 @@ use crate::images::installer_names;
 use crate::images::pull::pull_installer;
 use crate::installer;
 use crate::mke::api::Api;
-use crate::run::{Hosts, MkeDomain};
-use crate::tool::MKE;
+use crate::run::{Hosts, MkeDomain, Run};
+use crate::tool::{MKE, MKE_SERVER_CERTIFICATES};
 
 #[derive(Default)]
 struct ClusterCa(tokio::sync::OnceCell<String>);
+
+#[derive(Default)]
+struct InstalledCertificate(tokio::sync::OnceCell<CertificateDer<'static>>);
 
 /// Returns the trusted CA certificates: the cluster CA, and the user's CA if one is configured.
 pub(crate) async fn cluster_ca(
@@ -42,8 +49,42 @@ pub(crate) async fn client(
     hosts: &Hosts,
 ) -> Result<Api, Failure> {
     let ca = cluster_ca(cx, leader, hosts).await?;
-    Api::try_new(&ca, &names(hosts), cx.run.config.mke.controller_port())
+    let manager = (leader, hosts.facts_of(leader));
+    client_with(&cx.run, manager, &ca, &names(hosts)).await
+}
+
+/// Returns an API client that accepts a certificate of `ca` for one of `names`, or the one that is
+/// installed on the manager. Administrators upload certificates for names that we do not know.
+pub(crate) async fn client_with(
+    run: &Run,
+    (manager, facts): (HostId, Option<&Facts>),
+    ca: &str,
+    names: &[String],
+) -> Result<Api, Failure> {
+    let cached = run.cache::<InstalledCertificate>();
+    let read = || async { read_installed(run, manager, facts).await.ok_or(()) };
+    let installed = cached.0.get_or_try_init(read).await.ok().cloned();
+    Api::try_new(ca, names, installed, run.config.mke.controller_port())
         .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
+}
+
+/// Reads the server certificate from the manager's disk. Without it, the names are verified.
+async fn read_installed(
+    run: &Run,
+    manager: HostId,
+    facts: Option<&Facts>,
+) -> Option<CertificateDer<'static>> {
+    let facts = facts.filter(|facts| facts.certificates.contains_key("cert.pem"))?;
+    let data = facts.engine_data();
+    let command = Command::new("cat", rig::Effect::Read)
+        .arg(format!(
+            "{data}/volumes/{MKE_SERVER_CERTIFICATES}/_data/cert.pem"
+        ))
+        .title("read the server certificate of MKE")
+        .timeout(Duration::from_secs(10))
+        .elevated();
+    let output = run.host(manager).ok()?.run(command).await.ok()?;
+    CertificateDer::from_pem_slice(output.stdout_text().as_bytes()).ok()
 }
 
 /// Returns all names and addresses in the cluster.

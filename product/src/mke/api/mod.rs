@@ -20,7 +20,9 @@ use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
 
 /// Maximum size of a response body, in bytes. A list of 1000 nodes takes a few MB.
 const MAX_RESPONSE_SIZE: usize = 64 << 20;
@@ -79,12 +81,17 @@ impl ApiError {
 
 impl Api {
     /// Creates a client for a controller on `port`. The controller's certificate must be signed by
-    /// `ca` (PEM) and valid for one of `names`.
+    /// `ca` (PEM), and must either be valid for one of `names` or equal `installed`.
     ///
     /// # Errors
     ///
     /// Fails if `ca` contains no usable certificate.
-    pub fn try_new(ca: &str, names: &[String], port: u16) -> Result<Self, ApiError> {
+    pub fn try_new(
+        ca: &str,
+        names: &[String],
+        installed: Option<CertificateDer<'static>>,
+        port: u16,
+    ) -> Result<Self, ApiError> {
         let certificates = CertificateDer::pem_slice_iter(ca.as_bytes())
             .collect::<Result<Vec<_>, _>>()
             .map_err(ApiError::Ca)?;
@@ -102,6 +109,7 @@ impl Api {
         let verifier = AnyName {
             inner,
             names,
+            installed,
             trusted: certificates,
         };
         let tls = ClientConfig::builder_with_provider(provider)
@@ -255,6 +263,8 @@ impl Api {
 struct AnyName {
     inner: Arc<WebPkiServerVerifier>,
     names: Vec<ServerName<'static>>,
+    /// The certificate that a manager has on its disk. It may have any name.
+    installed: Option<CertificateDer<'static>>,
     trusted: Vec<CertificateDer<'static>>,
 }
 
@@ -287,7 +297,15 @@ impl ServerCertVerifier for AnyName {
                 self.inner
                     .verify_server_cert(end_entity, intermediates, name, ocsp_response, now);
         }
-        result
+        match result {
+            // The name is checked last, so the chain and the dates are valid.
+            Err(rustls::Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if self.installed.as_ref() == Some(end_entity) => {
+                Ok(ServerCertVerified::assertion())
+            }
+            result => result,
+        }
     }
 
     fn verify_tls12_signature(
@@ -340,6 +358,13 @@ mod tests {
     }
 
     fn server(authority: &Authority, name: &str) -> TlsAcceptor {
+        server_and_certificate(authority, name).0
+    }
+
+    fn server_and_certificate(
+        authority: &Authority,
+        name: &str,
+    ) -> (TlsAcceptor, CertificateDer<'static>) {
         let key = KeyPair::generate().unwrap();
         let params = CertificateParams::new(vec![name.to_owned()]).unwrap();
         let certificate = params.signed_by(&key, &authority.issuer).unwrap();
@@ -351,7 +376,7 @@ mod tests {
             .with_no_client_auth()
             .with_single_cert(vec![certificate.der().clone()], key)
             .unwrap();
-        TlsAcceptor::from(Arc::new(config))
+        (TlsAcceptor::from(Arc::new(config)), certificate.into())
     }
 
     /// Performs the same TLS handshake as a request.
@@ -367,7 +392,7 @@ mod tests {
     async fn rejects_certificates_with_an_unknown_name_or_ca() {
         let (ours, theirs) = (authority(), authority());
         let names = ["10.0.0.1".to_owned(), "mke.lab".to_owned()];
-        let api = Api::try_new(&ours.pem, &names, 443).unwrap();
+        let api = Api::try_new(&ours.pem, &names, None, 443).unwrap();
 
         for name in ["mke.lab", "10.0.0.1", "127.0.0.1"] {
             assert!(
@@ -383,9 +408,24 @@ mod tests {
         assert!(!silent.is_untrusted());
     }
 
+    #[tokio::test]
+    async fn the_installed_certificate_may_have_any_name_but_needs_the_ca() {
+        let (ours, theirs) = (authority(), authority());
+        let api = |installed| Api::try_new(&ours.pem, &[], Some(installed), 443).unwrap();
+        let (good, installed) = server_and_certificate(&ours, "console.lab");
+        let (foreign, foreign_certificate) = server_and_certificate(&theirs, "console.lab");
+        let other = server(&ours, "console.lab");
+
+        assert!(try_handshake(&api(installed.clone()), good).await.is_ok());
+        for (installed, server) in [(installed, other), (foreign_certificate, foreign)] {
+            let error = try_handshake(&api(installed), server).await.unwrap_err();
+            assert!(error.is_untrusted(), "{error:?}");
+        }
+    }
+
     #[test]
     fn creating_a_client_requires_a_ca() {
-        let nothing = Api::try_new("no certificate", &[], 443);
+        let nothing = Api::try_new("no certificate", &[], None, 443);
 
         assert!(matches!(nothing, Err(ApiError::Verifier(_))), "{nothing:?}");
     }
