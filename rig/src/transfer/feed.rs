@@ -89,10 +89,9 @@ impl Host {
             mut ending,
         } = attached;
         let send = async {
-            let mut total = 0;
+            let (mut total, mut piece) = (0, Vec::with_capacity(CHUNK_SIZE));
             loop {
-                let piece;
-                (reader, piece) = read_chunk(reader).await?;
+                (reader, piece) = read_chunk(reader, piece).await?;
                 let length = piece.len();
                 // Ignore write errors: if the command has exited, its status shows why.
                 if length == 0 || stdin.write_all(&piece).await.is_err() {
@@ -125,10 +124,16 @@ impl Host {
     }
 }
 
-/// Reads the next chunk on a blocking thread. The chunk is empty at the end.
-async fn read_chunk<R: Read + Send + 'static>(mut reader: R) -> io::Result<(R, Vec<u8>)> {
+/// Reads the next chunk into `piece` on a blocking thread. The chunk is empty at the end.
+///
+/// The buffer is reused, because the allocator is slow to reclaim large blocks that another thread
+/// frees: memory would grow with the size of the file.
+async fn read_chunk<R: Read + Send + 'static>(
+    mut reader: R,
+    mut piece: Vec<u8>,
+) -> io::Result<(R, Vec<u8>)> {
     let read = move || {
-        let mut piece = Vec::with_capacity(CHUNK_SIZE);
+        piece.clear();
         (&mut reader)
             .take(CHUNK_SIZE as u64)
             .read_to_end(&mut piece)?;
