@@ -19,7 +19,7 @@ mod run;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use figures::{Figure, report};
 use listening::Fleet;
@@ -28,7 +28,11 @@ use listening::Fleet;
 const DEFAULT_MIB: u64 = 1024;
 /// The memory budget of each command, in MB.
 const BUDGET: f64 = 250.0;
-const OPTIONS: [&str; 4] = ["-c", "fleet/launchpad.yaml", "--backup-dir", "backups"];
+const OPTIONS: [&str; 3] = [
+    "--config=fleet/launchpad.yaml",
+    "--backup-dir=backups",
+    "--passphrase-file=passphrase",
+];
 
 fn main() -> ExitCode {
     let mebibytes = std::env::var("BACKUP_MIB").map_or(DEFAULT_MIB, |text| text.parse().unwrap());
@@ -60,22 +64,33 @@ fn main() -> ExitCode {
     report(&section, &[backup, verify, restore])
 }
 
-/// Wraps `docker` on the manager, so that the fake MKE adds `bytes` to its next backup. The backup
-/// that `restore` makes of the replaced MKE stays small.
+/// Wraps `docker` on the manager, so that its next backup has `bytes` more. The backup that `restore`
+/// makes of the replaced MKE stays small. gpg encrypts the archive, because the fake would block all
+/// simulated hosts for minutes.
 fn pad_next_backup(home: &Path, bytes: u64) {
     let script = format!(
-        r#"cat >/usr/local/bin/docker <<'END'
+        r#"manager() {{ ssh -F fleet/ssh_config 10.77.10.1 "$@"; }}
+echo "a long passphrase" >passphrase
+manager sudo docker run --rm -i -v /var/run/docker.sock:/var/run/docker.sock mirantis/ucp:3.8.8 \
+  backup --no-passphrase --sim-padding={bytes} >archive </dev/null
+gpg --homedir . --batch --quiet --no-permission-warning --no-autostart --no-symkey-cache \
+  --symmetric -z 0 --s2k-count 65536 --passphrase-file passphrase archive
+# Appending to a simulated file copies it, so the pieces are small.
+split -b 4M archive.gpg piece.
+for piece in piece.*; do manager "cat >/tmp/$piece" <"$piece"; done
+rm archive archive.gpg piece.*
+manager 'sudo tee /usr/local/bin/docker >/dev/null && sudo chmod +x /usr/local/bin/docker' <<'END'
 #!/bin/sh
 case "$*" in *" backup --passphrase "*)
   rm /usr/local/bin/docker
-  set -- "$@" --sim-padding={bytes}
+  exec cat /tmp/piece.*
 esac
 exec /usr/bin/docker "$@"
-END
-chmod +x /usr/local/bin/docker"#
+END"#
     );
-    let exec = ["fleet", "exec", "--directory", "fleet", "10.77.10.1", "--"];
-    run::launchpad(home, &[&exec[..], &["sh", "-c", &script]].concat());
+    let mut shell = Command::new("sh");
+    let status = shell.args(["-ec", &script]).current_dir(home).status();
+    assert!(status.unwrap().success(), "the backup cannot be prepared");
 }
 
 /// Returns the backup, and fails if it is smaller than requested.
