@@ -289,7 +289,7 @@ impl Sink for Steps {
 }
 
 /// Phases that depend on earlier steps on the managers.
-const NEEDS_MANAGERS: [&str; 9] = [
+const NEEDS_MANAGERS: [&str; 10] = [
     "list-mke-images",
     "init-swarm",
     "install-mke-certificates",
@@ -297,6 +297,7 @@ const NEEDS_MANAGERS: [&str; 9] = [
     "join-managers",
     "join-workers",
     "validate-mke-health",
+    "wait-for-nodes",
     "label-nodes",
     "restart-mcr",
 ];

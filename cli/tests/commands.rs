@@ -107,6 +107,8 @@ mod planted_secrets;
 mod ports;
 #[path = "commands/preconditions.rs"]
 mod preconditions;
+#[path = "commands/readiness.rs"]
+mod readiness;
 #[path = "commands/recover.rs"]
 mod recover;
 #[path = "commands/recover_evidence.rs"]

@@ -74,6 +74,9 @@ pub const LABEL_REQUEST: &str = "com.mirantis.launchpad.request";
 
 pub const UPGRADE_OPERATION: &str = "upgrade";
 
+/// The container of the kubelet on Linux nodes.
+pub(crate) const MKE_KUBELET: &str = "ucp-kubelet";
+
 /// The volume with the server certificate, which the user may have supplied.
 pub(crate) const MKE_SERVER_CERTIFICATES: &str = "ucp-controller-server-certs";
 
@@ -111,7 +114,7 @@ const MKE_PARTS: [&str; 20] = [
     "ucp-kube-controller-manager",
     "ucp-kube-proxy",
     "ucp-kube-scheduler",
-    "ucp-kubelet",
+    MKE_KUBELET,
     "ucp-kv",
     "ucp-manager-agent",
     "ucp-proxy",

@@ -250,6 +250,8 @@ fn plans_a_full_installation_in_order_on_bare_hosts() {
             "join-managers 10.77.1.2",
             "join-workers 10.77.1.11",
             "validate-mke-health 10.77.1.1",
+            "wait-for-nodes 10.77.1.2",
+            "wait-for-nodes 10.77.1.11",
             "label-nodes 10.77.1.1",
             "label-nodes 10.77.1.2",
             "label-nodes 10.77.1.11",
@@ -364,6 +366,7 @@ fn adding_a_worker_changes_no_other_host() {
         [
             "install-mcr 10.77.1.11",
             "join-workers 10.77.1.11",
+            "wait-for-nodes 10.77.1.11",
             "label-nodes 10.77.1.11",
         ]
     );

@@ -92,11 +92,12 @@ async fn a_run_logs_in_once_and_logs_out() {
     site.edits.push(("adminUsername", checks_nodes));
 
     site.expect("plan", 3).await;
-    assert_eq!(count_sessions(&site), (0, 1));
-    site.expect("apply", 0).await;
+    // The installation has had the first session.
     assert_eq!(count_sessions(&site), (0, 2));
-    site.expect("client-config", 0).await;
+    site.expect("apply", 0).await;
     assert_eq!(count_sessions(&site), (0, 3));
+    site.expect("client-config", 0).await;
+    assert_eq!(count_sessions(&site), (0, 4));
 }
 
 #[tokio::test(start_paused = true)]
@@ -107,7 +108,7 @@ async fn a_failed_run_logs_out() {
 
     site.expect("apply --drain-timeout 1m", 1).await;
 
-    assert_eq!(count_sessions(&site), (0, 1));
+    assert_eq!(count_sessions(&site), (0, 2));
 }
 
 #[tokio::test(start_paused = true)]
@@ -129,7 +130,7 @@ async fn a_drain_logs_in_again_if_its_session_was_deleted() {
     site.expect("apply", 0).await;
 
     let (open, ended) = count_sessions(&site);
-    assert_eq!(open + ended, 22);
+    assert_eq!(open + ended, 23);
 }
 
 /// Makes the controller's port answer 404 for the paths of Kubernetes.

@@ -520,7 +520,7 @@ async fn node_readiness_timeout_is_10_seconds_per_retry() {
     let ran = run(&hosts, &changed, "apply --allow-unreachable 1").await;
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
-    let told = "w1 is down";
+    let told = "MKE reports the node as down";
     assert!(ran.stderr.contains(told), "{}", ran.stderr);
     let seconds = started.elapsed().as_secs();
     assert!((300..600).contains(&seconds), "{seconds}: {}", ran.stderr);

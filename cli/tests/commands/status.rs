@@ -57,12 +57,12 @@ async fn write_certificate(site: &Site, name: &str, file: &str, pem: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn healthy_cluster_needs_one_command_per_host_and_one_per_replica() {
+async fn healthy_cluster_needs_one_command_per_host_and_replica_and_one_for_the_ca() {
     let site = Site::installed(&["m1", "m2", "m3", "r1", "r2", "r3", "w1"], &[]).await;
 
     let ran = status(&site, 0).await;
 
-    assert_eq!(sent(&site.fleet), (10, 0));
+    assert_eq!(sent(&site.fleet), (11, 0));
     assert_snapshot!(ran.transcript());
     assert_snapshot!(site.expect("status --output json", 0).await.stdout);
 }
@@ -300,7 +300,7 @@ async fn rejected_password_is_sent_to_only_one_replica() {
     let ran = status(&site, 1).await;
 
     assert_has(&ran.stdout, "MSR refuses the login");
-    assert_eq!(sent(&site.fleet), (5, 0));
+    assert_eq!(sent(&site.fleet), (6, 0));
 }
 
 #[tokio::test(start_paused = true)]

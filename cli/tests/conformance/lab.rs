@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cli::simulate::{self, Setting};
 use cli::world::{Capture, Stream};
+use fake_mke::quirk::Quirk;
 use fleet::build::HostSpec;
 use fleet::files::{Credentials, Mount};
 use fleet::host::Init;
@@ -50,6 +51,7 @@ impl Lab {
     /// Creates the hosts in the given state.
     pub(crate) async fn of(state: &State) -> Self {
         let fleet = hosts::fleet(7, EPOCH);
+        fleet.set_quirk(Quirk::NoKubeletContainer, true);
         if matches!(state.system, System::Rocky | System::Sles) {
             crate::rpm::add(&fleet, state, EPOCH - Duration::from_secs(86_400));
             return Self { fleet };

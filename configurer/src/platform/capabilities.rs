@@ -19,6 +19,8 @@ pub struct Capabilities {
     pub shares_images: bool,
     /// Whether the login user may lack access to the engine's socket.
     pub restricts_engine_socket: bool,
+    /// Whether MKE runs the kubelet in a container.
+    pub has_kubelet_container: bool,
     /// The command that renames the host.
     pub rename_command: &'static str,
     /// The command that shows which programs listen on ports.
@@ -35,6 +37,7 @@ pub(crate) const LINUX: Capabilities = Capabilities {
     tests_ports: true,
     shares_images: true,
     restricts_engine_socket: true,
+    has_kubelet_container: true,
     rename_command: "hostnamectl set-hostname",
     listeners_command: "ss -ltnp",
     system_variables: &[],
@@ -50,6 +53,7 @@ pub(crate) const WINDOWS: Capabilities = Capabilities {
     // Copying requires Linux tools.
     shares_images: false,
     restricts_engine_socket: false,
+    has_kubelet_container: false,
     rename_command: "Rename-Computer -Restart -NewName …",
     listeners_command: "netstat -abno",
     system_variables: &[

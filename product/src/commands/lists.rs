@@ -18,6 +18,8 @@ use crate::maintenance::restart_mcr::RestartMcr;
 use crate::mke::api::session::LogOut;
 use crate::mke::configure_cloud_provider::ConfigureCloudProvider;
 use crate::mke::validate_mke_health::ValidateMkeHealth;
+use crate::mke::validate_mke_nodes::ValidateMkeNodes;
+use crate::mke::wait_for_nodes::WaitForNodes;
 use crate::msr::inspect_msr::InspectMsr;
 use crate::msr::pull_msr_images::PullMsrImages;
 use crate::ports::check_ports::CheckPorts;
@@ -101,6 +103,8 @@ pub(super) fn joins() -> List {
         Box::new(JoinSwarm(Role::Manager)),
         Box::new(JoinSwarm(Role::Worker)),
         Box::new(ValidateMkeHealth),
+        Box::new(WaitForNodes),
+        Box::new(ValidateMkeNodes),
     ]
 }
 

@@ -23,6 +23,9 @@ pub struct Notes {
     /// Whether this run made a change that may affect the health of MKE.
     #[serde(skip)]
     pub mke_disturbed: bool,
+    /// Whether the host has joined the swarm.
+    #[serde(skip)]
+    pub has_joined: bool,
     /// Whether the MKE upgrade covers only the managers, deferring the workers.
     #[serde(skip)]
     pub holds_workers: bool,

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use phase::Known;
 use serde::{Serialize, Serializer};
 
-use crate::tool::MKE;
+use crate::tool::{MKE, MKE_KUBELET};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct MkeOnHost {
     /// The image tag of the running proxy container.
     pub proxy_version: Option<String>,
+    /// The image tag of the running kubelet container.
+    #[serde(skip)]
+    pub kubelet_version: Option<String>,
     /// The version that the manager agent service deploys. Only set on managers.
     #[serde(skip)]
     pub deployed_version: Option<String>,
@@ -35,6 +38,13 @@ pub struct MkeOnHost {
     /// Whether the port of the controller refused the connection.
     #[serde(skip)]
     pub is_port_closed: bool,
+}
+
+impl MkeOnHost {
+    /// Returns whether the host has a kubelet container, even a stopped one.
+    pub(crate) fn has_kubelet(&self) -> bool {
+        self.containers.iter().any(|name| name == MKE_KUBELET)
+    }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT};
 use crate::engine::restart;
+use crate::mke::readiness;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
@@ -89,9 +90,15 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
                 U::wait(cx, host, change, hosts).await
             }
             NodeStep::Return => {
-                Node::of(host, hosts)?
-                    .return_to_service(cx, host, hosts)
-                    .await
+                let node = Node::of(host, hosts)?;
+                node.return_to_service(cx, host, hosts).await?;
+                match U::SCOPE {
+                    // The agent of MKE kept running, so `U::wait` has covered the node.
+                    DrainScope::Pods => Ok(()),
+                    DrainScope::Everything | DrainScope::Removal => {
+                        readiness::wait_for_node(cx, host, hosts, None).await
+                    }
+                }
             }
         }
     }

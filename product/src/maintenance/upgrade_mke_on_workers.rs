@@ -14,7 +14,7 @@ use crate::drain::{DrainScope, Node};
 use crate::facts::{self, Availability, Facts, MkeOnHost};
 use crate::images::read_images;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
-use crate::mke::{hops, upgrade_mke};
+use crate::mke::{hops, readiness, upgrade_mke};
 use crate::msr;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::{Change, LABEL_HELD, chosen_availability};
@@ -199,6 +199,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
         upgraded.await.map_err(|failure| {
             failure.hint("see `docker ps -a` on the worker, then run the same command again")
         })?;
+        readiness::wait_for_node(cx, id, hosts, Some(&change.to)).await?;
         msr::gate_after_restart(cx, id, hosts).await
     }
 }

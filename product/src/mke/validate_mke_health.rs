@@ -4,20 +4,17 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use hyper::Method;
 use phase::failure::chain;
 use phase::{
-    Context, Disruption, Failure, HostId, Need, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
+    Context, Disruption, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
 };
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::facts::{Facts, Health};
-use crate::mke::api::session::{Session, SessionError};
 use crate::mke::api::{Api, ca};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::report;
-use crate::swarm::prune;
 
 /// Timeout for all managers to respond after a change or a restart.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -31,14 +28,9 @@ pub struct ValidateMkeHealth;
 
 #[derive(Debug, Serialize)]
 pub struct WaitForMke {
-    /// The value of `nodesHealthRetry`. 0 skips the node check.
-    pub node_rounds: u32,
     /// Timeout for all managers to respond.
     #[serde(skip)]
     pub limit: Duration,
-    /// The ids of the nodes that the run removes later. They need not be ready.
-    #[serde(skip)]
-    pub removed: Vec<String>,
 }
 
 impl fmt::Display for WaitForMke {
@@ -60,12 +52,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
     }
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
-        // The facts of all hosts are needed to determine which nodes will be pruned.
-        let checks_nodes = run.config.mke.nodes_health_retry > 0;
-        Scope::Together(match checks_nodes && run.prunes() {
-            true => run.ids().collect(),
-            false => run.managers(),
-        })
+        Scope::Together(run.managers())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WaitForMke> {
@@ -81,20 +68,17 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
             managers(hosts).filter(|id| !hosts[*id].facts.mke_health().is_healthy());
         let restarts = unhealthy.any(|id| starting(&hosts[id].facts).is_some());
         let change = WaitForMke {
-            node_rounds: hosts.run.config.mke.nodes_health_retry,
             limit: match cluster.is_disturbed || restarts {
                 true => RECOVERY_TIMEOUT,
                 false => STEADY_TIMEOUT,
             },
-            removed: prune::removed(hosts),
         };
         let why = if cluster.is_disturbed {
             "the run has changed something"
         } else {
             "not every manager answered when the facts were gathered"
         };
-        let login = (change.node_rounds > 0).then_some(Need::MkeLogin);
-        let step = Step::new(leader, change, why, Disruption::None).needing(login);
+        let step = Step::new(leader, change, why, Disruption::None);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }
 
@@ -143,9 +127,6 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         })?;
         managers.iter().for_each(|id| report(cx, *id, "well"));
         mark_healthy(hosts);
-        if step.change.node_rounds > 0 {
-            nodes_ready(cx, step, api).await?;
-        }
         Ok(())
     }
 }
@@ -192,77 +173,4 @@ async fn ping_all(
         return Ok(Some(format!("{}: {problem}", cx.roster.name(*id))));
     }
     Ok(None)
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct ApiNode {
-    #[serde(rename = "ID", default)]
-    id: String,
-    description: Option<Description>,
-    status: Option<Status>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Description {
-    hostname: Option<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Status {
-    state: Option<String>,
-}
-
-/// Waits until MKE reports every node as ready (`nodesHealthRetry`).
-///
-/// The timeout is 10 s per round, and at least 30 s. Polling is frequent and starts immediately.
-async fn nodes_ready(
-    cx: &Context<MkeDomain>,
-    step: &Step<&WaitForMke>,
-    api: Api,
-) -> Result<(), Failure> {
-    let session = Session::try_new(&cx.run, api, step.host)?;
-    let port = cx.run.config.mke.controller_port();
-    let rounds = step.change.node_rounds;
-    let deadline = (Duration::from_secs(10) * rounds).max(Duration::from_secs(30));
-    cx.wait_until(
-        step.host,
-        "every node to be ready",
-        Polling::until(deadline),
-        || async {
-            let nodes = match session.call(port, Method::GET, "/nodes", None).await {
-                Ok(answer) => serde_json::from_slice::<Vec<ApiNode>>(&answer.body).ok(),
-                Err(SessionError::Login(error)) if error.is_final() => {
-                    return Err(error.explain("cannot ask MKE for its nodes (`nodesHealthRetry`)"));
-                }
-                Err(error) => return Ok(Polled::NotYet(chain(&error))),
-            };
-            Ok(
-                match nodes.map(|nodes| not_ready(&nodes, &step.change.removed)) {
-                    None => Polled::NotYet("the list of nodes cannot be read".to_owned()),
-                    Some(None) => Polled::Done(()),
-                    Some(Some(problem)) => Polled::NotYet(problem),
-                },
-            )
-        },
-    )
-    .await
-}
-
-fn not_ready(nodes: &[ApiNode], removed: &[String]) -> Option<String> {
-    let mut kept = nodes.iter().filter(|node| !removed.contains(&node.id));
-    kept.find_map(|node| {
-        let state = node
-            .status
-            .as_ref()
-            .and_then(|status| status.state.as_deref());
-        let name = node
-            .description
-            .as_ref()
-            .and_then(|about| about.hostname.as_deref());
-        (state != Some("ready"))
-            .then(|| format!("{} is {}", name.unwrap_or("?"), state.unwrap_or("unknown")))
-    })
 }

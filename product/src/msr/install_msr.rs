@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::installer::operation::{Found, Operation};
+use crate::mke::readiness;
 use crate::msr::{self, ReplicaIdSequence, certificate, new_replica};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -132,6 +133,10 @@ impl Phase<MkeDomain> for InstallMsr {
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
+        // The installer places its containers through MKE, and fails if MKE lacks the node.
+        if !step.change.is_under_way {
+            readiness::wait_for_node(cx, step.host, hosts, None).await?;
+        }
         lineage_label::record_install(cx, hosts, |it| it.after_msr_install()).await?;
         let node = &hosts[step.host].facts.system.hostname;
         let mut operation = operation(hosts, node, step.change.replica.as_deref());

@@ -18,6 +18,7 @@ use crate::catalogue::Catalogue;
 use crate::discovery::gather;
 use crate::installer;
 use crate::installer::operation::Operation;
+use crate::mke::readiness;
 use crate::mke::restore_marker::{MSR_PENDING, RESTORING_MSR, clear, mark};
 use crate::msr;
 use crate::restore::read;
@@ -119,6 +120,7 @@ impl Phase<MkeDomain> for RestoreMsr {
         let id = step.host;
         let leader = hosts.cluster.leader;
         let leader = leader.ok_or_else(|| Failure::new("there is no manager"))?;
+        readiness::wait_for_node(cx, id, hosts, None).await?;
         let labels = [(RESTORING_MSR, self.0.file_name())];
         mark(cx, leader, &hosts[id].facts, &labels).await?;
         let operation = msr::with_login(cx, hosts, operation(hosts, step)).await?;

@@ -48,6 +48,9 @@ pub struct Cluster {
     pub windows_images: Vec<String>,
     #[serde(skip)]
     pub has_windows: bool,
+    /// Whether MKE runs the kubelet as a container on a manager.
+    #[serde(skip)]
+    pub has_kubelets: bool,
     /// The internal addresses of all hosts.
     #[serde(skip)]
     pub addresses: Vec<IpAddr>,
@@ -193,6 +196,9 @@ where
         images: listed(&managers, |notes| &notes.images),
         windows_images: listed(&managers, |notes| &notes.windows_images),
         has_windows: hosts.values().any(|host| host.facts.is_windows()),
+        has_kubelets: managers
+            .iter()
+            .any(|(_, host)| host.facts.mke.has_kubelet()),
         addresses: hosts
             .values()
             .filter_map(|host| host.facts.network.internal_address.parse().ok())

@@ -1,35 +1,43 @@
-//! Tests the administrator's login. MKE may lock an account after failed logins, so a rejected
-//! password is not sent again.
+//! Logs in as the administrator, and asks MKE about its nodes. MKE may lock an account after failed
+//! logins, so a rejected password is not sent again.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use phase::failure::chain;
 use phase::{Failure, HostId};
+use rig::Host;
 use secrecy::ExposeSecret as _;
 
 use crate::facts::Facts;
 use crate::installer;
-use crate::mke::api::ca;
-use crate::mke::api::login::{Credentials, LoginError, verify};
+use crate::mke::api::login::{Credentials, LoginError, log_in, log_out};
+use crate::mke::api::nodes::{self, NodeList};
+use crate::mke::api::{Api, ca};
 use crate::run::{Hosts, Run};
 use crate::tool::MKE;
 
-/// Whether MKE accepts the login.
-pub(super) type Login = Result<(), LoginError>;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns the login that a manager should test, if it is configured and no replica of MSR tests it.
-pub(super) fn credentials(run: &Run) -> Option<Credentials<'_>> {
-    let is_shared = |msr: &config::Msr| !msr.install_flags.has("--ucp-password");
-    let credentials = Credentials::of(&run.config.mke).ok();
-    credentials.filter(|_| !run.msr().is_some_and(is_shared))
+/// The result of a login.
+pub(super) enum Login {
+    /// Contains the nodes, or the reason why MKE has not listed them.
+    Accepted(Result<NodeList, String>),
+    Rejected(LoginError),
 }
 
-/// Logs in and out on a manager. Returns `None` if the manager lacks the image of the installer, which
+/// Returns whether the replicas of MSR are asked with the administrator's password.
+pub(super) fn is_shared_with_msr(run: &Run) -> bool {
+    let msr = run.msr();
+    msr.is_some_and(|msr| !msr.install_flags.has("--ucp-password"))
+}
+
+/// Returns a client for a manager, or `None` if the manager lacks the image of the installer, which
 /// prints the CA.
-pub(super) async fn attempt(
+pub(super) async fn client(
     run: &Arc<Run>,
     (id, facts): (HostId, &Facts),
-    credentials: Credentials<'_>,
-) -> Result<Option<Login>, Failure> {
+) -> Result<Option<Api>, Failure> {
     let (host, mke) = (run.host(id)?, &run.config.mke);
     let version = facts.mke.proxy_version.as_deref();
     let image = MKE.image(&mke.image_repo, version.unwrap_or(mke.version.as_str()));
@@ -43,8 +51,31 @@ pub(super) async fn attempt(
     }
     let names = ca::names(&Hosts::new(Arc::clone(run), [(id, facts.clone())].into()));
     let api = ca::client_with(run, (id, Some(facts)), &trusted, &names).await?;
-    match verify(&api, host, credentials).await {
-        Err(error) if !error.is_final() => Err(error.explain("cannot log in to MKE")),
-        result => Ok(Some(result)),
-    }
+    Ok(Some(api))
+}
+
+/// Logs in, lists the nodes, and logs out.
+pub(super) async fn attempt(
+    api: &Api,
+    host: &Host,
+    credentials: Credentials<'_>,
+) -> Result<Login, Failure> {
+    let token = match log_in(api, host, credentials, REQUEST_TIMEOUT).await {
+        Ok(token) => token,
+        Err(error) if error.is_final() => return Ok(Login::Rejected(error)),
+        Err(error) => return Err(error.explain("cannot log in to MKE")),
+    };
+    let answer = api.get(
+        host,
+        nodes::PATH,
+        Some(token.expose_secret()),
+        REQUEST_TIMEOUT,
+    );
+    let nodes = match answer.await {
+        Ok(answer) => NodeList::parse(&answer),
+        Err(error) => Err(chain(&error)),
+    };
+    // If the logout fails, the session expires.
+    let _ = log_out(api, host, &token).await;
+    Ok(Login::Accepted(nodes))
 }

@@ -7,7 +7,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `survey` | asks the hosts |
-//! | `login` | tests the administrator's login |
+//! | `login` | logs in, and asks MKE about its nodes |
 //! | `problem` | problems, and how equal ones are folded |
 //! | `disasters` | the states that only a restore ends |
 //! | `hosts` | hosts that do not answer, engines, disks |
@@ -74,7 +74,7 @@ impl Status {
         nodes::check_swarm(hosts, &mut problems);
         problems.extend(disasters::finding(hosts));
         hosts::check(survey, &mut problems);
-        let nodes = nodes::check(hosts, &mut problems);
+        let nodes = nodes::check(survey, &mut problems);
         products::check(hosts, &mut problems);
         products::check_login(survey, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);

@@ -6,8 +6,10 @@ use config::Suggest;
 use phase::HostId;
 use serde::Serialize;
 
+use super::Survey;
 use super::problem::{Level, Problems, exec_hint, run_hint};
 use crate::facts::{Availability, Facts, Node, NodeState, Reachability, SwarmState};
+use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
 use crate::swarm::node_changes::LABEL_DRAINED;
 use crate::swarm::unlisted_nodes::belongs_to;
@@ -45,7 +47,8 @@ pub(super) fn check_swarm(hosts: &Hosts, problems: &mut Problems<'_>) {
 }
 
 /// Compares the hosts with the nodes. Returns `None` if no manager lists the nodes.
-pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Nodes> {
+pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Nodes> {
+    let hosts = &survey.hosts;
     let (run, nodes) = (&hosts.run, &hosts.cluster.nodes);
     let former = majority::former_managers(hosts);
     for (id, facts) in hosts.facts() {
@@ -73,9 +76,16 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Nodes>
         .map(|(id, node)| (owners.get(id.as_str()).copied(), id, node))
         .collect();
     ordered.sort_by_key(|(owner, _, node)| (owner.is_none(), *owner, &node.hostname));
+    let mut ready = 0;
     for (owner, id, node) in ordered {
         let name = owner.map_or(node.hostname.as_str(), |id| run.name(id));
         state(hosts, name, node, problems);
+        let in_mke = survey.mke_nodes().map(|listed| listed.readiness(id));
+        match in_mke.filter(|in_mke| !in_mke.health.is_healthy()) {
+            _ if !is_ready(node) => {}
+            Some(in_mke) => not_ready_in_mke(hosts, owner, name, &in_mke, problems),
+            None => ready += 1,
+        }
         if owner.is_none() && is_complete {
             let hint = "add its host to `spec.hosts`, or set `spec.cluster.prune` to remove it";
             let message = format!("the node is not in the configuration (node id {id})");
@@ -83,9 +93,24 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Nodes>
         }
     }
     Some(Nodes {
-        ready: nodes.values().filter(|node| is_ready(node)).count(),
+        ready,
         total: nodes.len(),
     })
+}
+
+/// Reports a node that is ready only in the swarm.
+fn not_ready_in_mke(
+    hosts: &Hosts,
+    owner: Option<HostId>,
+    name: &str,
+    in_mke: &Readiness,
+    problems: &mut Problems<'_>,
+) {
+    let hint = match owner {
+        Some(id) => exec_hint(&hosts.run, id, "docker ps -a -f name=ucp-"),
+        None => "see the node in the web interface of MKE".to_owned(),
+    };
+    problems.add(Level::Error, Some(name), &in_mke.report, &hint);
 }
 
 fn is_ready(node: &Node) -> bool {

@@ -6,8 +6,10 @@ use config::{Role, Suggest};
 use phase::HostId;
 
 use super::Survey;
+use super::login::Login;
 use super::problem::{Level, Problems, exec_hint, run_hint};
 use crate::facts::{Availability, Facts, Health, MsrProblem};
+use crate::mke::api::login::Credentials;
 use crate::mke::{self, restore_marker};
 use crate::msr;
 use crate::run::cluster::Mke;
@@ -54,17 +56,45 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
     other_replicas(hosts, problems);
 }
 
+/// Reports a failed login, and why MKE has not listed its nodes.
 pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
+    const NOT_ASKED: &str =
+        "MKE was not asked about its nodes, so only their containers were checked";
+    let (hosts, run) = (&survey.hosts, &survey.hosts.run);
+    let mut answering = hosts
+        .facts()
+        .filter(|(_, facts)| facts.mke_health().is_healthy());
+    let Some((manager, _)) = answering.next() else {
+        return;
+    };
     match &survey.login {
-        None | Some(Ok(Ok(()))) => {}
-        Some(Ok(Err(rejected))) => {
-            let hint = rejected.hint().unwrap_or_default();
-            problems.error(None, &rejected.to_string(), &hint);
+        Some(Ok(Login::Accepted(Ok(_)))) => {}
+        Some(Ok(Login::Accepted(Err(reason)))) => {
+            let message = format!("the state of the nodes in MKE is unknown: {reason}");
+            let hint = exec_hint(run, manager, "docker logs ucp-controller");
+            problems.error(None, &message, &hint);
+        }
+        Some(Ok(Login::Rejected(error))) => {
+            let hint = error.hint().unwrap_or_default();
+            problems.error(None, &error.to_string(), &hint);
         }
         Some(Err(failure)) => {
             let cause = failure.causes.last().unwrap_or(&failure.message);
-            let message = format!("`spec.mke.adminPassword` was not tested: {cause}");
-            problems.warning(None, &message, &run_hint(&survey.hosts.run, Suggest::Plan));
+            let message = format!("{NOT_ASKED}: {cause}");
+            problems.warning(None, &message, &run_hint(run, Suggest::Plan));
+        }
+        // `replica` has reported this.
+        None if hosts
+            .facts()
+            .any(|(_, facts)| facts.msr_problem == Some(MsrProblem::Login)) => {}
+        None => {
+            let hint = match Credentials::of(&run.config.mke) {
+                Err(_) => "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
+                Ok(_) => {
+                    "pull the image of the MKE installer on a manager: it prints the CA of MKE"
+                }
+            };
+            problems.warning(None, NOT_ASKED, hint);
         }
     }
 }

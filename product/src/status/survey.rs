@@ -17,6 +17,8 @@ use super::login::{self, Login};
 use crate::discovery::gather_with;
 use crate::engine::inspect_engine_storage;
 use crate::facts::{Certificate, Facts, MsrProblem};
+use crate::mke::api::login::Credentials;
+use crate::mke::api::nodes::NodeList;
 use crate::mke::inspect_mke::{ask_others, unasked_managers};
 use crate::msr::{self, Answer};
 use crate::run::connect::Connecting;
@@ -42,6 +44,16 @@ pub struct Survey {
     pub(super) login: Option<Result<Login, Failure>>,
 }
 
+impl Survey {
+    /// Returns the nodes that MKE has listed.
+    pub(super) fn mke_nodes(&self) -> Option<&NodeList> {
+        match &self.login {
+            Some(Ok(Login::Accepted(nodes))) => nodes.as_ref().ok(),
+            Some(Ok(Login::Rejected(_)) | Err(_)) | None => None,
+        }
+    }
+}
+
 /// Connects to all hosts, asks them, and closes the connections, all within `limit`.
 pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) -> Survey {
     // Of 15 s: 3 s to retry refused connections, 5 s for each query of an engine, 13 s for all
@@ -54,7 +66,7 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         query_limit: limit.min(MAX_LIMIT) / 3,
         deadline: Instant::now() + second * 13,
         login: Mutex::default(),
-        is_refused_by_msr: Mutex::default(),
+        is_refused: Mutex::default(),
     };
     // Handshakes are limited, so the most important hosts go first.
     let ids = run.managers().into_iter().chain(run.msr_hosts());
@@ -99,8 +111,8 @@ struct Asking<'r> {
     deadline: Instant,
     /// Locked while a manager tests the login.
     login: Mutex<Option<Result<Login, Failure>>>,
-    /// Locked while a replica is asked, so that the others never get a password that it rejects.
-    is_refused_by_msr: Mutex<bool>,
+    /// Locked while the password of MSR is in use, so that it is not sent again after a rejection.
+    is_refused: Mutex<bool>,
 }
 
 impl Asking<'_> {
@@ -138,15 +150,41 @@ impl Asking<'_> {
 
     /// Tests the login on a manager whose MKE is healthy, unless another manager has done so.
     async fn test_login(&self, id: HostId, facts: &Facts) {
-        let credentials = login::credentials(self.run);
+        let credentials = Credentials::of(&self.run.config.mke).ok();
         let Some(credentials) = credentials.filter(|_| facts.mke_health().is_healthy()) else {
             return;
         };
         let mut login = self.login.lock().await;
         if login.is_none() {
-            let attempt = login::attempt(self.run, (id, facts), credentials);
+            let attempt = self.log_in(id, facts, credentials);
             *login = self.in_time(attempt).await.transpose();
         }
+    }
+
+    /// Returns `None` if the manager lacks the CA, or if MSR has rejected the same password.
+    async fn log_in(
+        &self,
+        id: HostId,
+        facts: &Facts,
+        credentials: Credentials<'_>,
+    ) -> Result<Option<Login>, Failure> {
+        let Some(api) = login::client(self.run, (id, facts)).await? else {
+            return Ok(None);
+        };
+        let turn = match login::is_shared_with_msr(self.run) {
+            true => timeout(self.query_limit / 2, self.is_refused.lock())
+                .await
+                .ok(),
+            false => None,
+        };
+        if turn.as_deref() == Some(&true) {
+            return Ok(None);
+        }
+        let login = login::attempt(&api, self.run.host(id)?, credentials).await?;
+        if let Some(mut is_refused) = turn {
+            *is_refused = matches!(login, Login::Rejected(_));
+        }
+        Ok(Some(login))
     }
 
     /// Asks the replica on a host for the health of all replicas, if the login is known.
@@ -155,7 +193,7 @@ impl Asking<'_> {
             return;
         }
         // A replica that hangs must not keep the others from being asked.
-        let turn = timeout(self.query_limit / 2, self.is_refused_by_msr.lock()).await;
+        let turn = timeout(self.query_limit / 2, self.is_refused.lock()).await;
         if turn.as_deref().is_ok_and(|is_refused| *is_refused) {
             facts.msr_problem = Some(MsrProblem::Login);
             return;

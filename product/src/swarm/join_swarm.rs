@@ -108,6 +108,7 @@ impl Phase<MkeDomain> for JoinSwarm {
         let host = &mut hosts[step.host];
         host.facts.swarm.state = SwarmState::Active;
         host.facts.swarm.node_id = Some(Known::AfterApply);
+        host.notes.has_joined = true;
         if step.change.as_manager {
             host.notes.mke_disturbed = true;
             host.facts.swarm.is_manager = true;

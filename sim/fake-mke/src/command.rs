@@ -5,6 +5,7 @@ use std::fmt;
 use crate::flags::{Environment, FAULTS, Flag, Flags, Takes};
 use crate::msr;
 use crate::msr::task::{TASKS, Task};
+use crate::quirk::Quirk;
 
 /// What a process finds around it, besides its command line.
 #[derive(Debug, Clone)]
@@ -285,8 +286,11 @@ impl Command {
         let Some(((_, operation), rest)) = found else {
             return Err(no_topic(word));
         };
+        if *operation == Operation::UpgradeChecks && Quirk::NoUpgradeChecks.is_in(environment) {
+            return Err(no_topic("checks"));
+        }
         if asks_for_help(rest) {
-            return Err(options(*operation));
+            return Err(options(*operation, environment));
         }
         let flags = Flags::parse(&operation.flags(), rest, environment);
         flags
@@ -311,7 +315,7 @@ impl Command {
         let found = TASKS.iter().find(|(name, _)| name == word);
         let (_, task) = found.ok_or_else(|| no_topic(word))?;
         if asks_for_help(rest) {
-            return Err(options(Operation::Msr(*task)));
+            return Err(options(Operation::Msr(*task), environment));
         }
         let flags = Flags::parse(&task.flags(), rest, environment);
         let flags = flags.map_err(|misuse| Usage {
@@ -331,7 +335,7 @@ pub fn asks_for_help(arguments: &[String]) -> bool {
 }
 
 /// Lists the flags of an operation, in the layout of the vendor's command reference.
-fn options(operation: Operation) -> Usage {
+fn options(operation: Operation, environment: &Environment) -> Usage {
     let line = |flag: &Flag| {
         let value = if flag.takes == Takes::Nothing {
             ""
@@ -341,10 +345,18 @@ fn options(operation: Operation) -> Usage {
         let short = flag.short.map(|short| format!(", -{short}{value}"));
         format!("\n   --{}{value}{}", flag.name, short.unwrap_or_default())
     };
-    let lines: String = operation.flags().iter().map(line).collect();
+    let lines: String = match Quirk::HelpOmitsFlags.is_in(environment) {
+        true => COMMON.iter().map(line).collect(),
+        false => operation.flags().iter().map(line).collect(),
+    };
+    let has_checks = operation == Operation::Upgrade && !Quirk::NoUpgradeChecks.is_in(environment);
+    let commands = match has_checks {
+        true => "COMMANDS:\n   checks\n\n",
+        false => "",
+    };
     Usage {
         text: format!(
-            "USAGE:\n   {} [command options]\n\nOPTIONS:{lines}",
+            "USAGE:\n   {} [command options]\n\n{commands}OPTIONS:{lines}",
             operation.name()
         ),
         status: 0,

@@ -26,6 +26,7 @@
 //! | [`engine`] | the observed state of an engine, and the actions that it supports |
 //! | `operation` | one file per operation: install, upgrade, uninstall-ucp, … |
 //! | [`fault`] | faults that tests can inject |
+//! | [`quirk`] | behaviour that tests can change |
 //! | [`log`] | log line formats |
 //! | [`image`] | image names |
 //! | [`sessions`] | the login sessions of the administrator |
@@ -80,6 +81,7 @@ pub mod msr;
 mod openpgp;
 mod operation;
 pub mod password;
+pub mod quirk;
 pub mod sessions;
 pub mod stage;
 pub mod state;

@@ -1,4 +1,4 @@
-//! The forms of log lines: logrus text, logrus JSON, and plain text.
+//! The forms of log lines: the three formats of logrus, and plain text.
 
 use std::time::Duration;
 
@@ -80,6 +80,7 @@ impl Line {
             } => match format {
                 Format::Text => text(*level, message, fields, unix_seconds),
                 Format::Json => json(*level, message, fields, unix_seconds),
+                Format::Terminal(seconds) => terminal(*level, message, fields, seconds),
             },
         }
     }
@@ -92,6 +93,18 @@ pub enum Format {
     Text,
     /// One object per line, with `--jsonlog`.
     Json,
+    /// `INFO[0012] …`, with the seconds since the start. MSR uses it even without a terminal
+    /// (moby/moby#23414).
+    Terminal(u64),
+}
+
+fn terminal(level: Level, message: &str, fields: &[(&str, String)], seconds: u64) -> String {
+    let level = level.word().to_ascii_uppercase();
+    let mut line = format!("{level:.4}[{seconds:04}] {message:<44}");
+    for (name, field) in fields {
+        line.push_str(&format!(" {name}={}", value(field)));
+    }
+    line
 }
 
 fn text(level: Level, message: &str, fields: &[(&str, String)], unix_seconds: u64) -> String {

@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use crate::command::{Command, World};
+use crate::command::{Command, Operation, World};
 use crate::log::{Format, Line};
 use crate::mailbox::{End, Input, Mailbox, Next};
 use crate::operation;
@@ -35,6 +35,8 @@ impl Machine {
     pub fn new(command: Command, world: World) -> Self {
         let format = if command.flags.has("jsonlog") {
             Format::Json
+        } else if matches!(command.operation, Operation::Msr(_)) {
+            Format::Terminal(0)
         } else {
             Format::Text
         };
@@ -57,6 +59,9 @@ impl Machine {
     /// A machine that has ended ends again, with status 70: its adapter is at fault.
     pub fn step(&mut self, now: Duration, input: Input) -> Step {
         self.mailbox.put(now, input);
+        if let Format::Terminal(seconds) = &mut self.format {
+            *seconds = now.as_secs();
+        }
         let polled = self.operation.as_mut().map(|operation| {
             let mut context = Context::from_waker(Waker::noop());
             operation.as_mut().poll(&mut context)

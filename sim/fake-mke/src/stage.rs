@@ -9,6 +9,7 @@ use crate::flags::Flags;
 use crate::image::Release;
 use crate::log::{Level, Line};
 use crate::mailbox::{Mailbox, out_of_turn};
+use crate::quirk::Quirk;
 
 /// How often a held operation looks whether it is released.
 const HELD: Duration = Duration::from_millis(200);
@@ -77,6 +78,10 @@ impl Stage {
     async fn is_released(&self) -> bool {
         let seen = self.mailbox.look(HELD, &[Part::Volumes]).await;
         seen.is_ok_and(|view| view.volumes.iter().any(|name| name == RELEASE))
+    }
+
+    pub(crate) fn has(&self, quirk: Quirk) -> bool {
+        quirk.is_in(&self.world.environment)
     }
 
     /// Prints a log line.

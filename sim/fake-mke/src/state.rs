@@ -27,6 +27,9 @@ pub const NAMES_LABEL: &str = "com.docker.ucp.SANs";
 /// How the names of the containers begin that Kubernetes runs.
 pub const POD: &str = "k8s_";
 
+/// The container of the kubelet.
+pub const KUBELET: &str = "ucp-kubelet";
+
 /// The volume with the server certificate of the user.
 pub const SERVER_CERTS: &str = "ucp-controller-server-certs";
 

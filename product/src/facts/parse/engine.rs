@@ -11,7 +11,7 @@ use crate::facts::swarm::SWARM_NOT_LISTED;
 use crate::facts::{
     Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, Swarm, UnitState,
 };
-use crate::tool::{TOOLS, is_mke_part};
+use crate::tool::{MKE_KUBELET, TOOLS, is_mke_part};
 
 /// The API responses in one part of the output. Each body is followed by its HTTP status and URL.
 struct Responses {
@@ -444,6 +444,7 @@ fn mke(
         |one: &ApiContainer| one.name() == "ucp-proxy" || one.image.contains("/ucp-agent-win:");
     let mut running = containers.iter().filter(|one| one.is_running());
     let agents = running.clone().filter(|one| one.is_agent()).count();
+    let kubelet = running.clone().find(|one| one.name() == MKE_KUBELET);
     let proxy = running.find(|one| is_proxy(one));
     // If a tag has moved, the container list shows the image id, but `inspect` still shows the tag.
     let inspected: Option<Value> = responses.get("/containers/ucp-proxy/json").pop();
@@ -478,6 +479,7 @@ fn mke(
         // The exit status of curl if it cannot connect.
         is_port_closed: ping.status == 7,
         proxy_version: proxy.map(|one| tag(named.unwrap_or(&one.image))),
+        kubelet_version: kubelet.map(|one| tag(&one.image)),
         deployed_version,
         agent_service,
         agents,

@@ -53,6 +53,17 @@ pub(crate) async fn client(
     client_with(&cx.run, manager, &ca, &names(hosts)).await
 }
 
+/// Like [`client`], for phases that may lack the facts of the leader.
+pub(crate) async fn client_for(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+) -> Result<Api, Failure> {
+    let ca = cluster_ca(cx, leader, hosts).await?;
+    let facts = facts_of(cx, leader, hosts).await?;
+    client_with(&cx.run, (leader, Some(&*facts)), &ca, &names(hosts)).await
+}
+
 /// Returns an API client that accepts a certificate of `ca` for one of `names`, or the one that is
 /// installed on the manager. Administrators upload certificates for names that we do not know.
 pub(crate) async fn client_with(

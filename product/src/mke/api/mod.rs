@@ -6,6 +6,7 @@
 
 pub(crate) mod ca;
 pub mod login;
+pub(crate) mod nodes;
 pub(crate) mod session;
 
 use std::sync::Arc;

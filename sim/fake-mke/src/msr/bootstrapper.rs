@@ -10,6 +10,7 @@ use crate::fault::Point;
 use crate::log::Level;
 use crate::mailbox::{End, Next};
 use crate::password::derive;
+use crate::quirk::Quirk;
 use crate::stage::{Stage, Stop, identity_of};
 use crate::wire;
 
@@ -29,7 +30,8 @@ pub(crate) async fn run(stage: &Stage, task: Task) -> Result<End, Stop> {
         Task::Part => return Ok(Next::Idle),
     }
     stage.pass(Point::Finished).await?;
-    Ok(Next::Exit(0))
+    let is_odd = matches!(task, Task::Install | Task::Join) && stage.has(Quirk::MsrExitsNonZero);
+    Ok(Next::Exit(is_odd.into()))
 }
 
 fn images(stage: &Stage) {

@@ -8,9 +8,10 @@ use crate::engine::{Action, ContainerSpec, Node, Part, Service, View};
 use crate::image::{Component, Release, is_same};
 use crate::log::Level;
 use crate::mailbox::End;
+use crate::quirk::WITH_KUBELET;
 use crate::stage::{Stage, Stop};
 use crate::state::{
-    AGENT_SERVICE, ClusterState, NAMES_LABEL, NODE_CERTS, NODE_CERTS_PATH, SERVER_CERTS,
+    AGENT_SERVICE, ClusterState, KUBELET, NAMES_LABEL, NODE_CERTS, NODE_CERTS_PATH, SERVER_CERTS,
     SERVER_CERTS_PATH, WORKER_AGENTS,
 };
 
@@ -56,7 +57,7 @@ async fn round(stage: &Stage, pause: Duration, certified: &mut Vec<String>) -> R
         labels: more.labels,
         ..view
     };
-    let changes = changes(&view, &stage.release, &stage.world.image);
+    let changes = changes(&view, stage);
     if changes.is_empty() {
         return renew_certificate(stage, &view, certified).await;
     }
@@ -121,7 +122,9 @@ async fn end_phased_upgrade(stage: &Stage, services: &[Service]) -> Result<(), S
 }
 
 /// Returns what has to be done on the node.
-fn changes(view: &View, release: &Release, own_image: &str) -> Vec<Action> {
+fn changes(view: &View, stage: &Stage) -> Vec<Action> {
+    let (release, own_image) = (&stage.release, &stage.world.image);
+    let has_kubelet = stage.world.environment.value(WITH_KUBELET).is_some();
     let mut changes = Vec::new();
     let mut keep = |spec: ContainerSpec| match view.container(&spec.name) {
         Some(found) if fits(found, &spec) => {}
@@ -144,6 +147,10 @@ fn changes(view: &View, release: &Release, own_image: &str) -> Vec<Action> {
     if !view.swarm.is_manager {
         keep(proxy(release));
         keep(pod(release));
+        // On a worker with MKE 3.5.5, it was created 56 s after the proxy.
+        if has_kubelet {
+            keep(kubelet(release));
+        }
         if view.container("ucp-controller").is_some() {
             changes.push(Action::RemoveContainer("ucp-controller".to_owned()));
         }
@@ -151,6 +158,9 @@ fn changes(view: &View, release: &Release, own_image: &str) -> Vec<Action> {
     }
     // Without a state there is no cluster yet, or no more.
     if let Some((id, _)) = ClusterState::of(view) {
+        if has_kubelet {
+            keep(kubelet(release));
+        }
         keep(controller(release, &id));
         keep(proxy(release));
         keep(pod(release));
@@ -196,6 +206,13 @@ fn proxy(release: &Release) -> ContainerSpec {
 fn pod(release: &Release) -> ContainerSpec {
     ContainerSpec {
         name: "k8s_POD_calico-node_kube-system_0".to_owned(),
+        ..proxy(release)
+    }
+}
+
+fn kubelet(release: &Release) -> ContainerSpec {
+    ContainerSpec {
+        name: KUBELET.to_owned(),
         ..proxy(release)
     }
 }

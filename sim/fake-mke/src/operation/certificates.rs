@@ -2,6 +2,7 @@
 
 use crate::engine::{Action, Part, Reply};
 use crate::fault::Point;
+use crate::quirk::Quirk;
 use crate::stage::{Stage, Stop};
 use crate::state::{ClusterState, NODE_CERTS_PATH, SERVER_CERTS_PATH};
 
@@ -19,15 +20,13 @@ pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
         return Ok(());
     }
     // What the controller serves with is the user's where there is one, else the cluster's.
-    let is_external = state.uses_external_cert;
-    let own = if is_external {
-        read(stage, SERVER_CERTS_PATH, "ca.pem").await
-    } else {
-        None
+    let own = match stage.has(Quirk::CertificateNotServed) {
+        true => None,
+        false => read(stage, SERVER_CERTS_PATH, "ca.pem").await,
     };
     stage.data(own.as_ref().unwrap_or(root).trim_end());
     if !stage.flags.has("ca") {
-        let directory = if is_external {
+        let directory = if own.is_some() {
             SERVER_CERTS_PATH
         } else {
             NODE_CERTS_PATH

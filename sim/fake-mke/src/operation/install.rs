@@ -3,12 +3,13 @@
 use super::deploy;
 use super::uninstall::is_state;
 use super::upgrade::check_engine;
-use crate::engine::{Action, Config, Part, View};
+use crate::engine::{Action, Config, Part, ServiceSpec, View};
 use crate::fault::Point;
 use crate::log::Level;
 use crate::password::{PasswordHash, make_up};
+use crate::quirk::Quirk;
 use crate::stage::{Stage, Stop, identity_of};
-use crate::state::{AGENT_SERVICE, ClusterState, SERVER_CERTS, STATE, USER_CONFIG};
+use crate::state::{AGENT_SERVICE, ClusterState, SERVER_CERTS, STATE, USER_CONFIG, WORKER_AGENTS};
 
 /// The name of the administrator where none is given.
 const USERNAME: &str = "admin";
@@ -60,12 +61,27 @@ pub(super) async fn deploy(stage: &Stage, state: &ClusterState) -> Result<(), St
     stage.act("store the state of the cluster", store).await?;
     stage.pass(Point::Stored).await?;
     stage.say(Level::Info, "Deploying");
-    let create = Action::CreateService(deploy::agent_service(&stage.release));
-    stage.act("create the service ucp-agent", create).await?;
+    for service in agents(stage) {
+        let what = format!("create the service {}", service.name);
+        stage.act(&what, Action::CreateService(service)).await?;
+    }
     stage.pass(Point::Deployed).await?;
     deploy::wait_for_node(stage, &stage.release).await?;
     stage.say(Level::Info, "All Installation Steps Completed");
     Ok(())
+}
+
+/// Returns the services that keep MKE on the nodes.
+fn agents(stage: &Stage) -> Vec<ServiceSpec> {
+    if !stage.has(Quirk::SeparateWorkerAgent) {
+        return vec![deploy::agent_service(&stage.release)];
+    }
+    let on =
+        |role, name: &str| deploy::agents(name, &stage.release, &[format!("node.role=={role}")]);
+    vec![
+        on("manager", AGENT_SERVICE),
+        on("worker", &format!("{WORKER_AGENTS}-x")),
+    ]
 }
 
 fn port(stage: &Stage) -> Result<u16, Stop> {

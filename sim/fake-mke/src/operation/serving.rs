@@ -13,6 +13,7 @@ use crate::engine::{Action, Identity, Part, Payload, Reply, View};
 use crate::image::Component;
 use crate::log::Level;
 use crate::mailbox::{End, Next};
+use crate::quirk::Quirk;
 use crate::stage::{Stage, Stop, identity_of};
 use crate::state::{ClusterState, NAMES_LABEL, NODE_CERTS_PATH, SERVER_CERTS_PATH};
 
@@ -163,9 +164,10 @@ async fn issue(
     Ok(identity)
 }
 
-/// Returns the server certificate of the user and the CA that goes with it.
+/// Returns the server certificate of the user and the CA that goes with it. A certificate can also
+/// be put into the volume after the installation.
 async fn external(stage: &Stage, state: &ClusterState) -> Option<(Identity, String)> {
-    if !state.uses_external_cert {
+    if stage.has(Quirk::CertificateNotServed) {
         return None;
     }
     let certificate = read(stage, &format!("{SERVER_CERTS_PATH}/cert.pem")).await;
@@ -173,6 +175,7 @@ async fn external(stage: &Stage, state: &ClusterState) -> Option<(Identity, Stri
     let ca = read(stage, &format!("{SERVER_CERTS_PATH}/ca.pem")).await;
     match (certificate, key, ca) {
         (Some(certificate), Some(key), Some(ca)) => Some((Identity { certificate, key }, ca)),
+        _ if !state.uses_external_cert => None,
         _ => {
             stage.say(
                 Level::Warning,

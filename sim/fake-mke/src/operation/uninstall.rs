@@ -11,7 +11,7 @@ use crate::kubernetes::store::STORE;
 use crate::log::{Level, Line};
 use crate::stage::{POLL, Stage, Stop};
 use crate::state::{
-    AGENT_SERVICE, NODE_CERTS, POD, STATE, UNINSTALL_SERVICE, USER_CONFIG, WORKER_AGENTS,
+    AGENT_SERVICE, KUBELET, NODE_CERTS, POD, STATE, UNINSTALL_SERVICE, USER_CONFIG, WORKER_AGENTS,
 };
 
 /// How long all nodes may take; the real one has the same limit, and gives up with these words.
@@ -149,7 +149,8 @@ pub(super) async fn clear_node(stage: &Stage) -> Result<(), Stop> {
 /// Returns whether a container is of MKE: the agent's tasks too, but neither the bootstrapper nor
 /// the tasks of this very service.
 fn is_ours(container: &Container) -> bool {
-    if container.name.starts_with(POD) || container.name.starts_with(WORKER_AGENTS) {
+    let prefixes = [POD, KUBELET, WORKER_AGENTS];
+    if prefixes.iter().any(|one| container.name.starts_with(one)) {
         return true;
     }
     COMPONENTS.iter().any(|component| {

@@ -12,6 +12,7 @@ use crate::engine::{Action, HOLD_LABEL, Part, Service, View};
 use crate::fault::Point;
 use crate::image::{Component, Release, is_same};
 use crate::log::Level;
+use crate::quirk::Quirk;
 use crate::stage::{POLL, Stage, Stop};
 use crate::state::{AGENT_SERVICE, ClusterState, WORKER_AGENTS};
 
@@ -30,6 +31,9 @@ const ENGINES: &[(Version, Version)] = &[
 pub(super) async fn check(stage: &Stage) -> Result<(), Stop> {
     let view = look(stage).await?;
     judge(stage, &view)?;
+    if stage.has(Quirk::UpgradeChecksFail) {
+        return Err(Stop::Fatal("the pre-upgrade checks failed".to_owned()));
+    }
     stage.pass(Point::Checked).await?;
     let tag = &stage.release.tag;
     stage.say(Level::Info, format!("MKE can be upgraded to {tag}"));
@@ -138,6 +142,7 @@ fn judge<'a>(stage: &Stage, view: &'a View) -> Result<&'a Service, Stop> {
     }
     check_engine(stage, view)?;
     let has_backup = Record::all(view).iter().any(|one| one.is_recent(view.time));
+    let has_backup = has_backup && !stage.has(Quirk::BackupNotRecognised);
     if old != release.tag && !has_backup && !stage.flags.has("force-recent-backup") {
         return Err(Stop::Fatal(
             "there is no recent backup of this cluster: make one, or give --force-recent-backup"

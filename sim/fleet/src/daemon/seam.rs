@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use fake_mke::kubernetes::{Budget, Kubernetes, Workload};
+use fake_mke::quirk::Quirk;
 use fake_mke::state::POD;
 use tokio::io::DuplexStream;
 
@@ -451,6 +452,24 @@ impl Fleet {
 }
 
 impl Fleet {
+    /// Changes the behaviour of MKE and MSR. Running agents and controllers keep theirs, except for
+    /// the access to Kubernetes.
+    pub fn set_quirk(&self, quirk: Quirk, is_on: bool) {
+        enter(self, |world, _| match is_on {
+            true => world.engines.quirks.insert(quirk),
+            false => world.engines.quirks.remove(&quirk),
+        });
+    }
+
+    /// Makes MKE report the node of a host as down, with a message. `None` ends that. The swarm is not
+    /// affected.
+    pub fn set_down_in_mke(&self, host: HostId, message: Option<&str>) {
+        enter(self, |world, _| match message {
+            Some(message) => world.engines.down_in_mke.insert(host, message.to_owned()),
+            None => world.engines.down_in_mke.remove(&host),
+        });
+    }
+
     /// Runs pods in every Kubernetes, also in those that are still to be installed.
     pub fn run_pods(&self, workload: &Workload, budget: Option<&Budget>) {
         enter(self, |world, _| {

@@ -71,6 +71,10 @@ pub struct Engines {
     pub(crate) clusters: mke::Clusters,
     /// Faults of MKE for the next bootstrapper: variables of its environment.
     pub faults: BTreeMap<String, String>,
+    /// How MKE and MSR deviate from their default behaviour.
+    pub(crate) quirks: BTreeSet<fake_mke::quirk::Quirk>,
+    /// The hosts whose nodes MKE reports as down, each with the message.
+    pub(crate) down_in_mke: BTreeMap<HostId, String>,
     /// The file trees of images, by what is in them.
     pub(crate) trees: BTreeMap<String, crate::files::Files>,
     /// Processes of containers that are to start.

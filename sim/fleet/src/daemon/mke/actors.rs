@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use fake_mke::command::{Seed, Usage, asks_for_help};
 use fake_mke::msr::PROGRAM;
+use fake_mke::quirk::{Quirk, WITH_KUBELET};
 use fake_mke::{Command, Environment, Machine};
 use rand::Rng as _;
 
@@ -72,6 +73,10 @@ pub(crate) fn launch(world: &mut World, host: HostId, id: &str, is_msr: bool, no
     if is_bootstrapper(words) {
         variables.extend(std::mem::take(&mut world.engines.faults));
     }
+    let quirks = &world.engines.quirks;
+    let kubelet = (!quirks.contains(&Quirk::NoKubeletContainer)).then(|| WITH_KUBELET.to_owned());
+    let switches = quirks.iter().map(|quirk| quirk.variable()).chain(kubelet);
+    variables.extend(switches.map(|name| (name, "1".to_owned())));
     let environment: Environment = variables.into_iter().collect();
     let command = match read(world, host, words, &environment) {
         Ok(command) => command,
@@ -125,6 +130,7 @@ fn is_bootstrapper(words: &[String]) -> bool {
         first,
         Some("install" | "upgrade" | "restore" | "uninstall-ucp")
     ) && !asks_for_help(words)
+        && words.get(1).is_none_or(|second| second != "checks")
 }
 
 pub(crate) fn due(world: &mut World, host: HostId, id: &str, run: u32, at: Duration) {

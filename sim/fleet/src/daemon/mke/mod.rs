@@ -8,6 +8,7 @@
 //! |---|---|
 //! | [`actors`] | the processes: starting, waking and forgetting them |
 //! | [`members`] | the members of each Kubernetes |
+//! | `nodes` | the state of nodes in MKE |
 //! | `times` | how long things take |
 //! | `view` | what machines see of the engine |
 //! | `act` | what machines have done to the engine |
@@ -20,6 +21,7 @@ pub mod actors;
 pub mod https;
 pub mod kubernetes;
 pub mod members;
+mod nodes;
 pub mod serve;
 mod times;
 pub(crate) mod view;
@@ -29,6 +31,7 @@ use std::time::Duration;
 use fake_mke::command::Operation;
 use fake_mke::engine::{Action, Part, Reply, View};
 use fake_mke::log::{Format, Line};
+use fake_mke::msr::task::Task;
 use fake_mke::state::WORKER_AGENTS;
 use fake_mke::{Input, Next};
 
@@ -66,7 +69,13 @@ pub(crate) fn step(world: &mut World, host: HostId, id: &str, run: u32, now: Dur
         Pending::Start => Input::Start,
         Pending::Look(parts) if is_barred && !parts.is_empty() => Input::Refused(view::barred()),
         Pending::Look(parts) => match view::look(world, engine, &parts, now) {
-            Ok(view) => Input::Seen(Box::new(view)),
+            Ok(mut view) => {
+                if let Operation::Msr(Task::Install | Task::Join | Task::Restore) = actor.operation
+                {
+                    nodes::hide_unready(world, engine, &mut view, now);
+                }
+                Input::Seen(Box::new(view))
+            }
             Err(refusal) => Input::Refused(refusal),
         },
         Pending::Do(Action::Connect(to)) => match serve::connect(world, host, &to, now) {

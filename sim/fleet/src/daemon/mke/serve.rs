@@ -6,8 +6,9 @@ use fake_mke::controller::{Handling, Question, Told};
 use fake_mke::engine::{Action, Connect, Identity, Part, Refusal};
 use fake_mke::http::Answer;
 use fake_mke::kubernetes::is_path;
+use fake_mke::quirk::Quirk;
 
-use super::{act, kubernetes, view};
+use super::{act, kubernetes, nodes, view};
 use crate::daemon::{api, around};
 use crate::engine::certificate;
 use crate::engine::container::Status;
@@ -71,7 +72,8 @@ pub(crate) fn kubernetes_listener(
 ) -> Option<Listener> {
     let controller = listener(world, host, *ports(world, host, now).first()?, now)?;
     let is_swarm_only = with(world, &controller, |one| one.site.state.is_swarm_only)?;
-    (port == KUBERNETES_PORT && !is_swarm_only).then_some(Listener {
+    let is_served = !is_swarm_only && !world.engines.quirks.contains(&Quirk::NoKubernetes);
+    (port == KUBERNETES_PORT && is_served).then_some(Listener {
         is_kubernetes: true,
         ..controller
     })
@@ -197,6 +199,17 @@ pub(crate) fn handle(
     if listener.is_kubernetes && !is_path(&request.path) {
         return Some(Answer::text(404, "404 page not found\n"));
     }
+    let applies = |quirk| is_path(&request.path) && world.engines.quirks.contains(&quirk);
+    if applies(Quirk::NoKubernetes) {
+        return Some(Answer::text(404, "404 page not found\n"));
+    }
+    if applies(Quirk::KubernetesRejectsToken) && !request.has_certificate {
+        let status = serde_json::json!({
+            "kind": "Status", "apiVersion": "v1", "status": "Failure",
+            "message": "Unauthorized", "reason": "Unauthorized", "code": 401,
+        });
+        return Some(Answer::json(401, &status));
+    }
     let wrong = host.api_answers.get(&request.path);
     if let Some(wrong) = wrong.filter(|_| !listener.is_kubernetes) {
         return Some(Answer::text(wrong.status, wrong.text.as_str()));
@@ -262,7 +275,10 @@ fn find_out(world: &mut World, listener: &Listener, question: &Question, now: Du
             let answer = api::get(world, host, path, now);
             Told::Engine {
                 status: answer.status,
-                body: answer.body,
+                body: match path.as_str() {
+                    "/nodes" => nodes::amend_list(world, host, answer.body, now),
+                    _ => answer.body,
+                },
             }
         }
     }

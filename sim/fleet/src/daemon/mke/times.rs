@@ -10,9 +10,10 @@ use std::time::Duration;
 use fake_mke::command::Operation;
 use fake_mke::engine::Action;
 use fake_mke::msr::task::Task;
-use fake_mke::state::POD;
+use fake_mke::state::{KUBELET, POD};
 use rand::Rng;
 
+use super::view;
 use crate::daemon::pull;
 use crate::engine::image::Reference;
 use crate::engine::registry::Login;
@@ -61,6 +62,7 @@ pub(crate) fn action(
             Err(_) => Duration::ZERO,
         };
     }
+    let is_worker = || !view::swarm(world, host).is_manager;
     let seconds = match (operation, action) {
         (Operation::Install, Action::MakeAuthority) => 20..35,
         // The key-value store and the database come up.
@@ -73,6 +75,15 @@ pub(crate) fn action(
         (Operation::Msr(Task::Node), Action::RunContainer(spec)) if spec.network.is_some() => 8..12,
         (Operation::Uninstall, Action::CreateService(_)) => 8..15,
         (Operation::Uninstall, Action::RemoveService(_)) => 3..6,
+        (Operation::Agent, Action::RunContainer(spec)) if spec.name == KUBELET => match is_worker()
+        {
+            true => 25..35,
+            false => 1..2,
+        },
+        // The old kubelet keeps running for a while beside the new proxy.
+        (Operation::Agent, Action::RemoveContainer(name)) if name == KUBELET && is_worker() => {
+            20..30
+        }
         (Operation::Agent, Action::RunContainer(spec)) if spec.uses_host_network => 45..70,
         (Operation::Agent, Action::RunContainer(spec)) if spec.name.starts_with(POD) => 1..3,
         (Operation::Agent, Action::RunContainer(_)) => 8..14,

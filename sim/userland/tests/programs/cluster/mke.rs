@@ -78,7 +78,9 @@ impl Cluster {
         self.see(|world, _| {
             let containers = world.engine(self.hosts[host]).containers.values();
             let named = containers.filter(|one| {
-                one.state.status == Status::Running && !one.name.starts_with(fake_mke::state::POD)
+                let is_kubernetes = one.name.starts_with(fake_mke::state::POD)
+                    || one.name == fake_mke::state::KUBELET;
+                one.state.status == Status::Running && !is_kubernetes
             });
             let mut names: Vec<String> = named
                 .map(|one| {

@@ -34,7 +34,8 @@ async fn replicas_are_installed_joined_and_upgraded() {
 
     let log = install_replica(&cluster).await;
     assert!(
-        log.ends_with("msg=\"Replica ID is set to: 000000000001\"\n"),
+        log.trim_end()
+            .ends_with("] Replica ID is set to: 000000000001"),
         "{log}"
     );
     let join = format!("join --ucp-node h2 --existing-replica-id 000000000001 {MKE}");
@@ -156,11 +157,7 @@ async fn what_cannot_be_is_refused() {
         let ran = cluster.sh(1, &script).await;
 
         assert_eq!(ran.status, 1, "{words}: {}", ran.stdout);
-        assert!(
-            ran.stdout.contains("level=fatal"),
-            "{words}: {}",
-            ran.stdout
-        );
+        assert!(ran.stdout.contains("FATA["), "{words}: {}", ran.stdout);
         assert!(ran.stdout.contains(wanted), "{words}: {}", ran.stdout);
     }
     let wrong = MKE.replace("orca orca", "wrong");

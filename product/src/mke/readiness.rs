@@ -1,0 +1,263 @@
+//! Waits until nodes are ready in MKE.
+//!
+//! All waits of a run share one list of nodes, so the number of requests does not depend on the
+//! number of hosts. If MKE cannot be asked, the containers on the host decide.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use config::Version;
+use hyper::Method;
+use phase::failure::chain;
+use phase::{Context, Failure, HostId, Polled, Polling};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use crate::discovery::gather;
+use crate::facts::{Availability, Facts, MkeOnHost};
+use crate::mke::api::login::Credentials;
+use crate::mke::api::nodes::{self, NodeList};
+use crate::mke::api::session::{Session, SessionError};
+use crate::mke::api::{Api, ca};
+use crate::run::{Hosts, MkeDomain};
+use crate::swarm::node_changes::chosen_availability;
+
+/// A node needs up to 90 s to register and to be configured, plus the time to pull its images.
+const POLLING: Polling = Polling {
+    first: Duration::from_secs(1),
+    longest: Duration::from_secs(5),
+    deadline: Duration::from_secs(600),
+};
+
+/// How long requests may fail before the containers on the host decide.
+const OUTAGE_LIMIT: Duration = Duration::from_secs(30);
+
+/// How long an answer is reused: the minimum, and the addition for each node in it.
+const MAX_AGE: Duration = Duration::from_millis(900);
+const MAX_AGE_PER_NODE: Duration = Duration::from_millis(4);
+
+/// Why MKE has not listed its nodes.
+#[derive(Debug, Clone)]
+enum Unanswered {
+    /// Another request would fail, too. A rejected password is not sent again.
+    Permanent(String),
+    Temporary(String),
+}
+
+type Listing = Result<Arc<NodeList>, Unanswered>;
+
+#[derive(Default)]
+struct Shared {
+    /// Locked during a request.
+    requests: Mutex<Requests>,
+    has_warned: AtomicBool,
+}
+
+#[derive(Default)]
+struct Requests {
+    api: Option<Api>,
+    latest: Option<Latest>,
+}
+
+#[derive(Clone)]
+struct Latest {
+    asked: Instant,
+    expires: Instant,
+    listing: Listing,
+}
+
+/// Returns whether MKE is expected to run on a host. Its agent does not start on a node that an
+/// administrator has paused or drained.
+pub(crate) fn is_expected(hosts: &Hosts, facts: &Facts) -> bool {
+    let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
+    hosts.cluster.mke_version().is_some()
+        && facts.swarm.is_member()
+        && node.is_none_or(|node| chosen_availability(node) == Availability::Active)
+}
+
+/// Waits until the node of a host is ready. After an upgrade to `release`, its kubelet must have
+/// been replaced, too: the old one still reports the node as ready.
+///
+/// # Errors
+///
+/// Fails only on timeout.
+pub(crate) async fn wait_for_node(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    release: Option<&str>,
+) -> Result<(), Failure> {
+    let facts = &hosts[id].facts;
+    let Some(node) = facts.node_id().filter(|_| is_expected(hosts, facts)) else {
+        return Ok(());
+    };
+    let needs_kubelet = facts.mke.has_kubelet()
+        || hosts.cluster.has_kubelets && facts.capabilities().has_kubelet_container;
+    let on_host = || async {
+        match gather(&cx.run, id).await {
+            Ok(seen) => missing_part(&seen.mke, needs_kubelet, release),
+            Err(failure) => Some(failure.to_string()),
+        }
+    };
+    let started = Instant::now();
+    let problem = || async {
+        if release.is_some()
+            && let Some(problem) = on_host().await
+        {
+            return Some(problem);
+        }
+        match list_since(cx, hosts, started).await {
+            None => Some("no answer yet".to_owned()),
+            Some(Ok(nodes)) => {
+                let readiness = nodes.readiness(node);
+                (!readiness.health.is_healthy()).then_some(readiness.report)
+            }
+            Some(Err(Unanswered::Temporary(why))) if started.elapsed() < OUTAGE_LIMIT => Some(why),
+            Some(Err(Unanswered::Temporary(why) | Unanswered::Permanent(why))) => {
+                warn_once(cx, &why);
+                on_host().await
+            }
+        }
+    };
+    let ready = cx.wait_until(id, "the node to be ready in MKE", POLLING, || async {
+        Ok(problem().await.map_or(Polled::Done(()), Polled::NotYet))
+    });
+    let hint = "see `docker ps -a` on the host, and the node in the web interface of MKE";
+    ready.await.map_err(|failure| failure.hint(hint))
+}
+
+/// Waits until MKE reports all nodes as ready, except those with the ids in `ignored`.
+///
+/// # Errors
+///
+/// Fails on timeout, and if MKE cannot be asked.
+pub(crate) async fn wait_for_all(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+    ignored: &[String],
+    timeout: Duration,
+) -> Result<(), Failure> {
+    let problem = |nodes: &NodeList| {
+        // A node that has just joined may be missing from the list.
+        let own = hosts.facts();
+        let own = own.filter_map(|(id, facts)| Some((facts.node_id()?, cx.run.name(id))));
+        let all = own.chain(nodes.names());
+        let mut kept = all.filter(|(id, _)| !ignored.iter().any(|other| other == id));
+        kept.find_map(|(id, name)| {
+            let readiness = nodes.readiness(id);
+            (!readiness.health.is_healthy()).then(|| format!("{name}: {}", readiness.report))
+        })
+    };
+    let (what, started) = ("every node to be ready", Instant::now());
+    cx.wait_until(leader, what, Polling::until(timeout), || async {
+        match list_since(cx, hosts, started).await {
+            None => Ok(Polled::NotYet("no answer yet".to_owned())),
+            Some(Ok(nodes)) => Ok(problem(&nodes).map_or(Polled::Done(()), Polled::NotYet)),
+            Some(Err(Unanswered::Temporary(why))) => Ok(Polled::NotYet(why)),
+            Some(Err(Unanswered::Permanent(why))) => Err(Failure::new(format!(
+                "cannot ask MKE for its nodes (`nodesHealthRetry`): {why}"
+            ))),
+        }
+    })
+    .await
+}
+
+/// Returns what the containers on a host still lack.
+fn missing_part(seen: &MkeOnHost, needs_kubelet: bool, release: Option<&str>) -> Option<String> {
+    // The tag is an image id if the image was tagged again.
+    let is_other = |tag: &str| Version::parse(tag).is_ok() && release.is_some_and(|new| new != tag);
+    match seen.kubelet_version.as_deref() {
+        _ if seen.proxy_version.is_none() => Some("MKE does not run on the host".to_owned()),
+        None if needs_kubelet => Some("`ucp-kubelet` does not run".to_owned()),
+        Some(tag) if is_other(tag) => Some(format!("`ucp-kubelet` still has version {tag}")),
+        None | Some(_) => None,
+    }
+}
+
+fn warn_once(cx: &Context<MkeDomain>, why: &str) {
+    let shared = cx.run.cache::<Shared>();
+    if !shared.has_warned.swap(true, Ordering::Relaxed) {
+        let message = format!(
+            "cannot ask MKE whether nodes are ready, so only the containers of MKE on each host are checked: {why}"
+        );
+        cx.warn(None, message, None);
+    }
+}
+
+/// Returns the latest answer of MKE, and renews it if it has expired. Returns `None` for a list that
+/// was requested before `start`, because the node may have changed since.
+async fn list_since(cx: &Context<MkeDomain>, hosts: &Hosts, start: Instant) -> Option<Listing> {
+    let shared = cx.run.cache::<Shared>();
+    let mut requests = shared.requests.lock().await;
+    let asked = Instant::now();
+    let latest = match requests.latest.clone() {
+        Some(latest) if matches!(latest.listing, Err(Unanswered::Permanent(_))) => {
+            return Some(latest.listing);
+        }
+        Some(latest) if asked < latest.expires => latest,
+        Some(_) | None => {
+            let listing = request(cx, hosts, &mut requests.api).await;
+            let count = listing.as_ref().map_or(0, |nodes| nodes.names().len());
+            let extra = MAX_AGE_PER_NODE * u32::try_from(count).unwrap_or_default();
+            let latest = Latest {
+                asked,
+                expires: Instant::now() + MAX_AGE + extra,
+                listing,
+            };
+            requests.latest.insert(latest).clone()
+        }
+    };
+    (latest.asked >= start).then_some(latest.listing)
+}
+
+async fn request(cx: &Context<MkeDomain>, hosts: &Hosts, api: &mut Option<Api>) -> Listing {
+    let mke = &cx.run.config.mke;
+    Credentials::of(mke).map_err(|error| Unanswered::Permanent(chain(&error)))?;
+    let temporary = |failure: Failure| Unanswered::Temporary(failure.to_string());
+    let leader = hosts.cluster.leader;
+    let leader = leader.ok_or_else(|| Unanswered::Temporary("there is no manager".to_owned()))?;
+    let api = if let Some(api) = api {
+        api
+    } else {
+        api.insert(ca::client_for(cx, leader, hosts).await.map_err(temporary)?)
+    };
+    let session = Session::try_new(&cx.run, api.clone(), leader).map_err(temporary)?;
+    let answer = session.call(mke.controller_port(), Method::GET, nodes::PATH, None);
+    match answer.await {
+        Ok(answer) => NodeList::parse(&answer)
+            .map(Arc::new)
+            .map_err(Unanswered::Temporary),
+        Err(SessionError::Login(error)) if error.is_final() => {
+            Err(Unanswered::Permanent(chain(&error)))
+        }
+        Err(error) => Err(Unanswered::Temporary(chain(&error))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_kubelet_is_awaited_only_if_it_is_expected_or_outdated() {
+        for (kubelet, needs_kubelet, is_done) in [
+            (Some("3.8.9"), true, true),
+            (Some("3.8.8"), false, false),
+            (Some("a59996616c0b"), true, true),
+            (None, true, false),
+            (None, false, true),
+        ] {
+            let seen = MkeOnHost {
+                proxy_version: Some("3.8.9".to_owned()),
+                kubelet_version: kubelet.map(str::to_owned),
+                ..MkeOnHost::default()
+            };
+
+            let missing = missing_part(&seen, needs_kubelet, Some("3.8.9"));
+
+            assert_eq!(missing.is_none(), is_done, "{kubelet:?}");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! Behaviour that the real products may have, although the fake does not by default.
+//!
+//! A quirk lasts, unlike a fault. A process has the quirks whose variables are in its environment.
+
+use crate::flags::Environment;
+
+/// The variable that makes agents run `ucp-kubelet`. The lab does not set it, to save time.
+pub const WITH_KUBELET: &str = "UCP_SIM_KUBELET";
+
+/// A deviation from the default behaviour.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Quirk {
+    /// Kubernetes answers 401 to the token of `/auth/login`, but accepts a client certificate.
+    KubernetesRejectsToken,
+    /// Neither port serves Kubernetes.
+    NoKubernetes,
+    /// No node has the container `ucp-kubelet`.
+    NoKubeletContainer,
+    /// `install` creates the service `ucp-worker-agent-x` for the workers.
+    SeparateWorkerAgent,
+    /// `upgrade` requires `--force-recent-backup`, even after a backup.
+    BackupNotRecognised,
+    /// `upgrade checks` fails, although `upgrade` works.
+    UpgradeChecksFail,
+    /// `upgrade checks` does not exist.
+    NoUpgradeChecks,
+    /// `--help` lists only the flags that all operations have.
+    HelpOmitsFlags,
+    /// `install` and `join` of MSR succeed, and exit with status 1.
+    MsrExitsNonZero,
+    /// Controllers ignore the server certificate in their volume.
+    CertificateNotServed,
+}
+
+impl Quirk {
+    /// Returns the environment variable that enables the quirk.
+    pub fn variable(self) -> String {
+        format!("UCP_SIM_QUIRK_{self:?}")
+    }
+
+    pub(crate) fn is_in(self, environment: &Environment) -> bool {
+        environment.value(&self.variable()).is_some()
+    }
+}
