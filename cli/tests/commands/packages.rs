@@ -364,3 +364,18 @@ async fn a_repository_with_an_unexpected_key_is_refused() {
         assert_eq!(ran.status, 0, "{profile}: {}", ran.stderr);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_temporary_files_of_apt_do_not_outlive_a_plan() {
+    let hosts = bare();
+    // Like an apt that is interrupted while it verifies a signature.
+    let wrap = "mv /usr/bin/apt-get /usr/bin/apt-get.real && printf '%s\\n' '#!/bin/sh' \
+        'echo >\"${TMPDIR:-/tmp}/apt.data.1\" && echo >/called' >/usr/bin/apt-get && chmod +x /usr/bin/apt-get";
+    on_all(&hosts, wrap).await;
+
+    run(&hosts, CONFIG, "plan").await;
+
+    let left = "test -e /called && find /tmp /run -name 'apt.data.*'";
+    let left = on_all(&hosts, left).await;
+    assert!(!left.contains("apt.data"), "{left}");
+}

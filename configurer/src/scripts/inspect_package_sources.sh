@@ -79,7 +79,10 @@ trap 'exit 1' HUP INT TERM PIPE
 # apt downloads as its own user. The sources may contain passwords.
 chmod 711 "$dir"
 umask 022
-mkdir -p "$dir/system.lists/partial" "$dir/engine.lists/partial"
+mkdir -p "$dir/system.lists/partial" "$dir/engine.lists/partial" "$dir/tmp"
+# apt verifies signatures in temporary files, and leaves them behind if it is interrupted.
+chmod 1777 "$dir/tmp"
+export TMPDIR="$dir/tmp"
 umask 077
 mkdir "$dir/system" "$dir/engine"
 printf '%s\n' '#clear APT::Update;' '#clear Acquire::IndexTargets;' >"$dir/apt.conf"
@@ -88,8 +91,10 @@ for file; do
   case $file in "$own" | /etc/apt/sources.list) ;; *) [ ! -f "$file" ] || cp "$file" "$dir/system/" ;; esac
 done
 umask 022
+# Without `--foreground`, apt would have its own process group, and outlive a cancelled probe.
 update() {
-  timeout -k 2 60 apt-get update -q -c "$dir/apt.conf" -o Acquire::Retries=0 -o Acquire::http::Timeout=10 \
+  timeout --foreground -k 2 60 apt-get update -q -c "$dir/apt.conf" \
+    -o Acquire::Retries=0 -o Acquire::http::Timeout=10 \
     -o "Dir::State::lists=$dir/$1.lists" -o "Dir::Etc::sourceparts=$dir/$1" -o "Dir::Etc::sourcelist=$2" \
     -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= </dev/null >"$dir/$1.said" 2>&1
   printf '\n= %s\n' $? >>"$dir/$1.said"
