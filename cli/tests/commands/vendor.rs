@@ -124,6 +124,20 @@ async fn flags_that_the_installer_does_not_list_warn() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_help_of_an_installer_is_read_without_the_socket() {
+    let site = Site::bare(&["m1"], &[]);
+    site.fleet.keep_command_lines();
+
+    site.expect("apply", 0).await;
+
+    let lines = site.fleet.command_lines();
+    let lines = lines.iter().map(|words| words.join(" "));
+    let probes = Vec::from_iter(lines.filter(|line| line.ends_with("install --help")));
+    assert!(!probes.is_empty());
+    assert!(!probes.concat().contains("docker.sock"), "{probes:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn unusable_mke_certificates_reach_no_manager() {
     let (ca, other) = (authority("Lab CA"), authority("Other CA"));
     let site = Site::installed(&["m1"], &[]).await;

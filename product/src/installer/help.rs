@@ -6,8 +6,7 @@
 use phase::{Context, HostId};
 use rig::Host;
 
-use crate::facts::Facts;
-use crate::installer::ask;
+use crate::installer::ask_with;
 use crate::installer::operation::Operation;
 use crate::run::MkeDomain;
 
@@ -16,11 +15,10 @@ pub(super) async fn check_flags(
     cx: &Context<MkeDomain>,
     (id, host): (HostId, &Host),
     operation: &Operation,
-    facts: &Facts,
 ) {
     let Operation { tool, name, .. } = operation;
-    let selinux = facts.system.selinux_enforcing;
-    let help = match ask(host, tool, &operation.image, selinux, &[name, "--help"]).await {
+    // Without the engine's socket, an installer that ignores `--help` cannot change anything.
+    let help = match ask_with(host, tool, &operation.image, Vec::new(), &[name, "--help"]).await {
         Ok(help) => help.unwrap_or_default(),
         Err(failure) => return cx.progress(id, format!("the flags are not checked: {failure}")),
     };

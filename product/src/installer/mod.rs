@@ -69,7 +69,7 @@ pub async fn run(
         found = Found::EndedOther;
     }
     if found != Found::Same {
-        help::check_flags(cx, (host_id, host), operation, facts).await;
+        help::check_flags(cx, (host_id, host), operation).await;
     }
     if found == Found::Nothing {
         match start(host, operation, facts).await {
@@ -114,7 +114,7 @@ pub(crate) async fn run_with_input(
         Found::Same | Found::EndedOther => remove(cx, host_id, tool).await?,
         Found::Nothing => {}
     }
-    help::check_flags(cx, (host_id, cx.run.host(host_id)?), operation, facts).await;
+    help::check_flags(cx, (host_id, cx.run.host(host_id)?), operation).await;
     let command = operation.start_command_with_input(facts.system.selinux_enforcing);
     let (title, failed) = (format!("start {tool}"), format!("cannot start {tool}"));
     let (input, sent) = (Input::Reader(input), UploadProgress::new(0));
@@ -168,11 +168,29 @@ pub async fn ask(
     selinux_enforcing: bool,
     arguments: &[&str],
 ) -> Result<Option<String>, Failure> {
+    ask_with(
+        host,
+        tool,
+        image,
+        tool.options(selinux_enforcing),
+        arguments,
+    )
+    .await
+}
+
+/// Like [`ask`], with these options of `docker run`.
+async fn ask_with(
+    host: &Host,
+    tool: &Tool,
+    image: &str,
+    options: Vec<String>,
+    arguments: &[&str],
+) -> Result<Option<String>, Failure> {
     let question = arguments.join(" ");
     let what = format!("cannot ask {tool} for `{question}`");
     let command = Command::script(ASK, Effect::Read)
         .arg(image)
-        .args(tool.options(selinux_enforcing))
+        .args(options)
         .arg(image)
         .args(arguments.iter().copied())
         .title(format!("ask {tool} for {question}"))
