@@ -327,14 +327,23 @@ async fn thirty_hosts_converge_on_the_first_attempt() {
         let is_late = |line: &&str| line.contains("role: worker") && line.contains("10.77.1.2");
         let early: Vec<&str> = config.lines().filter(|line| !is_late(line)).collect();
 
-        // Workers added by the second run are labelled immediately after they join.
-        for config in [&early.join("\n"), &config] {
+        let labelled = config.replace("{role: worker,", "{role: worker, labels: {zone: a},");
+        for config in [&early.join("\n"), &config, &labelled] {
+            // Managers keep updating a node for some seconds after it has become ready.
+            let now = fleet.elapsed();
+            fleet.world(|world| {
+                let swarms = world.engines.swarms.iter_mut();
+                for node in swarms.flat_map(|swarm| swarm.nodes.values_mut()) {
+                    node.ready_at = now;
+                }
+            });
+
             let ran = run(&fleet, config, "apply").await;
 
             assert_eq!(ran.status, 0, "seed {seed}: {}", ran.stderr);
             said.push_str(&ran.log());
         }
-        let again = run(&fleet, &config, "plan").await;
+        let again = run(&fleet, &labelled, "plan").await;
         assert_eq!(again.status, 0, "{}", again.stdout);
     }
     // The runs must have triggered both races: a manager updating a node concurrently, and a join

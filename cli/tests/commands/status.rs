@@ -57,12 +57,13 @@ async fn write_certificate(site: &Site, name: &str, file: &str, pem: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn healthy_cluster_needs_one_command_per_host_and_replica_and_one_for_the_ca() {
+async fn healthy_cluster_needs_one_command_per_host_replica_and_manager() {
     let site = Site::installed(&["m1", "m2", "m3", "r1", "r2", "r3", "w1"], &[]).await;
 
     let ran = status(&site, 0).await;
 
-    assert_eq!(sent(&site.fleet), (11, 0));
+    // The managers are asked for the CA of MKE until one has the image of the installer.
+    assert_eq!(sent(&site.fleet), (13, 0));
     assert_snapshot!(ran.transcript());
     assert_snapshot!(site.expect("status --output json", 0).await.stdout);
 }
