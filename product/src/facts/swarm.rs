@@ -20,6 +20,9 @@ pub struct Swarm {
     pub is_leader: bool,
     /// The swarm error that the engine reports.
     pub error: Option<String>,
+    /// Whether the query for the nodes and services has timed out. Only set on managers.
+    #[serde(skip)]
+    pub has_timed_out: bool,
     /// The address that the node advertises.
     #[serde(skip)]
     pub address: Option<IpAddr>,

@@ -7,7 +7,7 @@ use phase::{Failure, HostId};
 use rig::access::Place;
 
 use super::Survey;
-use super::problem::{Problems, exec_hint, run_hint};
+use super::problem::{Problems, TOO_LATE, exec_hint, run_hint};
 use crate::engine::next_start;
 use crate::facts::{EngineState, Facts};
 use crate::host::checks::{file_systems, min_disk, privilege};
@@ -71,7 +71,7 @@ fn engine(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
         ),
         // The engine of a manager also hangs while the swarm loses its quorum; `plan` waits longer.
         EngineState::Silent(_) if facts.is_hanging() => (
-            "the engine accepts queries, but does not answer in time".to_owned(),
+            format!("the engine accepts queries, but gives {TOO_LATE}"),
             run_hint(run, Suggest::Plan),
         ),
         EngineState::Silent(reason) => (

@@ -7,7 +7,7 @@ use phase::HostId;
 use serde::Serialize;
 
 use super::Survey;
-use super::problem::{Level, Problems, exec_hint, run_hint};
+use super::problem::{Level, Problems, TOO_LATE, exec_hint, run_hint};
 use crate::facts::{Availability, Facts, Node, NodeState, Reachability, SwarmState};
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
@@ -153,6 +153,10 @@ fn membership(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<
         _ if facts.reports_no_leader() => (
             "the manager has no contact with the leader".to_owned(),
             run_hint(run, Suggest::CheckPorts),
+        ),
+        _ if facts.cannot_list_swarm() && swarm.has_timed_out => (
+            format!("the manager does not list the nodes: {TOO_LATE}"),
+            plan(),
         ),
         (_, Some(error)) => (format!("the node has an error: {error}"), info()),
         (SwarmState::Active, None) if !is_listed && !nodes.is_empty() => (

@@ -7,6 +7,9 @@ use serde::Serialize;
 
 use crate::run::Run;
 
+/// The part of a message that names the time limit as the cause.
+pub(super) const TOO_LATE: &str = "no answer within the time limit of `status`";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Level {
@@ -74,7 +77,12 @@ impl<'r> Problems<'r> {
                 id: None,
                 hosts: Vec::new(),
                 message: message.to_owned(),
-                hint: hint.to_owned(),
+                hint: match message.contains(TOO_LATE) {
+                    true => {
+                        format!("if the host is only slow, raise `--timeout`. Otherwise, {hint}")
+                    }
+                    false => hint.to_owned(),
+                },
             });
             self.all.len() - 1
         });

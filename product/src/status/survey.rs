@@ -14,6 +14,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::login::{self, Login};
+use super::problem::TOO_LATE;
 use crate::discovery::gather_with;
 use crate::engine::inspect_engine_storage;
 use crate::facts::{Certificate, Facts, MsrProblem};
@@ -26,8 +27,6 @@ use crate::run::{Hosts, Run};
 
 /// Keeps the deadline within the range of the clock.
 const MAX_LIMIT: Duration = Duration::from_secs(86_400);
-
-const TOO_LATE: &str = "no answer within the time limit";
 
 /// The certificate that a host serves, or the reason why it cannot be read.
 pub(super) type Served = Result<Certificate, String>;

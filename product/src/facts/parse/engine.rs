@@ -122,6 +122,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         started: started.map(Known::Is),
     };
     let pem = |name: &str| part(name).text().filter(|text| !text.is_empty());
+    let swarm = Responses::of(&part("swarm"));
     let managers = || remote_managers(&value["Swarm"]["RemoteManagers"]);
     facts.swarm = Swarm {
         state: text("/Swarm/LocalNodeState").unwrap_or_default().into(),
@@ -133,6 +134,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             .unwrap_or(false),
         is_leader: false,
         error: text("/Swarm/Error").map(str::to_owned),
+        has_timed_out: matches!(swarm.status, 124 | 137),
         address: text("/Swarm/NodeAddr").and_then(|address| address.parse().ok()),
         has_autolock: value.pointer("/Swarm/Cluster/Spec/EncryptionConfig/AutoLockManagers")
             == Some(&Value::Bool(true)),
@@ -146,7 +148,6 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             .and_then(|pools| serde_json::from_value(pools.clone()).ok())
             .unwrap_or_default(),
     };
-    let swarm = Responses::of(&part("swarm"));
     if facts.swarm.is_manager && !(swarm.has("/nodes") && swarm.has("/services")) {
         let error = &mut facts.swarm.error;
         error.get_or_insert_with(|| SWARM_NOT_LISTED.to_owned());
