@@ -1,5 +1,6 @@
 //! Tests what a plan says about each defect of the certificate for MKE.
 
+use fake_mke::quirk::Quirk;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     SanType,
@@ -85,6 +86,39 @@ async fn an_installed_certificate_need_not_have_a_configured_name() {
 
         assert_eq!(ran.status, 0, "{command}: {}", ran.stderr);
         assert!(!ran.stdout.contains("not valid for"), "{}", ran.stdout);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_certificate_can_be_added_and_renewed() {
+    let (fleet, root) = (installed().await, root());
+    for years in [VALID, [2021, 2091]] {
+        let leaf = issue(server(years), Some(&root));
+        let config = config(&root.certificate, &[&leaf], &leaf.key);
+
+        let ran = run(&fleet, &config, "apply").await;
+
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        let status = run(&fleet, &config, "status").await;
+        assert_eq!(status.status, 0, "{}", status.stdout);
+        assert!(!status.stdout.contains("serves"), "{}", status.stdout);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_certificate_that_is_not_served_fails_the_run() {
+    let root = root();
+    let leaf = issue(server(VALID), Some(&root));
+    let config = config(&root.certificate, &[&leaf], &leaf.key);
+    for fleet in [installed().await, bare()] {
+        fleet.set_quirk(Quirk::CertificateNotServed, true);
+
+        let ran = run(&fleet, &config, "apply").await;
+
+        assert_eq!(ran.status, 1, "{}", ran.stderr);
+        assert_has(&ran.stderr, "MKE to serve the new certificate");
+        let status = run(&fleet, &config, "status").await;
+        assert_has(&status.stdout, "MKE serves another certificate");
     }
 }
 

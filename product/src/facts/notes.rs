@@ -26,6 +26,9 @@ pub struct Notes {
     /// Whether the host has joined the swarm.
     #[serde(skip)]
     pub has_joined: bool,
+    /// Whether the server certificate of MKE was written before the host had a controller.
+    #[serde(skip)]
+    pub has_unverified_certificate: bool,
     /// Whether the MKE upgrade covers only the managers, deferring the workers.
     #[serde(skip)]
     pub holds_workers: bool,

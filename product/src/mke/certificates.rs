@@ -2,18 +2,50 @@
 
 use std::time::Duration;
 
-use phase::Failure;
+use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 use secrecy::SecretString;
 
+use crate::facts::Certificate;
+use crate::mke::api::handshake::served;
+use crate::mke::certificate_checks::decode;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
+use crate::run::{MkeDomain, Run};
 
 /// Creates the volume if necessary, and atomically writes stdin to the file named `$1`. Prints the
 /// hash of the written file.
 const WRITE: &str = include_str!("scripts/write_certificate.sh");
 
 const RELOAD: &str = include_str!("scripts/reload_certificate.sh");
+
+/// Timeout for a healthy controller to serve a new certificate.
+const SERVING_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Returns the configured server certificate.
+pub(crate) fn configured(run: &Run) -> Option<Certificate> {
+    let chain = decode(&run.config.mke.certificates.as_ref()?.cert);
+    chain.first().and_then(Certificate::read)
+}
+
+/// Waits until the controller of a manager serves the configured certificate.
+pub(crate) async fn wait_until_served(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
+    let Some(wanted) = configured(&cx.run) else {
+        return Ok(());
+    };
+    let (host, port) = (cx.run.host(id)?, cx.run.config.mke.controller_port());
+    let what = "MKE to serve the new certificate";
+    let done = cx.wait_until(id, what, Polling::until(SERVING_TIMEOUT), || async {
+        Ok(match served(host, port).await {
+            Ok(served) if served == wanted => Polled::Done(()),
+            Ok(served) => Polled::NotYet(format!("it serves {served}")),
+            Err(reason) => Polled::NotYet(reason),
+        })
+    });
+    let hint = "see `docker logs ucp-controller` on that manager, or upload the certificate in the web interface of MKE";
+    done.await
+        .map_err(|failure| failure.on_host(cx.run.name(id)).hint(hint))
+}
 
 /// Writes one file, and returns the hash of its content on disk.
 pub(crate) async fn write(

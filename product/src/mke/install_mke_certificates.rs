@@ -158,9 +158,11 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
         }
         let containers = &hosts[step.host].facts.mke.containers;
         if !containers.iter().any(|name| name == "ucp-controller") {
+            hosts[step.host].notes.has_unverified_certificate = true;
             return Ok(());
         }
         certificates::reload(&manager).await?;
-        health::gate(cx, step.host, hosts).await
+        health::gate(cx, step.host, hosts).await?;
+        certificates::wait_until_served(cx, step.host).await
     }
 }

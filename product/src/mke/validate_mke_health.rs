@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use crate::facts::{Facts, Health};
 use crate::mke::api::{Api, ca};
+use crate::mke::certificates;
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::report;
@@ -127,6 +128,11 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         })?;
         managers.iter().for_each(|id| report(cx, *id, "well"));
         mark_healthy(hosts);
+        for id in managers {
+            if hosts[id].notes.has_unverified_certificate {
+                certificates::wait_until_served(cx, id).await?;
+            }
+        }
         Ok(())
     }
 }

@@ -1,19 +1,16 @@
 //! Reads the certificate that MSR replicas serve, and compares it with the configured certificate.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use phase::{Context, Failure, Finding, HostId, Polled, Polling};
-use rig::Host;
+use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
 use secrecy::ExposeSecret;
 
 use crate::facts::Certificate;
+use crate::mke::api::handshake::served;
 use crate::msr;
 use crate::run::{Hosts, MkeDomain, Run};
-
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Timeout for all replicas to serve a new certificate.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -129,29 +126,4 @@ pub(crate) fn with_replica(hosts: &Hosts) -> Vec<(HostId, u16)> {
     let all = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr::replica(hosts, *msr).is_some());
     all.map(|(id, msr)| (id, msr::port(&hosts.run, msr)))
         .collect()
-}
-
-/// Returns the certificate that a host's replica serves, or the reason why it cannot be read.
-pub(crate) async fn served(host: &Host, port: u16) -> Result<Certificate, String> {
-    let shown = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake(host, port)).await;
-    shown.unwrap_or_else(|_| {
-        Err(format!(
-            "no answer within {} s",
-            HANDSHAKE_TIMEOUT.as_secs()
-        ))
-    })
-}
-
-async fn handshake(host: &Host, port: u16) -> Result<Certificate, String> {
-    let stream = host.dial("127.0.0.1", port).await;
-    let stream = stream.map_err(|error| error.to_string())?;
-    // Verification is unnecessary: no data is sent, and the connection closes after the handshake.
-    let tls = rig::tls::unverified().map_err(|error| error.to_string())?;
-    let name = ServerName::IpAddress(std::net::IpAddr::from([127, 0, 0, 1]).into());
-    let connector = tokio_rustls::TlsConnector::from(Arc::new(tls));
-    let stream = connector.connect(name, stream).await;
-    let stream = stream.map_err(|error| error.to_string())?;
-    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-    let read = chain.first().and_then(Certificate::read);
-    read.ok_or_else(|| "the certificate cannot be read".to_owned())
 }

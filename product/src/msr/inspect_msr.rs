@@ -12,6 +12,7 @@ use phase::{Context, Failure, HostId, Observe, Polled, Polling};
 use crate::discovery::is_msr_changing;
 use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::installer::inventory::{self, Product};
+use crate::mke::api::handshake;
 use crate::msr::{self, Answer, certificate};
 use crate::run::{MkeDomain, Run};
 
@@ -119,7 +120,7 @@ async fn served_certificate(
     if certificate::configured(&cx.run).is_none() {
         return Ok(None);
     }
-    let served = certificate::served(cx.run.host(id)?, port).await;
+    let served = handshake::served(cx.run.host(id)?, port).await;
     Ok(match served {
         Ok(served) => Some(served),
         Err(trouble) => {

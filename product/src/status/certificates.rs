@@ -1,4 +1,4 @@
-//! Reports certificates that have expired, or will soon.
+//! Reports certificates that have expired, will soon, or are not the configured ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,6 +12,7 @@ use super::problem::{Problems, exec_hint, run_hint};
 use super::survey::Served;
 use super::{DAY_SECONDS, Survey};
 use crate::facts::{Certificate, Facts, Health};
+use crate::mke::certificates::configured;
 use crate::run::Run;
 
 const NOTICE: Duration = Duration::from_secs(30 * 86_400);
@@ -75,6 +76,7 @@ pub(super) fn check(
     let run = &survey.hosts.run;
     let time = Duration::from_secs(now.try_into().unwrap_or_default());
     let mut first = BTreeMap::new();
+    not_configured(survey, problems);
     for (id, facts) in survey.hosts.facts() {
         for (kind, read) in of_host(survey, id, facts) {
             let (key, name) = kind.names();
@@ -103,6 +105,24 @@ pub(super) fn check(
         }
     }
     first
+}
+
+/// Warns about managers that do not serve the configured certificate.
+fn not_configured(survey: &Survey, problems: &mut Problems<'_>) {
+    let run = &survey.hosts.run;
+    let Some(wanted) = configured(run) else {
+        return;
+    };
+    for (id, served) in survey.served.iter().filter(|(id, _)| run.is_manager(**id)) {
+        if served.as_ref().is_ok_and(|served| *served != wanted) {
+            let hint = format!(
+                "{}. If it has nothing to do, upload the certificate in the web interface of MKE",
+                run_hint(run, Suggest::Plan)
+            );
+            let message = "MKE serves another certificate than the configuration has";
+            problems.warning(*id, message, &hint);
+        }
+    }
 }
 
 fn of_host(survey: &Survey, id: HostId, facts: &Facts) -> impl Iterator<Item = (Kind, Served)> {

@@ -18,6 +18,7 @@ use super::problem::TOO_LATE;
 use crate::discovery::gather_with;
 use crate::engine::inspect_engine_storage;
 use crate::facts::{Certificate, Facts, MsrProblem};
+use crate::mke::api::handshake;
 use crate::mke::api::login::Credentials;
 use crate::mke::api::nodes::NodeList;
 use crate::mke::inspect_mke::{ask_others, unasked_managers};
@@ -212,7 +213,7 @@ impl Asking<'_> {
     }
 
     async fn certificate(&self, host: &Host, port: u16) -> Served {
-        let served = timeout_at(self.deadline, msr::certificate::served(host, port)).await;
+        let served = timeout_at(self.deadline, handshake::served(host, port)).await;
         served.unwrap_or_else(|_elapsed| Err(TOO_LATE.to_owned()))
     }
 

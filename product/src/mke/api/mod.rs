@@ -5,6 +5,7 @@
 //! certificate. Verification cannot be disabled.
 
 pub(crate) mod ca;
+pub(crate) mod handshake;
 pub mod login;
 pub(crate) mod nodes;
 pub(crate) mod session;
