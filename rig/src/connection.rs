@@ -176,6 +176,8 @@ pub struct ConnectionDetails {
     pub server: Option<String>,
     /// `address:port` of the host, after name resolution.
     pub target: Option<String>,
+    /// The IP address of the host, if the connection is direct.
+    pub peer: Option<std::net::IpAddr>,
     /// The authenticated user.
     pub user: Option<String>,
     /// The jump hosts, in connection order.

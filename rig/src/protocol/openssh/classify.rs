@@ -63,6 +63,7 @@ pub(super) fn details(log: &str, settings: &Settings) -> ConnectionDetails {
     ConnectionDetails {
         server: after(log, "remote software version ").map(str::to_owned),
         target: Some(settings.target()),
+        peer: None,
         user: Some(settings.user.clone()),
         through: settings.first_jump.iter().cloned().collect(),
         credential: match method.as_deref() {

@@ -6,7 +6,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `config`, `pattern`, `algorithms`, `strictness` | ssh_config |
+//! | `config`, `configured_login`, `pattern`, `algorithms`, `strictness` | ssh_config |
 //! | `known_hosts`, `host_key`, `host_certificate`, `revoked` | host key verification |
 //! | `keys`, `legacy_pem`, `passwords` | key files, passphrases, passwords |
 //! | `offers`, `signing`, `auth` | key selection and user authentication |
@@ -20,6 +20,7 @@ mod auth;
 mod bastion;
 mod channel;
 mod config;
+mod configured_login;
 mod connection;
 mod dial;
 mod handshake;
@@ -51,6 +52,7 @@ use async_trait::async_trait;
 use russh::keys::PublicKey;
 
 pub use self::config::ConfigWarning;
+pub use self::configured_login::ConfiguredLogin;
 pub use self::keys::{AskPassphrase, NoPassphrase};
 pub use self::one_time_key::{KeyGenerationError, OneTimeKey};
 pub use self::passwords::{AskPassword, FixedPassword, PasswordQuestion};
@@ -369,24 +371,35 @@ impl Inner {
         files.extend(lists.into_iter().flatten().cloned());
     }
 
-    /// Resolves a host's connection settings from its endpoint and ssh_config.
-    fn resolve(&self, hop: &Hop) -> Result<Resolved, ConnectError> {
-        let (options, endpoint) = (&self.options, &hop.endpoint);
+    /// Evaluates ssh_config for an endpoint.
+    fn host_config(
+        &self,
+        endpoint: &SshEndpoint,
+        default_user: &str,
+    ) -> Result<HostConfig, ConnectError> {
+        let options = &self.options;
         let query = HostQuery {
             alias: &endpoint.address,
             user: endpoint.user.as_deref(),
             port: endpoint.port,
-            default_user: match hop.named_in {
-                NamedIn::Configuration => "root",
-                NamedIn::SshConfig => &options.local_user,
-            },
+            default_user,
             home: &options.home,
             local_user: &options.local_user,
             local_uid: options.local_uid,
             local_host: &options.local_host,
             world: &self.world,
         };
-        let config = config::resolve(self.config()?, &query)?;
+        config::resolve(self.config()?, &query)
+    }
+
+    /// Resolves a host's connection settings from its endpoint and ssh_config.
+    fn resolve(&self, hop: &Hop) -> Result<Resolved, ConnectError> {
+        let (options, endpoint) = (&self.options, &hop.endpoint);
+        let default_user = match hop.named_in {
+            NamedIn::Configuration => "root",
+            NamedIn::SshConfig => &options.local_user,
+        };
+        let config = self.host_config(endpoint, default_user)?;
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
         for warning in &config.warnings {
             if warnings.insert(warning.clone()) {
@@ -605,6 +618,7 @@ impl Inner {
         let details = ConnectionDetails {
             server: session.server.take(),
             target: Some(target.clone()),
+            peer: address,
             user: Some(config.user.clone()),
             through: Vec::new(),
             credential: Some(opened_by),

@@ -206,6 +206,7 @@ impl WinRmConnector {
         let details = ConnectionDetails {
             server: Some(SERVER.to_owned()),
             target: Some(pool.target.clone()),
+            peer: None,
             user: Some(endpoint.user.clone()),
             through: endpoint
                 .bastion
