@@ -34,7 +34,8 @@ pub struct Edit {
 /// Plans the edit that passes the proxy variables in `environment` to the engine, and updates
 /// `owned`. `text` is the current content of the drop-in.
 ///
-/// A drop-in that is no longer needed is removed only if launchpad owns it.
+/// A drop-in that is no longer needed is removed only if launchpad owns it. One that sets the same
+/// proxies in another format is kept, because a new file would restart the engine for nothing.
 pub fn plan(
     text: Option<&str>,
     environment: &BTreeMap<String, String>,
@@ -43,6 +44,7 @@ pub fn plan(
     let wanted = drop_in(environment);
     match (&wanted, text) {
         (Some(wanted), Some(text)) if hash(wanted) == hash(text) => return None,
+        (Some(wanted), Some(text)) if has_same_proxies(wanted, text) => return None,
         (Some(wanted), _) => {
             owned.files.insert(PATH.to_owned(), hash(wanted));
         }
@@ -52,6 +54,64 @@ pub fn plan(
         (None, _) => return None,
     }
     Some(Edit { text: wanted })
+}
+
+fn has_same_proxies(wanted: &str, text: &str) -> bool {
+    variables(text).is_some_and(|found| Some(found) == variables(wanted))
+}
+
+/// Parses the proxy variables of a drop-in (`systemd.exec(5)`). Returns `None` if their values depend
+/// on more than this text, as with specifiers and environment files, or if the syntax is unusual.
+pub fn variables(text: &str) -> Option<BTreeMap<String, String>> {
+    let lines = text.lines().map(str::trim);
+    let lines = Vec::from_iter(lines.filter(|line| !line.starts_with(['#', ';'])));
+    let joined = lines.join("\n").replace("\\\n", " ");
+    let (mut found, mut section) = (BTreeMap::new(), "");
+    for line in joined.lines() {
+        if line.starts_with('[') {
+            section = line;
+        }
+        let Some((key, value)) = line.split_once('=').filter(|_| section == "[Service]") else {
+            continue;
+        };
+        match (key.trim(), value.trim()) {
+            ("EnvironmentFile" | "UnsetEnvironment", _) => return None,
+            ("Environment", "") => found.clear(),
+            ("Environment", value) => {
+                let words = words(value)?;
+                let pairs = words.iter().filter_map(|word| word.split_once('='));
+                for (name, value) in pairs.filter(|(name, _)| is_proxy(name)) {
+                    if value.replace("%%", "").contains('%') {
+                        return None;
+                    }
+                    found.insert(name.to_owned(), value.replace("%%", "%"));
+                }
+            }
+            _ => {}
+        }
+    }
+    Some(found)
+}
+
+/// Splits a value at whitespace, and removes quotes and the escapes that [`quote`] writes.
+fn words(value: &str) -> Option<Vec<String>> {
+    let (mut words, mut word, mut open) = (Vec::new(), String::new(), None);
+    let mut characters = value.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '\\' => word.push(match characters.next()? {
+                't' => '\t',
+                same @ ('\\' | '"' | '\'') => same,
+                _ => return None,
+            }),
+            _ if open == Some(character) => open = None,
+            '"' | '\'' if open.is_none() => open = Some(character),
+            ' ' | '\t' if open.is_none() => words.push(std::mem::take(&mut word)),
+            other => word.push(other),
+        }
+    }
+    words.push(word);
+    open.is_none().then_some(words)
 }
 
 /// Returns the proxy variables to pass to each command.
@@ -84,7 +144,8 @@ pub(crate) fn with(command: Command, environment: &BTreeMap<String, String>) -> 
     })
 }
 
-pub(crate) fn is_proxy(name: &str) -> bool {
+/// Returns whether a variable configures a proxy.
+pub fn is_proxy(name: &str) -> bool {
     name.ends_with("_PROXY") || name.ends_with("_proxy")
 }
 
@@ -170,6 +231,29 @@ mod tests {
         let gone = plan(Some(&text), &BTreeMap::new(), &mut owned);
         assert_eq!(gone, Some(Edit { text: None }));
         assert!(owned.is_empty());
+    }
+
+    #[test]
+    fn keeps_a_drop_in_with_the_same_proxies_in_another_format() {
+        let text = "# Ticket 17\n[Service]\nEnvironment = no_proxy=a,b DEBUG=1 \\\n  'HTTP_PROXY=http://u:p%%40@p'\n";
+        let wanted = [("HTTP_PROXY", "http://u:p%40@p"), ("no_proxy", "a,b")];
+        let mut wanted = BTreeMap::from(wanted.map(|(name, value)| (name.into(), value.into())));
+
+        assert_eq!(plan(Some(text), &wanted, &mut Owned::default()), None);
+        wanted.remove("no_proxy");
+        assert!(plan(Some(text), &wanted, &mut Owned::default()).is_some());
+    }
+
+    #[test]
+    fn variables_that_depend_on_more_than_the_text_are_unknown() {
+        for line in [
+            "Environment=HTTP_PROXY=http://%H:3128",
+            "Environment=\"HTTP_PROXY=http://p",
+            "Environment=HTTP_PROXY=http://\\x70",
+            "EnvironmentFile=/etc/proxy",
+        ] {
+            assert_eq!(variables(&format!("[Service]\n{line}\n")), None, "{line}");
+        }
     }
 
     #[test]

@@ -9,12 +9,15 @@ use configurer::repository::{EngineSource, Installer};
 use phase::{Bound, Failure, HostId};
 use serde_json::Value;
 
-use crate::facts::{Facts, MsrOnHost};
+use crate::facts::{EngineState, Facts, MsrOnHost};
 use crate::run::Run;
 use crate::tool::MKE;
 
 /// The port of the swarm's control plane.
 const SWARM_PORT: u16 = 2377;
+
+/// The engine setting that hosts with SELinux in enforcing mode get by default.
+pub(crate) const SELINUX: &str = "selinux-enabled";
 
 impl Run {
     /// Returns the values of `--san`, or the addresses of the managers by default.
@@ -114,7 +117,14 @@ impl Run {
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
         if facts.system.selinux_enforcing {
-            wanted.entry("selinux-enabled").or_insert(Value::Bool(true));
+            wanted.entry(SELINUX).or_insert(Value::Bool(true));
+        }
+        // Writing the default into the file of an existing engine would restart it for nothing.
+        let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
+        let is_default =
+            wanted.get(SELINUX) == Some(&Value::Bool(false)) && !text.contains(SELINUX);
+        if is_default && facts.engine.state != EngineState::Absent {
+            wanted.remove(SELINUX);
         }
         wanted
     }
