@@ -22,7 +22,7 @@ use crate::signals::next_signal;
 use crate::world::{ConnectOptions, World};
 
 /// File descriptors that launchpad needs in addition to one connection per host.
-const OWN_FILES: u64 = 64;
+pub(crate) const OWN_FILES: u64 = 64;
 
 /// Connection settings that are prepared before connecting.
 pub(crate) struct Ready {
@@ -98,7 +98,7 @@ impl Ready {
 }
 
 /// Returns the retry policy. Read-only commands give up sooner on hosts that are down.
-fn backoff(mode: Mode) -> Backoff {
+pub(crate) fn backoff(mode: Mode) -> Backoff {
     match mode {
         Mode::Observe => Backoff {
             deadline: Duration::from_secs(10),

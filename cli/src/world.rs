@@ -13,6 +13,7 @@ use product::run::lock::LocalProcess;
 use report::terminal::Size;
 use report::{Style, Table, Tone};
 use rig::connection::{TerminalSize, Unprepared};
+use rig::protocol::ssh::ConfiguredLogin;
 use rig::{Connector, Endpoint};
 use secrecy::SecretString;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -198,6 +199,11 @@ pub struct Opened {
 pub trait Connections: Send + Sync {
     /// Creates a connector for `endpoints`. All prompts happen here, not during the run.
     async fn open(&self, endpoints: &[Endpoint], options: ConnectOptions) -> Opened;
+
+    /// Returns the settings of ssh_config for an address. Call [`Connections::open`] first.
+    fn configured_login(&self, _address: &str) -> ConfiguredLogin {
+        ConfiguredLogin::default()
+    }
 }
 
 /// The external dependencies of the program.

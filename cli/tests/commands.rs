@@ -25,6 +25,8 @@ use tokio::sync::mpsc::UnboundedReceiver;
 mod access;
 #[path = "commands/addresses.rs"]
 mod addresses;
+#[path = "commands/adoption.rs"]
+mod adoption;
 #[path = "commands/apply.rs"]
 mod apply;
 #[path = "commands/backup.rs"]

@@ -347,6 +347,37 @@ fn installed_cluster_api_is_reachable_through_a_host() {
 }
 
 #[test]
+fn cluster_is_adopted_with_the_login_of_an_alias_in_ssh_config() {
+    let up = RunningFleet::start(&["--time", "instant", "--from", "installed"]);
+    // Only the alias has a user and a key, and its address is not that of the swarm.
+    let generated = std::fs::read_to_string(up.path("ssh_config")).unwrap();
+    let mut blocks = generated.split("\nHost ");
+    let manager = blocks.find(|block| block.starts_with("m1 ")).unwrap();
+    let (_, settings) = manager.split_once('\n').unwrap();
+    let key = up.path("id_ed25519");
+    let ssh_config = format!(
+        "Host prod\n{settings}\n  IdentityFile \"{}\"\n",
+        key.display()
+    );
+    std::fs::create_dir_all(up.home.path().join(".ssh")).unwrap();
+    std::fs::write(up.home.path().join(".ssh/config"), ssh_config).unwrap();
+
+    let mut command = launchpad(&up.home);
+    let init = command
+        .args(["init", "--from-cluster", "prod"])
+        .output()
+        .unwrap();
+
+    let (file, said) = (text(&init.stdout), text(&init.stderr));
+    assert!(init.status.success() && !said.contains("warning"), "{said}");
+    assert_eq!(file.matches("- role: ").count(), 8, "{file}");
+    assert!(file.contains("bastion:"), "{file}");
+    std::fs::write(up.home.path().join("launchpad.yaml"), &file).unwrap();
+    let plan = launchpad(&up.home).arg("plan").output().unwrap();
+    assert!(plan.status.success(), "{file}{}", text(&plan.stderr));
+}
+
+#[test]
 fn each_fleet_has_its_own_ansible_control_path() {
     let ways: Vec<String> = (0..2)
         .map(|_| {

@@ -47,13 +47,14 @@ pub use model::certificates::{CertificatePart, CertificateParts, Certificates};
 pub use model::config::{Cluster, Config, Secrets};
 pub use model::engine::{settings_to_validate, swarm_conflict_hint};
 pub use model::host::{HookPair, Hooks, Host, Role, UnknownRole};
+pub use model::labels::is_reserved_label;
 pub use model::mcr::{Mcr, REPO_URL};
 pub use model::mke::{Cloud, Mke};
 pub use model::msr::{Msr, ReplicaIds};
 pub use model::networks::KubernetesNetwork;
 pub use model::update::{DrainPolicy, Engines, Share, Update, duration};
 pub use parsing::flags::Flags;
-pub use releases::channel::{is_fips, version_in};
+pub use releases::channel::{compare as compare_with_channel, is_fips, version_in};
 pub use releases::compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath};
 pub use releases::route::Versions;
 pub use releases::version::{Version, VersionError};
@@ -62,6 +63,9 @@ pub use text::command_line::{KeptFlags, Suggest, option};
 pub use text::source::{MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
 pub use validation::reads::Reads;
 pub use validation::releases::Incompatibility;
+pub use writing::adopted::{
+    Adopted, AdoptedHost, AdoptedMsr, Settings, Variable, Written, is_configurable,
+};
 pub use writing::mask::{Mask, Section};
 pub use writing::starter::{
     DEFAULT_MKE, Inventory, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, StarterError,

@@ -222,6 +222,37 @@ impl Repository {
 /// Extracts the channel of the first enabled entry from the content of a repository file. The
 /// vendor's install script writes an entry for every channel, and enables one.
 pub fn channel_of(text: &str) -> Option<&str> {
+    find_in_entries(text, channel_of_entry)
+}
+
+/// Extracts the base URL of the first enabled entry. Returns `None` if the URL does not have the
+/// layout of the vendor's server.
+pub fn url_of(text: &str) -> Option<&str> {
+    find_in_entries(text, |lines| lines.iter().copied().find_map(url_of_line))
+}
+
+fn url_of_line(line: &str) -> Option<&str> {
+    let parent = |url| Some(str::trim_end_matches(url, '/').rsplit_once('/')?.0);
+    let url = match (line.strip_prefix("URIs:"), line.split_once('=')) {
+        (Some(urls), _) => parent(urls.split_whitespace().next()?)?,
+        (None, Some(("url", url))) => url,
+        (None, Some((key, url))) if key.trim() == "baseurl" => {
+            let mut architectures = ARCHITECTURES.iter();
+            let (release, _) = architectures.find_map(|one| url.trim().split_once(one))?;
+            parent(parent(release)?)?
+        }
+        (None, _) => return None,
+    };
+    (url.contains("://") && !host_of(url).starts_with('$')).then_some(url)
+}
+
+/// The path segments that precede the channel in the URL of an rpm repository.
+const ARCHITECTURES: [&str; 3] = ["/$basearch/", "/x86_64/", "/aarch64/"];
+
+fn find_in_entries<'a>(
+    text: &'a str,
+    find: impl Fn(&[&'a str]) -> Option<&'a str>,
+) -> Option<&'a str> {
     let lines = Vec::from_iter(text.lines().map(str::trim));
     // An entry of rpm begins with its `[id]`. Those of apt are separated by empty lines.
     let has_sections = lines.iter().any(|line| line.starts_with('['));
@@ -231,7 +262,7 @@ pub fn channel_of(text: &str) -> Option<&str> {
             false => line.is_empty(),
         })
         .filter(|entry| !entry.iter().any(|line| disables_entry(line)));
-    entries.find_map(channel_of_entry)
+    entries.find_map(find)
 }
 
 fn disables_entry(line: &str) -> bool {
@@ -256,7 +287,7 @@ fn channel_of_entry<'a>(lines: &[&'a str]) -> Option<&'a str> {
             let url = url.trim().trim_end_matches('/');
             // A channel may contain a slash (`stable-29.2.1/fips`), so take everything after the
             // architecture.
-            let behind = ["/$basearch/", "/x86_64/", "/aarch64/"]
+            let behind = ARCHITECTURES
                 .iter()
                 .find_map(|architecture| url.split_once(architecture));
             let last = url.rsplit_once('/');
@@ -410,5 +441,19 @@ mod tests {
         }
         let disabled = format!("[a]\nbaseurl={url}/stable\nenabled=0");
         assert_eq!(channel_of(&disabled), None);
+    }
+
+    #[test]
+    fn finds_the_base_url_in_a_repository_file() {
+        for text in [
+            "Types: deb\nURIs: https://a.lab/mcr/ubuntu\n",
+            "[old]\nbaseurl=https://b.lab/rhel/9/x86_64/test\nenabled=0\n\
+             [new]\nbaseurl = https://a.lab/mcr/rhel/9/$basearch/stable-25.0/fips\n",
+            "channel=stable\nurl=https://a.lab/mcr\n",
+        ] {
+            assert_eq!(url_of(text), Some("https://a.lab/mcr"), "{text}");
+        }
+        assert_eq!(url_of("[a]\nbaseurl=$dockerurl/9/$basearch/stable\n"), None);
+        assert_eq!(url_of("URIs: https://a.lab\n"), None);
     }
 }

@@ -32,8 +32,10 @@
 //! | [`support_bundle`] | collects logs |
 //! | `safety` | the rules that every step is checked against |
 //! | [`status`] | judges the health of a cluster |
+//! | [`adoption`] | derives the configuration of a running cluster from its hosts |
 //! | [`commands`] | the phases of each command, in order |
 
+pub mod adoption;
 pub mod archive;
 pub mod backup;
 pub mod catalogue;

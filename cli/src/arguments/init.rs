@@ -8,6 +8,14 @@ use super::Common;
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct InitArguments {
+    /// Read the configuration from a running cluster, through this manager; changes nothing
+    #[arg(
+        long,
+        value_name = "[USER@]ADDRESS[:PORT]",
+        conflicts_with_all = ["kind", "mke_version", "channel", "hosts", "inventory", "managers", "msr_hosts"],
+        help_heading = "Cluster"
+    )]
+    pub(crate) from_cluster: Option<String>,
     /// Products to install
     #[arg(
         long,
@@ -50,6 +58,9 @@ pub(crate) struct InitArguments {
     /// Private key to log in with
     #[arg(long, value_name = "FILE", help_heading = "Hosts")]
     pub(crate) key: Option<String>,
+    /// Evaluate `Match exec` blocks in ssh_config; by default, they never match
+    #[arg(long, requires = "from_cluster", help_heading = "Hosts")]
+    pub(crate) allow_match_exec: bool,
     /// File to create [default: launchpad.yaml on a terminal, otherwise standard output]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,

@@ -98,14 +98,7 @@ impl Hosts {
     }
 
     fn new(world: &World, common: &Common, ready: connecting::Ready, writer: &Writer) -> Self {
-        let progress = ProgressSink {
-            writer: writer.clone(),
-            shows_commands: session::is_debug(world, common),
-        };
-        let emitter = match world.is_quiet {
-            true => Emitter::new(Vec::new()),
-            false => Emitter::new(vec![Arc::new(progress)]),
-        };
+        let emitter = progress(world, common, writer);
         let connecting = Connecting {
             // User commands have unknown effects, so dry-run mode would block them as changes.
             dry_run: false,
@@ -194,6 +187,18 @@ pub(crate) async fn chosen(
         chosen = selection::check_count(kept, hosts, cardinality)?;
     }
     Ok((reached, chosen))
+}
+
+/// Returns the emitter for the progress messages of connections outside a run.
+pub(crate) fn progress(world: &World, common: &Common, writer: &Writer) -> Emitter {
+    let sink = ProgressSink {
+        writer: writer.clone(),
+        shows_commands: session::is_debug(world, common),
+    };
+    match world.is_quiet {
+        true => Emitter::new(Vec::new()),
+        false => Emitter::new(vec![Arc::new(sink)]),
+    }
 }
 
 /// Prints retries to stderr and, in debug mode, remote commands.

@@ -51,6 +51,7 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         .to_string_lossy()
         .into_owned();
     let ssh = SshSetup {
+        connector: std::sync::OnceLock::new(),
         home: home.clone().unwrap_or_else(|| PathBuf::from("/")),
         agent: std::env::var_os("SSH_AUTH_SOCK")
             .map(PathBuf::from)

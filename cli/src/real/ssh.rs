@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use cli::world::{Ask, ConnectOptions, Connections, Opened};
@@ -16,7 +16,7 @@ use rig::protocol::Dispatch;
 use rig::protocol::openssh::{
     self, ASKPASS_VARIABLE, AskPrompt, OpenSshConnector, OpenSshOptions, PromptHandler,
 };
-use rig::protocol::ssh::{AskPassphrase, FixedPassword, SshConnector, SshOptions};
+use rig::protocol::ssh::{AskPassphrase, ConfiguredLogin, FixedPassword, SshConnector, SshOptions};
 use rig::protocol::winrm::{Network, WinRmConnector, WinRmOptions};
 use secrecy::SecretString;
 
@@ -34,6 +34,8 @@ pub(super) struct SshSetup {
     pub(super) open_ssh_environment: Vec<(OsString, OsString)>,
     /// Whether a terminal is available for prompts.
     pub(super) has_terminal: bool,
+    /// The connector of the first call of `open`. Later calls reuse the keys that it has unlocked.
+    pub(super) connector: OnceLock<SshConnector>,
 }
 
 impl SshSetup {
@@ -118,7 +120,10 @@ impl Connections for SshSetup {
             options.user_known_hosts = vec![path];
         }
         let clock = Arc::clone(&options.clock);
-        let ssh = SshConnector::new(options);
+        let ssh = self
+            .connector
+            .get_or_init(|| SshConnector::new(options))
+            .clone();
         let open_ssh = OpenSshConnector::new(self.open_ssh(ask));
         let network = Arc::new(Network::new(ssh.clone(), &self.environment));
         let win_rm = WinRmConnector::new(WinRmOptions::new(network, clock));
@@ -152,6 +157,13 @@ impl Connections for SshSetup {
             unprepared,
             warnings,
         }
+    }
+
+    fn configured_login(&self, address: &str) -> ConfiguredLogin {
+        // An unreadable ssh_config is reported by the connection to the address.
+        let connector = self.connector.get();
+        let login = connector.and_then(|ssh| ssh.configured_login(address).ok());
+        login.unwrap_or_default()
     }
 }
 

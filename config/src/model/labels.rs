@@ -33,8 +33,7 @@ fn label(key: String, value: &Value<'_>) -> Option<(String, String)> {
         value.add(value.wrong_key(Code::Label, "invalid label key").hint(hint));
         return None;
     }
-    let lower = key.to_ascii_lowercase();
-    if let Some(prefix) = RESERVED.iter().find(|prefix| lower.starts_with(**prefix)) {
+    if let Some(prefix) = reserved_prefix(&key) {
         let message = format!("labels that begin with `{prefix}` are reserved");
         let hint = "use a key of your own, such as `zone` or `com.example.zone`";
         value.add(value.wrong_key(Code::ReservedLabel, message).hint(hint));
@@ -52,6 +51,18 @@ fn label(key: String, value: &Value<'_>) -> Option<(String, String)> {
         return None;
     }
     Some((key, text))
+}
+
+/// Returns whether a label belongs to the engine, MKE or launchpad.
+pub fn is_reserved_label(key: &str) -> bool {
+    reserved_prefix(key).is_some()
+}
+
+fn reserved_prefix(key: &str) -> Option<&'static str> {
+    let lower = key.to_ascii_lowercase();
+    RESERVED
+        .into_iter()
+        .find(|prefix| lower.starts_with(prefix))
 }
 
 /// Keys must be usable in `KEY=VALUE` arguments, also in comma-separated lists.

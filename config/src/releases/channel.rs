@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 use crate::releases::version::Version;
 
 /// Compares an engine version with the version in a channel name.
-pub(crate) fn compare(channel: &str, engine: &str) -> Option<Ordering> {
+pub fn compare(channel: &str, engine: &str) -> Option<Ordering> {
     let wanted: Vec<u64> = numbers(version_in(channel)?).collect();
     let engine: Vec<u64> = numbers(engine).take(wanted.len()).collect();
     let are_versions = !wanted.is_empty() && engine.len() == wanted.len();

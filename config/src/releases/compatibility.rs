@@ -280,7 +280,7 @@ impl Compatibility {
     }
 
     /// Returns whether channels with this version suffix are known to have packages.
-    pub(crate) fn knows_channel(&self, version: &str) -> bool {
+    pub fn knows_channel(&self, version: &str) -> bool {
         self.channels.contains(version)
     }
 

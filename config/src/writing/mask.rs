@@ -28,6 +28,17 @@ pub enum Section {
     Labels,
 }
 
+impl Section {
+    pub(crate) fn key(self) -> &'static str {
+        match self {
+            Self::Hooks => "hooks",
+            Self::Environment => "environment",
+            Self::McrConfig => "mcrConfig",
+            Self::Labels => "labels",
+        }
+    }
+}
+
 /// Masks the values in one section of one host. The name of a value is its path in the section,
 /// joined with dots and without list indexes. The empty name stands for the whole section.
 pub struct Mask<'c> {
@@ -38,12 +49,7 @@ pub struct Mask<'c> {
 
 impl Config {
     pub fn mask(&self, host: &Host, section: Section) -> Mask<'_> {
-        let key = match section {
-            Section::Hooks => "hooks",
-            Section::Environment => "environment",
-            Section::McrConfig => "mcrConfig",
-            Section::Labels => "labels",
-        };
+        let key = section.key();
         let node = node::value(&self.document.root, &node::key_path(&host.path(), key));
         Mask {
             config: self,
@@ -242,7 +248,7 @@ fn format(name: &str, value: &Value, show: &mut dyn FnMut(&str, &str) -> String)
 }
 
 /// Splits `key=value`.
-fn assignment(text: &str) -> Option<(&str, &str)> {
+pub(super) fn assignment(text: &str) -> Option<(&str, &str)> {
     let is_in_key = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
     text.split_once('=')
         .filter(|(key, _)| key.chars().all(is_in_key))

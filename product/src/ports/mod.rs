@@ -120,6 +120,11 @@ fn needs(config: &Config) -> Vec<Need> {
     needs.collect()
 }
 
+/// Returns whether MKE or the swarm uses a port by default.
+pub(crate) fn is_default(number: u16) -> bool {
+    PORTS.iter().any(|(port, ..)| port.number == number)
+}
+
 /// Returns the TCP ports that the cluster uses on a host with this role.
 pub(crate) fn taken(config: &Config, role: Role) -> Vec<u16> {
     let needs = needs(config).into_iter();

@@ -16,7 +16,7 @@ pub mod lock;
 pub mod lost;
 pub(crate) mod receive;
 pub mod retry;
-mod settings;
+pub(crate) mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,15 +1,16 @@
-//! `launchpad init`: generates a configuration from flags, an inventory or interactive prompts.
+//! `launchpad init`: generates a configuration from flags, an inventory, prompts or a running cluster.
 //!
 //! The configuration is loaded before it is written, so an invalid answer produces the same
 //! diagnostics as an invalid file. Nothing is written until all values are known.
 
+mod from_cluster;
 mod interview;
 
 use std::path::{Path, PathBuf};
 
 use config::{
     Code, Compatibility, Inventory, ListedHost, LoadBalancer, Loaded, PASSWORD_VARIABLE, Source,
-    Starter, Suggest,
+    Starter, Suggest, Variable, Written,
 };
 
 use crate::arguments::{ClusterKind, InitArguments};
@@ -35,30 +36,43 @@ pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<
         check_target(path, arguments.force)?;
     }
     interview::check_flags(arguments)?;
-    let mut starter = from_flags(world, arguments).await?;
-    if starter.hosts.is_empty() {
-        starter = interview::prompt_for_missing(world, arguments, starter).await?;
-    }
-    let text = starter.to_yaml().map_err(usage)?;
+    let written = match &arguments.from_cluster {
+        Some(manager) => from_cluster::adopt(world, arguments, manager).await?,
+        None => new_cluster(world, arguments).await?,
+    };
+    let text = &written.text;
     // Use a relative path, so that `--config` can be omitted for the default file name.
     let name = target.as_deref().map_or(Path::new(DEFAULT_NAME), |path| {
         path.strip_prefix(&world.current_dir).unwrap_or(path)
     });
-    let loaded = load(world, name.display().to_string(), &text)?;
+    let loaded = load(world, name.display().to_string(), &written)?;
     match &target {
         Some(path) => {
             // The file may have appeared during the prompts.
             check_target(path, arguments.force)?;
-            if let Some(key) = &starter.key {
-                world.files.claim(&world.current_dir.join(key));
-            }
             let staged = Destination::open(world, path)?.stage(text.as_bytes())?;
             destination::commit_all(world, vec![staged]).await?;
         }
-        None => world.print(&text)?,
+        None => world.print(text)?,
     }
-    world.inform(&final_message(world, target.as_deref(), &loaded));
+    let exports = exports(world, &loaded, &written.variables);
+    world.inform(&final_message(world, target.as_deref(), &loaded, exports));
     Ok(DONE)
+}
+
+/// Returns the configuration for a cluster that does not exist yet.
+async fn new_cluster(world: &mut World, arguments: &InitArguments) -> Result<Written, CliError> {
+    let mut starter = from_flags(world, arguments).await?;
+    if starter.hosts.is_empty() {
+        starter = interview::prompt_for_missing(world, arguments, starter).await?;
+    }
+    if let Some(key) = &starter.key {
+        world.files.claim(&world.current_dir.join(key));
+    }
+    Ok(Written {
+        text: starter.to_yaml().map_err(usage)?,
+        variables: Vec::new(),
+    })
 }
 
 fn usage(error: impl ToString) -> CliError {
@@ -127,13 +141,15 @@ fn has_password(world: &World) -> bool {
     password.is_some_and(|password| !password.is_empty())
 }
 
-/// Wraps the local environment, pretending that the administrator password variable is set.
-struct WithPassword<'w>(&'w World);
+/// Wraps the local environment, pretending that the variables for secrets are set.
+struct WithSecrets<'w>(&'w World, &'w [Variable]);
 
-impl config::World for WithPassword<'_> {
+impl config::World for WithSecrets<'_> {
     fn var(&self, name: &str) -> Option<String> {
         match name {
             PASSWORD_VARIABLE => Some("to be set".to_owned()),
+            // The variable may stand for a whole URL.
+            _ if self.1.iter().any(|one| one.name == name) => Some("https://to-be.set".to_owned()),
             _ => config::World::var(self.0, name),
         }
     }
@@ -185,16 +201,35 @@ fn short_version(loaded: &Loaded) -> Option<&str> {
 }
 
 /// Loads a generated configuration.
-fn load(world: &World, name: String, text: &str) -> Result<Loaded, CliError> {
+fn load(world: &World, name: String, written: &Written) -> Result<Loaded, CliError> {
     let source = Source {
         name,
-        text: text.as_bytes().to_vec(),
+        text: written.text.as_bytes().to_vec(),
     };
-    config::load(source, &WithPassword(world)).map_err(CliError::Config)
+    config::load(source, &WithSecrets(world, &written.variables)).map_err(CliError::Config)
+}
+
+/// Returns the step that sets the variables of the configuration, if any is missing.
+fn exports(world: &World, loaded: &Loaded, variables: &[Variable]) -> Option<String> {
+    let names = variables.iter().map(|one| one.name.as_str());
+    let names = Vec::from_iter(names.filter(|name| world.var(name).is_none()));
+    if !names.is_empty() {
+        let names = phase::fold::some(&names);
+        return Some(format!(
+            "export {names} (the top of the file says where to find each value)"
+        ));
+    }
+    (loaded.config.mke.admin_password.is_some() && !has_password(world))
+        .then(|| format!("run `export {PASSWORD_VARIABLE}=…` with the password of your choice"))
 }
 
 /// Returns the final message: the output path and the next steps.
-fn final_message(world: &World, target: Option<&Path>, loaded: &Loaded) -> String {
+fn final_message(
+    world: &World,
+    target: Option<&Path>,
+    loaded: &Loaded,
+    exports: Option<String>,
+) -> String {
     let mut steps = Vec::new();
     let warnings = loaded.warnings.iter();
     match warnings.filter(|one| one.code == Code::Todo).count() {
@@ -202,11 +237,7 @@ fn final_message(world: &World, target: Option<&Path>, loaded: &Loaded) -> Strin
         1 => steps.push("complete the line marked TODO".to_owned()),
         many => steps.push(format!("complete the {many} lines marked TODO")),
     }
-    if loaded.config.mke.admin_password.is_some() && !has_password(world) {
-        steps.push(format!(
-            "run `export {PASSWORD_VARIABLE}=…` with the password of your choice"
-        ));
-    }
+    steps.extend(exports);
     steps.push(format!(
         "run `{}`",
         loaded.config.command_line(Suggest::Plan)

@@ -8,7 +8,7 @@
 
 mod hosts;
 mod inventory;
-mod write;
+pub(super) mod write;
 
 use std::fmt::Write as _;
 

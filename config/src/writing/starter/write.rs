@@ -1,7 +1,6 @@
 //! Renders the starter configuration as YAML.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use super::{
@@ -11,47 +10,10 @@ use super::{
 use crate::model::host::{Role, invalid_name_reason};
 use crate::text::CURRENT;
 use crate::text::yaml_out::text;
-use crate::writing::effective::escaped;
-
-/// Maximum width of a comment line.
-const WIDTH: usize = 80;
-
-/// A line-oriented output buffer.
-struct Lines(String);
-
-impl Lines {
-    fn line(&mut self, indent: usize, text: &str) {
-        // Writing to a string cannot fail.
-        let _ = writeln!(self.0, "{:indent$}{text}", "");
-    }
-
-    /// Adds a comment, wrapped at `WIDTH`.
-    fn comment(&mut self, indent: usize, text: &str) {
-        let mut line = String::new();
-        for word in text.split(' ') {
-            if !line.is_empty() && indent + line.len() + word.len() + 3 > WIDTH {
-                self.line(indent, &format!("# {line}"));
-                line.clear();
-            }
-            let gap = if line.is_empty() { "" } else { " " };
-            line.push_str(gap);
-            line.push_str(word);
-        }
-        self.line(indent, &format!("# {line}"));
-    }
-
-    /// Adds a `TODO` comment on one line, so that the warning on load shows its full text.
-    fn todo(&mut self, indent: usize, text: &str) {
-        self.line(indent, &format!("# TODO: {text}"));
-    }
-
-    fn value(&mut self, indent: usize, key: &str, value: &str) {
-        self.line(indent, &format!("{key}: {}", text(&escaped(value))));
-    }
-}
+use crate::writing::lines::Lines;
 
 pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
-    let mut lines = Lines(String::new());
+    let mut lines = Lines::default();
     lines.comment(
         0,
         "Written by `launchpad init`. `launchpad plan` shows what `apply` would do, without changing anything.",
@@ -83,7 +45,7 @@ pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
         lines.value(4, "version", DEFAULT_MSR);
         lines.line(4, "replicaIDs: sequential");
     }
-    lines.0
+    lines.into_text()
 }
 
 fn hosts(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
@@ -229,15 +191,7 @@ fn runtime(lines: &mut Lines, starter: &Starter) {
 fn mke(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
     lines.line(2, "mke:");
     lines.value(4, "version", starter.version());
-    if let Some(administrator) = &starter.administrator {
-        lines.value(4, "adminUsername", administrator);
-        lines.line(4, &format!("adminPassword: ${{{PASSWORD_VARIABLE}}}"));
-    } else {
-        let how = "set the administrator: uncomment both, and export the variable";
-        lines.todo(4, how);
-        lines.line(4, "# adminUsername: admin");
-        lines.line(4, &format!("# adminPassword: ${{{PASSWORD_VARIABLE}}}"));
-    }
+    administrator(lines, starter.administrator.as_deref());
     let is_manager = |one: &&Assigned| one.role == Role::Manager;
     let managers: Vec<&Assigned> = assigned.iter().filter(is_manager).collect();
     if managers.len() > 1 && starter.load_balancer == LoadBalancer::Unknown {
@@ -263,5 +217,18 @@ fn mke(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
     for name in names {
         let flag = format!("--san={name}");
         lines.line(6, &format!("- {}", text(&flag)));
+    }
+}
+
+/// Adds the login of the administrator to `spec.mke`, as a comment if `name` is unknown.
+pub(in crate::writing) fn administrator(lines: &mut Lines, name: Option<&str>) {
+    if let Some(name) = name {
+        lines.value(4, "adminUsername", name);
+        lines.line(4, &format!("adminPassword: ${{{PASSWORD_VARIABLE}}}"));
+    } else {
+        let how = "set the administrator: uncomment both, and export the variable";
+        lines.todo(4, how);
+        lines.line(4, "# adminUsername: admin");
+        lines.line(4, &format!("# adminPassword: ${{{PASSWORD_VARIABLE}}}"));
     }
 }

@@ -1,0 +1,154 @@
+//! Derives the configuration of a running cluster from its hosts, for `init --from-cluster`.
+//!
+//! The configuration must describe the cluster as it is: a value that would make `apply` restart or
+//! remove something is left out, with a note. Only `read` talks to hosts.
+//!
+//! - `read`: gathers the facts of a host that no configuration lists
+//! - `route`: the connection to each node
+//! - `members`: which nodes become hosts
+//! - `settings`: engine settings, environment and labels of one host
+//! - `releases`: versions, channel, repository and flags
+
+mod members;
+mod read;
+mod releases;
+mod route;
+mod settings;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use config::{Adopted, AdoptedHost, Role, Settings, SshEndpoint};
+use phase::Failure;
+
+pub use read::{Manager, read, read_manager};
+pub use route::Routes;
+
+use crate::adoption::members::Member;
+use crate::facts::Facts;
+use crate::swarm::{LABEL_MSR, cluster_name};
+
+/// The result of reading the host at one swarm address.
+pub struct Reading {
+    pub ssh: SshEndpoint,
+    pub facts: Result<Facts, Failure>,
+}
+
+impl Manager {
+    /// Returns the name that the managers have recorded.
+    pub fn cluster_name(&self) -> Option<&str> {
+        let managers = self.facts.nodes.values().filter(|node| node.is_manager());
+        let names = managers.filter_map(|node| node.labels.get(cluster_name::LABEL));
+        names.map(String::as_str).min()
+    }
+
+    /// Returns the swarm addresses of all other nodes.
+    pub fn other_addresses(&self) -> BTreeSet<&str> {
+        let nodes = self.facts.nodes.iter();
+        let addresses = nodes.filter_map(|(id, node)| members::address(&self.facts, id, node));
+        let own = self.swarm_address();
+        addresses.filter(|address| Some(*address) != own).collect()
+    }
+
+    fn swarm_address(&self) -> Option<&str> {
+        let (id, node) = self.facts.nodes.get_key_value(self.facts.node_id()?)?;
+        members::address(&self.facts, id, node)
+    }
+}
+
+/// Returns the configuration. `readings` has an entry for each of [`Manager::other_addresses`].
+pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adopted {
+    let mut notes = Vec::new();
+    let members = members::list(manager, readings, &mut notes);
+    let channel = releases::channel(&members, &mut notes);
+    let msr = releases::msr(&members, &mut notes);
+    let hosts = members.iter().map(|member| {
+        let mut host = unread_host(member, &members, role(member, msr.is_some()));
+        host.labels = settings::labels(member.node, &mut host.notes);
+        match member.facts {
+            Ok(facts) => add_facts(&mut host, facts, &channel),
+            Err(failure) => host.to_do = Some(to_do(failure)),
+        }
+        host
+    });
+    let mut hosts = Vec::from_iter(hosts);
+    hosts.sort_by_key(|host| host.role);
+    Adopted {
+        name: manager.cluster_name().map(str::to_owned),
+        hosts,
+        repo_url: releases::repo_url(&members, &mut notes),
+        mke_version: releases::mke_version(manager, &members, &mut notes),
+        mke_flags: releases::mke_flags(manager, &members, &mut notes),
+        administrator: None,
+        channel,
+        msr,
+        notes,
+    }
+}
+
+fn to_do(failure: &Failure) -> String {
+    format!(
+        "this host was not read ({}), so its settings are unknown: correct its connection, then check its plan",
+        failure.message
+    )
+}
+
+fn role(member: &Member<'_>, has_msr: bool) -> Role {
+    let has_replica = match member.facts {
+        Ok(facts) if facts.engine_runs() => facts.has_replica(),
+        Ok(_) | Err(_) => member.node.labels.contains_key(LABEL_MSR),
+    };
+    match member.node.is_manager() {
+        true => Role::Manager,
+        false if has_replica && has_msr => Role::Msr,
+        false => Role::Worker,
+    }
+}
+
+/// Returns the entry of a host as far as the managers know it.
+fn unread_host(member: &Member<'_>, all: &[Member<'_>], role: Role) -> AdoptedHost {
+    // `apply` removes the settings that launchpad has made unless they are listed, and keeps all
+    // others. So the defaults are the best guess in the first case, and a risk in the second.
+    let guess = |is_owned: fn(&Facts) -> bool| {
+        let mut read = all.iter().filter_map(|other| other.facts.ok());
+        match member.facts.is_err() && read.any(is_owned) {
+            true => Settings::Inherited,
+            false => Settings::Unmanaged,
+        }
+    };
+    AdoptedHost {
+        role,
+        hostname: member.node.hostname.clone(),
+        ssh: member.ssh.clone(),
+        private_interface: None,
+        swarm_address: None,
+        keeps_engine: true,
+        mcr_config: guess(|facts| !facts.files.owned.daemon_json.is_empty()),
+        environment: guess(|facts| !facts.files.owned.environment.is_empty()),
+        labels: Settings::Unmanaged,
+        to_do: None,
+        notes: Vec::new(),
+    }
+}
+
+fn add_facts(host: &mut AdoptedHost, facts: &Facts, channel: &str) {
+    host.keeps_engine = releases::keeps_engine(facts, channel, &mut host.notes);
+    host.mcr_config = settings::engine(facts, channel, &mut host.notes);
+    host.environment = settings::environment(facts, &mut host.notes);
+    host.notes.extend(settings::pending_restart(facts));
+    if host.role == Role::Manager && facts.has_replica() {
+        let note = "the manager also runs a replica of MSR, which launchpad does not manage";
+        host.notes.push(note.to_owned());
+    }
+    let Some(joined) = facts.swarm.address else {
+        return;
+    };
+    let mut addresses = facts.network.addresses.iter();
+    let interface = addresses.find(|one| one.address == joined);
+    // The configuration rejects shorter names of interfaces.
+    host.private_interface = interface
+        .map(|one| one.interface.clone())
+        .filter(|name| name.len() > 2 && Some(name) != facts.network.private_interface.as_ref());
+    let joined = joined.to_string();
+    let is_implied = joined == facts.network.internal_address && joined == host.ssh.address;
+    host.swarm_address = (!is_implied).then_some(joined);
+}
