@@ -64,6 +64,7 @@ fn main() -> ExitCode {
     });
     let join = rehearsal::runtime().unwrap().block_on(join());
     let upgraded = rehearsal::runtime().unwrap().block_on(upgraded());
+    let adopted = rehearsal::runtime().unwrap().block_on(adopted());
     let again_took = median(again.iter().map(|one| one.real.as_secs_f64()).collect());
     let again_peak = again.iter().map(|one| one.peak).fold(0.0, f64::max);
     let figure = |name, value, unit, budget, about| Figure {
@@ -124,6 +125,14 @@ fn main() -> ExitCode {
         1.1,
         "engine upgrade of 200 workers, 5 at a time, compared with 40 times the slowest worker; \
          simulated time",
+    ));
+    figures.push(figure(
+        "adopt",
+        adopted,
+        "×",
+        2.0,
+        "`init --from-cluster` on 100 hosts, compared with `plan`; the higher of the ratios in real and \
+         in simulated time, median of five runs",
     ));
     println!(
         "fresh apply: {:.0} s of simulated time, longest chain {:.0} s, resident memory {:.0} MB",
@@ -205,6 +214,22 @@ async fn upgraded() -> f64 {
     length.as_secs_f64() / (slowest.as_secs_f64() * f64::from(WORKERS.div_ceil(WINDOW)))
 }
 
+/// Returns the ratio of the durations of `init --from-cluster` and `plan`.
+async fn adopted() -> f64 {
+    const COUNT: u32 = 100;
+    let (fleet, config) = (hosts_of(COUNT, CHANNEL), config(COUNT, CHANNEL));
+    apply(&fleet, &config).await;
+    let manager = format!("ubuntu@{}", address(0));
+    let (mut real, mut simulated) = (Vec::new(), Vec::new());
+    for _ in 0..SAMPLES {
+        let plan = measure(&fleet, &config, &["plan", "-c", "-"]).await;
+        let init = measure(&fleet, "", &["init", "--from-cluster", &manager]).await;
+        real.push(init.real.div_duration_f64(plan.real));
+        simulated.push(init.length.div_duration_f64(plan.length));
+    }
+    median(real).max(median(simulated))
+}
+
 fn config(count: u32, channel: &str) -> String {
     let mut hosts = String::new();
     for number in 0..count {
@@ -234,6 +259,11 @@ struct RunMetrics {
 }
 
 async fn apply(fleet: &Fleet, config: &str) -> RunMetrics {
+    measure(fleet, config, &["apply", "-c", "-"]).await
+}
+
+/// Runs a command with `config` on its standard input.
+async fn measure(fleet: &Fleet, config: &str, words: &[&str]) -> RunMetrics {
     let steps = Steps::default();
     let setting = Setting {
         environment: BTreeMap::new(),
@@ -249,9 +279,9 @@ async fn apply(fleet: &Fleet, config: &str) -> RunMetrics {
     world.listeners.push(Arc::new(steps.clone()));
     reset_peak();
     let (started, began) = (Instant::now(), fleet.elapsed());
-    let words = ["launchpad", "apply", "-c", "-"].map(std::ffi::OsString::from);
-    let status = cli::run(world, words.into()).await;
-    assert_eq!(status, 0, "the apply has failed");
+    let line = ["launchpad"].iter().chain(words);
+    let status = cli::run(world, line.map(std::ffi::OsString::from).collect()).await;
+    assert_eq!(status, 0, "{words:?} has failed");
     RunMetrics {
         real: started.elapsed(),
         length: fleet.elapsed() - began,
