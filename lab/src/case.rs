@@ -1,5 +1,6 @@
 //! Test cases: what users do, asserted from the hosts' side, and the faults that must turn each of them red.
 
+mod adopt;
 mod adopted;
 mod again;
 mod air_gap;
@@ -200,6 +201,16 @@ const CASES: &[Case] = &[
         leaves: State::Used,
         tool: Tool::Launchpad,
         run: |scene| Box::pin(interrupted::run(scene)),
+    },
+    Case {
+        name: "hard/adopt",
+        about: "a cluster with hand-made settings: `init --from-cluster`, then an apply that restarts nothing",
+        hosts: &["m1", "m2", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(adopt::run(scene)),
     },
     Case {
         name: "hard/adopted",

@@ -85,7 +85,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
 }
 
 /// Makes the cluster with the commands of the Go Launchpad, one manager after the other.
-async fn install(scene: &Scene) -> Result<()> {
+pub(super) async fn install(scene: &Scene) -> Result<()> {
     let hosts = scene.lab.hosts.clone();
     let engine = ENGINE.replace("CHANNEL", OLD_CHANNEL);
     try_join_all(hosts.iter().map(|host| host.sh(&engine))).await?;

@@ -270,6 +270,18 @@ END
         },
     },
     Fault {
+        name: "setting-not-adopted",
+        case: "hard/adopt",
+        moment: "before-apply",
+        about: "the file lacks a proxy variable that the engine of w1 has",
+        sign: "the starts of the engine of w1",
+        plant: |lab| {
+            let script = "echo Environment=FTP_PROXY=http://127.0.0.1:3128 \
+                          >>/etc/systemd/system/docker.service.d/http-proxy.conf";
+            Box::pin(on(lab, "w1", script))
+        },
+    },
+    Fault {
         name: "temporary-file-left",
         case: "hard/interrupted",
         moment: "after-interrupt",
