@@ -1,6 +1,7 @@
 //! The result of a run as JSON, for `--output json`.
 
-use phase::Mode;
+use phase::{Domain as _, Mode};
+use product::run::MkeDomain;
 use serde_json::{Value, json};
 
 use crate::arguments::{OutputFormat, PlanPrinting};
@@ -41,6 +42,7 @@ fn describe(finished: &Finished) -> Value {
         "steps_done": fold.counts.steps_done,
         "failures": fold.failures,
         "excluded": excluded.collect::<Vec<_>>(),
+        "skipped_checks": MkeDomain::skipped_checks(&finished.run),
         "next": fold.next(),
         "backups": finished.backups,
         "directory": directory.map(|path| path.display().to_string()),

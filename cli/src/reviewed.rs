@@ -9,6 +9,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use phase::event::PhaseName;
 use phase::permission::Permissions;
 use phase::{Consent, Disruption, Failure, PlanReport, PlannedStep};
+use product::check_id::CheckId;
 use product::run::{DrainSettings, Run};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -91,9 +92,22 @@ impl Reviewed {
         }
     }
 
-    /// Checks that the current worker settings match the saved settings.
-    pub(crate) fn check(&self, workers: &DrainSettings) -> Result<(), CliError> {
-        if self.workers == *workers {
+    /// Returns the checks that were skipped for the plan. They stay skipped when it is applied.
+    pub(crate) fn skipped_checks(&self) -> impl Iterator<Item = CheckId> {
+        let ids = self.plan.skipped_checks.iter();
+        ids.filter_map(|id| CheckId::parse(id).filter(|id| id.is_skippable()))
+    }
+
+    /// Checks that a run has the worker settings of the plan, and skips no further checks.
+    pub(crate) fn check(&self, run: &Run) -> Result<(), CliError> {
+        let mut skipped = run.inputs.skipped_checks.iter().flatten();
+        if let Some(id) = skipped.find(|id| !self.skipped_checks().any(|saved| saved == **id)) {
+            let message = format!("the plan was created without `--skip-check {id}`");
+            let hint = format!("review a new one: `{}`", self.again);
+            return Err(CliError::Usage(message).hint(hint));
+        }
+        let workers = DrainSettings::of(run);
+        if self.workers == workers {
             return Ok(());
         }
         Err(CliError::Usage(format!(
@@ -146,7 +160,13 @@ impl Reviewed {
                  values and hooks: changes of them since the review are not detected"
             ));
         }
-        let (file, options) = (&*path.to_string_lossy(), flags);
+        let mut options = flags.to_vec();
+        for id in found.skipped_checks().map(|id| id.to_string()) {
+            if !flags.contains(&id) {
+                options.extend(["--skip-check".to_owned(), id]);
+            }
+        }
+        let (file, options) = (&*path.to_string_lossy(), &options[..]);
         let again = config.command_line(Suggest::SavePlan { file, options });
         Ok(Self { again, ..found })
     }

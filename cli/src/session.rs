@@ -18,7 +18,7 @@ use product::commands::supported::Purpose;
 use product::installer::generated_password;
 use product::run::connect::Connecting;
 use product::run::lock::HostLocks;
-use product::run::{Clock, DrainSettings, MkeDomain, Run, RunInputs};
+use product::run::{Clock, MkeDomain, Run, RunInputs};
 use report::fold::Titles;
 use report::printable::printable;
 use report::{
@@ -161,7 +161,11 @@ pub(crate) async fn run_with_prompts(
         max_unavailable: request.run.and_then(|flags| flags.concurrency),
         drain_timeout: request.run.and_then(|flags| flags.drain_timeout),
         forces_drain: request.run.is_some_and(|flags| flags.force_drain),
-        reports_newer_engines: request.mode == Mode::Plan,
+        skipped_checks: request.run.map(|flags| {
+            let reviewed = request.reviewed.iter().flat_map(Reviewed::skipped_checks);
+            flags.skip_check.iter().copied().chain(reviewed).collect()
+        }),
+        is_dry_run: request.mode == Mode::Plan,
         debug,
         stores_backups: request.backups.is_some(),
         stored_backups: request
@@ -176,7 +180,7 @@ pub(crate) async fn run_with_prompts(
     let cluster = config.name.clone();
     let run = Arc::new(Run::new(config, run_id.clone(), inputs, clock));
     if let Some(reviewed) = &request.reviewed {
-        reviewed.check(&DrainSettings::of(&run))?;
+        reviewed.check(&run)?;
     }
     let sinks = open_sinks(world, request, &cluster, &run_id, now);
     let mut receivers = sinks.sinks();
@@ -370,6 +374,7 @@ fn handle_signal(stop: &Stop, emitter: &Emitter, number: i32) {
                 "press Ctrl-C again to quit now; commands already running on hosts may continue"
                     .to_owned(),
             ),
+            id: None,
         });
     }
 }

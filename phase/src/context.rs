@@ -65,6 +65,7 @@ impl<D: Domain> Context<D> {
             host: host.map(|id| self.roster.name(id).to_owned()),
             message: message.into(),
             hint: hint.map(str::to_owned),
+            id: None,
         });
     }
 

@@ -51,6 +51,16 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// Returns the command line that shows a new plan, for hints.
     fn plan_command(run: &Self::Run) -> String;
 
+    /// Returns whether the user of this command can skip a check.
+    fn is_skippable(_run: &Self::Run, _check: &str) -> bool {
+        false
+    }
+
+    /// Returns the ids of the checks that the user has skipped.
+    fn skipped_checks(_run: &Self::Run) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Derives the cluster facts from the host states. Pure. Cluster facts have no other source.
     fn summarise(run: &Self::Run, hosts: &States<Self>) -> Self::Cluster;
 

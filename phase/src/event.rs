@@ -229,6 +229,9 @@ pub enum Event {
         message: String,
         /// A suggested next step for the user.
         hint: Option<String>,
+        /// The id of the check, if the warning comes from a check.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        id: Option<String>,
     },
     /// A step, a check or the run failed.
     Failed {

@@ -23,7 +23,7 @@ pub struct Failure {
     pub command: Option<FailedCommand>,
     /// A suggested next step for the user.
     pub hint: Option<String>,
-    /// A stable name of the problem, if its hint needs a person.
+    /// The id of the check that failed, if the failure comes from a check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// Whether the host was unreachable.

@@ -11,6 +11,7 @@
 //! | [`roster`] | host ids and names |
 //! | [`hosts`] | the hosts that take part in a phase, with their state |
 //! | [`phases`] | traits for phases that gather facts, validate, make changes and clean up |
+//! | `enforcement` | decides whether a failed check stops the run |
 //! | [`rollout`] | the scope of a phase, and the limit on unavailable hosts |
 //! | [`step`] | steps: target, disruption, losses, cleanup |
 //! | [`effect`] | what a step does and needs |
@@ -35,6 +36,7 @@ pub mod context;
 pub mod course;
 pub mod domain;
 pub mod effect;
+mod enforcement;
 pub mod erased;
 pub mod event;
 pub mod failure;

@@ -23,7 +23,7 @@ use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::Limits;
 use crate::lock::{LockRecord, LockStore, RunLock};
-use crate::phases::{Check, Closing, Observe};
+use crate::phases::{Blocks, Check, Closing, Observe};
 use crate::plan::PlanReport;
 use crate::roster::{HostId, Roster};
 use crate::stop::{Stop, StopReason};
@@ -144,7 +144,9 @@ struct Outcome<D: Domain> {
     /// Optional hosts that could not be observed.
     left_out: BTreeSet<HostId>,
     /// Validation warnings that have already been reported.
-    warned: BTreeSet<(Option<HostId>, String)>,
+    warned: BTreeSet<(Option<String>, String)>,
+    /// Failed checks that stop the run only if its plan depends on them.
+    pending: Vec<(Blocks, Failure)>,
     /// The hops, if the run has any. `report.hosts` has the configuration of the current one.
     route: Vec<Hop<D>>,
 }
@@ -165,6 +167,7 @@ impl<D: Domain> Outcome<D> {
             is_executed: false,
             left_out: BTreeSet::new(),
             warned: BTreeSet::new(),
+            pending: Vec::new(),
             route: Vec::new(),
         }
     }

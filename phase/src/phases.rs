@@ -52,7 +52,7 @@ pub trait Observe<D: Domain>: Send + Sync + 'static {
 /// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Severity {
-    /// The run stops before any change.
+    /// The run stops before any change; see [`Blocks`].
     Error,
     /// The run continues.
     Warning,
@@ -68,21 +68,26 @@ pub struct Finding {
     /// A suggested fix.
     pub hint: Option<String>,
     pub severity: Severity,
-    /// A stable name for programs. Set if the hint needs a person, or is about a warning.
-    pub id: Option<&'static str>,
+    /// The stable id of the check.
+    pub id: &'static str,
+    pub blocks: Blocks,
+}
+
+/// What an error blocks. If the plan has no such step, the error becomes a warning.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Blocks {
+    /// The whole run, before it is planned.
+    Run,
+    /// A plan that changes anything.
+    Changes,
+    /// A plan that changes the host of the finding, or runs a change on it.
+    HostChanges,
 }
 
 impl Finding {
-    pub(crate) fn into_failure(self, roster: &Roster) -> Failure {
-        Failure {
-            host: self.host.map(|host| roster.name(host).to_owned()),
-            hint: self.hint,
-            id: self.id.map(str::to_owned),
-            ..Failure::new(self.message)
-        }
-    }
-
+    /// Creates an error that blocks the whole run.
     pub fn error(
+        id: &'static str,
         host: impl Into<Option<HostId>>,
         message: impl Into<String>,
         hint: impl Into<String>,
@@ -92,24 +97,17 @@ impl Finding {
             message: message.into(),
             hint: Some(hint.into()),
             severity: Severity::Error,
-            id: None,
+            id,
+            blocks: Blocks::Run,
         }
     }
 
-    #[must_use]
-    pub fn with_id(mut self, id: &'static str) -> Self {
-        self.id = Some(id);
-        self
-    }
-
-    pub fn warning(
-        host: impl Into<Option<HostId>>,
-        message: impl Into<String>,
-        hint: impl Into<String>,
-    ) -> Self {
-        Self {
-            severity: Severity::Warning,
-            ..Self::error(host, message, hint)
+    pub(crate) fn into_failure(self, roster: &Roster) -> Failure {
+        Failure {
+            host: self.host.map(|host| roster.name(host).to_owned()),
+            hint: self.hint,
+            id: Some(self.id.to_owned()),
+            ..Failure::new(self.message)
         }
     }
 }

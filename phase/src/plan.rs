@@ -249,6 +249,9 @@ pub struct PlanReport {
     /// The titles of the hops. Empty unless the run has hops.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hops: Vec<String>,
+    /// The ids of the checks that the user has skipped.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped_checks: Vec<String>,
 }
 
 /// The size of a group of members before and after a plan.

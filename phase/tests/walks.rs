@@ -345,7 +345,7 @@ impl Check<Toy> for Finds {
             .ids()
             .map(|host| Finding {
                 severity: self.0,
-                ..Finding::error(host, "bad", "mend it")
+                ..Finding::error("toy", host, "bad", "mend it")
             })
             .collect()
     }

@@ -8,6 +8,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | [`check_id`] | the ids of all checks, and which of them can be skipped |
 //! | [`tool`] | the table of the vendor's installers |
 //! | [`archive`] | file formats: image archives, offline bundles, manifests of backups |
 //! | [`facts`] | the observed state of one host, and the parser of the discovery script |
@@ -39,6 +40,7 @@ pub mod adoption;
 pub mod archive;
 pub mod backup;
 pub mod catalogue;
+pub mod check_id;
 pub mod client_bundle;
 pub mod commands;
 pub mod discovery;

@@ -56,9 +56,11 @@ impl Sink for Tape {
                 host,
                 message,
                 hint,
+                id,
             } if !message.contains(SIMULATED_WARNING) => recorded.warnings.push(Failure {
                 host: host.clone(),
                 hint: hint.clone(),
+                id: id.clone(),
                 ..Failure::new(message)
             }),
             // The summary quotes output only as a part of failures.

@@ -6,7 +6,7 @@
 use phase::Failure;
 
 use crate::fold::Titles;
-use crate::phrases::name_hosts;
+use crate::phrases::{name_hosts, with_id};
 use crate::printable::{printable, printable_lines};
 
 /// Maximum number of stderr lines shown for a failed command.
@@ -54,7 +54,8 @@ pub fn block(group: &Group<'_>, titles: &Titles) -> Vec<String> {
     let failure = group.failure;
     let mut lines = Vec::new();
     let mut message = printable_lines(&failure.message).into_iter();
-    let headline = message.next().unwrap_or_default();
+    let id = failure.id.as_deref().map(printable);
+    let headline = with_id(&message.next().unwrap_or_default(), id.as_deref());
     lines.push(match group.hosts.as_slice() {
         [] if group.count > 1 => format!("{headline} ({} times)", group.count),
         [] => headline,

@@ -20,3 +20,11 @@ pub fn count(number: usize, noun: &str) -> String {
 pub(crate) fn counted_hosts(hosts: &[&str]) -> String {
     format!("{} ({})", count(hosts.len(), "host"), name_hosts(hosts))
 }
+
+/// Appends the id of a check to its message.
+pub fn with_id(message: &str, id: Option<&str>) -> String {
+    match id {
+        Some(id) => format!("{message} [{id}]"),
+        None => message.to_owned(),
+    }
+}

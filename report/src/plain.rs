@@ -10,7 +10,7 @@ use crate::elapsed::Elapsed;
 use crate::errors::{Group, block};
 use crate::fold::Fold;
 use crate::line::{Level, Line, Verbosity};
-use crate::phrases::count;
+use crate::phrases::{count, with_id};
 use crate::plan;
 use crate::printable::{fit, printable};
 use crate::summary;
@@ -223,7 +223,12 @@ fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
             host,
             message,
             hint,
-        } => warning(host.as_deref(), message, hint.as_deref()),
+            id,
+        } => warning(
+            host.as_deref(),
+            &with_id(message, id.as_deref()),
+            hint.as_deref(),
+        ),
         Event::Failed { failure } => {
             let group = Group {
                 failure,

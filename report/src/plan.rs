@@ -18,6 +18,7 @@
 //! | `notices[]` | sentences about pauses of the API, restarts without a drain, and the window of workers |
 //! | `plan_again` | why a second plan follows these steps, or `null` |
 //! | `hops[]` | the titles of the hops; only with `--multi-hop` |
+//! | `skipped_checks[]` | the ids of the skipped checks; only with `--skip-check` |
 //! | `steps[].hop` | the number of the step's hop, from 1; only with `--multi-hop` |
 //! | `steps[]` | the steps in execution order |
 //! | `steps[].phase`, `.title` | id and title of the phase |
@@ -278,6 +279,9 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
     });
     if !plan.hops.is_empty() {
         value["hops"] = json!(plan.hops);
+    }
+    if !plan.skipped_checks.is_empty() {
+        value["skipped_checks"] = json!(plan.skipped_checks);
     }
     value
 }

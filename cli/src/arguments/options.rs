@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use phase::Bound;
+use product::check_id::CheckId;
 
 /// Options shared by all commands. Omitted options fall back to environment variables.
 #[derive(Debug, Clone, Args)]
@@ -64,7 +65,8 @@ pub(crate) struct RunOptions {
     /// [default: `spec.update.drainTimeout`, or 10m]
     #[arg(long, value_name = "TIME", value_parser = nonzero_duration)]
     pub(crate) drain_timeout: Option<Duration>,
-    /// Upgrade a worker even if its drain times out, stopping the remaining workloads
+    /// Upgrade a worker even if its drain times out or Kubernetes does not answer, stopping the
+    /// remaining workloads
     #[arg(long)]
     pub(crate) force_drain: bool,
     /// Maximum number of hosts to process in parallel [default: all]
@@ -80,6 +82,9 @@ pub(crate) struct RunOptions {
     /// Take over the lock left by a dead run
     #[arg(long)]
     pub(crate) break_lock: bool,
+    /// Turn the errors of this check into warnings (repeatable or comma-separated)
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = skippable_check)]
+    pub(crate) skip_check: Vec<CheckId>,
 }
 
 impl RunOptions {
@@ -106,7 +111,9 @@ impl RunOptions {
             ("--break-lock", self.break_lock),
         ];
         let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
+        let skipped = self.skip_check.iter();
         values
+            .chain(skipped.map(|id| ["--skip-check".to_owned(), id.to_string()]))
             .flatten()
             .chain(flags.map(|(flag, _)| flag.to_owned()))
             .collect()
@@ -152,6 +159,21 @@ fn concurrency(text: &str) -> Result<Bound, String> {
         Ok(bound) => Ok(bound),
         Err(error) => Err(error.to_string()),
     }
+}
+
+fn skippable_check(text: &str) -> Result<CheckId, String> {
+    let problem = match CheckId::parse(text.trim()) {
+        Some(id) if id.is_skippable() => return Ok(id),
+        Some(_) => "this check cannot be skipped",
+        None => "no check has this id",
+    };
+    let skippable = CheckId::ALL.iter().filter(|id| id.is_skippable());
+    let mut ids: Vec<&str> = skippable.map(|id| id.as_str()).collect();
+    ids.sort_unstable();
+    Err(format!(
+        "{problem}; these can be skipped: {}",
+        ids.join(", ")
+    ))
 }
 
 pub(super) fn nonzero_duration(text: &str) -> Result<Duration, String> {

@@ -11,11 +11,13 @@ use super::{Manager, Mode, Options, Outcome, route};
 use crate::context::Context;
 use crate::course::Course;
 use crate::domain::Domain;
+use crate::enforcement::{ChangedHosts, Verdict, verdict, warning};
 use crate::event::{Event, millis};
 use crate::failure::Failure;
 use crate::fold::{Folded, fold_to_end};
 use crate::hosts::Hosts;
-use crate::phases::{Observe, Severity};
+use crate::phases::{Blocks, Observe, Severity};
+use crate::plan::PlanReport;
 use crate::roster::HostId;
 
 /// Selects the phases that gather facts.
@@ -91,6 +93,11 @@ impl<D: Domain> Manager<D> {
         outcome: &mut Outcome<D>,
     ) -> Option<(Folded, Hosts<D>)> {
         let (folded, end) = fold_to_end(course, &cx.roster, hosts);
+        let failures = outcome.report.failures.len();
+        self.enforce_pending(cx, &folded.plan, outcome);
+        if outcome.report.failures.len() > failures {
+            return None;
+        }
         let mut probes = D::probes(hosts, &folded.plan, &end);
         probes.retain(|probe| {
             hosts
@@ -123,21 +130,21 @@ impl<D: Domain> Manager<D> {
             });
             let mut ok = true;
             for finding in check.check(hosts) {
-                if finding.severity == Severity::Warning {
-                    if outcome
-                        .warned
-                        .insert((finding.host, finding.message.clone()))
-                    {
-                        cx.warn(finding.host, finding.message, finding.hint.as_deref());
-                    }
+                let (severity, blocks) = (finding.severity, finding.blocks);
+                let mut failure = finding.into_failure(&cx.roster).in_phase(check.id());
+                if severity == Severity::Warning {
+                    warn_once(cx, outcome, failure);
                     continue;
                 }
-                ok = false;
-                let mut failure = finding.into_failure(&cx.roster).in_phase(check.id());
                 if let Some(hop) = hop {
                     failure.message = format!("{hop}: {}", failure.message);
                 }
-                self.refuse(cx, outcome, failure);
+                match blocks {
+                    Blocks::Run => ok &= self.enforce(cx, outcome, failure),
+                    Blocks::Changes | Blocks::HostChanges => {
+                        outcome.pending.push((blocks, failure))
+                    }
+                }
             }
             let duration_ms = millis(started.elapsed());
             cx.emit(Event::PhaseFinished {
@@ -145,6 +152,41 @@ impl<D: Domain> Manager<D> {
                 ok,
                 duration_ms,
             });
+        }
+        // No plan follows, so report everything that may block the next attempt.
+        if !outcome.report.failures.is_empty() {
+            for (_, failure) in std::mem::take(&mut outcome.pending) {
+                self.enforce(cx, outcome, failure);
+            }
+        }
+    }
+
+    /// Refuses a plan that depends on a failed check, and warns about the other failed checks.
+    fn enforce_pending(&self, cx: &Context<D>, plan: &PlanReport, outcome: &mut Outcome<D>) {
+        if outcome.pending.is_empty() {
+            return;
+        }
+        let changed = ChangedHosts::of(plan);
+        for (blocks, failure) in std::mem::take(&mut outcome.pending) {
+            if changed.depend_on(blocks, failure.host.as_deref()) {
+                self.enforce(cx, outcome, failure);
+            } else {
+                warn_once(cx, outcome, failure);
+            }
+        }
+    }
+
+    /// Refuses the run, unless the user has skipped the check. Returns whether it is skipped.
+    fn enforce(&self, cx: &Context<D>, outcome: &mut Outcome<D>, failure: Failure) -> bool {
+        match verdict::<D>(&cx.run, failure) {
+            Verdict::Stop(failure) => {
+                self.refuse(cx, outcome, failure);
+                false
+            }
+            Verdict::Warn(failure) => {
+                warn_once(cx, outcome, failure);
+                true
+            }
         }
     }
 
@@ -224,6 +266,16 @@ impl<D: Domain> Manager<D> {
             });
         }
         facts
+    }
+}
+
+/// Checks run again in each pass of a run.
+fn warn_once<D: Domain>(cx: &Context<D>, outcome: &mut Outcome<D>, failure: Failure) {
+    if outcome
+        .warned
+        .insert((failure.host.clone(), failure.message.clone()))
+    {
+        cx.emit(warning(failure));
     }
 }
 

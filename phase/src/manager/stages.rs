@@ -190,7 +190,8 @@ impl<D: Domain> Manager<D> {
         outcome: &mut Outcome<D>,
     ) -> Option<PlanReport> {
         let folded = self.plan_route(cx, options, course, outcome).await?;
-        let (plan, hosts) = (folded.plan, outcome.report.hosts.clone());
+        let (mut plan, hosts) = (folded.plan, outcome.report.hosts.clone());
+        plan.skipped_checks = D::skipped_checks(&cx.run);
         cx.emit(Event::Planned { plan: plan.clone() });
         let previous = std::mem::replace(&mut outcome.report.plan, plan.clone());
         if std::mem::take(&mut outcome.is_executed) {

@@ -17,6 +17,7 @@ use crate::backup::store::Backups;
 use crate::backup::stream::take;
 use crate::catalogue::Catalogue;
 use crate::catalogue::lineage::RESTORED_FROM;
+use crate::check_id::CheckId;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::cluster_name;
 use crate::swarm::majority::stale_copy;
@@ -103,13 +104,13 @@ fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
             format!("the upgrade relies on the {unproved}backup `{file}`, and makes no new one");
         let backup = hosts.run.config.command_line(Suggest::Backup);
         let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
-        return vec![Finding::warning(None, message, hint)];
+        return vec![CheckId::BackupReused.warning(None, message, hint)];
     }
     let all = candidates(backups, hosts).into_iter();
     let ignored = all.filter_map(|(StoredBackup { file, .. }, problem)| {
         let message = format!("the backup `{file}` is ignored: {}", problem?);
         let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
-        Some(Finding::warning(None, message, hint))
+        Some(CheckId::BackupReused.warning(None, message, hint))
     });
     ignored.collect()
 }
@@ -161,7 +162,7 @@ impl BackUpMke {
             Reason::Requested | Reason::Replaced | Reason::Salvaged => "",
         };
         let hint = format!("name another directory with `--backup-dir`{or_skip}");
-        Some(Finding::error(None, backups.obstacle.as_ref()?, hint))
+        Some(CheckId::BackupDirectory.error(None, backups.obstacle.as_ref()?, hint))
     }
 
     /// Backs up a release of MKE, on the manager `chosen` if it has or can get the installer.
@@ -253,7 +254,7 @@ impl Check<MkeDomain> for BackUpMke {
         }
         let due = self.due(hosts);
         match due {
-            None if self.reason == Reason::Requested => vec![Finding::error(
+            None if self.reason == Reason::Requested => vec![CheckId::MkeState.error(
                 None,
                 "there is nothing to back up: MKE is not installed, or the swarm has no leader",
                 format!("see `{}`", hosts.run.config.command_line(Suggest::Status)),

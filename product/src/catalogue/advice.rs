@@ -5,6 +5,7 @@ use phase::{Finding, HostId};
 
 use crate::archive::stored_backup::{Condition, Part, SWARM_ADDRESS, StoredBackup};
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::run::Run;
 
 /// The flag of `restore` that accepts the backup of another cluster.
@@ -111,7 +112,7 @@ impl Catalogue<'_> {
             "if this {product} was installed in its place by mistake, run `{restore}`. Otherwise, move the \
              backups of that installation to another directory"
         );
-        Some(Finding::warning(None, message, hint).with_id("earlier-backups"))
+        Some(CheckId::EarlierBackups.warning(None, message, hint))
     }
 }
 

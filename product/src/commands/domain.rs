@@ -7,6 +7,7 @@ use phase::{
     Verdict,
 };
 
+use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::facts::{Facts, NodeState, Notes};
@@ -29,6 +30,16 @@ impl Domain for MkeDomain {
 
     fn plan_command(run: &Run) -> String {
         run.config.command_line(Suggest::Plan)
+    }
+
+    fn is_skippable(run: &Run, check: &str) -> bool {
+        run.inputs.skipped_checks.is_some()
+            && CheckId::parse(check).is_some_and(CheckId::is_skippable)
+    }
+
+    fn skipped_checks(run: &Run) -> Vec<String> {
+        let all = run.inputs.skipped_checks.iter().flatten();
+        all.map(CheckId::to_string).collect()
     }
 
     fn summarise(run: &Run, hosts: &States<Self>) -> Cluster {

@@ -6,6 +6,7 @@
 use config::Role;
 use phase::{Check, Finding, Manager};
 
+use crate::check_id::CheckId;
 use crate::commands::lists::command;
 use crate::commands::report_leftovers::{self, ReportLeftovers};
 use crate::discovery::gather_facts::Use;
@@ -93,7 +94,7 @@ fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
             .any(|(_, facts)| swarm::unlisted_nodes::belongs_to(facts, id, node))
     });
     let finding = |(_, node)| {
-        Finding::error(
+        CheckId::UnlistedNode.error(
             None,
             format!(
                 "{}, and is a running manager",
@@ -109,7 +110,7 @@ fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
 /// cluster without a quorum can still be reset.
 fn unknown_nodes(hosts: &Hosts) -> Option<Finding> {
     (hosts.cluster.has_swarm() && hosts.cluster.nodes.is_empty()).then(|| {
-        Finding::warning(
+        CheckId::NoLeader.warning(
             None,
             "the managers have no quorum, so the name of the cluster and its other nodes are unknown",
             "check that the addresses in `spec.hosts` are those of the cluster that you want to destroy",

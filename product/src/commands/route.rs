@@ -7,6 +7,7 @@ use std::sync::Arc;
 use config::{Config, Role, Version, Versions};
 use phase::{Finding, Hop, Known};
 
+use crate::check_id::CheckId;
 use crate::commands::lists::first_plan;
 use crate::engine::versions::is_upgraded;
 use crate::facts::Facts;
@@ -295,7 +296,7 @@ fn obstacles(hosts: &Hosts, stops: &[Stop]) -> Vec<Finding> {
     let mut found = membership(hosts);
     let before_last = &stops[..stops.len() - 1];
     if wanted_engine(&run.config).is_none() {
-        found.push(Finding::error(
+        found.push(CheckId::MultiHop.error(
             None,
             "`--multi-hop` requires a version of the engines, and the configuration names none",
             "set `spec.mcr.channel` to a channel with a version, such as `stable-25.0`",
@@ -305,7 +306,7 @@ fn obstacles(hosts: &Hosts, stops: &[Stop]) -> Vec<Finding> {
         .iter()
         .any(|it| it.mke != run.config.mke.version);
     if skips_release && !upgrade_mke::releases_workers(run) && !run.workers().is_empty() {
-        found.push(Finding::error(
+        found.push(CheckId::MultiHop.error(
             None,
             "`--multi-hop` has to upgrade the workers in each hop, and `--manual-worker-upgrade` prevents that",
             "remove `--manual-worker-upgrade` from `spec.mke.upgradeFlags`, or upgrade one release at a time",
@@ -321,7 +322,7 @@ fn obstacles(hosts: &Hosts, stops: &[Stop]) -> Vec<Finding> {
                     .into_iter()
                     .map(|(message, _)| {
                         let message = format!("the first hop cannot apply `mcrConfig`: {message}");
-                        Finding::error(id, message, "add this setting after the upgrade")
+                        CheckId::MultiHop.error(id, message, "add this setting after the upgrade")
                     }),
             );
         }
@@ -340,14 +341,14 @@ fn membership(hosts: &Hosts) -> Vec<Finding> {
             Some(_) if needs_replica && !facts.has_replica() => "a replica of MSR to this host",
             Some(_) => return None,
         };
-        Some(Finding::error(
+        Some(CheckId::MultiHop.error(
             id,
             format!("`--multi-hop` does not add {what}"),
             "add it before the upgrade, with the installed versions in the configuration, or after the upgrade",
         ))
     });
     let unlisted = orphans(hosts).into_iter().map(|(_, node)| {
-        Finding::error(
+        CheckId::MultiHop.error(
             None,
             format!(
                 "`--multi-hop` has to upgrade every node, and the configuration has no host for `{}`",

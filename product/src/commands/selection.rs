@@ -3,6 +3,7 @@
 use config::Suggest;
 use phase::Finding;
 
+use crate::check_id::CheckId;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 
@@ -16,7 +17,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if cluster.install_under_way.is_some() || cluster.has_upgrade_under_way {
         let message = "an earlier run has not finished its work on MKE, which concerns every host";
         let hint = format!("let it finish first: `{whole}`");
-        return vec![Finding::error(None, message, hint)];
+        return vec![CheckId::OnlyHosts.error(None, message, hint)];
     }
     let (message, hint) = match &cluster.mke {
         Mke::Absent | Mke::Partial => (
@@ -38,5 +39,5 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             ),
         },
     };
-    vec![Finding::error(None, message, hint)]
+    vec![CheckId::OnlyHosts.error(None, message, hint)]
 }

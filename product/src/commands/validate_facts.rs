@@ -3,6 +3,7 @@
 
 use phase::{Check, Finding, HostId};
 
+use crate::check_id::CheckId;
 use crate::commands::{selection, windows_checks};
 use crate::drain;
 use crate::engine::{self};
@@ -76,7 +77,7 @@ fn changed_repository(hosts: &Hosts) -> Option<Finding> {
     };
     let (names, paths): (Vec<_>, Vec<_>) = hosts.facts().filter_map(outdated).unzip();
     let path = paths.first().filter(|_| run.inputs.bundle.is_none())?;
-    Some(Finding::warning(
+    Some(CheckId::RepositoryUrl.warning(
         None,
         format!(
             "`spec.mcr.repoURL` has changed, but the previous repository stays on {} until the next upgrade of \

@@ -2,6 +2,7 @@
 
 use phase::{Check, Finding};
 
+use crate::check_id::CheckId;
 use crate::engine::{self, configure_mcr};
 use crate::facts::EngineState;
 use crate::host::checks::{self};
@@ -51,7 +52,9 @@ impl Check<MkeDomain> for ValidateHosts {
             found.extend(engine::checks::sources(id, facts));
             found.extend(checks::files(run, id, facts));
             let settings = configure_mcr::problem(run, id, facts);
-            found.extend(settings.map(|(problem, hint)| Finding::error(id, problem, hint)));
+            found.extend(
+                settings.map(|(problem, hint)| CheckId::EngineSettings.error(id, problem, hint)),
+            );
         }
         found.extend(swarm::checks::pod_network(hosts));
         found.extend(conflicts::duplicates(hosts));

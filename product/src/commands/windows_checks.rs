@@ -3,16 +3,13 @@
 use config::Role;
 use phase::{Check, Finding, HostId};
 
+use crate::check_id::CheckId;
 use crate::engine;
 use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
+use crate::ports::{FALSE, VXLAN, disables_vxlan};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, MkeDomain, Run};
-
-const VXLAN: &str = "--calico-vxlan";
-
-/// The values that Go's `strconv.ParseBool` reads as false.
-const FALSE: [&str; 6] = ["false", "False", "FALSE", "f", "F", "0"];
 
 /// These checks alone, for a command without `validate-facts`.
 pub(crate) struct ValidateWindowsHosts;
@@ -52,7 +49,7 @@ fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
     };
     let message = format!("the host has Windows, and the role `{role}` is for hosts with Linux");
     let hint = "use a host with Linux, or set `role: worker`";
-    Some(Finding::error(id, message, hint))
+    Some(CheckId::WindowsRole.error(id, message, hint))
 }
 
 /// Pods on Windows need VXLAN. It is MKE's default, and only an install can turn it off.
@@ -66,12 +63,12 @@ fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
     if hosts.cluster.mke != Mke::Absent && was_installed_without_vxlan(hosts) {
         let message = "MKE was installed with `--calico-vxlan=false`, so pods on Windows workers would have no network";
         let hint = "remove the Windows hosts from the configuration; the network of an installed MKE cannot be changed";
-        return Some(Finding::error(None, message, hint));
+        return Some(CheckId::WindowsNetwork.error(None, message, hint));
     }
-    FALSE.contains(flags.values(VXLAN).last()?).then(|| {
+    disables_vxlan(flags).then(|| {
         let message = "pods on Windows workers need VXLAN, which `--calico-vxlan=false` turns off";
         let hint = "remove the flag from `spec.mke.installFlags`; if MKE was installed with it, remove the Windows hosts";
-        Finding::error(None, message, hint)
+        CheckId::WindowsNetwork.error(None, message, hint)
     })
 }
 

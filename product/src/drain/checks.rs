@@ -3,6 +3,7 @@
 use config::DrainPolicy;
 use phase::{Finding, HostId};
 
+use crate::check_id::CheckId;
 use crate::drain::RETURN_HINT;
 use crate::drain::kubernetes::Kubernetes;
 use crate::engine::versions::outdated;
@@ -28,7 +29,7 @@ pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
     let is_needed =
         matches!(hosts.cluster.mke, Mke::Installed(_)) && (is_new || hosts.facts().any(is_drained));
     (is_needed && Credentials::of(&run.config.mke).is_err()).then(|| {
-        Finding::warning(
+        CheckId::PodEviction.warning(
             None,
             "workers are upgraded without moving their pods, which are restarted there: moving \
              them needs a login to MKE",
@@ -51,10 +52,10 @@ pub(crate) fn removals(hosts: &Hosts) -> Vec<Finding> {
             node.hostname
         );
         match hosts.run.drain_policy() {
-            DrainPolicy::Force => Finding::warning(None, message, set),
+            DrainPolicy::Force => CheckId::PodEviction.warning(None, message, set),
             DrainPolicy::Stop | DrainPolicy::Skip => {
                 let hint = format!("{set}, or pass `--force-drain` to remove the node with its pods");
-                Finding::error(None, message, hint)
+                CheckId::PodEviction.error(None, message, hint)
             }
         }
     });
@@ -74,7 +75,7 @@ pub(crate) fn inactive(hosts: &Hosts) -> Vec<Finding> {
                  upgrade, and has that availability again afterwards",
                 node.hostname
             );
-            Finding::warning(
+            CheckId::NodeInactive.warning(
                 id,
                 message,
                 "to keep its engine, set `mcrupgradeskip: true` on this host",
@@ -95,7 +96,7 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
                 "the node `{}` stays drained from an earlier run while it is {}",
                 node.hostname, node.state
             );
-            Finding::warning(None, message, RETURN_HINT)
+            CheckId::LeftDrained.warning(None, message, RETURN_HINT)
         })
         .collect()
 }

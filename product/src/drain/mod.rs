@@ -21,6 +21,7 @@ use phase::failure::chain;
 use phase::{Cleanup, Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
+use crate::check_id::CheckId;
 use crate::drain::eviction::Eviction;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::KubeNode;
@@ -274,7 +275,9 @@ impl Node {
             })
         });
         let hint = format!("see `docker logs ucp-kubelet` on the node; {RETURN_HINT}");
-        ready.await.map_err(|failure| failure.hint(hint))
+        let enforce =
+            |failure: Failure| cx.enforce(host, CheckId::KubeletReady.failure(failure.hint(hint)));
+        ready.await.or_else(enforce)
     }
 
     /// Uncordons the node, and restores its availability. The marker label is removed last, because

@@ -6,6 +6,7 @@ use config::{Fit, Role, Version};
 use phase::{Finding, HostId};
 use serde_json::{Map, Value};
 
+use crate::check_id::CheckId;
 use crate::engine::versions::{has_newer, is_upgraded, outdated};
 use crate::engine::{disk_checks, package_checks, storage};
 use crate::facts::{EngineState, Facts};
@@ -65,7 +66,7 @@ fn too_new(hosts: &Hosts) -> Option<Finding> {
             return None;
         };
         (compatibility.fits(wanted, &engine) == Fit::Yes).then(|| {
-            Finding::error(
+            CheckId::EngineOrder.error(
                 None,
                 format!(
                     "MCR {} is for MKE {since} and newer, and {installed} is installed: MKE has to be upgraded \
@@ -90,7 +91,7 @@ fn unknown_offer(hosts: &Hosts) -> Option<Finding> {
         run.apply_options().is_multi_hop && is_unknown && outdated(run, *id, facts).is_some()
     })?;
     let channel = &run.config.mcr.channel;
-    Some(Finding::error(
+    Some(CheckId::EngineOffer.error(
         id,
         format!("the host finds no engine in the channel `{channel}`"),
         "see whether the host reaches `spec.mcr.repoURL` with `curl`, or upgrade without `--multi-hop`",
@@ -107,7 +108,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
     if run.wants_newest_engines() {
         let is_unknown = |(_, facts): (HostId, &Facts)| facts.probed.newest_engine.is_none();
         return all.clone().any(is_unknown).then(|| {
-            Finding::warning(
+            CheckId::EngineOffer.warning(
                 None,
                 format!(
                     "no host can read which engines the channel `{channel}` has: installed engines \
@@ -128,8 +129,8 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
         1 => "1 host has an older one".to_owned(),
         many => format!("{many} hosts have older ones"),
     };
-    run.inputs.reports_newer_engines.then(|| {
-        Finding::warning(
+    run.inputs.is_dry_run.then(|| {
+        CheckId::EngineOutdated.warning(
             None,
             format!("the channel `{channel}` has MCR {newest}, and {hosts}"),
             "`--force-upgrade` upgrades all of them, and so does `spec.update.mcr: newest`",
@@ -143,7 +144,7 @@ fn other_flavour(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let wanted = &run.config.mcr;
     let on_host = configurer::repository::channel_of(facts.files.texts.repository.as_deref()?)?;
     (config::is_fips(on_host) != wanted.is_fips()).then(|| {
-        Finding::error(
+        CheckId::EngineVariant.error(
             id,
             format!(
                 "the engine was installed from the channel `{on_host}`, and this version of launchpad cannot \
@@ -160,7 +161,7 @@ fn version(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let mcr = &run.config.mcr;
     let (channel, installed) = (&mcr.channel, facts.engine_version()?);
     match mcr.compare(installed)? {
-        Ordering::Greater => Some(Finding::error(
+        Ordering::Greater => Some(CheckId::EngineDowngrade.error(
             id,
             format!(
                 "MCR {installed} is installed, and the channel `{channel}` has older ones: engines \
@@ -168,11 +169,13 @@ fn version(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
             ),
             "set `spec.mcr.channel` to the channel that it came from",
         )),
-        Ordering::Less if run.host_config(id).mcrupgradeskip => Some(Finding::warning(
-            id,
-            format!("MCR {installed} stays, although the channel `{channel}` has newer ones"),
-            "remove `mcrupgradeskip` from this host to upgrade it, too",
-        )),
+        Ordering::Less if run.host_config(id).mcrupgradeskip => {
+            Some(CheckId::EngineOutdated.warning(
+                id,
+                format!("MCR {installed} stays, although the channel `{channel}` has newer ones"),
+                "remove `mcrupgradeskip` from this host to upgrade it, too",
+            ))
+        }
         Ordering::Less | Ordering::Equal => None,
     }
 }
@@ -182,7 +185,7 @@ fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let driver = facts.engine.storage_driver.as_deref()?;
     let is_gone = |(name, since): &&(&str, u64)| *name == driver && major >= *since;
     REMOVED_DRIVERS.iter().find(is_gone).map(|_| {
-        Finding::error(
+        CheckId::StorageDriver.error(
             id,
             format!(
                 "the engine keeps its images with the storage driver `{driver}`, and MCR {major} does \
@@ -207,7 +210,7 @@ fn settings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let unknown = run.config.mcr.unknown_settings(&settings).into_iter();
     let finding = |(message, hint): (String, String)| {
         let path = facts.paths().daemon_json;
-        Finding::error(id, format!("{path}: {message}"), hint)
+        CheckId::EngineSettings.error(id, format!("{path}: {message}"), hint)
     };
     unknown.map(finding).collect()
 }
@@ -219,7 +222,7 @@ pub(crate) fn installer(run: &Run) -> Option<Finding> {
     let is_safe = url.to_lowercase().starts_with("https://");
     (!is_safe).then(|| {
         let url = config::without_password(url);
-        Finding::error(
+        CheckId::InsecureInstaller.error(
             None,
             format!("Windows hosts would fetch their installer without encryption, from `{url}`"),
             "set `spec.mcr.installURLWindows` to an address with `https://`, or to a file of this machine",
@@ -246,7 +249,7 @@ pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
             let package = FOREIGN_ENGINES
                 .iter()
                 .find(|name| facts.packages.installed.contains_key(**name))?;
-            Some(Finding::error(
+            Some(CheckId::ForeignEngine.error(
                 id,
                 format!("the container engine is that of the package `{package}`, not MCR"),
                 format!(
@@ -282,7 +285,7 @@ pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
                 },
                 str::to_owned,
             );
-            Some(Finding::error(id, message, hint))
+            Some(CheckId::MissingChannel.error(id, message, hint))
         })
         .collect()
 }
@@ -301,7 +304,7 @@ pub(crate) fn without_repositories(hosts: &Hosts) -> Vec<Finding> {
             let hint = hint.unwrap_or("enable the repositories of the system, then run again");
             let message =
                 "no package repository of the system is enabled, and the engine needs its packages";
-            Some(Finding::error(id, message, hint))
+            Some(CheckId::SystemRepositories.error(id, message, hint))
         })
         .collect()
 }
@@ -324,7 +327,7 @@ pub(crate) fn conflicting_packages(hosts: &Hosts) -> Vec<Finding> {
                 "if nothing on the host uses them any more, run `{command}`: it also removes the \
                  packages that need them"
             );
-            Some(Finding::error(id, message, hint))
+            Some(CheckId::ConflictingPackages.error(id, message, hint))
         })
         .collect()
 }
@@ -335,7 +338,7 @@ pub(crate) fn sources(id: HostId, facts: &Facts) -> Vec<Finding> {
         .unreachable_sources
         .iter()
         .map(|(source, error)| {
-            Finding::error(
+            CheckId::UnreachableSource.error(
                 id,
                 format!("the host does not reach `{source}`: {error}"),
                 unreachable_hint(source, error),
@@ -372,7 +375,7 @@ pub(crate) fn hanging(hosts: &Hosts) -> Vec<Finding> {
         .facts()
         .filter(|(id, facts)| facts.is_hanging() && is_member(*id));
     let warning = |(id, _)| {
-        Finding::warning(
+        CheckId::EngineDown.warning(
             id,
             "the engine accepts queries, but does not answer them",
             "`apply` restarts it if a majority remains",

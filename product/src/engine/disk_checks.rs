@@ -6,6 +6,7 @@ use config::Version;
 use configurer::storage::Settings;
 use phase::{Finding, HostId};
 
+use crate::check_id::CheckId;
 use crate::engine::configure_mcr::{self, WriteDaemonJson};
 use crate::engine::storage::CONTAINERD_STORE_SINCE;
 use crate::facts::{EngineState, Facts};
@@ -39,12 +40,12 @@ pub(crate) fn image_store(run: &Run, id: HostId, facts: &Facts) -> Option<Findin
     );
     let needed = min_disk(run.role(id));
     Some(match free < needed {
-        true => Finding::error(
+        true => CheckId::DiskSpace.error(
             id,
             format!("{message}; it needs {}", gigabytes(needed)),
             hint,
         ),
-        false => Finding::warning(id, message, hint),
+        false => CheckId::DiskSpace.warning(id, message, hint),
     })
 }
 
@@ -81,7 +82,7 @@ pub(crate) fn data_roots(hosts: &Hosts) -> Option<Finding> {
     let list = list.map(|(root, names)| format!("{root} on {}", phase::fold::some(names)));
     let list = list.collect::<Vec<_>>().join("; ");
     (has_new_engine && roots.len() > 1).then(|| {
-        Finding::warning(
+        CheckId::DataRoot.warning(
             None,
             format!("MKE requires the same `data-root` on all Linux nodes, but it is {list}"),
             "set the same `data-root` in `mcrConfig` of the hosts that have no engine yet",

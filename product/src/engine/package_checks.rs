@@ -10,6 +10,7 @@ use configurer::package_sources::{Conflict, Outage, Problems, Reason, Unreachabl
 use phase::{Finding, HostId};
 use rig::shell;
 
+use crate::check_id::CheckId;
 use crate::engine::versions::installs_packages;
 use crate::facts::{EngineState, Facts};
 use crate::run::Run;
@@ -76,7 +77,7 @@ fn held(run: &Run, id: HostId, facts: &Facts, missing: &[&str]) -> Option<Findin
         hint.push_str("; to keep its engine, set `mcrupgradeskip: true` for it");
     }
     let message = format!("installing MCR would change packages that are held: {packages}");
-    Some(Finding::error(id, message, hint))
+    Some(CheckId::HeldPackages.error(id, message, hint))
 }
 
 fn conflict(id: HostId, conflict: &Conflict) -> Finding {
@@ -101,7 +102,7 @@ fn conflict(id: HostId, conflict: &Conflict) -> Finding {
             format!("run `{command}` as root on the host")
         }
     };
-    Finding::error(
+    CheckId::PackageSourceConflict.error(
         id,
         message,
         format!("{hint}; launchpad then adds its own file"),
@@ -122,18 +123,18 @@ fn refresh(id: HostId, problems: &Problems, missing: &[&str]) -> Option<Finding>
             "apt cannot read the repository of the engine: {}",
             failed.error
         );
-        return Some(Finding::error(id, message, UNREACHABLE_HINT));
+        return Some(CheckId::PackageRefresh.error(id, message, UNREACHABLE_HINT));
     }
     let failed = problems.system.as_ref()?;
     if !missing.is_empty() && !failed.has_answer {
         let (names, error) = (missing.join(", "), &failed.error);
         let message = format!("apt reaches no repository that could provide {names}: {error}");
-        return Some(Finding::error(id, message, UNREACHABLE_HINT));
+        return Some(CheckId::PackageRefresh.error(id, message, UNREACHABLE_HINT));
     }
     let message = format!("apt cannot read a repository of the host: {}", failed.error);
     Some(match failed.is_fatal {
-        true => Finding::error(id, message, UNREACHABLE_HINT),
-        false => Finding::warning(id, message, UNREACHABLE_HINT),
+        true => CheckId::PackageRefresh.error(id, message, UNREACHABLE_HINT),
+        false => CheckId::PackageRefresh.warning(id, message, UNREACHABLE_HINT),
     })
 }
 
@@ -151,7 +152,7 @@ fn unreachable(id: HostId, outage: &Outage, missing: &[&str]) -> Vec<Finding> {
         let mut message = format!("{program} cannot reach the repository `{name}`: {servers}");
         if outage.is_total && !missing.is_empty() && one.disable.is_some() {
             message.push_str("; it reaches none that could provide ");
-            return Finding::error(id, message + &missing.join(", "), &check);
+            return CheckId::PackageRefresh.error(id, message + &missing.join(", "), &check);
         }
         let hint = match &one.disable {
             Some(command) => {
@@ -162,8 +163,8 @@ fn unreachable(id: HostId, outage: &Outage, missing: &[&str]) -> Vec<Finding> {
             None => check.clone(),
         };
         match one.is_fatal {
-            true => Finding::error(id, message, hint),
-            false => Finding::warning(id, message, hint),
+            true => CheckId::PackageRefresh.error(id, message, hint),
+            false => CheckId::PackageRefresh.warning(id, message, hint),
         }
     };
     outage.repositories.iter().map(finding).collect()

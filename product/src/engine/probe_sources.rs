@@ -67,10 +67,7 @@ fn interest(run: &Run, id: HostId, facts: &Facts) -> Option<Interest> {
     }
     match run.wants_newest_engines() {
         true => Some(Interest::Needed),
-        false => run
-            .inputs
-            .reports_newer_engines
-            .then_some(Interest::Informational),
+        false => run.inputs.is_dry_run.then_some(Interest::Informational),
     }
 }
 

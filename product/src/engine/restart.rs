@@ -9,6 +9,7 @@ use configurer::Platform;
 use phase::{Context, Failure, HostId, Polled, Polling, Rollout, Scope};
 use rig::{Command, Effect, Host};
 
+use crate::check_id::CheckId;
 use crate::discovery::read_membership;
 use crate::facts::{Facts, Swarm, SwarmState};
 use crate::host::actions::follow;
@@ -67,9 +68,10 @@ pub(crate) async fn restart_if_outdated(
             "the engine is still {installed}: the package manager found no newer one in the channel `{}`",
             mcr.channel
         );
-        return Err(Failure::new(message).hint(
+        let failure = Failure::new(message).hint(
             "see which repositories of the host have the package `docker-ee`, and whether it is held back",
-        ));
+        );
+        cx.enforce(id, CheckId::EngineVersion.failure(failure))?;
     }
     wait_until_ready(cx, id, platform, true).await
 }

@@ -10,6 +10,7 @@ use configurer::repository::Installer;
 use phase::{Context, Disruption, Failure, Finding, HostId, Known, LossKind, Phase, Plan, Step};
 use serde::Serialize;
 
+use crate::check_id::CheckId;
 use crate::facts::{Engine, EngineState, Facts, Swarm};
 use crate::host::actions::execute_with_progress;
 use crate::run::failure::explain;
@@ -46,7 +47,7 @@ pub fn held_packages(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let Held { packages, release } = holds::held(&packages.holds, &removed, prevents)?;
     let message = format!("the reset would remove packages that are held: {packages}");
     let hint = format!("to allow the removal, {release} on the host");
-    Some(Finding::error(id, message, hint))
+    Some(CheckId::HeldPackages.error(id, message, hint))
 }
 
 impl fmt::Display for RemoveEngine {

@@ -6,21 +6,17 @@ use configurer::proxy;
 use phase::{Finding, HostId};
 use rig::access::{self, Place, Trouble};
 
+use crate::check_id::CheckId;
 use crate::facts::{Facts, Init};
 use crate::ports::taken;
 use crate::run::Run;
 
-/// Runs the checks that precede the port test. Returns each finding with a machine-readable code.
-pub fn troubles(run: &Run, id: HostId, facts: &Facts) -> Vec<(&'static str, Finding)> {
-    let found = [
-        ("no-root", privilege(id, facts)),
-        ("port-in-use", ports_in_use(run, id, facts)),
-        ("pod-interfaces", pod_interfaces(run, id, facts)),
-    ];
-    let found = found.into_iter();
+/// Runs the checks that precede the port test.
+pub fn troubles(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let mut found = privilege(id, facts);
+    found.extend(ports_in_use(run, id, facts));
+    found.extend(pod_interfaces(run, id, facts));
     found
-        .flat_map(|(class, found)| found.into_iter().map(move |one| (class, one)))
-        .collect()
 }
 
 /// Reports a login user that cannot become root.
@@ -38,7 +34,7 @@ pub(crate) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
         ),
     };
     let hint = refusal.hint().replace("USER", &facts.system.login);
-    vec![Finding::error(id, message, hint)]
+    vec![CheckId::NoRoot.error(id, message, hint)]
 }
 
 /// Reports MKE ports that are in use by other programs. Skips hosts that already run swarm or MKE.
@@ -58,7 +54,7 @@ pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding>
     if in_use.is_empty() {
         return Vec::new();
     }
-    vec![Finding::error(
+    vec![CheckId::PortInUse.error(
         id,
         format!(
             "something listens on ports that MKE needs: {}",
@@ -78,7 +74,7 @@ pub(crate) fn pod_interfaces(run: &Run, id: HostId, facts: &Facts) -> Vec<Findin
     if !facts.network.manages_pod_interfaces || !has_calico {
         return Vec::new();
     }
-    vec![Finding::warning(
+    vec![CheckId::PodInterfaces.warning(
         id,
         "NetworkManager manages the network interfaces of pods, which can disconnect pods",
         "run as root: printf '[keyfile]\\nunmanaged-devices=interface-name:cali*;interface-name:tunl*;\
@@ -98,9 +94,9 @@ pub(crate) fn system(id: HostId, facts: &Facts) -> Option<Finding> {
     match facts.platform() {
         Ok(platform) => platform.support().warning.map(|warning| {
             let hint = "tell us whether it works, so that we can list it";
-            Finding::warning(id, warning, hint)
+            CheckId::UnsupportedSystem.warning(id, warning, hint)
         }),
-        Err(failure) => Some(Finding::error(
+        Err(failure) => Some(CheckId::UnsupportedSystem.error(
             id,
             failure.message,
             failure.hint.unwrap_or_default(),
@@ -114,7 +110,7 @@ pub(crate) fn file_systems<'p>(
     places: impl IntoIterator<Item = &'p Place>,
 ) -> Vec<Finding> {
     let troubles = access::troubles(places).into_iter();
-    let finding = |trouble: Trouble| Finding::error(id, trouble.message, trouble.hint);
+    let finding = |trouble: Trouble| CheckId::FileSystem.error(id, trouble.message, trouble.hint);
     troubles.map(finding).collect()
 }
 
@@ -123,7 +119,7 @@ pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
     let said = facts.packages.database_error.as_ref()?;
     let message = format!("the package manager cannot read its database: {said}");
     let hint = facts.platform().ok()?.package_database_hint();
-    Some(Finding::error(id, message, hint))
+    Some(CheckId::PackageDatabase.error(id, message, hint))
 }
 
 /// Rejects proxy settings on OpenRC hosts. launchpad configures proxies in a systemd drop-in, and
@@ -131,7 +127,7 @@ pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
 pub(crate) fn proxies(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let is_wanted = proxy::drop_in(&run.environment(id)).is_some();
     (is_wanted && facts.system.init == Init::OpenRc).then(|| {
-        Finding::error(
+        CheckId::Environment.error(
             id,
             "the host has OpenRC, and launchpad sets the proxies of an engine only with systemd",
             "take the `*_PROXY` variables out of `environment` of this host, and export them in \
@@ -143,7 +139,7 @@ pub(crate) fn proxies(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
 pub(crate) fn names(id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
     if !facts.network.localhost_resolves {
-        found.push(Finding::error(
+        found.push(CheckId::LocalhostName.error(
             id,
             "the name `localhost` does not resolve",
             "add `127.0.0.1 localhost` to /etc/hosts",
@@ -155,7 +151,7 @@ pub(crate) fn names(id: HostId, facts: &Facts) -> Vec<Finding> {
         .iter()
         .any(|one| one.address.to_string() == facts.network.internal_address);
     if !own {
-        found.push(Finding::error(
+        found.push(CheckId::InternalAddress.error(
             id,
             format!(
                 "the internal address `{}` is not an address of the host",
@@ -177,7 +173,7 @@ pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
     } else {
         return None;
     };
-    Some(Finding::error(
+    Some(CheckId::HostName.error(
         id,
         format!(
             "the host name `{}` is not valid for a node: {why}",
@@ -201,7 +197,7 @@ pub(crate) fn kubernetes_network(run: &Run, id: HostId, facts: &Facts) -> Option
         network,
     } = found;
     let address = &facts.network.internal_address;
-    Some(Finding::warning(
+    Some(CheckId::PodNetwork.warning(
         id,
         format!("the address `{address}` lies in `{network}`, the network of {whose}"),
         format!(
@@ -215,7 +211,7 @@ pub(crate) fn kubernetes_network(run: &Run, id: HostId, facts: &Facts) -> Option
 /// files from the administrator's.
 pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
     let why = facts.files.unreadable_record.as_ref()?;
-    Some(Finding::error(
+    Some(CheckId::OwnershipRecord.error(
         id,
         format!(
             "cannot read {}, where launchpad records what it created on this host: {why}",
@@ -246,7 +242,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
     let memory = facts.system.machine.memory_bytes;
     if memory > 0 && memory < min_memory {
-        found.push(Finding::warning(
+        found.push(CheckId::Memory.warning(
             id,
             format!(
                 "a {role} needs {} of memory, and the host has {}",
@@ -268,7 +264,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
             true => run.data_root(id).to_owned(),
             false => facts.engine_data(),
         };
-        found.push(Finding::error(
+        found.push(CheckId::DiskSpace.error(
             id,
             format!(
                 "a {role} needs {} of free disk under {}, and the host has {}",
@@ -286,7 +282,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
 pub(crate) fn firewall(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let firewall = facts.network.firewall?;
     let check = run.config.command_line(Suggest::CheckPorts);
-    Some(Finding::warning(
+    Some(CheckId::Firewall.warning(
         id,
         format!("{firewall} runs on the host, and may close ports that MKE needs"),
         format!("`{check}` shows which ones are closed, and the commands that open them"),
@@ -298,14 +294,14 @@ pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
     for path in &facts.files.unreadable {
         let hint = "check that root can read the file on the host, then run again";
-        found.push(Finding::error(id, format!("cannot read {path}"), hint));
+        found.push(CheckId::UnreadableFile.error(id, format!("cannot read {path}"), hint));
     }
     let environment = run.environment(id);
     let pairs = environment
         .iter()
         .map(|(name, value)| (name.as_str(), value.as_str()));
     if let Err(error) = configurer::environment::check(pairs) {
-        found.push(Finding::error(
+        found.push(CheckId::Environment.error(
             id,
             error.to_string(),
             "change `environment` of this host",
@@ -314,7 +310,7 @@ pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let reserved = facts.capabilities().system_variables;
     let is_reserved = |name: &&String| reserved.iter().any(|one| one.eq_ignore_ascii_case(name));
     found.extend(environment.keys().filter(is_reserved).map(|name| {
-        Finding::error(
+        CheckId::Environment.error(
             id,
             format!(
                 "the variable `{name}` belongs to the operating system, which would lose its value"
@@ -328,7 +324,7 @@ pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         |platform| platform.truncated_lines(&environment),
     );
     for TruncatedLine { name, length, read } in truncated_lines {
-        found.push(Finding::warning(
+        found.push(CheckId::Environment.warning(
             id,
             format!(
                 "the line of `{name}` in /etc/environment has {length} bytes, and logins on this host \

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use phase::{Finding, HostId};
 
+use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::Hosts;
 
@@ -38,7 +39,7 @@ pub(crate) fn duplicates(hosts: &Hosts) -> Vec<Finding> {
                     .map(|other| hosts.run.name(*other))
                     .collect();
                 let message = format!("the {what} `{value}` is also used by {}", others.join(", "));
-                found.push(Finding::error(id, message, hint));
+                found.push(CheckId::DuplicateHost.error(id, message, hint));
             }
         }
     }
@@ -68,7 +69,7 @@ pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
             let way = if apart > 0.0 { "ahead of" } else { "behind" };
             let message = format!("the clock is {:.0} s {way} {whose}", apart.abs());
             let hint = "synchronise the clocks (chrony, ntpd or systemd-timesyncd)";
-            Finding::error(*id, message, hint)
+            CheckId::ClockSkew.error(*id, message, hint)
         })
     });
     wrong.collect()

@@ -7,6 +7,7 @@ use config::Version;
 use configurer::docker::{self, UnavailableImage};
 use phase::{Failure, Finding, HostId};
 
+use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::images::{installer_names, is_at_hand, login_for, needs_msr_images};
 use crate::run::Run;
@@ -49,8 +50,8 @@ pub(crate) fn finding(id: HostId, image: &UnavailableImage, user: &str, hint: &s
     let (name, error) = (&image.image, &image.error);
     let message = |verb| format!("{user} needs `{name}`, and the host {verb} pull it: {error}");
     match image.is_certain {
-        true => Finding::error(id, message("cannot"), hint),
-        false => Finding::warning(id, message("may be unable to"), hint),
+        true => CheckId::ImageAvailability.error(id, message("cannot"), hint),
+        false => CheckId::ImageAvailability.warning(id, message("may be unable to"), hint),
     }
 }
 

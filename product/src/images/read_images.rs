@@ -14,6 +14,7 @@ use tokio::sync::OnceCell;
 use crate::archive::compression::is_window_too_large;
 use crate::archive::image_directory::{self, Listed, Listing};
 use crate::archive::images::{self, ImageFile, ImageFileError, names_and_ids};
+use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::images::{needs_msr_images, needs_new_images};
 use crate::run::failure::explain;
@@ -106,7 +107,7 @@ fn only_lags(run: &Run, id: HostId, facts: &Facts) -> bool {
 /// Reports that a worker that is about to be upgraded cannot use its `imageDir`.
 pub(crate) fn unusable_directory(id: HostId, facts: &Facts) -> Option<Finding> {
     let message = facts.probed.image_directory_error.as_ref()?;
-    Some(Finding::error(id, message, DIRECTORY_HINT))
+    Some(CheckId::ImageDirectory.error(id, message, DIRECTORY_HINT))
 }
 
 /// Returns the ids of the images on a host, by name.
@@ -148,7 +149,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             let (directory, names) = (listing.directory.display(), listing.ignored.join("`, `"));
             let message = format!("these entries of `{directory}` are not loaded: `{names}`");
             let hint = "`imageDir` takes files named `*.tar`, `*.gz`, `*.xz` or `*.zst`, and no subdirectories";
-            found.push(Finding::warning(None, message, hint));
+            found.push(CheckId::ImageDirectory.warning(None, message, hint));
         }
         let files = listing.archives.iter();
         let files = files.filter_map(|listed| foreign.get(listed.path.as_path()));
@@ -168,7 +169,7 @@ fn other_platform(file: &ImageFile, platforms: &BTreeSet<String>) -> Finding {
         ours.join(", ")
     );
     let hint = "pull the images with `docker pull --platform` for these hosts, and save them again";
-    Finding::warning(None, message, hint)
+    CheckId::ImageDirectory.warning(None, message, hint)
 }
 
 /// Returns the platform of a host as images name it (`linux/amd64`).

@@ -10,6 +10,7 @@ use phase::{Context, Domain as _, Failure, Finding, HostId, Plan, Polled, Pollin
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::check_id::CheckId;
 use crate::drain::{DrainScope, Node};
 use crate::facts::{self, Availability, Facts, MkeOnHost};
 use crate::images::read_images;
@@ -102,7 +103,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         } else if !upgrade_mke::releases_workers(run) {
             let message =
                 format!("the node `{name}` still runs MKE {own}, although it is not held back");
-            found.push(Finding::warning(
+            found.push(CheckId::MkeWorkers.warning(
                 id,
                 message,
                 "see `docker ps -a` on the worker",
@@ -117,7 +118,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 
 fn inactive_finding(run: &Run, id: HostId, node: &facts::Node) -> Finding {
     let (name, availability) = (&node.hostname, chosen_availability(node));
-    Finding::warning(
+    CheckId::NodeInactive.warning(
         id,
         format!(
             "MKE cannot be upgraded on the node `{name}` while its availability is `{availability}`"

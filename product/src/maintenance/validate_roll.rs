@@ -6,6 +6,7 @@ use config::{Endpoint, Suggest};
 use configurer::Boot;
 use phase::{Finding, HostId};
 
+use crate::check_id::CheckId;
 use crate::drain;
 use crate::drain::kubernetes::Kubernetes;
 use crate::facts::Facts;
@@ -31,11 +32,9 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     }
     for (id, facts) in selected(hosts) {
         found.extend(host::checks::privilege(id, facts));
-        found.extend(
-            facts.platform().err().map(|failure| {
-                Finding::error(id, failure.message, failure.hint.unwrap_or_default())
-            }),
-        );
+        found.extend(facts.platform().err().map(|failure| {
+            CheckId::UnsupportedSystem.error(id, failure.message, failure.hint.unwrap_or_default())
+        }));
         found.extend(reboot(hosts, id, facts));
     }
     found
@@ -53,10 +52,10 @@ fn cluster(hosts: &Hosts) -> Option<Finding> {
             "see `{}`; on hosts without a cluster, `exec` runs commands",
             config.command_line(Suggest::Status)
         );
-        return Some(Finding::error(None, "no manager reports a swarm", hint));
+        return Some(CheckId::NoSwarm.error(None, "no manager reports a swarm", hint));
     }
     let (message, hint) = cluster_name::mismatch(hosts)?;
-    Some(Finding::error(None, message, hint))
+    Some(CheckId::ClusterName.error(None, message, hint))
 }
 
 /// Reports an installer, which a restart of any node may cause to fail.
@@ -66,7 +65,7 @@ fn running_installer(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding
         "let it finish first: `{}`",
         hosts.run.config.command_line(Suggest::Apply)
     );
-    Some(Finding::error(
+    Some(CheckId::RunningInstaller.error(
         id,
         format!("the installer `{name}` is running on this host"),
         hint,
@@ -78,7 +77,7 @@ fn autolock(hosts: &Hosts) -> Option<Finding> {
     let has_manager = selected(hosts).any(|(id, _)| hosts.run.is_manager(id));
     let has_autolock = hosts.facts().any(|(_, facts)| facts.swarm.has_autolock);
     (has_manager && has_autolock && !hosts.run.roll().reboots).then(|| {
-        Finding::warning(
+        CheckId::Autolock.warning(
             None,
             "the swarm has autolock enabled: if the command restarts the engine of a manager, that manager stays \
              locked, and the run stops",
@@ -91,7 +90,7 @@ fn autolock(hosts: &Hosts) -> Option<Finding> {
 fn pods(hosts: &Hosts) -> Option<Finding> {
     let has_workers = selected(hosts).any(|(id, _)| !hosts.run.is_manager(id));
     (has_workers && Kubernetes::is_installed(hosts) && !Kubernetes::is_used(hosts)).then(|| {
-        Finding::warning(
+        CheckId::PodEviction.warning(
             None,
             "pods stay on the workers while these are rolled: moving them needs a login to MKE",
             "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
@@ -104,7 +103,7 @@ fn mixed_systems(hosts: &Hosts) -> Option<Finding> {
     let platforms = selected(hosts).map(|(_, facts)| facts.paths().data_root);
     let is_mixed = platforms.collect::<BTreeSet<_>>().len() > 1;
     (is_mixed && !hosts.run.roll().command.is_empty()).then(|| {
-        Finding::warning(
+        CheckId::MixedSystems.warning(
             None,
             "the same command runs on Linux and on Windows hosts",
             "select the hosts of one system with `--only`",
@@ -125,7 +124,7 @@ fn reboot(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
     );
     if is_own {
         let hint = format!("run from another machine, or leave the host out with `{exclude}`");
-        return Some(Finding::error(
+        return Some(CheckId::Reboot.error(
             id,
             "the host runs launchpad, so it cannot be rebooted",
             hint,
@@ -133,6 +132,6 @@ fn reboot(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
     }
     Boot::parse(boot_id).is_none().then(|| {
         let message = "the host reports no boot id, so a reboot could not be confirmed";
-        Finding::error(id, message, format!("leave the host out with `{exclude}`"))
+        CheckId::Reboot.error(id, message, format!("leave the host out with `{exclude}`"))
     })
 }

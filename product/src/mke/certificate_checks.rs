@@ -12,6 +12,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, RootCertStore};
 use secrecy::{ExposeSecret, SecretString};
 
+use crate::check_id::CheckId;
 use crate::facts::Certificate;
 use crate::mke::api::ca;
 use crate::mke::install_mke_certificates::is_outdated;
@@ -36,10 +37,10 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let mut managers = hosts.facts().filter(|(id, _)| run.is_manager(*id));
     let is_new = managers.any(|(_, facts)| !facts.is_unresponsive() && is_outdated(run, facts));
     let message = |text| format!("the certificate for MKE {text}");
-    let warning = |(text, hint): Problem| Finding::warning(None, message(text), hint);
+    let warning = |(text, hint): Problem| CheckId::Certificate.warning(None, message(text), hint);
     match check(hosts, configured) {
         Ok(warnings) => warnings.into_iter().map(warning).collect(),
-        Err((text, hint)) if is_new => vec![Finding::error(None, message(text), hint)],
+        Err((text, hint)) if is_new => vec![CheckId::Certificate.error(None, message(text), hint)],
         Err(problem) => vec![warning(problem)],
     }
 }
@@ -48,7 +49,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 fn incomplete(hosts: &Hosts) -> Option<Finding> {
     let parts = &hosts.run.config.mke.certificate_parts;
     (parts.cert.data.is_some() || parts.key.data.is_some()).then(|| {
-        Finding::warning(
+        CheckId::Certificate.warning(
             None,
             "the certificate for MKE is ignored, because its CA, the certificate itself or its key is empty",
             "check `caCertPath`, `certPath` and `keyPath` in `spec.mke`",

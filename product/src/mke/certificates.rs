@@ -6,6 +6,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 use secrecy::SecretString;
 
+use crate::check_id::CheckId;
 use crate::facts::Certificate;
 use crate::mke::api::handshake::served;
 use crate::mke::certificate_checks::decode;
@@ -43,8 +44,10 @@ pub(crate) async fn wait_until_served(cx: &Context<MkeDomain>, id: HostId) -> Re
         })
     });
     let hint = "see `docker logs ucp-controller` on that manager, or upload the certificate in the web interface of MKE";
-    done.await
-        .map_err(|failure| failure.on_host(cx.run.name(id)).hint(hint))
+    done.await.or_else(|failure| {
+        let failure = failure.on_host(cx.run.name(id)).hint(hint);
+        cx.enforce(id, CheckId::CertificateServed.failure(failure))
+    })
 }
 
 /// Writes one file, and returns the hash of its content on disk.

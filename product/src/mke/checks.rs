@@ -6,6 +6,7 @@ use config::{Hop, Suggest, Version};
 use phase::{Finding, HostId};
 
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::engine::{configure_mcr, versions};
 use crate::facts::{EngineState, Facts};
 use crate::installer::operation::{Found, Operation};
@@ -25,7 +26,7 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
     // During an upgrade, a manager has no proxy for a while.
     let under_way = cluster.install_under_way.is_some() || unfinished_upgrade(hosts).is_some();
     match &cluster.mke {
-        Mke::Partial if !under_way => vec![Finding::error(
+        Mke::Partial if !under_way => vec![CheckId::MkeState.error(
             cluster.leader,
             "MKE is partly installed on the managers, but does not run: an interrupted install, or \
              an unhealthy cluster",
@@ -46,7 +47,7 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
                 .all(|id| is_unresponsive(hosts.facts_of(*id)))
                 && !may_fix_engine(hosts) =>
         {
-            vec![Finding::error(
+            vec![CheckId::MkeState.error(
                 None,
                 format!(
                     "no manager's engine answers, so it is unknown whether MKE is installed: {}",
@@ -67,7 +68,7 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
             )]
         }
         Mke::Absent if !under_way => Vec::from_iter(
-            removal(hosts).map(|(message, hint)| Finding::warning(None, message, hint)),
+            removal(hosts).map(|(message, hint)| CheckId::MkeState.warning(None, message, hint)),
         ),
         Mke::Absent | Mke::Installed(_) | Mke::Partial | Mke::Unknown => Vec::new(),
     }
@@ -131,7 +132,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
         return Vec::new();
     };
     let Ok(installed) = Version::parse(text) else {
-        return vec![Finding::error(
+        return vec![CheckId::MkeVersion.error(
             cluster.leader,
             format!("the installed version of MKE, `{text}`, is not a version"),
             "see the image of the container `ucp-proxy` on the managers",
@@ -139,7 +140,9 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
     };
     let hops = match run.inputs.compatibility.path(&installed, wanted) {
         Ok(hops) => hops,
-        Err(error) => return vec![Finding::error(None, error.to_string(), error.hint())],
+        Err(error) => {
+            return vec![CheckId::MkeVersion.error(None, error.to_string(), error.hint())];
+        }
     };
     match hops.as_slice() {
         // An upgrade in progress was checked by the run that started it.
@@ -148,7 +151,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
         [_] => upgrade(hosts),
         [first, ..] => {
             let way: Vec<String> = hops.iter().map(Hop::to_string).collect();
-            vec![Finding::error(
+            vec![CheckId::MkeUpgradePath.error(
                 None,
                 format!(
                     "MKE {installed} cannot be upgraded to {wanted} in one step; the way is {}",
@@ -183,10 +186,10 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
         let incompatibility = incompatibility
             .filter(|incompatibility| incompatibility.is_refused && !upgraded.is_empty());
         found.extend(incompatibility.map(|incompatibility| {
-            Finding::error(None, incompatibility.message, incompatibility.hint)
+            CheckId::MkeEngineVersion.error(None, incompatibility.message, incompatibility.hint)
         }));
         found.extend(stay.into_iter().map(|(id, engine, least)| {
-            Finding::error(
+            CheckId::MkeEngineVersion.error(
                 id,
                 format!("the engine {engine} is too old for MKE {}", mke.version),
                 newer_engine(hosts, id, &least),
@@ -195,7 +198,7 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
     }
     if let Some((message, hint)) = upgrade_mke::held_back(hosts) {
         let message = format!("an earlier upgrade of MKE is not finished: {message}");
-        found.push(Finding::error(None, message, hint));
+        found.push(CheckId::MkeWorkers.error(None, message, hint));
     } else if let held @ [_, ..] = &*upgrade_mke::held(hosts) {
         found.push(hops::unfinished(hosts, held));
     }
@@ -223,7 +226,7 @@ fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
 pub(crate) fn held_back(hosts: &Hosts) -> Option<Finding> {
     let is_upgraded = hosts.cluster.outdated_mke(&hosts.run).is_none();
     let (message, hint) = upgrade_mke::held_back(hosts).filter(|_| is_upgraded)?;
-    Some(Finding::warning(None, message, hint))
+    Some(CheckId::MkeWorkers.warning(None, message, hint))
 }
 
 /// Reports a running installer that this run cannot attach to, because it was started with a
@@ -244,7 +247,7 @@ pub(crate) fn installer_other_than(hosts: &Hosts, ours: &[Operation]) -> Vec<Fin
             let found = facts.installers.get(MKE.container)?;
             let is_other = |ours: &Operation| ours.compare(Some(found)) == Found::RunningOther;
             (found.running && ours.iter().all(is_other)).then(|| {
-                Finding::error(
+                CheckId::RunningInstaller.error(
                     id,
                     format!(
                         "the MKE installer is running on this host (operation `{}`, version \
@@ -267,7 +270,7 @@ pub(crate) fn credentials(run: &Run) -> Vec<Finding> {
     {
         return Vec::new();
     }
-    vec![Finding::error(
+    vec![CheckId::MkeLogin.error(
         None,
         "`nodesHealthRetry` needs the administrator's name and password",
         "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
@@ -280,8 +283,9 @@ pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let incompatibility = run.config.incompatibility(&run.inputs.compatibility)?;
     let is_installed = hosts.cluster.mke != Mke::Absent;
-    (incompatibility.is_refused && !is_installed)
-        .then(|| Finding::error(None, incompatibility.message, incompatibility.hint))
+    (incompatibility.is_refused && !is_installed).then(|| {
+        CheckId::MkeEngineVersion.error(None, incompatibility.message, incompatibility.hint)
+    })
 }
 
 /// Warns about configured releases that the vendor no longer supports.
@@ -289,7 +293,7 @@ pub(crate) fn end_of_life(run: &Run) -> Vec<Finding> {
     let now = Duration::from_secs_f64(run.clock.now().max(0.0));
     let ended = run.config.ended_releases(&run.inputs.compatibility, now);
     let hint = "it gets no more security fixes: plan an upgrade to a newer release";
-    let warning = |message| Finding::warning(None, message, hint);
+    let warning = |message| CheckId::EndOfLife.warning(None, message, hint);
     ended.into_iter().map(warning).collect()
 }
 
@@ -302,7 +306,7 @@ pub(crate) fn default_sans(run: &Run) -> Vec<Finding> {
         .into_iter()
         .map(|id| {
             let address = run.host_config(id).address();
-            Finding::warning(
+            CheckId::MkeNames.warning(
                 id,
                 format!("no `--san` is given: `--san={address}` is used for this manager"),
                 "add the names by which the cluster is reached to `spec.mke.installFlags`",

@@ -4,6 +4,7 @@ use config::{Fit, Suggest, Version};
 use phase::{Finding, HostId};
 use serde::Serialize;
 
+use crate::check_id::CheckId;
 use crate::facts::Availability;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
@@ -30,15 +31,16 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
         let message = "there is nothing to upgrade: MKE is not installed, or no manager answers";
         let look = hosts.run.config.command_line(Suggest::DescribeMke);
         let hint = format!("see `{look}`");
-        return Err(Finding::error(None, message, hint));
+        return Err(CheckId::MkeState.error(None, message, hint));
     };
     let from = Version::parse(installed).map_err(|error| {
         let hint = "see the image of the container `ucp-proxy` on the managers";
-        Finding::error(hosts.cluster.leader, error.to_string(), hint)
+        CheckId::MkeVersion.error(hosts.cluster.leader, error.to_string(), hint)
     })?;
     let compatibility = &hosts.run.inputs.compatibility;
     let hops = compatibility.path(&from, to);
-    let hops = hops.map_err(|error| Finding::error(None, error.to_string(), error.hint()))?;
+    let hops =
+        hops.map_err(|error| CheckId::MkeVersion.error(None, error.to_string(), error.hint()))?;
     let row = |hop: config::Hop| HopRow {
         outdated_hosts: outdated(hosts, &hop.version)
             .map(|(id, _, _)| hosts.run.name(id).to_owned())
@@ -72,7 +74,7 @@ pub(crate) fn unfinished(hosts: &Hosts, workers: &[&str]) -> Finding {
     if !commands.is_empty() {
         hint = format!("run {} on a manager, {hint}", commands.join(" and "));
     }
-    Finding::error(None, message, hint)
+    CheckId::MkeWorkers.error(None, message, hint)
 }
 
 /// Returns the hosts whose engines are too old for an MKE release, each with its engine version and

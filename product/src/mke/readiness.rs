@@ -14,6 +14,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use crate::check_id::CheckId;
 use crate::discovery::gather;
 use crate::facts::{Availability, Facts, MkeOnHost};
 use crate::mke::api::login::Credentials;
@@ -81,8 +82,19 @@ pub(crate) fn is_expected(hosts: &Hosts, facts: &Facts) -> bool {
 ///
 /// # Errors
 ///
-/// Fails only on timeout.
+/// Fails on timeout, unless the check is skipped.
 pub(crate) async fn wait_for_node(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    release: Option<&str>,
+) -> Result<(), Failure> {
+    let ready = until_ready(cx, id, hosts, release).await;
+    ready.or_else(|failure| cx.enforce(id, CheckId::MkeNodeReady.failure(failure)))
+}
+
+/// Like [`wait_for_node`], but a timeout is always an error.
+pub(crate) async fn until_ready(
     cx: &Context<MkeDomain>,
     id: HostId,
     hosts: &Hosts,
@@ -162,6 +174,7 @@ pub(crate) async fn wait_for_all(
         }
     })
     .await
+    .or_else(|failure| cx.enforce(leader, CheckId::MkeNodeReady.failure(failure)))
 }
 
 /// Returns what the containers on a host still lack.

@@ -7,6 +7,7 @@ use config::Suggest;
 use phase::{Context, Failure, Finding, HostId};
 
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::cluster::removed_managers;
 use crate::run::{Hosts, MkeDomain};
@@ -46,7 +47,7 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
         let undo = undo.filter(|_| label == RESTORING).map(|restore| {
             format!(" To go back to the last backup of the replaced MKE, run `{restore}`.")
         });
-        Some(Finding::error(
+        Some(CheckId::UnfinishedRestore.error(
             None,
             format!("the restore of {product} from the backup `{backup}` has not finished"),
             format!(

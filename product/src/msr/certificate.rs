@@ -7,6 +7,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use secrecy::ExposeSecret;
 
+use crate::check_id::CheckId;
 use crate::facts::Certificate;
 use crate::mke::api::handshake::served;
 use crate::msr;
@@ -48,7 +49,7 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let configured = configured(&hosts.run)?;
     let newer = served_by_hosts(hosts).find(|served| configured.precedes(served));
     if let Some(served) = newer {
-        return Some(Finding::warning(
+        return Some(CheckId::Certificate.warning(
             None,
             format!(
                 "MSR serves a newer certificate ({served}) than the configuration has: it stays"
@@ -59,7 +60,7 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let is_used = msr::existing(hosts).is_none() || renewal(hosts).is_some();
     let now = Duration::from_secs_f64(hosts.run.clock.now().max(0.0));
     let problem = configured.date_problem(now).filter(|_| is_used)?;
-    Some(Finding::error(
+    Some(CheckId::Certificate.error(
         None,
         format!("the certificate for MSR {problem}: {configured}"),
         "set `spec.msr.certPath` and `spec.msr.keyPath` to a valid certificate and its key",

@@ -6,6 +6,7 @@ use config::{MsrFit, Role, Version};
 use phase::Finding;
 
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::engine::versions::needs_engine;
 use crate::facts::{Facts, MsrProblem};
 use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
@@ -44,8 +45,8 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
     let incompatibility =
         incompatibility.map(
             |found| match found.is_refused && !is_installed(hosts, msr) {
-                true => Finding::error(None, found.message, found.hint),
-                false => Finding::warning(None, found.message, found.hint),
+                true => CheckId::MsrCompatibility.error(None, found.message, found.hint),
+                false => CheckId::MsrCompatibility.warning(None, found.message, found.hint),
             },
         );
     // Engines are upgraded before replicas, so the installed MSR must also run on the new engines.
@@ -69,7 +70,7 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
             engines.any(|engine| engine.release() < *until)
         });
     let order = too_old.map(|(installed, engine)| {
-        Finding::error(
+        CheckId::MsrCompatibility.error(
             None,
             format!(
                 "MSR {installed} does not run on MCR {}, which the hosts would get first",
@@ -108,7 +109,7 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
     let installed = installed.filter_map(|(id, msr)| Some((id, msr?.version.as_deref()?)));
     let judge = |(id, text): (_, &str)| {
         let Ok(installed) = Version::parse(text) else {
-            return Some(Finding::error(
+            return Some(CheckId::MsrVersion.error(
                 id,
                 format!("the installed version of MSR, `{text}`, is not a version"),
                 "see the containers of MSR on the host: `docker ps -a`",
@@ -117,14 +118,14 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
         let is_next =
             installed.major() == wanted.major() && wanted.minor() <= installed.minor() + 1;
         match wanted.cmp(&installed) {
-            Ordering::Less => Some(Finding::error(
+            Ordering::Less => Some(CheckId::MsrVersion.error(
                 id,
                 format!("MSR cannot be downgraded from {installed} to {wanted}"),
                 format!("set `spec.msr.version: {installed}`"),
             )),
             Ordering::Greater if !is_next => {
                 let next = format!("{}.{}", installed.major(), installed.minor() + 1);
-                Some(Finding::error(
+                Some(CheckId::MsrUpgradePath.error(
                     id,
                     format!("MSR {installed} cannot be upgraded to {wanted} in one step"),
                     format!(
@@ -149,7 +150,7 @@ fn password(hosts: &Hosts) -> Option<Finding> {
     let is_missing = msr::login(run).is_none() && !will_be_known;
     let is_needed = msr::hosts_of_msr(hosts).any(lacks_one) || reconfigure_msr::is_needed(hosts);
     (is_missing && is_needed).then(|| {
-        Finding::error(
+        CheckId::MkeLogin.error(
             None,
             "MSR needs the password of MKE's administrator",
             "set `spec.mke.adminPassword`",
@@ -196,7 +197,7 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
             }
         };
         let message = format!("the replica of MSR on this host does not serve: {trouble}");
-        Finding::error(id, message, hint)
+        CheckId::MsrHealth.error(id, message, hint)
     };
     msr::troubled(hosts).map(finding).collect()
 }
@@ -208,7 +209,7 @@ fn lost_registry(hosts: &Hosts) -> Option<Finding> {
         .cluster
         .mke_version()
         .filter(|_| catalogue.has_lost_msr())?;
-    Some(Finding::warning(
+    Some(CheckId::MsrLost.warning(
         None,
         "MSR has no replica, and `apply` installs an empty registry",
         format!(
@@ -225,7 +226,7 @@ fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
     }
     let finding = |(id, facts): (phase::HostId, &Facts)| {
         let volume = facts.probed.msr_databases.first()?;
-        Some(Finding::error(
+        Some(CheckId::MsrLost.error(
             id,
             format!(
                 "the host has the database of an earlier MSR (volume `{volume}`), but not its containers"
@@ -242,7 +243,7 @@ fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
 fn parity(hosts: &Hosts) -> Option<Finding> {
     let count = hosts.run.msr_hosts().len();
     (count > 0 && count.is_multiple_of(2)).then(|| {
-        Finding::warning(
+        CheckId::MsrReplicas.warning(
             None,
             format!(
                 "{count} replicas of MSR tolerate no more failures than {}",
@@ -261,7 +262,7 @@ fn local_storage(hosts: &Hosts) -> Option<Finding> {
     let adds =
         msr::hosts_of_msr(hosts).any(|(_, msr)| msr.is_some_and(|msr| msr.replica.is_none()));
     (adds && !is_shared && hosts.run.msr_hosts().len() > 1).then(|| {
-        Finding::warning(
+        CheckId::MsrStorage.warning(
             None,
             "without shared storage, each MSR replica keeps images on its own disk, and pulls from the others fail",
             "for a new registry, add `--nfs-storage-url` to `spec.msr.installFlags`. Otherwise, make sure that MSR's \
@@ -278,7 +279,7 @@ fn without_images(hosts: &Hosts) -> Option<Finding> {
     msr::hosts_of_msr(hosts).find(|(_, msr)| run.is_msr_outdated(*msr))?;
     let mut unlisted = remove_msr_replicas::unlisted_replicas(hosts).into_iter();
     let (id, _) = unlisted.find(|(_, answers)| *answers)?;
-    Some(Finding::error(
+    Some(CheckId::BundleContents.error(
         None,
         format!(
             "MSR cannot be upgraded from a bundle: the configuration has no host for its replica {id}"
@@ -298,7 +299,7 @@ fn unresponsive_replica(hosts: &Hosts) -> Option<Finding> {
     let removed = remove_msr_replicas::unlisted_replicas(hosts);
     let mut members = msr::members(hosts).into_iter();
     let (id, _) = members.find(|one| !one.1 && !removed.iter().any(|(id, _)| *id == one.0))?;
-    Some(Finding::error(
+    Some(CheckId::MsrHealth.error(
         None,
         format!("MSR cannot be {change}: its replica {id} does not answer"),
         "start the host of this replica. If it is lost, remove the host from the configuration: `apply` then \
@@ -311,7 +312,7 @@ fn ports(hosts: &Hosts) -> Vec<Finding> {
     let wanted = hosts.run.replica_port();
     let warning = |(id, msr): (phase::HostId, Option<&crate::facts::MsrOnHost>)| {
         let port = msr?.port.filter(|port| *port != wanted)?;
-        Some(Finding::warning(
+        Some(CheckId::MsrSettings.warning(
             id,
             format!("the replica of MSR on this host has the port {port}, and not {wanted}"),
             "`installFlags` are read only by the install. Use the vendor's `reconfigure` to change the port",
@@ -326,7 +327,7 @@ fn unmanaged(hosts: &Hosts) -> Vec<Finding> {
         return Vec::new();
     }
     let warning = |id: &phase::HostId| {
-        Finding::warning(
+        CheckId::MsrReplicas.warning(
             *id,
             "there is a replica of MSR on this host, and no host of the configuration has the role `msr`: it stays",
             "set `role: msr` for the hosts of MSR, and `spec.msr.version`, to have it upgraded and its replicas watched",
@@ -353,7 +354,7 @@ fn only_on_unlisted_nodes(hosts: &Hosts) -> Option<Finding> {
     let (_, node) = nodes.find(|(id, node)| has_label(node) && !here(id))?;
     let has_none = msr::existing(hosts).is_none();
     has_none.then(|| {
-        Finding::error(
+        CheckId::MsrReplicas.error(
             None,
             format!(
                 "the replicas of MSR are on nodes that the configuration has no host for, `{}` among them",

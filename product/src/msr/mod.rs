@@ -30,6 +30,7 @@ use rig::Command;
 use rig::shell::quote;
 use secrecy::SecretString;
 
+use crate::check_id::CheckId;
 use crate::facts::{Facts, MsrOnHost, MsrProblem, NodeState};
 use crate::installer;
 use crate::installer::operation::{Operation, Secret};
@@ -326,13 +327,18 @@ pub(crate) async fn operate(
         return Err(failure);
     }
     // The installer does not report which setting is wrong, so test the credentials.
-    Err(match rejected_login(cx, hosts).await {
-        Some(error) => Failure {
+    if let Some(error) = rejected_login(cx, hosts).await {
+        return Err(Failure {
             hint: error.hint(),
             ..failure.caused_by(&error)
-        },
-        None => failure,
-    })
+        });
+    }
+    // The Go Launchpad ignores the exit status. These steps go on to verify the replica.
+    let has_only_status = failure.command.is_some() && failure.causes.is_empty();
+    match has_only_status && ["install", "join", "upgrade"].contains(&operation.name) {
+        true => cx.enforce(id, CheckId::MsrInstallerStatus.failure(failure)),
+        false => Err(failure),
+    }
 }
 
 /// Adds the administrator's credentials and MKE's CA to an operation.

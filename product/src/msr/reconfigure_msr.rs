@@ -10,6 +10,7 @@ use phase::{Context, Disruption, Effect, Failure, Finding, Need, Phase, Plan, Sc
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::check_id::CheckId;
 use crate::facts::Certificate;
 use crate::installer::operation::Found;
 use crate::mke::install_mke_certificates;
@@ -66,7 +67,7 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let flags = &hosts.run.msr()?.install_flags;
     let is_left_behind = flags.has("--ucp-ca") && gets_new_mke_ca(hosts);
     (is_left_behind && msr::existing(hosts).is_some()).then(|| {
-        Finding::warning(
+        CheckId::MsrSettings.warning(
             None,
             "the certificate of MKE gets another CA, and MSR keeps the one in `--ucp-ca`",
             "remove `--ucp-ca` from `spec.msr.installFlags`: MSR then gets the CA of the cluster",

@@ -11,6 +11,7 @@ use phase::{
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::msr::{self, Answer, pull_msr_images};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -64,7 +65,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
                 "add its host to the configuration, or set `spec.cluster.prune: true` to delete the replica with the images that only it stores"
             }
         };
-        Finding::warning(host.map(|(id, _)| id), message, hint)
+        CheckId::MsrReplicas.warning(host.map(|(id, _)| id), message, hint)
     };
     healthy.map(warning).collect()
 }

@@ -13,6 +13,7 @@ use serde::Serialize;
 use tokio::sync::Mutex;
 
 use crate::archive::offline_bundle::{ArchiveKind, BundleWriter};
+use crate::check_id::CheckId;
 use crate::facts::{EngineState, Facts};
 use crate::images::authenticate_docker::log_in;
 use crate::images::pull::{self, pull};
@@ -278,7 +279,7 @@ impl Check<MkeDomain> for CollectImages {
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let collectors = collectors(hosts);
         if collectors.is_empty() {
-            return vec![Finding::error(
+            return vec![CheckId::BundleSource.error(
                 None,
                 "no host of `--from` with Linux has a running engine that could pull the images",
                 "install Docker or MCR on one of them, or add a host that has it with another `--from`",
@@ -292,7 +293,7 @@ impl Check<MkeDomain> for CollectImages {
             let hint = "install MCR on the host and run the command again, unless the workers get their images from a \
                         registry of the site";
             let is_missing = !pulled.contains(&Some(machine));
-            is_missing.then(|| Finding::warning(id, message, hint))
+            is_missing.then(|| CheckId::BundleSource.warning(id, message, hint))
         });
         without.collect()
     }

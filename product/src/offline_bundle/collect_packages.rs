@@ -12,6 +12,7 @@ use serde::Serialize;
 use tokio::sync::Mutex;
 
 use crate::archive::offline_bundle::{ArchiveKind, BundleWriter};
+use crate::check_id::CheckId;
 use crate::engine::checks;
 use crate::engine::install_mcr::repository;
 use crate::engine::offers::{self, Interest};
@@ -139,13 +140,13 @@ impl Check<MkeDomain> for CollectPackages {
                 Ok(platform) => platform,
                 Err(failure) => {
                     let hint = failure.hint.unwrap_or_default();
-                    return Some(Finding::error(id, failure.message, hint));
+                    return Some(CheckId::BundleSource.error(id, failure.message, hint));
                 }
             };
             let can = platform.collect_packages(&platform.repository(&source), "").is_some();
             let hint = "copy the package repository to a server that the hosts reach, and name it in \
                         `spec.mcr.repoURL`; omit `--from` for this host";
-            (!can).then(|| Finding::error(id, not_yet(&facts.system.os.name), hint))
+            (!can).then(|| CheckId::BundleSource.error(id, not_yet(&facts.system.os.name), hint))
         });
         found.chain(installer.flatten()).collect()
     }

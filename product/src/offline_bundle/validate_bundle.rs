@@ -5,6 +5,7 @@ use config::Suggest;
 use phase::{Check, Finding, HostId};
 
 use crate::archive::offline_bundle::OfflineBundle;
+use crate::check_id::CheckId;
 use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
 use crate::images::{has_release, needs_msr_images, needs_new_images, read_images};
@@ -42,7 +43,7 @@ fn lacks(run: &Run, id: HostId, bundle: &OfflineBundle, what: &str, from: &str) 
         "make a new one with `{}`, where HOST is a connected host with {from}",
         run.config.command_line(Suggest::Bundle)
     );
-    Finding::error(id, message, hint)
+    CheckId::BundleContents.error(id, message, hint)
 }
 
 /// Reports missing packages for a host that needs an engine.

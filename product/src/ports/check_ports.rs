@@ -13,6 +13,7 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::Instant;
 
+use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::ports::{Closed, Participant, test};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
@@ -114,10 +115,11 @@ impl Phase<MkeDomain> for CheckPorts {
             cx.warn(Some(closed.host), message, hint.as_deref());
         }
         let closed = stays_closed(cx, step.host, hosts, vital).await;
-        let mut failures: Vec<Failure> = closed
-            .into_iter()
-            .map(|closed| closed.failure.on_host(cx.roster.name(closed.host)))
-            .collect();
+        let enforce = |Closed { host, failure, .. }| {
+            let failure = failure.on_host(cx.roster.name(host));
+            cx.enforce(host, CheckId::ClosedPort.failure(failure)).err()
+        };
+        let mut failures: Vec<Failure> = closed.into_iter().filter_map(enforce).collect();
         // A step returns only one failure, so emit the others as events.
         let last = failures.pop();
         for failure in failures {

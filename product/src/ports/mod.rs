@@ -12,7 +12,7 @@ mod session;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use config::{Config, Role};
+use config::{Config, Flags, Role};
 use configurer::ports::{Firewall, Port};
 use phase::{Failure, HostId};
 use rig::{Command, Host};
@@ -48,6 +48,8 @@ enum For {
     Kubernetes,
     /// The pod network, if MKE manages it.
     PodNetwork,
+    /// The routes of that network. The vendor lists the port, but VXLAN does not use it.
+    Bgp,
     /// Non-essential features, such as metrics.
     Optional,
 }
@@ -55,7 +57,7 @@ enum For {
 /// The ports of swarm and MKE 3.8, as listed by `mke install`. Their purposes come from the system
 /// requirements of UCP 3.2.
 const PORTS: &[(Port, On, By, For)] = &[
-    (Port::tcp(179), On::All, By::All, For::PodNetwork),
+    (Port::tcp(179), On::All, By::All, For::Bgp),
     (Port::tcp(443), On::Managers, By::All, For::Cluster),
     (Port::tcp(2376), On::Managers, By::Managers, For::Cluster),
     (Port::tcp(2377), On::Managers, By::All, For::Cluster),
@@ -98,7 +100,7 @@ fn needs(config: &Config) -> Vec<Need> {
     let is_used = |purpose: For| match purpose {
         For::Cluster | For::Optional => true,
         For::Kubernetes => !flags.has("--swarm-only"),
-        For::PodNetwork => !flags.has("--swarm-only") && !flags.has("--unmanaged-cni"),
+        For::PodNetwork | For::Bgp => !flags.has("--swarm-only") && !flags.has("--unmanaged-cni"),
     };
     let used = PORTS.iter().filter(|(.., purpose)| is_used(*purpose));
     let needs = used.map(|&(mut port, on, by, purpose)| {
@@ -114,7 +116,11 @@ fn needs(config: &Config) -> Vec<Need> {
             port,
             on,
             by,
-            is_required: purpose != For::Optional,
+            is_required: match purpose {
+                For::Optional => false,
+                For::Bgp => disables_vxlan(flags),
+                For::Cluster | For::Kubernetes | For::PodNetwork => true,
+            },
         }
     });
     needs.collect()
@@ -123,6 +129,17 @@ fn needs(config: &Config) -> Vec<Need> {
 /// Returns whether MKE or the swarm uses a port by default.
 pub(crate) fn is_default(number: u16) -> bool {
     PORTS.iter().any(|(port, ..)| port.number == number)
+}
+
+pub(crate) const VXLAN: &str = "--calico-vxlan";
+
+/// The values that Go's `strconv.ParseBool` reads as false.
+pub(crate) const FALSE: [&str; 6] = ["false", "False", "FALSE", "f", "F", "0"];
+
+/// Returns whether the install flags of MKE turn off VXLAN, which is its default.
+pub(crate) fn disables_vxlan(flags: &Flags) -> bool {
+    let value = flags.values(VXLAN).last().copied();
+    value.is_some_and(|value| FALSE.contains(&value))
 }
 
 /// Returns the TCP ports that the cluster uses on a host with this role.

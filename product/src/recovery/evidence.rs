@@ -3,6 +3,7 @@
 use config::Suggest;
 use phase::Finding;
 
+use crate::check_id::CheckId;
 use crate::recovery::probe_lost_managers::TIMEOUT;
 use crate::run::Hosts;
 use crate::swarm::majority::Leaderless;
@@ -24,7 +25,7 @@ pub(crate) fn running_managers(hosts: &Hosts) -> Vec<Finding> {
         );
         let hint =
             "check that the surviving hosts have `bash` and are not overloaded, then run again";
-        return vec![Finding::error(None, message, hint)];
+        return vec![CheckId::LostManagers.error(None, message, hint)];
     }
     let finding = |node: &str| {
         let witnesses = reports.iter().filter(|(_, reached)| reached.contains(node));
@@ -41,7 +42,7 @@ pub(crate) fn running_managers(hosts: &Hosts) -> Vec<Finding> {
              you want to give it up, switch it off and run again",
             hosts.run.config.command_line(Suggest::Status)
         );
-        Some(Finding::error(None, message, hint))
+        Some(CheckId::LostManagers.error(None, message, hint))
     };
     swarm.missing().filter_map(finding).collect()
 }
@@ -49,7 +50,7 @@ pub(crate) fn running_managers(hosts: &Hosts) -> Vec<Finding> {
 /// Reports a swarm with autolock. `--force-new-cluster` would stop the running manager, and then
 /// fail to start it without the key (moby/moby#36852).
 pub(crate) fn autolock(hosts: &Hosts) -> Finding {
-    Finding::error(
+    CheckId::Autolock.error(
         None,
         "the swarm has autolock enabled, and the engine cannot recover such a swarm from a minority of its managers",
         format!(

@@ -7,6 +7,7 @@ use phase::{Check, Finding, HostId};
 
 use crate::archive::stored_backup::Origin;
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::facts::{LABEL_REMOVED_MANAGERS, SwarmState};
 use crate::mke::restore_marker::{RECOVERING, RESTORING};
 use crate::recovery::evidence;
@@ -46,7 +47,7 @@ impl Check<MkeDomain> for ValidateRecovery {
             );
             let hint =
                 "check the file in `--backup`. To restore it here anyway, add `--allow-foreign`";
-            return vec![Finding::error(None, message, hint)];
+            return vec![CheckId::ForeignBackup.error(None, message, hint)];
         }
         let Some(swarm) = swarm else {
             let refusal = stale_copy(hosts)
@@ -92,7 +93,7 @@ pub(super) fn select<'h>(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Sel
     let (count, all) = (swarm.survivors.len(), swarm.managers.len());
     if swarm.has_majority() {
         let names = swarm.names(swarm.survivors.keys().copied()).join(", ");
-        return Err(Finding::error(
+        return Err(CheckId::NeedlessRecovery.error(
             None,
             format!(
                 "{count} of {all} managers still have their state ({names}), which is a majority"
@@ -104,7 +105,7 @@ pub(super) fn select<'h>(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Sel
     let is_foreign =
         |id: &HostId| hosts[*id].facts.swarm.is_manager && swarm.node_of(*id).is_none();
     if let Some(id) = hosts.ids().find(is_foreign) {
-        return Err(Finding::error(
+        return Err(CheckId::OtherSwarm.error(
             id,
             "the host is a manager of another swarm than the other hosts",
             "check the addresses in `spec.hosts`",
@@ -133,11 +134,7 @@ pub(super) fn select<'h>(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Sel
             continue;
         };
         let message = format!("the manager may have the newest state, but {problem}");
-        return Err(Finding::error(
-            id,
-            message,
-            format!("{remedy}. {or_give_up}"),
-        ));
+        return Err(CheckId::RecoverySource.error(id, message, format!("{remedy}. {or_give_up}")));
     }
     let newest = candidates.into_iter().max_by_key(|id| {
         let position = hosts[*id].facts.probed.raft_position;
@@ -145,7 +142,7 @@ pub(super) fn select<'h>(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Sel
     });
     let survivor = newest.ok_or_else(|| {
         let hint = "name only the managers that are lost";
-        Finding::error(None, "`--lost` names every manager of the swarm", hint)
+        CheckId::LostManagers.error(None, "`--lost` names every manager of the swarm", hint)
     })?;
     Ok(Selection {
         survivor,
@@ -170,7 +167,7 @@ impl<'h> Named<'h> {
         for name in hosts.run.lost_managers() {
             let refuse = |problem: &str| {
                 let message = format!("`{name}` in `--lost` {problem}");
-                Err(Finding::error(None, message, swarm.hint()))
+                Err(CheckId::LostManagers.error(None, message, swarm.hint()))
             };
             let mut managers = swarm.managers.iter();
             let manager = managers.find(|(node, address)| *node == name || *address == name);
@@ -217,7 +214,7 @@ fn resolve<'h>(
             swarm.managers.len(),
             missing.join(", ")
         );
-        return Err(Finding::error(None, message, swarm.hint()));
+        return Err(CheckId::LostManagers.error(None, message, swarm.hint()));
     }
     let mut unreachable = unreachable_and_unnamed(hosts);
     unreachable.retain(|id| swarm.node_of(*id).is_none());
@@ -233,7 +230,7 @@ fn resolve<'h>(
             "the swarm cannot list the names of its nodes: assuming that `{}` means {meant}",
             unknown.join(",")
         );
-        Finding::warning(None, message, "check these addresses before you confirm")
+        CheckId::LostManagers.warning(None, message, "check these addresses before you confirm")
     });
     Ok((named.nodes, assumption))
 }
@@ -252,7 +249,7 @@ fn unaccounted(hosts: &Hosts, unreachable: &[HostId]) -> Finding {
         names.join(", ")
     );
     let hint = "fix the connection to the managers that still exist, and remove the others from `spec.hosts`";
-    Finding::error(None, message, hint)
+    CheckId::LostManagers.error(None, message, hint)
 }
 
 /// Reports unreachable managers of a swarm that is already recovered. The removed nodes are no longer
@@ -279,11 +276,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
              none, restore a backup on new hosts: `{}` lists them",
             config.command_line(Suggest::ListBackups)
         );
-        return Some(Finding::error(
-            None,
-            "no manager of the swarm answers",
-            hint,
-        ));
+        return Some(CheckId::ManagersLost.error(None, "no manager of the swarm answers", hint));
     }
     let named = named_hosts(hosts);
     let recovered = hosts.facts().find(|(id, facts)| {
@@ -294,7 +287,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
     if let Some((id, _)) = recovered {
         let message = "`--lost` names the manager that the swarm was recovered from";
         let hint = "name only the managers whose state may be discarded";
-        return Some(Finding::error(id, message, hint));
+        return Some(CheckId::LostManagers.error(id, message, hint));
     }
     let was_recovered = !removed_managers(hosts.iter().map(|(_, host)| host)).is_empty()
         || hosts.cluster.nodes.values().any(|node| node.is_expelled());
@@ -303,7 +296,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
             "to replace a lost manager, remove it from `spec.hosts`, set `spec.cluster.prune: true`, and run `{}`",
             config.command_line(Suggest::Apply)
         );
-        Finding::error(None, "the swarm has a leader, and needs no recovery", hint)
+        CheckId::NeedlessRecovery.error(None, "the swarm has a leader, and needs no recovery", hint)
     })
 }
 
@@ -332,6 +325,6 @@ fn unrelated_failure(hosts: &Hosts) -> Option<Finding> {
     (is_unhealthy(hosts) && !is_under_way).then(|| {
         let message = "MKE is not healthy, but the recovery is not the cause: it is left as it is";
         let hint = format!("see `{}`", hosts.run.config.command_line(Suggest::Status));
-        Finding::warning(None, message, hint)
+        CheckId::MkeHealth.warning(None, message, hint)
     })
 }

@@ -13,6 +13,7 @@ use serde::Serialize;
 
 use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_ENGINE, SWARM_EXPIRES};
 use crate::backup::store::VerifiedBackup;
+use crate::check_id::CheckId;
 use crate::discovery::gather;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
@@ -48,20 +49,22 @@ pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, F
         "to restore MKE in a new swarm, without services, configs and secrets, run `{without}`"
     );
     let Some(address) = backup.detail(Part::Swarm, SWARM_ADDRESS) else {
-        let lacking = || Finding::error(None, "the backup does not include the swarm", &without);
+        let lacking = || {
+            CheckId::BackupContents.error(None, "the backup does not include the swarm", &without)
+        };
         return Err(unlisted_part(backup, Part::Swarm).unwrap_or_else(lacking));
     };
     if let Some(days) = expiry(hosts, backup) {
         let message = format!(
             "the certificate in the backup of the swarm expired {days} days ago, so no engine loads it"
         );
-        return Err(Finding::error(None, message, without));
+        return Err(CheckId::BackupExpiry.error(None, message, without));
     }
     let run = &hosts.run;
     let mut managers = hosts.facts().filter(|(id, _)| run.is_manager(*id));
     let found = managers.find(|(id, facts)| run.advertise_address(*id, facts) == address);
     let (id, facts) = found.ok_or_else(|| {
-        Finding::error(
+        CheckId::RestoreTarget.error(
             None,
             format!("the swarm was backed up on {address}, and no manager has this address"),
             format!("give one of the new managers this address; or, {without}"),
@@ -69,7 +72,7 @@ pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, F
     })?;
     let engine = facts.engine_version();
     match other_engine(backup, engine.or(facts.probed.newest_engine.as_deref())) {
-        Some((message, hint)) => Err(Finding::error(id, message, hint)),
+        Some((message, hint)) => Err(CheckId::RestoreTarget.error(id, message, hint)),
         None => Ok(id),
     }
 }

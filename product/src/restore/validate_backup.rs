@@ -7,6 +7,7 @@ use crate::archive::stored_backup::Part;
 use crate::backup::store::VerifiedBackup;
 use crate::catalogue::Catalogue;
 use crate::catalogue::advice::ALLOW_FOREIGN;
+use crate::check_id::CheckId;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::cluster_name;
@@ -46,7 +47,7 @@ pub(super) fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding>
     };
     let Some(version) = version else {
         let restore = repeated(hosts, backup, &["--mke-version", wanted], &[]);
-        return Some(Finding::error(
+        return Some(CheckId::OtherMkeRelease.error(
             None,
             "the MKE release of the backup is unknown, and only the same release can restore it",
             format!(
@@ -55,12 +56,11 @@ pub(super) fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding>
         ));
     };
     (version != wanted).then(|| {
-        Finding::error(
+        CheckId::OtherMkeRelease.error(
             None,
             format!("{subject} MKE {version}, and `spec.mke.version` is {wanted}"),
             format!("set `spec.mke.version` to {version}, then run the same command again"),
         )
-        .with_id("other-mke-release")
     })
 }
 
@@ -68,12 +68,12 @@ pub(super) fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding>
 pub(super) fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let (config, cluster) = (&hosts.run.config, &hosts.cluster);
     if let Some((message, hint)) = cluster_name::mismatch(hosts) {
-        return Some(Finding::error(None, message, hint));
+        return Some(CheckId::ClusterName.error(None, message, hint));
     }
     let Some(origin) = &backup.origin else {
         let message = "launchpad has not made this backup, and cannot tell which cluster it is of";
         let hint = "check that it is a backup of MKE, and of this cluster";
-        return Some(Finding::warning(None, message, hint));
+        return Some(CheckId::ForeignBackup.warning(None, message, hint));
     };
     let here = cluster.swarm_id.as_ref().and_then(Known::get);
     let is_empty = cluster.mke == Mke::Absent && cluster_name::recorded(cluster).is_empty();
@@ -92,7 +92,7 @@ pub(super) fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> 
     };
     if hosts.run.restore_options().allows_foreign {
         let hint = "its users and settings replace those of this cluster";
-        return Some(Finding::warning(None, message, hint));
+        return Some(CheckId::ForeignBackup.warning(None, message, hint));
     }
     let impossible = cluster.has_swarm().then_some("--swarm");
     let restore = repeated(hosts, backup, &[ALLOW_FOREIGN], impossible.as_slice());
@@ -100,13 +100,13 @@ pub(super) fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> 
         "check the name of the backup, and the addresses in `spec.hosts`. To restore it here anyway, run \
          `{restore}`"
     );
-    Some(Finding::error(None, message, hint))
+    Some(CheckId::ForeignBackup.error(None, message, hint))
 }
 
 /// Reports that the backup lacks a part only because its manifest is missing.
 pub(super) fn unlisted_part(backup: &VerifiedBackup, part: Part) -> Option<Finding> {
     backup.unlisted_parts.contains(&part).then(|| {
-        Finding::error(
+        CheckId::BackupContents.error(
             None,
             format!("the part {part} of the backup cannot be restored without the manifest"),
             format!("copy `{}.json` beside the backup", backup.file_name()),

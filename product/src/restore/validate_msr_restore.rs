@@ -5,6 +5,7 @@ use phase::{Check, Finding};
 
 use crate::archive::stored_backup::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part};
 use crate::backup::store::VerifiedBackup;
+use crate::check_id::CheckId;
 use crate::facts::NodeState;
 use crate::mke::restore_marker::RESTORING_MSR;
 use crate::msr;
@@ -55,7 +56,8 @@ fn left_out(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         true => "the restore of MSR has not finished, and this run does not finish it",
         false => "MSR is not restored, and the next `apply` installs an empty one",
     };
-    let warning = Finding::warning(None, message, "the backup includes MSR: pass `--msr`");
+    let warning =
+        CheckId::BackupContents.warning(None, message, "the backup includes MSR: pass `--msr`");
     msr::existing(hosts).is_none().then_some(warning)
 }
 
@@ -70,18 +72,14 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
             "`{}` shows the parts of each backup",
             run.config.command_line(Suggest::ListBackups)
         );
-        return Some(Finding::error(
-            None,
-            "the backup does not include MSR",
-            hint,
-        ));
+        return Some(CheckId::BackupContents.error(None, "the backup does not include MSR", hint));
     };
     let Some(wanted) = run.msr().map(|msr| msr.version.as_str()) else {
         let hint = "add the hosts of MSR to `spec.hosts`, or restore only MKE";
-        return Some(Finding::error(None, "no host has the role `msr`", hint));
+        return Some(CheckId::RestoreTarget.error(None, "no host has the role `msr`", hint));
     };
     if wanted != version {
-        return Some(Finding::error(
+        return Some(CheckId::MsrVersion.error(
             None,
             format!("the backup is of MSR {version}, and `spec.msr.version` is {wanted}"),
             format!("only the same release can restore it: set `spec.msr.version` to {version}"),
@@ -91,7 +89,7 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let hint = "set `spec.mke.adminPassword` to the password at the time of the backup";
     msr::login(run)
         .is_none()
-        .then(|| Finding::error(None, message, hint))
+        .then(|| CheckId::MkeLogin.error(None, message, hint))
 }
 
 /// Rejects an engine on which the installer of MSR would fail, after the removal of the replicas.
@@ -105,7 +103,7 @@ fn unfit_engine(hosts: &Hosts) -> Option<Finding> {
         match run.inputs.compatibility.fits_msr(msr, Some(&engine), mke) {
             MsrFit::NewEngine(_) | MsrFit::OldEngine(_) => {
                 let message = format!("MSR {msr} does not run on the engine {engine} of this host");
-                Some(Finding::error(id, message, OTHER_ENGINE_HINT))
+                Some(CheckId::MsrCompatibility.error(id, message, OTHER_ENGINE_HINT))
             }
             MsrFit::Yes | MsrFit::OldMke(_) => None,
         }
@@ -117,7 +115,7 @@ fn absent_hosts(hosts: &Hosts) -> Vec<Finding> {
     let all = hosts.run.msr_hosts().into_iter();
     let findings = all.filter(|id| hosts.facts_of(*id).is_none()).map(|id| {
         let name = hosts.run.name(id);
-        Finding::error(
+        CheckId::HostLost.error(
             None,
             format!("the replica of MSR on `{name}` cannot be removed: the host does not answer"),
             "start its host, or remove the host from `spec.hosts` if it is lost",
@@ -140,7 +138,7 @@ fn other_replica(hosts: &Hosts) -> Option<Finding> {
     });
     let unlisted = unlisted.map(|(_, node)| node.hostname.as_str());
     let name = listed.map(|id| run.name(id)).chain(unlisted).next()?;
-    Some(Finding::error(
+    Some(CheckId::MsrReplicas.error(
         None,
         format!("the replica of MSR on `{name}` cannot be removed by this run"),
         "list its host with `role: msr`, or remove the host from `spec.hosts` if it is lost. Do not run the \
@@ -154,7 +152,7 @@ fn other_host(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         .detail(Part::Msr, MSR_HOSTNAME)
         .zip(backup.detail(Part::Msr, MSR_REPLICA))?;
     original_host(hosts, backup).is_none().then(|| {
-        Finding::warning(
+        CheckId::MsrStorage.warning(
             None,
             format!("the backup has no images, and `{name}`, where it was made, is not a host of MSR"),
             format!("unless MSR uses shared storage, copy the volume `dtr-registry-{replica}` to the first host of MSR"),

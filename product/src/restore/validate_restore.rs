@@ -7,6 +7,7 @@ use phase::{Check, Finding};
 use crate::archive::stored_backup::Part;
 use crate::backup::store::VerifiedBackup;
 use crate::catalogue::lineage::RESTORED_FROM;
+use crate::check_id::CheckId;
 use crate::facts::Node;
 use crate::mke::restore_marker::RESTORING;
 use crate::restore::restore_mke::is_under_way;
@@ -90,9 +91,9 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
                 let hint = format!(
                     "{OTHER_ENGINE_HINT}. To try it anyway, add `--force-minimums` to `spec.mke.installFlags`"
                 );
-                Finding::error(id, message, hint)
+                CheckId::MkeEngineVersion.error(id, message, hint)
             }
-            false => Finding::warning(id, message, OTHER_ENGINE_HINT),
+            false => CheckId::MkeEngineVersion.warning(id, message, OTHER_ENGINE_HINT),
         })
     });
     unfit.min_by_key(|finding| finding.severity != Severity::Error)
@@ -110,7 +111,7 @@ fn working_mke(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     (!is_working && is_known).then(|| {
         let both = repeated(hosts, backup, &["--msr"], &["--only-msr"]);
         let hint = format!("repair MKE first. To restore both, run `{both}`");
-        Finding::error(None, "`--only-msr` needs a healthy MKE", hint)
+        CheckId::MkeHealth.error(None, "`--only-msr` needs a healthy MKE", hint)
     })
 }
 
@@ -129,7 +130,7 @@ fn absent_managers(hosts: &Hosts) -> Vec<Finding> {
             true => "set `spec.cluster.prune: true`",
             false => "remove it with `docker node demote` and `docker node rm`",
         };
-        Finding::error(
+        CheckId::OldNode.error(
             None,
             format!(
                 "the manager `{}` is down, and would return with the replaced MKE",
@@ -137,7 +138,6 @@ fn absent_managers(hosts: &Hosts) -> Vec<Finding> {
             ),
             format!("start its host and add it to `spec.hosts`. If it is lost, {remove}"),
         )
-        .with_id("old-node")
     };
     absent.map(finding).collect()
 }
@@ -150,7 +150,7 @@ fn unused_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     // A stopped engine may be in a swarm.
     (is_unused && !hosts.facts().any(|(_, facts)| facts.is_unresponsive())).then(|| {
         let message = "MKE is restored in a new swarm, without services, configs and secrets";
-        Finding::warning(None, message, "the backup includes them: pass `--swarm`")
+        CheckId::BackupContents.warning(None, message, "the backup includes them: pass `--swarm`")
     })
 }
 
@@ -167,7 +167,7 @@ fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         .any(|(_, facts)| facts.mke_health().is_healthy());
     Some(
         if is_other || is_in_use && !cluster.is_marked(RESTORED_FROM) {
-            Finding::error(
+            CheckId::RestoreTarget.error(
                 None,
                 "the hosts are in a swarm, and `--swarm` never replaces one",
                 format!(
@@ -176,7 +176,7 @@ fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
                 ),
             )
         } else {
-            Finding::warning(
+            CheckId::RestoreTarget.warning(
                 None,
                 "the hosts are already in the swarm of the backup, so only MKE is restored",
                 "to get back its earlier services, configs and secrets, restore on hosts without a cluster",
@@ -199,7 +199,7 @@ fn deferred_settings(hosts: &Hosts) -> Option<Finding> {
         "after the restore, run `{}`",
         run.config.command_line(Suggest::Plan)
     );
-    (!names.is_empty()).then(|| Finding::warning(None, message, hint))
+    (!names.is_empty()).then(|| CheckId::EngineSettings.warning(None, message, hint))
 }
 
 /// Reports engines that do not respond, and are not started. Their part of MKE could not be removed.
@@ -211,7 +211,7 @@ fn silent_engines(hosts: &Hosts) -> Vec<Finding> {
         .filter(|(id, facts)| facts.is_hanging() || facts.is_unresponsive() && may_have_swarm(*id));
     let findings = stopped.map(|(id, facts)| {
         let hint = format!("run `{}` on the host", facts.engine_command("restart"));
-        Finding::error(id, "the engine does not answer", hint)
+        CheckId::EngineDown.error(id, "the engine does not answer", hint)
     });
     findings.collect()
 }
@@ -224,7 +224,7 @@ pub(super) fn running_installer(hosts: &Hosts, tool: &Tool) -> Option<Finding> {
         let operation = found.label(LABEL_OPERATION);
         (found.running && operation != "uninstall-ucp").then_some((id, operation))
     })?;
-    Some(Finding::error(
+    Some(CheckId::RunningInstaller.error(
         id,
         format!("{tool} is still running: {operation}"),
         format!("wait until it has ended (`docker logs -f {name}` on this host), then run again"),

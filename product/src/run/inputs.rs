@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::archive::offline_bundle::OfflineBundle;
 use crate::archive::stored_backup::StoredBackup;
+use crate::check_id::CheckId;
 use crate::run::{Job, Run};
 
 /// The options from the command line and the environment.
@@ -23,8 +24,10 @@ pub struct RunInputs {
     pub drain_timeout: Option<Duration>,
     /// `--force-drain`: continue after the drain timeout, even if workloads are still running.
     pub forces_drain: bool,
-    /// Whether to report newer engine versions even if no upgrade is requested.
-    pub reports_newer_engines: bool,
+    /// `--skip-check`. `None` if the command does not have that flag.
+    pub skipped_checks: Option<BTreeSet<CheckId>>,
+    /// Whether the run only plans. It then leaves no trace, and also reports newer engines.
+    pub is_dry_run: bool,
     /// `--only`: the hosts that may be changed. `None` means all hosts.
     pub only: Option<BTreeSet<HostId>>,
     /// The hosts that the run is complete without, if they cannot be reached.
@@ -49,7 +52,8 @@ impl Default for RunInputs {
             max_unavailable: None,
             drain_timeout: None,
             forces_drain: false,
-            reports_newer_engines: false,
+            skipped_checks: None,
+            is_dry_run: false,
             only: None,
             optional: BTreeSet::new(),
             debug: false,

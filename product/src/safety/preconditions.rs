@@ -8,6 +8,7 @@ use config::Role;
 use phase::phases::Severity;
 use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep};
 
+use crate::check_id::CheckId;
 use crate::engine::inspect_engine_storage::InspectEngineStorage;
 use crate::engine::next_start;
 use crate::facts::{Facts, MsrProblem};
@@ -224,7 +225,7 @@ fn unsound(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec<
 fn autolock(start: &Hosts, stopped: &BTreeSet<HostId>) -> Option<Finding> {
     start.facts().find(|(_, facts)| facts.swarm.has_autolock)?;
     let mut stopped = stopped.iter().copied();
-    Some(Finding::error(
+    Some(CheckId::Autolock.error(
         stopped.find(|id| may_run_manager(start, &start[*id].facts))?,
         "refusing to restart the engine: the swarm has autolock enabled, so the manager would stay locked",
         "run `docker swarm update --autolock=false` on a manager, run again, then enable autolock again, \
@@ -263,7 +264,7 @@ fn unproved(start: &Hosts, plan: &PlanReport) -> Option<Finding> {
 }
 
 fn bug(host: Option<HostId>, message: &str) -> Finding {
-    Finding::error(
+    CheckId::InternalError.error(
         host,
         message,
         "this is a bug in launchpad; please report it",

@@ -7,6 +7,7 @@ use super::DAY_SECONDS;
 use super::problem::{Problems, run_hint};
 use crate::archive::stored_backup::{Part, StoredBackup};
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::run::Hosts;
 
 const MAX_AGE_DAYS: i64 = 7;
@@ -27,11 +28,19 @@ pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Opt
         problems.extend(catalogue.earlier_backups());
         let newest = catalogue.current().next();
         if let Some(message) = newest.and_then(flaw).or_else(|| age(&catalogue, last, now)) {
-            problems.warning(None, &message, &run_hint(&hosts.run, Suggest::Backup));
+            problems.push(CheckId::BackupAge.warning(
+                None,
+                &message,
+                run_hint(&hosts.run, Suggest::Backup),
+            ));
         }
         let swarm = catalogue.usable().find(|backup| backup.has(Part::Swarm));
         if let Some(message) = swarm.and_then(|backup| expiry(backup, now)) {
-            problems.warning(None, &message, &run_hint(&hosts.run, Suggest::BackUpSwarm));
+            problems.push(CheckId::BackupExpiry.warning(
+                None,
+                &message,
+                run_hint(&hosts.run, Suggest::BackUpSwarm),
+            ));
         }
     }
     last.map(|backup| Backup {

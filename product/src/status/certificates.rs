@@ -11,6 +11,7 @@ use rustls::pki_types::pem::PemObject as _;
 use super::problem::{Problems, exec_hint, run_hint};
 use super::survey::Served;
 use super::{DAY_SECONDS, Survey};
+use crate::check_id::CheckId;
 use crate::facts::{Certificate, Facts, Health};
 use crate::mke::certificates::configured;
 use crate::run::Run;
@@ -88,15 +89,23 @@ pub(super) fn check(
                         Kind::Mke | Kind::Msr => "run again if the server is starting; otherwise, check that sshd allows TCP forwarding".to_owned(),
                         Kind::SwarmNode | Kind::SwarmAuthority => exec_hint(run, id, "docker info"),
                     };
-                    problems.error(id, &message, &hint);
+                    problems.push(CheckId::Certificate.error(id, &message, &hint));
                     continue;
                 }
             };
             let left = certificate.expires().saturating_sub(time);
             if let Some(problem) = certificate.date_problem(time) {
-                problems.error(id, &format!("{name} {problem}"), &kind.hint(run, id));
+                problems.push(CheckId::Certificate.error(
+                    id,
+                    format!("{name} {problem}"),
+                    kind.hint(run, id),
+                ));
             } else if let Some(warning) = kind.warning(&certificate, left) {
-                problems.warning(id, &format!("{name} {warning}"), &kind.hint(run, id));
+                problems.push(CheckId::Certificate.warning(
+                    id,
+                    format!("{name} {warning}"),
+                    kind.hint(run, id),
+                ));
             }
             let expires = i64::try_from(certificate.expires().as_secs()).unwrap_or(i64::MAX);
             let days = expires.saturating_sub(now).div_euclid(DAY_SECONDS);
@@ -120,7 +129,7 @@ fn not_configured(survey: &Survey, problems: &mut Problems<'_>) {
                 run_hint(run, Suggest::Plan)
             );
             let message = "MKE serves another certificate than the configuration has";
-            problems.warning(*id, message, &hint);
+            problems.push(CheckId::Certificate.warning(*id, message, &hint));
         }
     }
 }

@@ -5,6 +5,7 @@ use phase::Finding;
 
 use crate::archive::stored_backup::{Part, SWARM_ADDRESS};
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::facts::{Facts, Health};
 use crate::mke::restore_marker::{self, RECOVERING};
 use crate::run::Hosts;
@@ -38,7 +39,7 @@ fn lost_managers(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
     let way_back = catalogue.way_back();
     if answering().count() == managers.len() {
         let plan = hosts.run.config.command_line(Suggest::Plan);
-        return Some(Finding::error(
+        return Some(CheckId::NoSwarm.error(
             None,
             "no manager has the state of the swarm",
             format!("to get the cluster back, {way_back}. Only for an empty one, see `{plan}`"),
@@ -52,7 +53,7 @@ fn lost_managers(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
         "start the managers. Only if all are lost for good, replace them in `spec.hosts`{}, and {way_back}",
         address.unwrap_or_default()
     );
-    Some(Finding::error(None, "no manager of the swarm answers", hint).with_id("managers-lost"))
+    Some(CheckId::ManagersLost.error(None, "no manager of the swarm answers", hint))
 }
 
 /// Reports an upgrade whose installer has ended without success.
@@ -68,7 +69,7 @@ fn failed_upgrade(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
     let undo = catalogue.before_upgrade();
     let undo = undo.map(|restore| format!(". If that fails, go back with `{restore}`"));
     let hint = format!("run `{apply}` to finish it{}", undo.unwrap_or_default());
-    Some(Finding::warning(id, "an upgrade of MKE has failed", hint).with_id("failed-upgrade"))
+    Some(CheckId::FailedUpgrade.warning(id, "an upgrade of MKE has failed", hint))
 }
 
 /// Reports an MKE that serves on no manager, although all of them run.
@@ -90,7 +91,7 @@ fn broken_mke(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
         "MKE may be starting: check again in a few minutes. If it stays down, {}",
         restore_marker::finish_recovery(hosts).unwrap_or_else(|| catalogue.way_back())
     );
-    Some(Finding::error(None, cause, hint))
+    Some(CheckId::MkeHealth.error(None, cause, hint))
 }
 
 /// Reports a registry that has a backup, but no replica.
@@ -99,7 +100,7 @@ fn lost_msr(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
     hosts.cluster.mke_version()?;
     if catalogue.has_lost_msr() {
         let hint = format!("run `{restore}`; `apply` would install an empty registry");
-        return Some(Finding::error(None, "MSR has no replica", hint));
+        return Some(CheckId::MsrLost.error(None, "MSR has no replica", hint));
     }
     let is_gone = |id| {
         let facts = hosts.facts_of(id);
@@ -110,6 +111,6 @@ fn lost_msr(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
             "start the hosts of MSR. Only if all are lost for good, replace them in `spec.hosts`, and run \
              `{restore}`"
         );
-        Finding::error(None, "no replica of MSR answers", hint).with_id("replicas-lost")
+        CheckId::ReplicasLost.error(None, "no replica of MSR answers", hint)
     })
 }

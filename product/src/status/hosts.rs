@@ -8,6 +8,7 @@ use rig::access::Place;
 
 use super::Survey;
 use super::problem::{Problems, TOO_LATE, exec_hint, run_hint};
+use crate::check_id::CheckId;
 use crate::engine::next_start;
 use crate::facts::{EngineState, Facts};
 use crate::host::checks::{file_systems, min_disk, privilege};
@@ -82,18 +83,18 @@ fn engine(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
             },
         ),
     };
-    problems.error(id, &message, &hint);
+    problems.push(CheckId::EngineDown.error(id, &message, &hint));
 }
 
 /// The engine enables forwarding when it starts, but hardening profiles disable it again.
 fn forwarding(id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     if facts.network.has_forwarding_off && facts.engine_runs() {
-        problems.warning(
+        problems.push(CheckId::IpForwarding.warning(
             id,
             "IP forwarding is off, so containers may be unable to reach other hosts",
             "run `sudo sysctl -w net.ipv4.ip_forward=1` on the host, and correct the setting in `/etc/sysctl.conf` \
              or `/etc/sysctl.d`",
-        );
+        ));
     }
 }
 
@@ -102,7 +103,7 @@ fn restart(survey: &Survey, id: HostId, facts: &Facts, problems: &mut Problems<'
     let settings = facts.files.texts.daemon_json.as_deref();
     let hazard = next_start::hazard(&survey.hosts, facts, settings).filter(|_| facts.engine_runs());
     for hazard in hazard.into_iter().chain(next_start::boot_hazard(facts)) {
-        problems.warning(id, &hazard.reason, &hazard.hint);
+        problems.push(CheckId::EngineRestart.warning(id, &hazard.reason, &hazard.hint));
     }
 }
 
@@ -114,7 +115,7 @@ fn disks(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     };
     problems.extend(file_systems(id, places));
     if places.first().is_none_or(|data| data.free_kib.is_none()) {
-        problems.error(id, "the free disk space cannot be read", &hint());
+        problems.push(CheckId::DiskSpace.error(id, "the free disk space cannot be read", hint()));
     }
     let needed_kib = min_disk(run.role(id)).max(MIN_FREE_BYTES) / 1024;
     let is_low = |(index, place): &(usize, &Place)| {
@@ -125,6 +126,6 @@ fn disks(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     let low = places.iter().enumerate().filter(is_low);
     let mounts: BTreeSet<&str> = low.map(|(_, place)| place.file_system()).collect();
     for mount in mounts {
-        problems.warning(id, &format!("`{mount}` is nearly full"), &hint());
+        problems.push(CheckId::DiskSpace.warning(id, format!("`{mount}` is nearly full"), hint()));
     }
 }

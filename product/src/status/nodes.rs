@@ -7,7 +7,8 @@ use phase::HostId;
 use serde::Serialize;
 
 use super::Survey;
-use super::problem::{Level, Problems, TOO_LATE, exec_hint, run_hint};
+use super::problem::{Problems, TOO_LATE, exec_hint, run_hint};
+use crate::check_id::CheckId;
 use crate::facts::{Availability, Facts, Node, NodeState, Reachability, SwarmState};
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
@@ -30,7 +31,11 @@ pub(super) fn check_swarm(hosts: &Hosts, problems: &mut Problems<'_>) {
     problems.extend(majority::findings(hosts));
     problems.extend(checks::clones(hosts));
     if let Some((message, _)) = cluster_name::mismatch(hosts) {
-        problems.error(None, &message, "check `metadata.name` and `spec.hosts`");
+        problems.push(CheckId::ClusterName.error(
+            None,
+            &message,
+            "check `metadata.name` and `spec.hosts`",
+        ));
     }
     let managers = hosts
         .cluster
@@ -38,11 +43,11 @@ pub(super) fn check_swarm(hosts: &Hosts, problems: &mut Problems<'_>) {
         .values()
         .filter(|node| node.is_manager());
     if managers.count() > 1 && hosts.facts().any(|(_, facts)| facts.swarm.has_autolock) {
-        problems.warning(
+        problems.push(CheckId::Autolock.warning(
             None,
             "the swarm has autolock enabled, so it cannot be recovered if it loses most of its managers",
             "keep the unlock key and a recent backup, or run `docker swarm update --autolock=false` on a manager",
-        );
+        ));
     }
 }
 
@@ -58,11 +63,11 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
     }
     if nodes.is_empty() {
         if problems.is_healthy() {
-            problems.error(
+            problems.push(CheckId::NoLeader.error(
                 None,
                 "no manager lists the nodes",
-                &run_hint(run, Suggest::Plan),
-            );
+                run_hint(run, Suggest::Plan),
+            ));
         }
         return None;
     }
@@ -89,7 +94,10 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
         if owner.is_none() && is_complete {
             let hint = "add its host to `spec.hosts`, or set `spec.cluster.prune` to remove it";
             let message = format!("the node is not in the configuration (node id {id})");
-            problems.add(Level::Warning, Some(name), &message, hint);
+            problems.add(
+                Some(name),
+                CheckId::UnlistedNode.warning(None, &message, hint),
+            );
         }
     }
     Some(Nodes {
@@ -110,7 +118,10 @@ fn not_ready_in_mke(
         Some(id) => exec_hint(&hosts.run, id, "docker ps -a -f name=ucp-"),
         None => "see the node in the web interface of MKE".to_owned(),
     };
-    problems.add(Level::Error, Some(name), &in_mke.report, &hint);
+    problems.add(
+        Some(name),
+        CheckId::MkeNodeReady.error(None, &in_mke.report, &hint),
+    );
 }
 
 fn is_ready(node: &Node) -> bool {
@@ -170,7 +181,7 @@ fn membership(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<
         (SwarmState::Active, None) => return,
         (state, None) => (format!("the swarm state of the host is `{state}`"), info()),
     };
-    problems.error(id, &message, &hint);
+    problems.push(CheckId::NodeState.error(id, &message, &hint));
 }
 
 /// Reports what the managers say about a node.
@@ -180,7 +191,10 @@ fn state(hosts: &Hosts, name: &str, node: &Node, problems: &mut Problems<'_>) {
         problems.lost(name, "the node is down", "start its host and engine");
     } else if !is_ready(node) {
         let hint = "check again in a minute: nodes report late after an election";
-        problems.add(Level::Error, Some(name), "the node is not ready", hint);
+        problems.add(
+            Some(name),
+            CheckId::NodeState.error(None, "the node is not ready", hint),
+        );
     }
     if node.availability == Availability::Active {
         return;
@@ -197,5 +211,8 @@ fn state(hosts: &Hosts, name: &str, node: &Node, problems: &mut Problems<'_>) {
         };
         (message, format!("to use it, run `{update}` on a manager"))
     };
-    problems.add(Level::Warning, Some(name), message, &hint);
+    problems.add(
+        Some(name),
+        CheckId::NodeInactive.warning(None, message, &hint),
+    );
 }

@@ -5,6 +5,7 @@ use phase::phases::Severity;
 use phase::{Finding, HostId};
 use serde::Serialize;
 
+use crate::check_id::CheckId;
 use crate::run::Run;
 
 /// The part of a message that names the time limit as the cause.
@@ -21,8 +22,8 @@ pub enum Level {
 #[derive(Debug, Serialize)]
 pub struct Problem {
     pub level: Level,
-    /// A stable name for programs, if the hint needs a person or follows from a warning.
-    pub id: Option<&'static str>,
+    /// The id of the check.
+    pub id: &'static str,
     /// The hosts or nodes that have the problem. Empty for a problem of the cluster.
     pub hosts: Vec<String>,
     pub message: String,
@@ -41,53 +42,39 @@ impl<'r> Problems<'r> {
         Self { run, all }
     }
 
-    pub(super) fn error(&mut self, host: impl Into<Option<HostId>>, message: &str, hint: &str) {
-        self.extend([Finding::error(host, message, hint)]);
-    }
-
-    pub(super) fn warning(&mut self, host: impl Into<Option<HostId>>, message: &str, hint: &str) {
-        self.extend([Finding::warning(host, message, hint)]);
+    pub(super) fn push(&mut self, finding: Finding) {
+        let name = finding.host.map(|id| self.run.name(id));
+        self.add(name, finding);
     }
 
     pub(super) fn extend(&mut self, findings: impl IntoIterator<Item = Finding>) {
-        let run = self.run;
         for finding in findings {
-            let level = match finding.severity {
-                Severity::Error => Level::Error,
-                Severity::Warning => Level::Warning,
-            };
-            let name = finding.host.map(|id| run.name(id));
-            let hint = finding.hint.unwrap_or_default();
-            self.add(level, name, &finding.message, &hint).id = finding.id;
+            self.push(finding);
         }
     }
 
     /// Adds a problem of the cluster, or of the host or node with this name.
-    pub(super) fn add(
-        &mut self,
-        level: Level,
-        name: Option<&str>,
-        message: &str,
-        hint: &str,
-    ) -> &mut Problem {
-        let is_equal = |one: &Problem| one.level == level && one.message == message;
+    pub(super) fn add(&mut self, name: Option<&str>, finding: Finding) {
+        let level = match finding.severity {
+            Severity::Error => Level::Error,
+            Severity::Warning => Level::Warning,
+        };
+        let mut hint = finding.hint.unwrap_or_default();
+        if finding.message.contains(TOO_LATE) {
+            hint = format!("if the host is only slow, raise `--timeout`. Otherwise, {hint}");
+        }
+        let is_equal = |one: &Problem| one.level == level && one.message == finding.message;
         let index = self.all.iter().position(is_equal).unwrap_or_else(|| {
             self.all.push(Problem {
                 level,
-                id: None,
+                id: finding.id,
                 hosts: Vec::new(),
-                message: message.to_owned(),
-                hint: match message.contains(TOO_LATE) {
-                    true => {
-                        format!("if the host is only slow, raise `--timeout`. Otherwise, {hint}")
-                    }
-                    false => hint.to_owned(),
-                },
+                message: finding.message,
+                hint,
             });
             self.all.len() - 1
         });
         self.all[index].hosts.extend(name.map(str::to_owned));
-        &mut self.all[index]
     }
 
     /// Adds the error of a member that is down. `first` is what to try before it is replaced.
@@ -96,7 +83,7 @@ impl<'r> Problems<'r> {
             "{first}. If the host is lost for good, replace it in `spec.hosts`, set `spec.cluster.prune: true`, and {}",
             run_hint(self.run, Suggest::Apply)
         );
-        self.add(Level::Error, Some(name), message, &hint).id = Some("host-lost");
+        self.add(Some(name), CheckId::HostLost.error(None, message, hint));
     }
 
     /// Returns whether there is no error so far.

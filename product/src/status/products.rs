@@ -7,7 +7,8 @@ use phase::HostId;
 
 use super::Survey;
 use super::login::Login;
-use super::problem::{Level, Problems, exec_hint, run_hint};
+use super::problem::{Problems, exec_hint, run_hint};
+use crate::check_id::CheckId;
 use crate::facts::{Availability, Facts, Health, MsrProblem};
 use crate::mke::api::login::Credentials;
 use crate::mke::{self, restore_marker};
@@ -29,25 +30,33 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
             }
             other_managers(hosts, problems);
         }
-        Mke::Partial => problems.error(None, "MKE is partly installed, and does not run", &plan),
+        Mke::Partial => problems.push(CheckId::MkeState.error(
+            None,
+            "MKE is partly installed, and does not run",
+            &plan,
+        )),
         // The managers that did not answer may have it.
         Mke::Absent if run.managers().iter().all(|id| hosts.get(*id).is_some()) => {
             match mke::checks::removal(hosts) {
                 Some((message, hint)) if hosts.cluster.has_swarm() => {
-                    problems.error(None, message, &hint)
+                    problems.push(CheckId::MkeState.error(None, message, &hint))
                 }
-                _ => problems.error(None, "MKE is not installed", &plan),
+                _ => problems.push(CheckId::MkeState.error(None, "MKE is not installed", &plan)),
             }
         }
         Mke::Absent | Mke::Unknown if problems.is_healthy() => {
-            problems.error(None, "the state of MKE is unknown", &plan);
+            problems.push(CheckId::MkeState.error(None, "the state of MKE is unknown", &plan));
         }
         Mke::Absent | Mke::Unknown => {}
     }
     for (id, facts) in hosts.facts().filter(|(_, facts)| facts.engine_runs()) {
         for (name, _) in facts.installers.iter().filter(|(_, one)| one.running) {
             let hint = exec_hint(run, id, &format!("docker logs {name}"));
-            problems.warning(id, &format!("the installer `{name}` is running"), &hint);
+            problems.push(CheckId::RunningInstaller.warning(
+                id,
+                format!("the installer `{name}` is running"),
+                &hint,
+            ));
         }
         if run.role(id) == Role::Msr || facts.has_replica() {
             replica(hosts, id, facts, problems);
@@ -72,16 +81,16 @@ pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
         Some(Ok(Login::Accepted(Err(reason)))) => {
             let message = format!("the state of the nodes in MKE is unknown: {reason}");
             let hint = exec_hint(run, manager, "docker logs ucp-controller");
-            problems.error(None, &message, &hint);
+            problems.push(CheckId::MkeNodeReady.error(None, &message, &hint));
         }
         Some(Ok(Login::Rejected(error))) => {
             let hint = error.hint().unwrap_or_default();
-            problems.error(None, &error.to_string(), &hint);
+            problems.push(CheckId::MkeLogin.error(None, error.to_string(), &hint));
         }
         Some(Err(failure)) => {
             let cause = failure.causes.last().unwrap_or(&failure.message);
             let message = format!("{NOT_ASKED}: {cause}");
-            problems.warning(None, &message, &run_hint(run, Suggest::Plan));
+            problems.push(CheckId::MkeLogin.warning(None, &message, run_hint(run, Suggest::Plan)));
         }
         // `replica` has reported this.
         None if hosts
@@ -94,7 +103,7 @@ pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
                     "pull the image of the MKE installer on a manager: it prints the CA of MKE"
                 }
             };
-            problems.warning(None, NOT_ASKED, hint);
+            problems.push(CheckId::MkeLogin.warning(None, NOT_ASKED, hint));
         }
     }
 }
@@ -113,41 +122,49 @@ fn mke_on_host(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems
         _ if facts.mke.proxy_version.is_none() && node.availability == Availability::Active => {
             if facts.mke.recently_started.is_some() {
                 let hint = containers(&hosts.run, id, "ucp-");
-                return problems.warning(id, "MKE is starting on the node", &hint);
+                return problems.push(CheckId::MkeHealth.warning(
+                    id,
+                    "MKE is starting on the node",
+                    &hint,
+                ));
             }
             "MKE does not run on the node".to_owned()
         }
         _ => return,
     };
-    problems.error(id, &message, &containers(&hosts.run, id, "ucp-"));
+    problems.push(CheckId::MkeHealth.error(id, &message, containers(&hosts.run, id, "ucp-")));
 }
 
 fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     let run = &hosts.run;
     let Some(own) = facts.replica_id() else {
-        return problems.error(
+        return problems.push(CheckId::MsrHealth.error(
             id,
             "the host has no MSR replica",
-            &run_hint(run, Suggest::Plan),
-        );
+            run_hint(run, Suggest::Plan),
+        ));
     };
     let members = msr::members(hosts);
     let message = match &facts.msr_problem {
         Some(MsrProblem::Login) => {
             let hint = "check `spec.mke.adminUsername` and `spec.mke.adminPassword`";
-            return problems.error(id, "MSR refuses the login of MKE's administrator", hint);
+            return problems.push(CheckId::MkeLogin.error(
+                id,
+                "MSR refuses the login of MKE's administrator",
+                hint,
+            ));
         }
         Some(problem) => format!("the MSR replica does not serve: {problem}"),
         None if !facts.msr_health().is_healthy() => "the MSR replica does not serve".to_owned(),
         None if members.is_empty() => {
             let message = "the MSR replica was only pinged, and not asked about the others";
             let hint = "set `spec.mke.adminPassword`, and `role: msr` for the host";
-            return problems.warning(id, message, hint);
+            return problems.push(CheckId::MkeLogin.warning(id, message, hint));
         }
         None if members.get(own.as_str()) == Some(&true) => return,
         None => "MSR does not list the replica as healthy".to_owned(),
     };
-    problems.error(id, &message, &containers(run, id, "dtr-"));
+    problems.push(CheckId::MsrHealth.error(id, &message, containers(run, id, "dtr-")));
 }
 
 /// Reports MKE on the running managers that the configuration omits.
@@ -165,7 +182,10 @@ fn other_managers(hosts: &Hosts, problems: &mut Problems<'_>) {
             }
         };
         let hint = "add the host to `spec.hosts`, and see `docker ps -a -f name=ucp-` on it";
-        problems.add(Level::Error, Some(&node.hostname), message, hint);
+        problems.add(
+            Some(&node.hostname),
+            CheckId::MkeHealth.error(None, message, hint),
+        );
     }
 }
 

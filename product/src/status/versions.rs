@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use config::{Suggest, Version};
 
 use super::problem::{Problems, run_hint};
+use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::Hosts;
 
@@ -46,12 +47,12 @@ pub(super) fn check(
         };
         for (id, version) in found.filter(|(_, version)| *version != newest) {
             let message = format!("{name} is {version}, and {newest} on other hosts");
-            problems.warning(id, &message, &hint);
+            problems.push(CheckId::VersionSkew.warning(id, &message, &hint));
         }
         let running = Version::parse(newest).ok();
         if let Some(wanted) = wanted.filter(|wanted| running.as_ref() != Some(wanted)) {
             let message = format!("{name} is {newest}, and {wanted} in the configuration");
-            problems.warning(None, &message, &hint);
+            problems.push(CheckId::VersionSkew.warning(None, &message, &hint));
         }
         all.insert(key, versions.into_iter().map(str::to_owned).collect());
     }
@@ -67,7 +68,7 @@ fn beyond_channel(hosts: &Hosts, problems: &mut Problems<'_>) {
         if mcr.compare(version) == Some(Ordering::Greater) {
             let message = format!("MCR {version} is newer than the channel `{}`", mcr.channel);
             let hint = "set `spec.mcr.channel` to the channel that it came from; until then, `apply` refuses to run";
-            problems.warning(id, &message, hint);
+            problems.push(CheckId::EngineDowngrade.warning(id, &message, hint));
         }
     }
 }

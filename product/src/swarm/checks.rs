@@ -7,6 +7,7 @@ use config::{Role, Suggest};
 use phase::{Finding, HostId};
 
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::facts::{Facts, SwarmState};
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
@@ -39,7 +40,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
             .iter()
             .filter_map(|id| Some(format!("{} in {}", run.name(*id), swarm_of(id)?)))
             .collect();
-        found.push(Finding::error(
+        found.push(CheckId::OtherSwarm.error(
             None,
             format!(
                 "the managers belong to {} different swarms: {}",
@@ -90,10 +91,10 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
         };
         if cluster.has_swarm() {
             let message = format!("the host is node {node} of another swarm than the managers");
-            found.push(Finding::error(id, message, hint));
+            found.push(CheckId::OtherSwarm.error(id, message, hint));
         } else {
             let message = format!("the host is node {node} of a swarm that no manager belongs to");
-            found.push(Finding::error(id, message, hint));
+            found.push(CheckId::OtherSwarm.error(id, message, hint));
         }
     }
     found.extend(orphaned_workers(hosts, &orphans));
@@ -109,7 +110,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
             Role::Worker | Role::Msr => "worker",
         };
         if facts.swarm.is_member() && !facts.is_rejoining() && is != should {
-            found.push(Finding::error(
+            found.push(CheckId::NodeRole.error(
                 id,
                 format!("the node is a {is} of the swarm, and a {should} in the configuration"),
                 "change `role`, or promote or demote the node with `docker node`",
@@ -154,7 +155,7 @@ fn orphaned_workers(hosts: &Hosts, orphans: &[HostId]) -> Option<Finding> {
     };
     let hint =
         format!("if one of those still runs, list it. Only if all are lost for good, {remedy}");
-    Some(Finding::error(None, message, hint))
+    Some(CheckId::NoSwarm.error(None, message, hint))
 }
 
 /// Reports hosts that share a node id. A drain or removal of one would hit the other.
@@ -181,7 +182,7 @@ pub(crate) fn clones(hosts: &Hosts) -> Vec<Finding> {
         found.extend(
             sharing
                 .values()
-                .map(|id| Finding::error(*id, &message, hint)),
+                .map(|id| CheckId::ClonedNode.error(*id, &message, hint)),
         );
     }
     found
@@ -210,7 +211,7 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
                 ),
                 _ => return unloaded_state(id, facts),
             };
-            Some(Finding::error(id, message, hint))
+            Some(CheckId::NodeState.error(id, message, hint))
         })
         .collect()
 }
@@ -218,7 +219,7 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
 /// Reports a host that has the state of a manager, although its engine reports no swarm.
 pub(crate) fn unloaded_state(id: HostId, facts: &Facts) -> Option<Finding> {
     facts.swarm.has_unloaded_state.then(|| {
-        Finding::error(
+        CheckId::NodeState.error(
             id,
             "the host has the state of a swarm manager, but its engine has not loaded it",
             format!(
@@ -260,7 +261,7 @@ pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
         return None;
     }
     if let Some((message, hint)) = majority::loss(hosts) {
-        return Some(Finding::error(None, message, hint));
+        return Some(CheckId::NoLeader.error(None, message, hint));
     }
     let swarm = Leaderless::of(hosts);
     let all = swarm.map_or(managers.len(), |swarm| swarm.managers.len());
@@ -275,7 +276,7 @@ pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
     };
     let verb = if answering == 1 { "answers" } else { "answer" };
     let message = format!("the swarm has no leader: {answering} of {all} managers {verb}");
-    Some(Finding::error(None, message, hint))
+    Some(CheckId::NoLeader.error(None, message, hint))
 }
 
 /// Reports a pod network that overlaps with the swarm's address pools, which are fixed at creation.
@@ -286,7 +287,7 @@ pub(crate) fn pod_network(hosts: &Hosts) -> Option<Finding> {
             return None;
         }
         let (pods, pool) = config.overlapping_networks(None)?;
-        return Some(Finding::error(
+        return Some(CheckId::PodNetwork.error(
             None,
             format!(
                 "`--pod-cidr={pods}` overlaps with the address pool `{pool}` that the swarm would get"
@@ -297,7 +298,7 @@ pub(crate) fn pod_network(hosts: &Hosts) -> Option<Finding> {
     let mut pools = hosts.facts().map(|(_, facts)| &facts.swarm.address_pools);
     let live = pools.find(|pools| !pools.is_empty())?;
     let (pods, pool) = config.overlapping_networks(Some(live))?;
-    Some(Finding::warning(
+    Some(CheckId::PodNetwork.warning(
         None,
         format!("`--pod-cidr={pods}` overlaps with the address pool `{pool}` of the swarm"),
         if cluster.mke == Mke::Absent {
@@ -320,7 +321,7 @@ pub(crate) fn changed_addresses(hosts: &Hosts) -> Vec<Finding> {
         };
         let wanted: IpAddr = hosts.run.advertise_address(id, facts).parse().ok()?;
         let joined = facts.swarm.address.filter(|joined| *joined != wanted)?;
-        Some(Finding::warning(
+        Some(CheckId::NodeAddress.warning(
             id,
             format!(
                 "`{key}` selects the address {wanted}, but the node has joined the swarm with {joined}, and \

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use config::Suggest;
 use phase::Finding;
 
+use crate::check_id::CheckId;
 use crate::run::{Cluster, Hosts};
 
 pub(crate) const LABEL: &str = "com.mirantis.launchpad.cluster";
@@ -47,5 +48,5 @@ pub(crate) fn mismatch(hosts: &Hosts) -> Option<(String, String)> {
 /// Warns about a name mismatch, unless the run renames the cluster.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let (message, hint) = mismatch(hosts).filter(|_| !hosts.run.apply_options().renames)?;
-    Some(Finding::warning(None, message, hint))
+    Some(CheckId::ClusterName.warning(None, message, hint))
 }

@@ -12,6 +12,7 @@ use rig::hash::sha256;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::json;
 
+use crate::check_id::CheckId;
 use crate::run::{Hosts, Run};
 
 /// The label value with which an administrator confirms that the cluster has the configured value.
@@ -206,7 +207,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             procedure,
             ..
         } = setting;
-        Some(Finding::warning(
+        Some(CheckId::InstallSettings.warning(
             None,
             format!(
                 "{keys} has changed, but only an install reads it: this run does not apply the change"

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use config::Suggest;
 use phase::{Finding, HostId};
 
+use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::Hosts;
 use crate::run::cluster::removed_managers;
@@ -144,7 +145,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let names: Vec<&str> = former.iter().map(|id| hosts.run.name(*id)).collect();
     let recover = Suggest::Recover { lost: &names };
     let finding = |id| {
-        Finding::error(
+        CheckId::FormerManager.error(
             id,
             "the host has the old state of a manager that was removed when the swarm was recovered",
             format!(
@@ -169,7 +170,7 @@ pub(crate) fn stale_copy(hosts: &Hosts) -> Option<Finding> {
         is_worker && !swarm.managers.is_empty() && !swarm.managers.keys().any(is_running)
     })?;
     let known: Vec<&str> = facts.swarm.managers.values().map(String::as_str).collect();
-    Some(Finding::error(
+    Some(CheckId::FormerManager.error(
         id,
         format!(
             "the worker knows only managers that are down ({}): the others may run a stale copy of the swarm",

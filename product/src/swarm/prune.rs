@@ -4,6 +4,7 @@ use config::Role;
 use phase::phases::Severity;
 use phase::{Finding, Hazard, HostId};
 
+use crate::check_id::CheckId;
 use crate::facts::Node;
 use crate::run::Hosts;
 use crate::swarm::unlisted_nodes::{about, orphans};
@@ -75,7 +76,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             Some(host) if !is_removed || !hosts.run.prunes() => Some(old_node(hosts, host, node)),
             None if !is_removed => Some(kept_node(hosts, node)),
             _ => (has_no_replica && node.labels.contains_key(LABEL_MSR)).then(|| {
-                Finding::error(
+                CheckId::MsrReplicas.error(
                     None,
                     format!("{}, and has a replica of MSR", about(node)),
                     "add the host to the configuration with the role `msr`, or remove MSR first, as docs/guides/msr.md says",
@@ -132,8 +133,8 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
     let gets_replica = hosts.run.role(host) == Role::Msr && !facts.has_replica();
     let is_blocking = joins_as_manager || (gets_replica && facts.system.hostname == node.hostname);
     match is_blocking && hosts.run.may_change(host) {
-        true => Finding::error(host, message, hint).with_id("old-node"),
-        false => Finding::warning(host, message, hint),
+        true => CheckId::OldNode.error(host, message, hint),
+        false => CheckId::OldNode.warning(host, message, hint),
     }
 }
 
@@ -153,5 +154,5 @@ fn kept_node(hosts: &Hosts, node: &Node) -> Finding {
              it leave the swarm, and remove it with `docker node rm`"
         }
     };
-    Finding::warning(None, format!("{}: {fate}", about(node)), hint)
+    CheckId::UnlistedNode.warning(None, format!("{}: {fate}", about(node)), hint)
 }

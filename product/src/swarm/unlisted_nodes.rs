@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use phase::{Finding, Known};
 
+use crate::check_id::CheckId;
 use crate::facts::{Facts, Node, SwarmState};
 use crate::run::Hosts;
 
@@ -76,7 +77,8 @@ pub(crate) fn orphans(hosts: &Hosts) -> Vec<(&str, &Node)> {
 
 /// Returns a warning for each unlisted node. `fate` describes what happens to the node.
 pub(crate) fn warnings(hosts: &Hosts, fate: &str, hint: &str) -> Vec<Finding> {
-    let warning = |node| Finding::warning(None, format!("{}: {fate}", about(node)), hint);
+    let warning =
+        |node| CheckId::UnlistedNode.warning(None, format!("{}: {fate}", about(node)), hint);
     unlisted_nodes(hosts).into_iter().map(warning).collect()
 }
 

@@ -26,6 +26,7 @@ impl NextPlan {
             bundle: run.inputs.bundle.clone(),
             logins: run.inputs.logins.clone(),
             compatibility: run.inputs.compatibility.clone(),
+            skipped_checks: run.inputs.skipped_checks.clone(),
             ..RunInputs::default()
         };
         let next = Run::new(

@@ -177,6 +177,10 @@ fn facts(history: &History, circumstances: RunStatus) -> Vec<(&'static str, Stri
     }
     facts.push(("Duration", Elapsed(history.duration_ms()).to_string()));
     facts.push(("Steps", steps(history)));
+    let plan = history.plan.as_ref();
+    if let Some(plan) = plan.filter(|plan| !plan.skipped_checks.is_empty()) {
+        facts.push(("Skipped checks", plan.skipped_checks.join(", ")));
+    }
     let away = history.outage_ms();
     if away > 0 {
         facts.push(("MKE API seen down", Elapsed(away).to_string()));

@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::impact::{Impact, recorded_effects};
 use crate::fold::Fold;
 use crate::periods::Periods;
+use crate::phrases::with_id;
 use crate::printable::{fit, printable};
 
 /// Maximum number of output lines kept per command.
@@ -151,6 +152,7 @@ impl History {
                     sizes: plan.sizes.clone(),
                     plan_again: plan.plan_again.clone(),
                     hops: plan.hops.clone(),
+                    skipped_checks: plan.skipped_checks.clone(),
                 });
             }
             Event::HopStarted { title, .. } => self.hops.push((at_ms, short(title))),
@@ -192,7 +194,11 @@ impl History {
                 host,
                 message,
                 hint,
-            } => self.warn(host.as_deref(), message, hint.as_deref()),
+                id,
+            } => {
+                let message = with_id(message, id.as_deref());
+                self.warn(host.as_deref(), &message, hint.as_deref());
+            }
             Event::RunStarted { .. }
             | Event::StageStarted { .. }
             | Event::PhaseStarted { .. }

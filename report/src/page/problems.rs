@@ -8,7 +8,7 @@ use super::effects::hosts_text;
 use super::history::{History, WarningGroup};
 use super::markup::Markup;
 use crate::errors::{Group, group};
-use crate::phrases::{count, name_hosts};
+use crate::phrases::{count, name_hosts, with_id};
 
 /// Maximum number of distinct failures shown.
 const MAX_FAILURES: usize = 50;
@@ -42,7 +42,7 @@ pub(super) fn write(page: &mut Markup, history: &History) {
 fn write_group(page: &mut Markup, history: &History, group: &Group<'_>, kind: &'static str) {
     let failure = group.failure;
     page.tags("<article class=\"problem\">\n<h3>")
-        .prose(&failure.message);
+        .prose(&with_id(&failure.message, failure.id.as_deref()));
     page.tags("</h3>\n<dl>");
     if !group.hosts.is_empty() {
         let label = if kind == "excluded" {

@@ -38,6 +38,10 @@ pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
     for line in consequences(plan) {
         page.painted(0, Tone::Warn, &line);
     }
+    if !plan.skipped_checks.is_empty() {
+        let line = format!("Skipped checks: {}.", plan.skipped_checks.join(", "));
+        page.painted(0, Tone::Warn, &line);
+    }
     let mut summary = format!("{}.", Summary::of(plan));
     if let Some(first) = summary.get_mut(..1) {
         first.make_ascii_uppercase();

@@ -163,7 +163,8 @@ fn prepare(
             Some(Ok(facts)) => {
                 checked.address = Some(run.advertise_address(id, &facts));
                 let troubles = host::checks::troubles(run, id, &facts);
-                let found = troubles.into_iter().map(|(class, trouble)| {
+                let found = troubles.into_iter().map(|trouble| {
+                    let class = trouble.id;
                     let mut failure = Failure::new(trouble.message);
                     failure.hint = trouble.hint;
                     let finding = match trouble.severity {

@@ -2,7 +2,7 @@
 
 use product::status::{Group, Level, Problem, Status};
 use report::line::{self, Line};
-use report::phrases::{count, name_hosts};
+use report::phrases::{count, name_hosts, with_id};
 use report::printable::printable;
 use report::{Style, Tone};
 
@@ -117,9 +117,9 @@ fn block(problem: &Problem, style: Style) -> Vec<String> {
         Level::Warning => line::Level::Warn,
     };
     let hosts: Vec<&str> = problem.hosts.iter().map(String::as_str).collect();
-    let message = printable(&problem.message);
+    let message = with_id(&printable(&problem.message), Some(problem.id));
     let headline = match hosts.is_empty() {
-        true => message.into_owned(),
+        true => message,
         false => format!("{}: {message}", name_hosts(&hosts)),
     };
     let hint = format!("  hint: {}", printable(&problem.hint));

@@ -1,0 +1,227 @@
+//! The ids of all checks. Programs depend on them, so an id is never renamed or reused.
+//!
+//! A check that rests on a belief about other software, or on a measurement that can mislead, is
+//! skippable. Identity, majorities, losses, host keys and the verification of TLS are required.
+
+use std::fmt;
+
+use phase::phases::{Blocks, Severity};
+use phase::{Failure, Finding, HostId};
+
+#[derive(PartialEq, Eq)]
+enum Override {
+    Required,
+    Skippable,
+}
+
+macro_rules! checks {
+    ($($name:ident $id:literal $override:ident $blocks:ident $problem:literal)*) => {
+        /// A check, named after the problem that it reports.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum CheckId {
+            $($name,)*
+        }
+
+        impl CheckId {
+            pub const ALL: &[Self] = &[$(Self::$name,)*];
+        }
+
+        const ROWS: &[(&str, Override, Blocks, &str)] =
+            &[$(($id, Override::$override, Blocks::$blocks, $problem),)*];
+    };
+}
+
+checks! {
+    // Hosts.
+    NoRoot "no-root" Required Run "the login user cannot become root"
+    UnsupportedSystem "unsupported-system" Required Run "the operating system is unknown or untested"
+    FileSystem "file-system" Required HostChanges "a file system is read-only or full"
+    UnreadableFile "unreadable-file" Required Run "a file that launchpad manages cannot be read"
+    OwnershipRecord "ownership-record" Required Run "the record of what launchpad has created cannot be read"
+    PackageDatabase "package-database" Required Run "the package manager cannot read its database"
+    Environment "environment" Required Run "a variable of `environment` cannot be set"
+    LocalhostName "localhost-name" Skippable HostChanges "`localhost` does not resolve"
+    InternalAddress "internal-address" Required Run "the internal address is not an address of the host"
+    HostName "host-name" Skippable Run "Kubernetes does not accept the host name"
+    DuplicateHost "duplicate-host" Required Run "hosts share a name or an internal address"
+    ClockSkew "clock-skew" Skippable Changes "the clocks of the hosts differ by more than 5 s"
+    Memory "memory" Required Run "the host has less memory than MKE needs"
+    DiskSpace "disk-space" Skippable Run "the host has too little free disk space"
+    PortInUse "port-in-use" Skippable Run "another program listens on a port of MKE"
+    ClosedPort "closed-port" Skippable Run "hosts cannot reach each other on a port of the swarm or MKE"
+    Firewall "firewall" Required Run "a firewall runs on the host"
+    PodInterfaces "pod-interfaces" Required Run "NetworkManager manages the interfaces of pods"
+    IpForwarding "ip-forwarding" Required Run "IP forwarding is off"
+    WindowsRole "windows-role" Required Run "a Windows host has a role that needs Linux"
+    WindowsNetwork "windows-network" Skippable Run "pods on Windows workers would have no network"
+    HostLost "host-lost" Required Run "a host does not answer, or a node or a replica of MSR is down"
+
+    // Packages and images.
+    UnreachableSource "unreachable-source" Skippable Run "a host cannot reach the repository or the registry"
+    MissingChannel "missing-channel" Skippable Run "the channel has no packages for a host"
+    EngineOffer "engine-offer" Skippable Run "the versions in the channel cannot be read"
+    SystemRepositories "system-repositories" Skippable Run "no repository of the operating system is enabled"
+    PackageRefresh "package-refresh" Skippable Run "the package manager cannot read a repository"
+    PackageSourceConflict "package-source-conflict" Required Run "another repository file conflicts with that of the engine"
+    RepositoryUrl "repository-url" Required Run "hosts keep the previous `repoURL`"
+    HeldPackages "held-packages" Required Run "the run would change packages that are held"
+    ConflictingPackages "conflicting-packages" Required Run "installed packages conflict with the engine"
+    InsecureInstaller "insecure-installer" Required Run "Windows hosts would download their installer without TLS"
+    ImageAvailability "image-availability" Skippable Run "a host cannot pull an image"
+    ImageDirectory "image-directory" Required Run "`imageDir` cannot be read, or has files that are not loaded"
+    BundleContents "bundle-contents" Required Run "an offline bundle lacks packages or images"
+    BundleSource "bundle-source" Required Run "a host cannot provide its part of an offline bundle"
+
+    // Engines.
+    EngineDown "engine-down" Required Run "an engine is missing, stopped or hanging"
+    ForeignEngine "foreign-engine" Required HostChanges "the engine is not MCR"
+    EngineVariant "engine-variant" Skippable Run "the engine and the channel differ in FIPS"
+    EngineDowngrade "engine-downgrade" Skippable Run "the engine is newer than the channel"
+    EngineOutdated "engine-outdated" Required Run "an engine stays older than the channel"
+    EngineVersion "engine-version" Skippable Run "after an upgrade, the engine does not report the version of the channel"
+    EngineOrder "engine-order" Skippable Run "the new engine was not tested with the installed MKE"
+    EngineSettings "engine-settings" Required Run "the engine would reject its settings, or they are not applied"
+    EngineRestart "engine-restart" Required Run "an engine would not return after a restart, or does not start at boot"
+    StorageDriver "storage-driver" Required Run "the new engine lacks the storage driver in use"
+    DataRoot "data-root" Required Run "the hosts differ in `data-root`"
+
+    // Swarm.
+    OtherSwarm "other-swarm" Required Run "a host belongs to another swarm"
+    ClusterName "cluster-name" Required Run "the cluster has recorded another name"
+    ClonedNode "cloned-node" Required Run "hosts share a node id"
+    NodeRole "node-role" Required Run "the role of a node differs from the configuration"
+    NodeState "node-state" Required Run "a node is not ready, not in the swarm, locked, or has an error"
+    NodeAddress "node-address" Required Run "a node has joined with another address than the configuration selects"
+    NodeInactive "node-inactive" Required Run "a node is drained or paused"
+    LeftDrained "left-drained" Required Run "an unfinished run has left a node drained"
+    UnlistedNode "unlisted-node" Required Run "a node has no host in the configuration"
+    OldNode "old-node" Required Run "the node of a lost or reinstalled host must be removed first"
+    NoLeader "no-leader" Required Run "the swarm has no leader, or has lost its majority"
+    NoSwarm "no-swarm" Required Run "no manager has the state of the swarm"
+    ManagersLost "managers-lost" Required Run "no manager of the swarm answers"
+    FormerManager "former-manager" Required Run "a host has a stale copy of the swarm"
+    Autolock "autolock" Required Run "the swarm has autolock enabled"
+    PodNetwork "pod-network" Skippable Run "the network of pods or services overlaps with another one"
+    InstallSettings "install-settings" Required Run "a setting has changed that only an install reads"
+
+    // MKE.
+    MkeState "mke-state" Required Run "MKE is missing, partly installed, or its state is unknown"
+    MkeHealth "mke-health" Required Run "MKE does not run or does not serve on a node"
+    MkeNodeReady "mke-node-ready" Skippable Run "MKE does not report a node as ready"
+    MkeLogin "mke-login" Required Run "the administrator's login is missing, rejected or untested"
+    MkeVersion "mke-version" Required Run "the installed release of MKE is unreadable or newer, or differs from the configuration"
+    MkeUpgradePath "mke-upgrade-path" Skippable Run "the table of releases has no direct upgrade"
+    MkeUpgradeChecks "mke-upgrade-checks" Skippable Run "`upgrade checks` of the MKE installer fails"
+    MkeEngineVersion "mke-engine-version" Skippable Run "the engine is too old or too new for MKE"
+    MkeWorkers "mke-workers" Required Run "workers still run an earlier release of MKE"
+    MkeNames "mke-names" Required Run "no `--san` is given"
+    FailedUpgrade "failed-upgrade" Required Run "an upgrade of MKE has failed"
+    RunningInstaller "running-installer" Required Run "an installer of the vendor is running"
+    Certificate "certificate" Required Run "a certificate is expired, expires soon, or is unusable"
+    CertificateServed "certificate-served" Skippable Run "MKE does not serve a certificate that the run has installed"
+    EndOfLife "end-of-life" Required Run "a release is past its end of life"
+    VersionSkew "version-skew" Required Run "hosts differ in their versions, or from the configuration"
+
+    // Kubernetes.
+    KubernetesAccess "kubernetes-access" Required Run "Kubernetes does not answer, or rejects the login; `--force-drain` continues without it"
+    PodEviction "pod-eviction" Required Run "pods cannot be moved, because there is no login"
+    KubeletReady "kubelet-ready" Skippable Run "a node does not become ready in Kubernetes after its maintenance"
+
+    // MSR.
+    MsrCompatibility "msr-compatibility" Skippable Run "the table of releases rules out this MSR with the engine or with MKE"
+    MsrVersion "msr-version" Required Run "the installed release of MSR is unreadable or newer, or differs from that of a backup"
+    MsrUpgradePath "msr-upgrade-path" Skippable Run "the upgrade of MSR skips a minor release"
+    MsrInstallerStatus "msr-installer-status" Skippable Run "the MSR installer exits with another status than 0, but logs no error"
+    MsrHealth "msr-health" Required Run "a replica is missing, or does not serve"
+    MsrHealthAnswer "msr-health-answer" Skippable Changes "a replica serves, but its report on the other replicas cannot be read"
+    MsrLost "msr-lost" Required Run "MSR has no replica, or only the data of one"
+    ReplicasLost "replicas-lost" Required Run "no replica of MSR answers, and a backup has MSR"
+    MsrReplicas "msr-replicas" Required Run "the number of replicas is even, or a replica is not in the configuration"
+    MsrStorage "msr-storage" Required Run "replicas do not share their storage"
+    MsrSettings "msr-settings" Required Run "a replica keeps a port or a CA that differs from the configuration"
+
+    // Backups and recovery.
+    BackupAge "backup-age" Required Run "the newest backup is missing, old, incomplete or unproved"
+    BackupExpiry "backup-expiry" Required Run "the backup of the swarm expires"
+    BackupDirectory "backup-directory" Required Run "backups cannot be stored"
+    BackupReused "backup-reused" Required Run "an upgrade relies on an existing backup, or ignores one"
+    BackupContents "backup-contents" Required Run "a backup lacks a part, or has one that is not restored"
+    ForeignBackup "foreign-backup" Required Run "a backup is of another cluster, or its cluster is unknown"
+    OtherMkeRelease "other-mke-release" Required Run "a restore needs another `spec.mke.version`"
+    EarlierBackups "earlier-backups" Required Run "MKE or MSR was installed empty, and backups of an earlier one exist"
+    RestoreTarget "restore-target" Required Run "the hosts do not fit the backup"
+    UnfinishedRestore "unfinished-restore" Required Run "a restore has not finished"
+    LostManagers "lost-managers" Required Run "`--lost` does not match the swarm, or a manager that it names still runs"
+    RecoverySource "recovery-source" Required Run "the manager with the newest state is unknown"
+    NeedlessRecovery "needless-recovery" Required Run "the swarm has a leader, or a majority of its managers"
+
+    // Commands.
+    OnlyHosts "only-hosts" Required Run "`--only` cannot make the change"
+    MultiHop "multi-hop" Required Run "`--multi-hop` cannot make the change"
+    MixedSystems "mixed-systems" Required Run "`roll` runs one command on Linux and on Windows"
+    Reboot "reboot" Required Run "a host cannot be rebooted"
+    InternalError "internal-error" Required Run "a plan breaks a rule of launchpad"
+}
+
+impl CheckId {
+    pub fn parse(id: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|one| one.as_str() == id)
+    }
+
+    pub fn as_str(self) -> &'static str {
+        ROWS[self as usize].0
+    }
+
+    /// Returns whether `--skip-check` accepts this id.
+    pub fn is_skippable(self) -> bool {
+        ROWS[self as usize].1 == Override::Skippable
+    }
+
+    /// Returns what an error of this check blocks.
+    pub fn blocks(self) -> Blocks {
+        ROWS[self as usize].2
+    }
+
+    /// Describes the problem, as a phrase.
+    pub fn problem(self) -> &'static str {
+        ROWS[self as usize].3
+    }
+
+    pub fn error(
+        self,
+        host: impl Into<Option<HostId>>,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) -> Finding {
+        Finding {
+            blocks: self.blocks(),
+            ..Finding::error(self.as_str(), host, message, hint)
+        }
+    }
+
+    pub fn warning(
+        self,
+        host: impl Into<Option<HostId>>,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) -> Finding {
+        Finding {
+            severity: Severity::Warning,
+            ..self.error(host, message, hint)
+        }
+    }
+
+    /// Attributes the failure of a step to this check, for [`phase::Context::enforce`].
+    pub(crate) fn failure(self, failure: Failure) -> Failure {
+        Failure {
+            id: Some(self.as_str().to_owned()),
+            ..failure
+        }
+    }
+}
+
+impl fmt::Display for CheckId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
