@@ -161,6 +161,14 @@ fn version(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let mcr = &run.config.mcr;
     let (channel, installed) = (&mcr.channel, facts.engine_version()?);
     match mcr.compare(installed)? {
+        // Patching has taken it there, and no step would change it.
+        Ordering::Greater if !has_own_newer_channel(run, facts) => {
+            Some(CheckId::EngineDowngrade.warning(
+                id,
+                format!("MCR {installed} stays, although it is newer than the channel `{channel}`"),
+                "set `spec.mcr.channel` to the channel that it came from",
+            ))
+        }
         Ordering::Greater => Some(CheckId::EngineDowngrade.error(
             id,
             format!(
@@ -178,6 +186,17 @@ fn version(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
         }
         Ordering::Less | Ordering::Equal => None,
     }
+}
+
+/// Returns whether launchpad gave the host another channel, so that the configuration now requests
+/// a downgrade.
+fn has_own_newer_channel(run: &Run, facts: &Facts) -> bool {
+    let (Some(text), Ok(platform)) = (&facts.files.texts.repository, facts.platform()) else {
+        return false;
+    };
+    let path = platform.repository(&run.engine_source()).path;
+    let channel = configurer::repository::channel_of(text);
+    facts.files.owned.owns_file(path, text) && channel != Some(&run.config.mcr.channel)
 }
 
 fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {

@@ -8,7 +8,7 @@ use phase::Finding;
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::engine::versions::needs_engine;
-use crate::facts::{Facts, MsrProblem};
+use crate::facts::{Facts, Health, MsrProblem};
 use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
 use crate::run::Hosts;
 
@@ -173,6 +173,16 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
     }
     let is_without_quorum = msr::is_without_quorum(hosts);
     let finding = |(id, trouble): (phase::HostId, &MsrProblem)| {
+        if let MsrProblem::Silent(said) = trouble
+            && let Some(replica) = hosts.facts_of(id).and_then(|facts| facts.msr.as_ref())
+            && Health::of_ping(replica.ping).is_healthy()
+        {
+            return CheckId::MsrHealthAnswer.error(
+                id,
+                format!("the replica of MSR on this host does not report the health of the others: {said}"),
+                "check the replicas in MSR's web interface",
+            );
+        }
         let hint = match trouble {
             MsrProblem::CannotServe(_) if has_lost_most => {
                 "start the hosts of the other replicas: more than half of them have to answer. If \

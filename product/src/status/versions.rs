@@ -59,7 +59,7 @@ pub(super) fn check(
     all
 }
 
-/// Warns about engines that patching has taken past the channel, because `apply` refuses them.
+/// Warns about engines that patching has taken past the channel.
 fn beyond_channel(hosts: &Hosts, problems: &mut Problems<'_>) {
     let mcr = &hosts.run.config.mcr;
     let engines = hosts.facts().filter(|_| !mcr.keeps_engine);
@@ -67,7 +67,7 @@ fn beyond_channel(hosts: &Hosts, problems: &mut Problems<'_>) {
     for (id, version) in engines {
         if mcr.compare(version) == Some(Ordering::Greater) {
             let message = format!("MCR {version} is newer than the channel `{}`", mcr.channel);
-            let hint = "set `spec.mcr.channel` to the channel that it came from; until then, `apply` refuses to run";
+            let hint = "set `spec.mcr.channel` to the channel that it came from";
             problems.push(CheckId::EngineDowngrade.warning(id, &message, hint));
         }
     }
