@@ -3,12 +3,31 @@
 //! The vendor's references differ between releases, and the MSR installer exits with 0 after an
 //! unknown flag. An unlisted flag is only a warning, because installers also have hidden flags.
 
-use phase::{Context, HostId};
+use phase::{Context, Failure, HostId};
 use rig::Host;
 
 use crate::installer::ask_with;
 use crate::installer::operation::Operation;
 use crate::run::MkeDomain;
+use crate::tool::Tool;
+
+/// Returns the help of a command of an installer, or `None` if the host lacks the image.
+pub(crate) async fn read(
+    host: &Host,
+    tool: &Tool,
+    image: &str,
+    command: &[&str],
+) -> Result<Option<String>, Failure> {
+    // Without the engine's socket, an installer that ignores `--help` cannot change anything.
+    ask_with(
+        host,
+        tool,
+        image,
+        Vec::new(),
+        &[command, &["--help"]].concat(),
+    )
+    .await
+}
 
 /// Warns about each flag that the installer's help does not list.
 pub(super) async fn check_flags(
@@ -17,8 +36,7 @@ pub(super) async fn check_flags(
     operation: &Operation,
 ) {
     let Operation { tool, name, .. } = operation;
-    // Without the engine's socket, an installer that ignores `--help` cannot change anything.
-    let help = match ask_with(host, tool, &operation.image, Vec::new(), &[name, "--help"]).await {
+    let help = match read(host, tool, &operation.image, &[name]).await {
         Ok(help) => help.unwrap_or_default(),
         Err(failure) => return cx.progress(id, format!("the flags are not checked: {failure}")),
     };
@@ -33,7 +51,7 @@ pub(super) async fn check_flags(
 }
 
 /// Returns the names of the flags that `help` lacks. A text without any flags is not a help text.
-fn unlisted<'f>(flags: &'f [String], help: &'f str) -> Vec<&'f str> {
+pub(crate) fn unlisted<'f>(flags: &'f [String], help: &'f str) -> Vec<&'f str> {
     let listed: Vec<&str> = words(help).filter(|word| word.starts_with("--")).collect();
     let names = flags.iter().filter_map(|flag| words(flag).next());
     let is_unlisted = |name: &&str| name.starts_with("--") && !listed.contains(name);

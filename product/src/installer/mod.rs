@@ -4,7 +4,7 @@
 //! the request. The container is removed once its log and exit status have been read. If the
 //! connection is lost, the next run does this instead. All installers share this code.
 
-mod help;
+pub(crate) mod help;
 pub(crate) mod inventory;
 pub mod log;
 pub mod operation;
@@ -179,7 +179,7 @@ pub async fn ask(
 }
 
 /// Like [`ask`], with these options of `docker run`.
-async fn ask_with(
+pub(crate) async fn ask_with(
     host: &Host,
     tool: &Tool,
     image: &str,

@@ -61,8 +61,7 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
     }
 
     fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
-        upgrade_mke::operation(&hosts.run, &hosts.cluster)
-            .values(&hosts.run.config.mke.upgrade_flags)
+        upgrade_mke::values(hosts)
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {

@@ -18,6 +18,7 @@ pub(crate) mod remains;
 pub(crate) mod restore_marker;
 pub mod server_certificates;
 pub mod uninstall_mke;
+mod upgrade_checks;
 pub mod upgrade_mke;
 pub mod validate_mke_health;
 pub mod validate_mke_nodes;

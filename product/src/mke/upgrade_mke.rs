@@ -21,6 +21,7 @@ use crate::discovery::{emit_versions, gather};
 use crate::facts::{Facts, InstallerContainer};
 use crate::installer;
 use crate::installer::operation::{FORCE_BACKUP, Operation, Secret, take_secrets};
+use crate::mke::upgrade_checks;
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::{Change, LABEL_HELD};
@@ -79,7 +80,8 @@ pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
     if let Some(id) = id.filter(|_| !given.has("--id")) {
         flags.push(format!("--id={id}"));
     }
-    if !run.inputs.stores_backups && !given.has(FORCE_BACKUP) {
+    // The installer may not count launchpad's backup as recent.
+    if !given.has(FORCE_BACKUP) {
         flags.push(FORCE_BACKUP.to_owned());
     }
     if mke.has_custom_repo() && !given.has("--pull") {
@@ -107,10 +109,27 @@ pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
     }
 }
 
+/// Returns whether saved plans omit [`FORCE_BACKUP`]. They pin it only as the sign of `--no-backup`,
+/// or as a configured flag.
+fn is_force_unpinned(run: &Run) -> bool {
+    run.inputs.stores_backups && !run.config.mke.upgrade_flags.has(FORCE_BACKUP)
+}
+
+/// See [`Phase::values`].
+pub(crate) fn values(hosts: &Hosts) -> Value {
+    let mut operation = operation(&hosts.run, &hosts.cluster);
+    if is_force_unpinned(&hosts.run) {
+        operation.flags.retain(|flag| flag != FORCE_BACKUP);
+    }
+    operation.values(&hosts.run.config.mke.upgrade_flags)
+}
+
 pub(crate) fn change(hosts: &Hosts, from: &str) -> Upgrade {
     let operation = operation(&hosts.run, &hosts.cluster);
+    let mut unpinned_flags = operation.unpinned_flags(&hosts.run.config.mke.upgrade_flags);
+    unpinned_flags.extend(is_force_unpinned(&hosts.run).then(|| FORCE_BACKUP.to_owned()));
     Upgrade {
-        unpinned_flags: operation.unpinned_flags(&hosts.run.config.mke.upgrade_flags),
+        unpinned_flags,
         from: from.to_owned(),
         to: operation.version,
         image: operation.image,
@@ -153,7 +172,7 @@ impl Phase<MkeDomain> for UpgradeMke {
     }
 
     fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
-        operation(&hosts.run, &hosts.cluster).values(&hosts.run.config.mke.upgrade_flags)
+        values(hosts)
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {
@@ -170,6 +189,12 @@ impl Phase<MkeDomain> for UpgradeMke {
         step: &Step<&Upgrade>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
+        let facts = &hosts[step.host].facts;
+        // A repeated step joins the installer that its first attempt has started.
+        if !facts.installers.contains_key(MKE.container) {
+            let operation = operation(&cx.run, &hosts.cluster);
+            upgrade_checks::run(cx, step.host, &operation, facts).await?;
+        }
         run(cx, step, hosts).await
     }
 }
