@@ -2,12 +2,14 @@
 //! those that it cannot reach.
 
 mod entry;
+mod legacy;
 mod unreachable;
 
 use std::cmp::Ordering;
 
 pub(crate) use crate::package_sources::entry::place;
 use crate::package_sources::entry::{Entry, entries};
+pub use crate::package_sources::legacy::LegacySource;
 pub use crate::package_sources::unreachable::{Outage, Unreachable};
 use crate::repository::{Repository, VENDOR};
 
@@ -15,6 +17,8 @@ use crate::repository::{Repository, VENDOR};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Problems {
     pub conflicts: Vec<Conflict>,
+    /// The conflicts that launchpad resolves itself.
+    pub legacy: Vec<LegacySource>,
     /// The failure of apt with the other repositories of the host.
     pub system: Option<FailedRefresh>,
     /// The failure of apt with the engine's repository.
@@ -62,13 +66,20 @@ impl Problems {
             let lines = rest.lines().filter_map(|line| line.strip_prefix("| "));
             Some((path, lines.collect::<Vec<_>>().join("\n")))
         });
-        let (mut conflicts, mut system) = (Vec::new(), Vec::new());
+        let (mut conflicts, mut legacy, mut system) = (Vec::new(), Vec::new(), Vec::new());
         for (path, text) in files {
             conflicts.extend(conflict(repository, path, &text));
-            system.extend(entries(path, &text));
+            let all = entries(path, &text);
+            legacy.extend(
+                all.iter()
+                    .filter_map(|entry| LegacySource::of(repository, path, entry)),
+            );
+            system.extend(all);
         }
+        legacy.dedup();
         Self {
             conflicts,
+            legacy,
             system: failed_refresh(text, "system "),
             engine: failed_refresh(text, "engine "),
             outage: Outage::parse(text, &system, repository),
@@ -78,11 +89,8 @@ impl Problems {
 
 fn conflict(repository: &Repository, path: &str, text: &str) -> Option<Conflict> {
     let own = entries(repository.path, &repository.text).pop()?;
-    let all = entries(path, text);
-    let of_engine = |entry: &Entry| {
-        let is_below = |base: &str| format!("{}/", entry.place).starts_with(&format!("{base}/"));
-        is_below(VENDOR) || is_below(&place(&repository.url))
-    };
+    let mut all = entries(path, text);
+    all.retain(|entry| LegacySource::of(repository, path, entry).is_none());
     let reason = |entry: &Entry| {
         if entry.id.is_some() && entry.id == own.id {
             return Some(Reason::Id);
@@ -96,7 +104,10 @@ fn conflict(repository: &Repository, path: &str, text: &str) -> Option<Conflict>
         if entry.id.is_none() && is_same && (!is_compatible || entry.is_trusted) {
             return Some(Reason::Keyring);
         }
-        let mut channels = entry.channels.iter().filter(|_| of_engine(entry));
+        let mut channels = entry
+            .channels
+            .iter()
+            .filter(|_| has_engines(entry, repository));
         let newer = channels.find(|channel| may_be_newer(channel, &repository.channel))?;
         Some(Reason::Channel(newer.clone()))
     };
@@ -105,6 +116,12 @@ fn conflict(repository: &Repository, path: &str, text: &str) -> Option<Conflict>
         reason: all.iter().find_map(reason)?,
         has_others: all.iter().any(|entry| reason(entry).is_none()),
     })
+}
+
+/// Returns whether an entry belongs to the vendor's repository, or to the configured one.
+fn has_engines(entry: &Entry, repository: &Repository) -> bool {
+    let is_below = |base: &str| format!("{}/", entry.place).starts_with(&format!("{base}/"));
+    is_below(VENDOR) || is_below(&place(&repository.url))
 }
 
 /// Returns whether `other` is a channel of the engine that may have newer versions than `wanted`.

@@ -2,6 +2,7 @@
 
 use crate::discovery::gather_facts::{GatherFacts, Use};
 use crate::engine::configure_mcr::ConfigureMcr;
+use crate::engine::disable_old_sources::DisableOldSources;
 use crate::engine::install_mcr::InstallMcr;
 use crate::engine::install_mcr_license::InstallMcrLicense;
 use crate::engine::probe_sources::ProbeSources;
@@ -63,6 +64,7 @@ pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<Mke
 /// Gives every host an engine and its settings.
 pub(super) fn engines() -> List {
     vec![
+        Box::new(DisableOldSources),
         Box::new(PrepareHosts),
         Box::new(CheckPorts),
         Box::new(ProveSettings),
@@ -120,6 +122,7 @@ pub(super) fn finish(last: List) -> List {
 pub(super) fn start_engines(first: FirstPlan) -> Repair<MkeDomain> {
     let mut list: List = vec![
         Box::new(RunHooks(HookStage::BeforeApply)),
+        Box::new(DisableOldSources),
         Box::new(PrepareHosts),
         Box::new(ConfigureMcr),
         Box::new(InstallMcr),

@@ -4,6 +4,7 @@
 
 pub(crate) mod checks;
 pub mod configure_mcr;
+pub mod disable_old_sources;
 pub(crate) mod disk_checks;
 pub(crate) mod inspect_engine_storage;
 pub mod install_mcr;
