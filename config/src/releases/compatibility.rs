@@ -193,9 +193,7 @@ impl Compatibility {
                 });
             };
             hops.push(Hop {
-                engine: self
-                    .release(&next)
-                    .and_then(|release| release.engine.clone()),
+                engine: self.oldest_engine(&next),
                 version: next.clone(),
             });
             at = next;
@@ -207,8 +205,7 @@ impl Compatibility {
     pub fn fits(&self, mke: &Version, engine: &Version) -> Fit {
         // `25.0.12m1` and `25.0.12-1` are builds of 25.0.12.
         let engine = engine.release();
-        let least = self.release(mke).and_then(|release| release.engine.clone());
-        if let Some(least) = least.filter(|least| engine < *least) {
+        if let Some(least) = self.oldest_engine(mke).filter(|least| engine < *least) {
             return Fit::Refused { least };
         }
         let tested = self.engines.iter().filter(|one| engine >= one.engine);
@@ -226,7 +223,7 @@ impl Compatibility {
 
     /// Checks an MSR release against an MKE release and, if given, an engine version.
     pub fn fits_msr(&self, msr: &Version, engine: Option<&Version>, mke: &Version) -> MsrFit {
-        let Some(release) = self.registries.get(&(msr.major(), msr.minor())) else {
+        let Some(release) = own_or_newest(&self.registries, msr) else {
             return MsrFit::Yes;
         };
         let engine = engine.map(Version::release);
@@ -304,6 +301,27 @@ impl Compatibility {
         Some(channel.replacen(version_in(channel)?, nearest.as_str(), 1))
     }
 
+    /// Returns the newest known release of MKE, as `3.9`, if `version` is of a later minor release.
+    pub(crate) fn mke_before(&self, version: &Version) -> Option<String> {
+        inherited(&self.releases, version).map(|((major, minor), _)| format!("{major}.{minor}"))
+    }
+
+    /// Like [`Self::mke_before`], for MSR.
+    pub(crate) fn msr_before(&self, version: &Version) -> Option<String> {
+        inherited(&self.registries, version).map(|((major, minor), _)| format!("{major}.{minor}"))
+    }
+
+    /// Like [`Self::mke_before`], for the major version of an engine.
+    pub(crate) fn engine_before(&self, version: &Version) -> Option<String> {
+        let known = self.channels.iter().flat_map(|text| Version::parse(text));
+        let newest = known.map(|known| known.major()).max()?;
+        (version.major() > newest).then(|| newest.to_string())
+    }
+
+    fn oldest_engine(&self, mke: &Version) -> Option<Version> {
+        own_or_newest(&self.releases, mke)?.engine.clone()
+    }
+
     fn release(&self, version: &Version) -> Option<&Release> {
         self.releases.get(&(version.major(), version.minor()))
     }
@@ -332,6 +350,23 @@ impl Compatibility {
             && least.is_none_or(|least| from >= least)
             && gap.is_none_or(|gap| *from < gap.from || *to > gap.to)
     }
+}
+
+/// Returns the newest row of the major version, if `version` is of a later minor release.
+fn inherited<'t, T>(
+    table: &'t BTreeMap<(u64, u64), T>,
+    version: &Version,
+) -> Option<(&'t (u64, u64), &'t T)> {
+    let newest = table
+        .iter()
+        .rfind(|((major, _), _)| *major == version.major());
+    newest.filter(|((_, minor), _)| *minor < version.minor())
+}
+
+/// Returns the row of a release. One that is newer than the table has the rules of the newest row.
+fn own_or_newest<'t, T>(table: &'t BTreeMap<(u64, u64), T>, version: &Version) -> Option<&'t T> {
+    let own = table.get(&(version.major(), version.minor()));
+    own.or_else(|| Some(inherited(table, version)?.1))
 }
 
 /// Describes a release that is past its own end of life, or past that of a newer release.

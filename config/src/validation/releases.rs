@@ -103,6 +103,32 @@ pub(crate) fn misfit_of_msr(
     })
 }
 
+/// Returns the key and a message for each configured release that is newer than the table.
+pub(crate) fn newer_than_known(
+    compatibility: &Compatibility,
+    mke: &Mke,
+    mcr: &Mcr,
+    msr: Option<&Msr>,
+) -> Vec<(&'static str, String)> {
+    let message = |product: &str, wanted: &dyn std::fmt::Display, known: String| {
+        format!(
+            "{product} {wanted} is newer than the releases that launchpad knows; the rules of {product} {known} apply"
+        )
+    };
+    let of_mke = compatibility.mke_before(&mke.version);
+    let of_mke = of_mke.map(|known| ("spec.mke.version", message("MKE", &mke.version, known)));
+    let engine = engine_of(&mcr.channel).filter(|_| !mcr.keeps_engine);
+    let of_engine = engine.and_then(|engine| {
+        let known = compatibility.engine_before(&engine)?;
+        Some(("spec.mcr.channel", message("MCR", &engine.major(), known)))
+    });
+    let of_msr = msr.and_then(|msr| {
+        let known = compatibility.msr_before(&msr.version)?;
+        Some(("spec.msr.version", message("MSR", &msr.version, known)))
+    });
+    [of_mke, of_engine, of_msr].into_iter().flatten().collect()
+}
+
 impl Mcr {
     /// Returns the highest engine version that the channel name allows. If the name has no patch
     /// number (`25.0`), the result sorts after every real patch release.

@@ -339,6 +339,12 @@ impl Check<'_> {
             self.problems
                 .add(problem.path(path).hint(incompatibility.hint));
         }
+        let msr = config.msr.as_ref();
+        for (path, message) in releases::newer_than_known(compatibility, mke, mcr, msr) {
+            let problem = Problem::warning(Code::NewerRelease, self.span(path), message);
+            let hint = "read the vendor's release notes; `--compatibility FILE` adds the release";
+            self.problems.add(problem.path(path).hint(hint));
+        }
     }
 
     /// Compares the cloud provider with the MKE release.

@@ -174,6 +174,8 @@ codes! {
     // Node labels.
     0101 Error Label "invalid label of a host"
     0102 Error ReservedLabel "the key of a label is reserved"
+    // Releases.
+    0103 Warning NewerRelease "the release is newer than those that launchpad knows"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.
