@@ -1,32 +1,25 @@
 //! A client for the parts of MKE's Kubernetes API that a drain needs.
 
-use std::time::Duration;
-
 use hyper::Method;
-use phase::failure::chain;
-use phase::{Context, Failure, HostId, Polled, Polling};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use crate::drain::client::Client;
 use crate::drain::objects::{CORDONED, KubeNode, Pod};
+use crate::mke::api::Answer;
 use crate::mke::api::login::Credentials;
-use crate::mke::api::session::{Session, SessionError};
-use crate::mke::api::{Answer, ca};
+use crate::mke::api::session::SessionError;
+use crate::run::Hosts;
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, MkeDomain};
 
-/// Total timeout for connecting. MKE can take minutes to recover after an engine restart.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(300);
-
-const CONNECT_HINT: &str = "see `docker ps -a` on the managers. If MKE was installed without \
-    Kubernetes, add `--swarm-only` to `spec.mke.installFlags`";
-
-const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+pub(crate) const RESOURCES: &str = "/api/v1";
+pub(crate) const NODES: &str = "/api/v1/nodes";
+pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
 /// The API, authenticated as the administrator.
 pub(crate) struct Kubernetes {
-    session: Session,
+    client: Client,
     port: u16,
     /// The version of the `policy` API group for evictions. Kubernetes 1.22 added `v1`.
     eviction_version: String,
@@ -47,6 +40,19 @@ pub(crate) enum KubernetesError {
     },
     #[error("no node in Kubernetes matches the name `{0}` or the addresses of its host")]
     UnknownNode(String),
+}
+
+impl KubernetesError {
+    /// Returns whether the server rejects the credentials, or launchpad rejects its certificate.
+    pub(super) fn is_rejection(&self) -> bool {
+        match self {
+            Self::Refused { status, .. } => matches!(status, 401 | 403),
+            Self::Session(SessionError::Api(error)) => error.is_untrusted(),
+            Self::Session(SessionError::Login(_)) | Self::Unreadable(_) | Self::UnknownNode(_) => {
+                false
+            }
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -72,60 +78,29 @@ impl Kubernetes {
         has_mke && !hosts.run.config.mke.install_flags.has("--swarm-only")
     }
 
-    /// Connects through a manager. Returns `None` if drains do not use Kubernetes.
-    pub(crate) async fn connect(
-        cx: &Context<MkeDomain>,
-        manager: HostId,
-        hosts: &Hosts,
-    ) -> Result<Option<Self>, Failure> {
-        if !Self::is_used(hosts) {
-            return Ok(None);
-        }
-        let connected = Self::connect_within(cx, manager, hosts, CONNECT_TIMEOUT);
-        connected.await.map(Some)
-    }
-
-    /// Waits until the API responds on the controller's port, or else on the port of Kubernetes.
-    ///
-    /// # Errors
-    ///
-    /// Fails if neither port responds, or if MKE rejects the credentials.
-    pub(crate) async fn connect_within(
-        cx: &Context<MkeDomain>,
-        manager: HostId,
-        hosts: &Hosts,
-        timeout: Duration,
-    ) -> Result<Self, Failure> {
-        let api = ca::client(cx, manager, hosts).await?;
-        let session = Session::try_new(&cx.run, api, manager)?;
-        let mke = &cx.run.config.mke;
-        let own = mke.install_flags.value("--kube-apiserver-port");
-        let own = own.and_then(|port| port.parse().ok()).unwrap_or(6443);
-        let what = "Kubernetes to answer";
-        let found = cx.wait_until(manager, what, Polling::until(timeout), || async {
-            match session.ensure_login().await {
-                Ok(()) => {}
-                Err(error) if error.is_final() => return Err(error.explain("cannot log in to MKE")),
-                Err(error) => return Ok(Polled::NotYet(chain(&error))),
-            }
-            let mut problems = Vec::new();
-            for port in [mke.controller_port(), own] {
-                match eviction_version(&session, port).await {
-                    Ok(version) => return Ok(Polled::Done((port, version))),
-                    Err(error) => problems.push(format!("port {port}: {}", chain(&error))),
+    /// Returns a client for the first port that serves Kubernetes: the controller's, or its own.
+    pub(super) async fn on_any_port(
+        mke: &config::Mke,
+        client: Client,
+    ) -> Result<Self, Vec<(u16, KubernetesError)>> {
+        let mut errors = Vec::new();
+        for port in ports(mke) {
+            let answer = client.call(port, Method::GET, RESOURCES, None).await;
+            match answer
+                .map_err(KubernetesError::from)
+                .and_then(|answer| eviction_version(&answer))
+            {
+                Ok(eviction_version) => {
+                    return Ok(Self {
+                        client,
+                        port,
+                        eviction_version,
+                    });
                 }
+                Err(error) => errors.push((port, error)),
             }
-            Ok(Polled::NotYet(problems.join("; ")))
-        });
-        let (port, eviction_version) = found.await.map_err(|mut failure| {
-            failure.hint.get_or_insert_with(|| CONNECT_HINT.to_owned());
-            failure
-        })?;
-        Ok(Self {
-            session,
-            port,
-            eviction_version,
-        })
+        }
+        Err(errors)
     }
 
     /// Returns the node of a host.
@@ -148,7 +123,7 @@ impl Kubernetes {
     }
 
     pub(super) async fn nodes(&self) -> Result<Vec<KubeNode>, KubernetesError> {
-        Ok(self.get::<List<_>>("/api/v1/nodes").await?.items)
+        Ok(self.get::<List<_>>(NODES).await?.items)
     }
 
     /// Returns the pods of a node, except those that a drain ignores.
@@ -163,8 +138,12 @@ impl Kubernetes {
     /// Returns when the kubelet last renewed the lease of a node. It does so every 10 s.
     pub(super) async fn heartbeat(&self, node: &KubeNode) -> Result<String, KubernetesError> {
         let path = format!("{LEASES}/{}", node.metadata.name);
-        let lease: Value = self.get(&path).await?;
-        Ok(String::deserialize(&lease["spec"]["renewTime"])?)
+        renewal(
+            &self
+                .client
+                .call(self.port, Method::GET, &path, None)
+                .await?,
+        )
     }
 
     /// Cordons a node. A node that an administrator has cordoned is not annotated, so it stays
@@ -225,12 +204,7 @@ impl Kubernetes {
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, KubernetesError> {
-        read(
-            &self
-                .session
-                .call(self.port, Method::GET, path, None)
-                .await?,
-        )
+        read(&self.client.call(self.port, Method::GET, path, None).await?)
     }
 
     async fn send(
@@ -241,15 +215,40 @@ impl Kubernetes {
         body: &Value,
     ) -> Result<(), KubernetesError> {
         let body = Some((content_type, body.to_string().into()));
-        let answer = self.session.call(self.port, method, path, body).await?;
+        let answer = self.client.call(self.port, method, path, body).await?;
         read::<serde_json::Map<String, Value>>(&answer).map(drop)
     }
 }
 
+/// Returns the ports that may serve Kubernetes.
+pub(crate) fn ports(mke: &config::Mke) -> [u16; 2] {
+    let own = mke.install_flags.value("--kube-apiserver-port");
+    let own = own.and_then(|port| port.parse().ok()).unwrap_or(6443);
+    [mke.controller_port(), own]
+}
+
+/// Returns the host names, each with its address, that match no node in a list of nodes.
+pub(crate) fn missing_nodes<'n>(
+    answer: &Answer,
+    nodes: impl Iterator<Item = (&'n str, &'n String)>,
+) -> Result<Vec<&'n str>, KubernetesError> {
+    let all = read::<List<KubeNode>>(answer)?.items;
+    let is_missing = |(name, address): &(&str, &String)| {
+        KubeNode::position(&all, name, std::slice::from_ref(address)).is_none()
+    };
+    Ok(nodes.filter(is_missing).map(|(name, _)| name).collect())
+}
+
+/// Returns the time at which a lease was last renewed.
+pub(crate) fn renewal(answer: &Answer) -> Result<String, KubernetesError> {
+    let lease: Value = read(answer)?;
+    Ok(String::deserialize(&lease["spec"]["renewTime"])?)
+}
+
 /// Reads the version of evictions from the list of resources, which also shows that the port serves
 /// Kubernetes.
-async fn eviction_version(session: &Session, port: u16) -> Result<String, KubernetesError> {
-    let list: Resources = read(&session.call(port, Method::GET, "/api/v1", None).await?)?;
+pub(crate) fn eviction_version(answer: &Answer) -> Result<String, KubernetesError> {
+    let list: Resources = read(answer)?;
     let mut all = list.resources.iter();
     let eviction = all.find(|one| one["name"] == "pods/eviction");
     let version = eviction.and_then(|one| one["version"].as_str());

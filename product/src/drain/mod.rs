@@ -1,12 +1,14 @@
 //! Drains nodes in the swarm and in Kubernetes, and returns them to service.
 //!
 //! This file coordinates both orchestrators. `eviction` evicts the pods of a node, `kubernetes` is
-//! the API client, and `objects` has its nodes and pods. The [`return_nodes`] phase recovers nodes
+//! the API client, `connect` and `client` authenticate it, and `objects` has its nodes and pods. The [`return_nodes`] phase recovers nodes
 //! that an interrupted run left drained. `checks` and `preflight` find problems before any change.
 //! `swarm/node_changes.rs` updates the swarm node and its drain label.
 //! `maintenance/rolling_upgrade.rs` defines the sequence: cordon, drain, upgrade, wait, return.
 
 pub(crate) mod checks;
+mod client;
+mod connect;
 mod eviction;
 pub(crate) mod kubernetes;
 mod objects;

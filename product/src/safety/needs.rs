@@ -80,8 +80,9 @@ async fn check_on(
         let accepted = wait_for_login(cx, manager, || session.ensure_login()).await?;
         accepted.map_err(|error| error.explain("cannot log in to MKE"))?;
     }
-    if needs.kubernetes {
-        let kubernetes = Kubernetes::connect_within(cx, manager, hosts, TIMEOUT).await?;
+    if needs.kubernetes
+        && let Some(kubernetes) = Kubernetes::connect_within(cx, manager, hosts, TIMEOUT).await?
+    {
         drain::preflight::check(cx, manager, &kubernetes, &drains(hosts, plan, manager)).await?;
     }
     Ok(())

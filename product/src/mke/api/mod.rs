@@ -5,6 +5,7 @@
 //! certificate. Verification cannot be disabled.
 
 pub(crate) mod ca;
+mod client_certificate;
 pub(crate) mod handshake;
 pub mod login;
 pub(crate) mod nodes;
@@ -35,6 +36,8 @@ pub enum ApiError {
     Ca(#[source] rustls::pki_types::pem::Error),
     #[error("cannot verify with the CA certificates")]
     Verifier(#[source] rustls::client::VerifierBuilderError),
+    #[error("cannot read the client certificate or its key")]
+    Identity(#[source] rustls::pki_types::pem::Error),
     #[error("cannot set up TLS")]
     Setup(#[source] rustls::Error),
     #[error("cannot reach port {port} on the host")]

@@ -1,0 +1,73 @@
+//! Sends requests to Kubernetes with the administrator's session, or with a client bundle.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::{Method, StatusCode};
+use phase::Failure;
+use secrecy::ExposeSecret as _;
+
+use crate::client_bundle::unpack::{File, unpack};
+use crate::mke::api::login::ErrorResponse;
+use crate::mke::api::session::{Session, SessionError};
+use crate::mke::api::{Answer, Api, ca};
+use crate::run::Hosts;
+use crate::run::linux_host::LinuxHost;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) enum Client {
+    Session(Session),
+    /// The client presents a certificate.
+    Bundle(Api, LinuxHost),
+}
+
+impl Client {
+    /// Sends a request to a port of the manager. `body` is (content type, data).
+    pub(super) async fn call(
+        &self,
+        port: u16,
+        method: Method,
+        path: &str,
+        body: Option<(&str, Bytes)>,
+    ) -> Result<Answer, SessionError> {
+        match self {
+            Self::Session(session) => session.call(port, method, path, body).await,
+            Self::Bundle(api, manager) => {
+                let api = api.on_port(port);
+                Ok(api
+                    .call_with_certificate(manager, method, path, body, REQUEST_TIMEOUT)
+                    .await?)
+            }
+        }
+    }
+}
+
+/// Downloads a client bundle, and returns a client with its certificate and CA. The key stays in
+/// memory. MKE adds its public key to the administrator's profile.
+pub(super) async fn download_bundle(session: &Session, hosts: &Hosts) -> Result<Api, Failure> {
+    let failed =
+        |error: &dyn std::error::Error| Failure::new("cannot use a client bundle").caused_by(error);
+    let port = hosts.run.config.mke.controller_port();
+    let answer = session
+        .call(port, Method::GET, "/api/clientbundle", None)
+        .await;
+    let answer = answer.map_err(|error| failed(&error))?;
+    if answer.status != StatusCode::OK {
+        let response = ErrorResponse::of(&answer);
+        return Err(Failure::new(format!(
+            "MKE returned no client bundle: {response}"
+        )));
+    }
+    let files = unpack(&answer.body).map_err(|error| failed(&error))?;
+    let file = |name: &str| {
+        let found = files.iter().find(|file| file.name() == name);
+        found.ok_or_else(|| Failure::new(format!("the client bundle has no `{name}`")))
+    };
+    let bytes = |name| file(name).map(|file: &File| file.content.expose_secret());
+    let (certificate, key) = (bytes("cert.pem")?, bytes("key.pem")?);
+    let authority = file("ca.pem")?.text().unwrap_or_default();
+    Api::try_new(authority, &ca::names(hosts), None, port)
+        .and_then(|api| api.with_certificate(certificate, key))
+        .map_err(|error| failed(&error))
+}

@@ -1,0 +1,146 @@
+//! Connects to Kubernetes.
+//!
+//! No source shows that Kubernetes accepts the token of MKE's login. If it does not, the fallback is
+//! a client bundle, which is the documented access. If Kubernetes does not answer at all,
+//! `--force-drain` continues with the swarm's drain alone, as the Go Launchpad does.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use phase::failure::chain;
+use phase::{Context, Failure, HostId, Polled, Polling};
+use tokio::sync::OnceCell;
+
+use crate::check_id::CheckId;
+use crate::drain::client::{Client, download_bundle};
+use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::mke::api::session::Session;
+use crate::mke::api::{Api, ca};
+use crate::run::{Hosts, MkeDomain};
+
+/// Total timeout for connecting. MKE can take minutes to recover after an engine restart.
+const TIMEOUT: Duration = Duration::from_secs(300);
+
+const HINT: &str = "see `docker ps -a` on the managers. If MKE was installed without Kubernetes, \
+    add `--swarm-only` to `spec.mke.installFlags`";
+
+const KEY_HINT: &str =
+    "you can remove its public key from the administrator's profile after the run";
+
+/// What the run has learned about its access.
+#[derive(Default)]
+struct Access {
+    /// Once this is set, the run may have cordoned nodes, and cannot do without Kubernetes.
+    has_connected: AtomicBool,
+    is_given_up: AtomicBool,
+    bundle: OnceCell<Api>,
+}
+
+impl Kubernetes {
+    /// Connects through a manager. Returns `None` if drains do not use Kubernetes.
+    pub(crate) async fn connect(
+        cx: &Context<MkeDomain>,
+        manager: HostId,
+        hosts: &Hosts,
+    ) -> Result<Option<Self>, Failure> {
+        Self::connect_within(cx, manager, hosts, TIMEOUT).await
+    }
+
+    /// Like [`Self::connect`]. A dry run also gets `None` if it would need a client bundle.
+    ///
+    /// # Errors
+    ///
+    /// Fails if Kubernetes does not answer within `timeout`, or if MKE rejects the credentials.
+    pub(crate) async fn connect_within(
+        cx: &Context<MkeDomain>,
+        manager: HostId,
+        hosts: &Hosts,
+        timeout: Duration,
+    ) -> Result<Option<Self>, Failure> {
+        let access = cx.run.cache::<Access>();
+        if !Self::is_used(hosts) || access.is_given_up.load(Relaxed) {
+            return Ok(None);
+        }
+        let api = ca::client(cx, manager, hosts).await?;
+        let polling = Polling::until(timeout);
+        let found = cx.wait_until(manager, "Kubernetes to answer", polling, || {
+            poll(cx, manager, hosts, &api)
+        });
+        let failure = match found.await {
+            Ok(found) => {
+                access.has_connected.fetch_or(found.is_some(), Relaxed);
+                return Ok(found);
+            }
+            // Only a rejected login has a hint.
+            Err(failure) if failure.hint.is_some() || failure.unreachable => return Err(failure),
+            Err(failure) => CheckId::KubernetesAccess.failure(failure),
+        };
+        if access.has_connected.load(Relaxed) {
+            return Err(failure.hint(HINT));
+        }
+        if !cx.run.inputs.forces_drain {
+            let hint = format!("{HINT}. To continue without moving pods, pass `--force-drain`");
+            return Err(failure.hint(hint));
+        }
+        if !access.is_given_up.swap(true, Relaxed) {
+            let message = format!("{failure}; continuing without moving pods");
+            let hint =
+                "when Kubernetes answers again, check `kubectl get nodes` for cordoned nodes";
+            cx.warn(None, message, Some(hint));
+        }
+        Ok(None)
+    }
+}
+
+async fn poll(
+    cx: &Context<MkeDomain>,
+    manager: HostId,
+    hosts: &Hosts,
+    api: &Api,
+) -> Result<Polled<Option<Kubernetes>>, Failure> {
+    let (access, mke) = (cx.run.cache::<Access>(), &cx.run.config.mke);
+    let session = || Session::try_new(&cx.run, api.clone(), manager);
+    if !access.bundle.initialized() {
+        match session()?.ensure_login().await {
+            Ok(()) => {}
+            Err(error) if error.is_final() => return Err(error.explain("cannot log in to MKE")),
+            Err(error) => return Ok(Polled::NotYet(chain(&error))),
+        }
+        let errors = match Kubernetes::on_any_port(mke, Client::Session(session()?)).await {
+            Ok(kubernetes) => return Ok(Polled::Done(Some(kubernetes))),
+            Err(errors) => errors,
+        };
+        // A token that has worked in this run will work again.
+        if access.has_connected.load(Relaxed)
+            || !errors.iter().any(|(_, error)| error.is_rejection())
+        {
+            return Ok(not_yet(&errors));
+        }
+        if cx.run.inputs.is_dry_run {
+            let message =
+                "Kubernetes does not accept the login to MKE: the run will try a new client bundle";
+            cx.warn(None, message, Some(KEY_HINT));
+            return Ok(Polled::Done(None));
+        }
+    }
+    let bundle = access.bundle.get_or_try_init(|| async {
+        let api = download_bundle(&session()?, hosts).await?;
+        let message = "Kubernetes does not accept the login to MKE: using a new client bundle";
+        cx.warn(None, message, Some(KEY_HINT));
+        Ok::<_, Failure>(api)
+    });
+    let client = match bundle.await {
+        Ok(api) => Client::Bundle(api.clone(), cx.run.manager(manager)?),
+        Err(failure) => return Ok(Polled::NotYet(failure.to_string())),
+    };
+    Ok(match Kubernetes::on_any_port(mke, client).await {
+        Ok(kubernetes) => Polled::Done(Some(kubernetes)),
+        Err(errors) => not_yet(&errors),
+    })
+}
+
+fn not_yet<T>(errors: &[(u16, KubernetesError)]) -> Polled<T> {
+    let describe =
+        |(port, error): &(u16, KubernetesError)| format!("port {port}: {}", chain(error));
+    Polled::NotYet(Vec::from_iter(errors.iter().map(describe)).join("; "))
+}
