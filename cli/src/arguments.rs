@@ -43,7 +43,9 @@ pub(crate) use self::backup::{
     BackupArguments, BackupCommand, BackupOptions, SourceOptions, StoredOptions,
 };
 pub(crate) use self::bundle::BundleArguments;
-pub(crate) use self::check::{CheckCommand, CheckPortsArguments, CheckSshArguments};
+pub(crate) use self::check::{
+    CheckClusterArguments, CheckCommand, CheckPortsArguments, CheckSshArguments,
+};
 pub(crate) use self::client_config::ClientConfigArguments;
 pub(crate) use self::describe::{DescribeArguments, Report};
 #[cfg(feature = "fleet")]
@@ -168,7 +170,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples: launchpad exec --target 10.0.0.11\n          \
                             launchpad exec --role worker --all --parallel uptime")]
     Exec(ExecArguments),
-    /// Test hosts and their network without changing anything
+    /// Test hosts, their network or a cluster without changing anything
     #[command(subcommand, arg_required_else_help = true)]
     Check(CheckCommand),
     /// Copy a file to hosts
@@ -229,6 +231,7 @@ impl Arguments {
                 (&mut it.path, &mut it.cluster)
             }
             Command::Check(CheckCommand::Ssh(it)) => (&mut it.path, &mut it.cluster),
+            Command::Check(CheckCommand::Cluster(it)) => (&mut it.path, &mut it.cluster),
             Command::Check(CheckCommand::Ports(it)) => (&mut it.path, &mut it.cluster),
             #[cfg(feature = "fleet")]
             Command::Rehearse(it) => (&mut it.path, &mut it.cluster),

@@ -130,6 +130,9 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         Command::Validate(arguments) => commands::validate::run(&mut world, &arguments).await,
         Command::Explain(arguments) => commands::explain::run(&mut world, &arguments),
         Command::Exec(arguments) => commands::exec::run(&mut world, &arguments).await,
+        Command::Check(CheckCommand::Cluster(arguments)) => {
+            commands::check::cluster::run(&mut world, &arguments).await
+        }
         Command::Check(CheckCommand::Ports(arguments)) => {
             commands::check::ports::run(&mut world, &arguments).await
         }

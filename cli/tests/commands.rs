@@ -35,12 +35,16 @@ mod backup;
 mod backup_files;
 #[path = "commands/backup_proof.rs"]
 mod backup_proof;
+#[path = "commands/beliefs.rs"]
+mod beliefs;
 #[path = "commands/bundle.rs"]
 mod bundle;
 #[path = "commands/catalogue.rs"]
 mod catalogue;
 #[path = "commands/check.rs"]
 mod check;
+#[path = "commands/check_cluster.rs"]
+mod check_cluster;
 #[path = "commands/cleanups.rs"]
 mod cleanups;
 #[path = "commands/client_config.rs"]
@@ -141,6 +145,8 @@ mod secret_files;
 mod settings;
 #[path = "commands/site.rs"]
 mod site;
+#[path = "commands/skip_check.rs"]
+mod skip_check;
 #[path = "commands/status.rs"]
 mod status;
 #[path = "commands/support_bundle.rs"]

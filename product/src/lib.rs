@@ -34,6 +34,7 @@
 //! | `safety` | the rules that every step is checked against |
 //! | [`status`] | judges the health of a cluster |
 //! | [`adoption`] | derives the configuration of a running cluster from its hosts |
+//! | [`vendor`] | the assumptions about the vendor's software, and their test on a cluster |
 //! | [`commands`] | the phases of each command, in order |
 
 pub mod adoption;
@@ -63,3 +64,4 @@ pub mod status;
 pub mod support_bundle;
 pub mod swarm;
 pub mod tool;
+pub mod vendor;

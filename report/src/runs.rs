@@ -167,6 +167,7 @@ impl RunSummary {
 pub(crate) fn reads_only(kind: &str) -> bool {
     const READING: &[&str] = &[
         "plan",
+        "check",
         "describe",
         "client-config",
         "bundle",

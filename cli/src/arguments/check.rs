@@ -1,5 +1,6 @@
 //! Arguments of `check`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -13,6 +14,25 @@ pub(crate) enum CheckCommand {
     Ssh(CheckSshArguments),
     /// Test the ports that swarm and MKE need between hosts
     Ports(CheckPortsArguments),
+    /// Test launchpad's assumptions on an existing cluster, and show which commands work there
+    Cluster(CheckClusterArguments),
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct CheckClusterArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Save the answers of the cluster, with secrets redacted
+    #[arg(long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+    /// Output format
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
 }
 
 #[derive(Debug, Clone, Args)]

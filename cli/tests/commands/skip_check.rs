@@ -37,7 +37,9 @@ async fn a_failed_check_blocks_only_changes_and_can_be_skipped() {
     let idle = site.expect("apply", 0).await;
     site.hosts.insert("w1", SETTING);
     let refused = site.refused("apply --output json").await;
-    let skipped = site.expect("apply --skip-check clock-skew --output json", 0).await;
+    let skipped = site
+        .expect("apply --skip-check clock-skew --output json", 0)
+        .await;
 
     assert_has(&idle.stderr, "ahead of that of m1 [clock-skew]");
     assert_snapshot!(refused.stderr);
@@ -86,11 +88,22 @@ async fn a_saved_plan_keeps_its_skips_and_accepts_no_others() {
     let mut site = skewed().await;
     site.hosts.insert("w1", SETTING);
 
-    let plan = site.expect("plan --skip-check clock-skew --out plan.json", 3).await;
+    let plan = site
+        .expect("plan --skip-check clock-skew --out plan.json", 3)
+        .await;
     assert_has(&plan.stdout, "Skipped checks: clock-skew.");
-    let more = then(plan, &site, "apply --plan plan.json --skip-check disk-space", 2).await;
+    let more = then(
+        plan,
+        &site,
+        "apply --plan plan.json --skip-check disk-space",
+        2,
+    )
+    .await;
 
-    assert_has(&more.stderr, "--skip-check disk-space --skip-check clock-skew`");
+    assert_has(
+        &more.stderr,
+        "--skip-check disk-space --skip-check clock-skew`",
+    );
     assert_eq!(sent(&site.fleet).0, 0);
     then(more, &site, "apply --plan plan.json", 0).await;
     site.on("w1", "grep debug /etc/docker/daemon.json").await;
@@ -101,11 +114,20 @@ async fn a_closed_port_can_be_skipped_and_that_of_bgp_only_warns() {
     let mut site = Site::bare(&["m1", "w1"], &[]);
     let close = |site: &Site, port: &str| {
         let drop = [port.parse().unwrap()].into_iter().collect();
-        site.fleet.set_wall(site.id("w1"), Wall { drop, ..Wall::default() });
+        site.fleet.set_wall(
+            site.id("w1"),
+            Wall {
+                drop,
+                ..Wall::default()
+            },
+        );
     };
     close(&site, "179/tcp");
     site.edits.push(("[--san", "[--calico-vxlan=false, --san"));
-    assert_has(&site.expect("apply", 1).await.stderr, "--skip-check closed-port");
+    assert_has(
+        &site.expect("apply", 1).await.stderr,
+        "--skip-check closed-port",
+    );
 
     site.edits.clear();
     assert_has(&site.expect("apply", 0).await.stderr, "179/tcp");
@@ -120,11 +142,13 @@ async fn a_closed_port_can_be_skipped_and_that_of_bgp_only_warns() {
 async fn a_newer_release_warns_and_has_the_rules_of_the_newest_known_one() {
     let mut site = Site::bare(&["m1"], &[]);
     site.mke = "3.10.0";
-    site.fleet.add_engine_repository(config::REPO_URL, "stable-20.10");
+    site.fleet
+        .add_engine_repository(config::REPO_URL, "stable-20.10");
 
     let ran = site.expect("validate", 0).await;
     site.channel = "stable-20.10";
 
     assert_has(&(ran.stdout + &ran.stderr), "the rules of MKE 3.9 apply");
-    site.expect_refusal("apply", "MKE 3.10.0 needs MCR 25.0.12 or newer").await;
+    site.expect_refusal("apply", "MKE 3.10.0 needs MCR 25.0.12 or newer")
+        .await;
 }

@@ -6,6 +6,7 @@
 pub mod apply;
 pub mod backup;
 pub mod bundle;
+pub mod check_cluster;
 pub mod client_config;
 pub mod describe;
 pub(crate) mod domain;

@@ -27,7 +27,9 @@ impl Use {
     async fn gather(self, run: &Run, id: HostId) -> Result<Facts, Failure> {
         match self {
             Self::Run | Self::Report => gather(run, id).await,
-            Self::HostTable => run_script(run, id, |script| script.table_command()).await,
+            Self::HostTable => Ok(run_script(run, id, |script| script.table_command())
+                .await?
+                .0),
         }
     }
 }

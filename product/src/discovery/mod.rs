@@ -34,17 +34,27 @@ pub(crate) async fn gather_with(
         Some(limit) => discovery.brief_command(limit),
         None => discovery.command(),
     };
-    run_script(run, id, command).await
+    Ok(run_script(run, id, command).await?.0)
+}
+
+/// Like [`gather`], and also returns the output of the script, which may contain secrets.
+pub(crate) async fn gather_with_output(run: &Run, id: HostId) -> Result<(Facts, String), Failure> {
+    run_script(run, id, |script| script.command()).await
+}
+
+/// Returns the marker of the header lines in the output of the script.
+pub(crate) fn mark(run: &Run) -> String {
+    format!("launchpad-{}", run.run_id)
 }
 
 async fn run_script(
     run: &Run,
     id: HostId,
     command: impl FnOnce(&Discovery<'_>) -> Command,
-) -> Result<Facts, Failure> {
+) -> Result<(Facts, String), Failure> {
     let host = run.host(id)?;
     let config = run.host_config(id);
-    let mark = format!("launchpad-{}", run.run_id);
+    let mark = mark(run);
     let discovery = Discovery {
         mark: &mark,
         sudo_override: config.sudooverride,
@@ -69,7 +79,8 @@ async fn run_script(
         now: f64::midpoint(asked_at, answered_at),
         clock_margin: (answered_at - asked_at).abs() / 2.0,
     };
-    let facts = parse(&output.stdout_text(), &question).map_err(|error| {
+    let output = output.stdout_text().into_owned();
+    let facts = parse(&output, &question).map_err(|error| {
         let check = run
             .config
             .command_line(Suggest::CheckSsh { host: run.name(id) });
@@ -92,7 +103,7 @@ async fn run_script(
     if installer.is_some_and(|one| one.running && restarts(one.label(LABEL_OPERATION))) {
         run.cache::<MsrChanging>().0.store(true, Ordering::Relaxed);
     }
-    Ok(facts)
+    Ok((facts, output))
 }
 
 /// Refreshes only the swarm membership in `facts`. Fails if the engine does not respond.

@@ -17,6 +17,8 @@ use crate::host::actions::execute_with_progress;
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
+const MODULE_HINT: &str = "a module of the distribution may be in the way: run `dnf -y module disable container-tools` as root on the host, or in a `before` hook, then run again";
+
 pub struct InstallMcr;
 
 #[derive(Debug, Serialize)]
@@ -154,7 +156,20 @@ pub(crate) async fn install(
     let configured = &cx.run.host_config(id).mcr_config;
     let installed = execute_with_progress(cx, id, &actions).await;
     let path = facts.paths().daemon_json;
-    installed.map_err(|failure| refused_setting::with_hint(failure, text, path, configured))
+    installed.map_err(|failure| match is_blocked_by_module(&failure) {
+        true => failure.hint(MODULE_HINT),
+        false => refused_setting::with_hint(failure, text, path, configured),
+    })
+}
+
+/// Returns whether dnf names a module stream, or a package of one, as the obstacle.
+fn is_blocked_by_module(failure: &Failure) -> bool {
+    let mut lines = failure.command.iter().flat_map(|one| &one.stderr_tail);
+    lines.any(|line| {
+        ["modular filtering", ".module+el", ".module_el"]
+            .iter()
+            .any(|sign| line.contains(sign))
+    })
 }
 
 /// Returns the engine repository, with the installer if the host needs one.

@@ -34,7 +34,7 @@ const UPGRADE_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 /// Timeout for the managers to run the expected release after the installer has exited.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// With this flag, workers keep their MKE version until their hold label is removed.
-const MANUAL: &str = "--manual-worker-upgrade";
+pub(crate) const MANUAL: &str = "--manual-worker-upgrade";
 
 pub struct UpgradeMke;
 

@@ -108,6 +108,18 @@ pub(crate) async fn ask(
 
 /// Like [`ask`], outside a phase.
 pub(crate) async fn query(run: &Run, id: HostId, port: u16) -> Result<Answer, Failure> {
+    Ok(match request(run, id, port).await? {
+        Ok(text) => read(&text),
+        Err(reason) => Answer::Trouble(MsrProblem::Silent(reason)),
+    })
+}
+
+/// Returns the text for [`read`], or the reason why the replica does not answer.
+pub(crate) async fn request(
+    run: &Run,
+    id: HostId,
+    port: u16,
+) -> Result<Result<String, String>, Failure> {
     let (username, password) = login(run).ok_or_else(no_password)?;
     let host: LinuxHost = run.msr_host(id)?;
     let escaped = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"");
@@ -127,11 +139,11 @@ pub(crate) async fn query(run: &Run, id: HostId, port: u16) -> Result<Answer, Fa
         .title("ask MSR for the health of its replicas")
         .timeout(Duration::from_secs(30));
     Ok(match host.run(command).await {
-        Ok(output) => read(&output.stdout_text()),
+        Ok(output) => Ok(output.stdout_text().into_owned()),
         Err(error) if error.is_connection_lost() => {
             return Err(crate::run::failure::explain("cannot ask MSR", &error));
         }
-        Err(error) => Answer::Trouble(MsrProblem::Silent(last_error_line(&error))),
+        Err(error) => Err(last_error_line(&error)),
     })
 }
 
@@ -142,7 +154,7 @@ pub(crate) fn last_error_line(error: &rig::CommandError) -> String {
 }
 
 /// Parses curl's output: the response body, followed by a line with the HTTP status.
-fn read(text: &str) -> Answer {
+pub(crate) fn read(text: &str) -> Answer {
     let (body, status) = text.rsplit_once('\n').unwrap_or((text, ""));
     let known = serde_json::from_str::<Status>(body);
     match (status.trim(), known) {

@@ -1,4 +1,4 @@
-//! `launchpad check ssh` and `launchpad check ports`. `check ssh` connects to the hosts in the same
+//! `launchpad check` and its subcommands. `check ssh` connects to the hosts in the same
 //! way as a run and inspects them without changing anything.
 //!
 //! | module | contents |
@@ -6,8 +6,10 @@
 //! | `on_host` | checks of one host: connection, login, access, sessions |
 //! | `judge` | derives findings from the results, without I/O |
 //! | `ports` | `check ports` |
+//! | `cluster` | `check cluster` |
 //! | `show` | table and JSON output |
 
+pub(crate) mod cluster;
 mod judge;
 mod on_host;
 pub(crate) mod ports;

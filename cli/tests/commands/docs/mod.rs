@@ -1,5 +1,6 @@
 //! Checks the manual against the program. With `UPDATE=1`, rewrites its generated parts.
 
+mod checks;
 mod help;
 mod links;
 mod picture;

@@ -1,0 +1,156 @@
+//! `launchpad check cluster`: tests the assumptions about the vendor's software on a cluster.
+
+use config::Reads;
+use phase::Ending;
+use product::commands::check_cluster::check_cluster;
+use product::vendor::record_answers::RecordAnswers;
+use product::vendor::{Assessment, Assumption, Support, Task, Verdict};
+use report::Table;
+use report::phrases::count;
+use report::printable::printable;
+use serde_json::{Value, json};
+
+use crate::arguments::{CheckClusterArguments, OutputFormat};
+use crate::destination::{self, Destination};
+use crate::error::{self, CliError};
+use crate::session::{self, Request};
+use crate::world::World;
+use crate::{configuration, connecting, output};
+
+pub(crate) async fn run(
+    world: &mut World,
+    arguments: &CheckClusterArguments,
+) -> Result<u8, CliError> {
+    let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
+    let out = arguments.out.as_deref();
+    let out = out.map(|path| Destination::open(world, path)).transpose()?;
+    // The file is meant to be shared, so `--disable-redact` does not apply.
+    let mut options = arguments.cluster.clone();
+    options.disable_redact = None;
+    let redactor = connecting::redactor(&options, &config, &[]);
+    let redact = |text: &str| redactor.apply(text).into_owned();
+
+    let answers = RecordAnswers::default();
+    let request = Request::observing("check", &arguments.common, &arguments.cluster);
+    let phases = |connecting| check_cluster(connecting, answers.clone());
+    let finished = session::run(world, &request, config, phases).await?;
+    let status = session::status(&finished.report);
+    if finished.report.ending == Ending::Interrupted || finished.report.hosts.is_empty() {
+        return Ok(status);
+    }
+    let recording = answers.take(&finished.run);
+    let mut assessment = Assessment::of(&recording);
+    for (_, verdict) in &mut assessment.0 {
+        if let Verdict::Fails(reason) = verdict {
+            *reason = redact(reason);
+        }
+    }
+    let report = &finished.report;
+    let missing = finished.run.names().len() - report.hosts.ids().count();
+    if !out.as_ref().is_some_and(Destination::is_stdout) {
+        let text = match arguments.output {
+            OutputFormat::Table => text(world, &assessment, missing),
+            OutputFormat::Json => output::pretty(&to_json(&assessment, missing)),
+        };
+        world.print(&text)?;
+    }
+    if let Some(out) = out {
+        let text = serde_json::to_vec_pretty(&recording.redacted(&redact));
+        let text = text.map_err(|error| out.error(error.into()))?;
+        destination::commit_all(world, vec![out.stage(&text)?]).await?;
+        world.inform("The answers are saved. Secrets are redacted; names and addresses are not.");
+    }
+    let fails = assessment
+        .0
+        .iter()
+        .any(|(_, one)| matches!(one, Verdict::Fails(_)));
+    Ok(if fails { error::FAILED } else { status })
+}
+
+/// Returns the name of a verdict, and its reason.
+fn describe(verdict: &Verdict) -> (&'static str, Option<&str>) {
+    match verdict {
+        Verdict::Holds => ("holds", None),
+        Verdict::Fails(reason) => ("fails", Some(reason)),
+        Verdict::Untested(reason) => ("untested", Some(reason)),
+        Verdict::Irrelevant(reason) => ("irrelevant", Some(reason)),
+    }
+}
+
+/// Returns how far a task is known to work, and the reason.
+fn result(support: &Support, missing: usize) -> (&'static str, String) {
+    if !support.failing.is_empty() {
+        ("at-risk", format!("fails: {}", support.failing.join(", ")))
+    } else if missing > 0 {
+        (
+            "unknown",
+            format!("{} did not answer", count(missing, "host")),
+        )
+    } else if !support.untested.is_empty() {
+        (
+            "unknown",
+            format!("untested: {}", support.untested.join(", ")),
+        )
+    } else if support.unreadable.is_empty() {
+        (
+            "works",
+            format!("all {} assumptions hold", support.holding.len()),
+        )
+    } else {
+        let (holding, others) = (support.holding.len(), support.unreadable.len());
+        (
+            "likely",
+            format!("{holding} hold; only a change can test {others} more"),
+        )
+    }
+}
+
+fn text(world: &World, assessment: &Assessment, missing: usize) -> String {
+    let mut text = String::new();
+    for (assumption, verdict) in &assessment.0 {
+        let (name, reason) = describe(verdict);
+        let reason = reason.map(|reason| format!(": {}", printable(reason)));
+        text += &format!(
+            "{name:<10}  {}{}\n",
+            assumption.id,
+            reason.unwrap_or_default()
+        );
+        if matches!(verdict, Verdict::Fails(_)) {
+            text += &format!("{:<10}  expected: {}\n", "", assumption.statement);
+        }
+    }
+    let mut table = Table::new(["COMMAND", "RESULT", "REASON"]);
+    for task in Task::ALL {
+        let (result, reason) = result(&assessment.support(task), missing);
+        table.row([task.names().1.to_owned(), result.to_owned(), reason].map(Some));
+    }
+    format!("{text}\n{}", world.table(&table))
+}
+
+fn to_json(assessment: &Assessment, missing: usize) -> Value {
+    let assumption = |(assumption, verdict): &(&Assumption, Verdict)| {
+        let (result, reason) = describe(verdict);
+        json!({
+            "id": assumption.id,
+            "statement": assumption.statement,
+            "check": assumption.check.map(|check| check.as_str()),
+            "result": result,
+            "reason": reason,
+        })
+    };
+    let command = |task: Task| {
+        let support = assessment.support(task);
+        json!({
+            "id": task.names().0,
+            "result": result(&support, missing).0,
+            "holding": support.holding,
+            "failing": support.failing,
+            "untested": support.untested,
+            "unreadable": support.unreadable,
+        })
+    };
+    json!({
+        "assumptions": Vec::from_iter(assessment.0.iter().map(assumption)),
+        "commands": Task::ALL.map(command),
+    })
+}
