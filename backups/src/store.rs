@@ -24,18 +24,14 @@ const MIN_FREE_SPACE: u64 = 1 << 30;
 /// Maximum age of a backup that an upgrade relies on, in seconds.
 const MAX_FRESH_AGE: i64 = 3600;
 
-/// Opens the store of the cluster `name`. New backups go to the first of `directories`, which is
+/// Opens the store of a cluster. New backups go to the first of `directories`, which is
 /// empty if there is no home directory. Without a passphrase, a key is generated.
-pub fn open(
-    directories: &[PathBuf],
-    name: &str,
-    given: Option<&SecretString>,
-    now: Timestamp,
-) -> Backups {
+pub fn open(directories: &[PathBuf], given: Option<&SecretString>, now: Timestamp) -> Backups {
     let directory = directories.first().cloned().unwrap_or_default();
     let (mut stored, fresh_since) = (list(directories), now.as_second() - MAX_FRESH_AGE);
     for one in &mut stored {
-        if one.origin.created >= fresh_since && one.origin.current_name() == name {
+        // Only the hosts show which backups are the cluster's own; the name may differ.
+        if one.origin.created >= fresh_since {
             one.damage = verification::damage(&one.file);
         }
     }

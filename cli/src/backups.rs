@@ -52,12 +52,7 @@ pub(crate) async fn prepare(
         given = passphrase::ask_for_new(world).await?;
     }
     let now = (world.now)();
-    Ok(backups::open(
-        &directories,
-        &config.name,
-        given.as_ref(),
-        now,
-    ))
+    Ok(backups::open(&directories, given.as_ref(), now))
 }
 
 /// Returns the backup directory. The path is empty if neither `--backup-dir` nor a home is set.

@@ -41,6 +41,22 @@ async fn upgrade_reports_which_backup_it_uses() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn damaged_backup_is_ignored_under_another_name() {
+    let (hosts, config) = cluster(1).await;
+    let backup = run(&hosts, &config, "backup --backup-dir all").await;
+    let file = backup.home.path().join("work").join(backup.stdout.trim());
+    let mut content = std::fs::read(&file).unwrap();
+    content[1000] ^= 1;
+    std::fs::write(file, content).unwrap();
+    let renamed = config.replace("name: toy", "name: other");
+
+    let ran = run_in(backup.home, &hosts, &renamed, "plan --backup-dir all").await;
+
+    assert!(ran.stderr.contains("is ignored"), "{}", ran.stderr);
+    assert!(ran.stdout.contains("back up"), "{}", ran.stdout);
+}
+
+#[tokio::test(start_paused = true)]
 async fn damaged_backup_is_ignored() {
     let (hosts, config) = cluster(1).await;
     let damages: [fn(&Path); 4] = [
