@@ -36,6 +36,19 @@ async fn assert_addresses(site: &Site, listen: &str, data_path: &str) {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_hanging_survivor_is_not_reported_as_lost() {
+    let site = three_managers().await;
+    lose_majority(&site).await;
+    site.hang_engine("m1").await;
+
+    let ran = site
+        .expect_refusal(RECOVER, "run the same command again in a minute")
+        .await;
+
+    assert!(!ran.stderr.contains("restore a backup"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
 async fn refuses_if_a_worker_reaches_managers_that_reject_the_login() {
     let site = three_managers().await;
     let events = "events: [{do: part, host: m1, from: m2}, {do: part, host: m1, from: m3}]";

@@ -271,6 +271,14 @@ fn unreachable_after_recovery(hosts: &Hosts) -> Option<Finding> {
 fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
     let config = &hosts.run.config;
     if hosts.cluster.nodes.is_empty() {
+        let mut managers = hosts.facts().filter(|(id, _)| hosts.run.is_manager(*id));
+        if let Some((id, _)) = managers.find(|(_, facts)| facts.is_hanging()) {
+            return Some(CheckId::EngineDown.error(
+                id,
+                "the engine accepts queries, but does not answer them",
+                "engines hang for a while after the swarm has lost its majority: run the same command again in a minute. If it still hangs, restart the engine",
+            ));
+        }
         let hint = format!(
             "start the engine of a manager that still has its data, and unlock it if it is locked. If there is \
              none, restore a backup on new hosts: `{}` lists them",
