@@ -1177,7 +1177,8 @@ fn report_of_a_restore_without_health_checks_shows_the_outage() {
     // Earlier releases checked the API only at the end.
     let run = only_run(&home);
     let events = std::fs::read_to_string(run.join("events.jsonl")).unwrap();
-    let (during, after) = events.split_at(events.rfind("step-started").unwrap());
+    let last_check = r#""step-started","step":{"phase":"validate-mke-health""#;
+    let (during, after) = events.split_at(events.rfind(last_check).unwrap());
     let during = during.replace("\"fact\":\"manager\"", "\"fact\":\"other\"");
     std::fs::write(run.join("events.jsonl"), during + after).unwrap();
 

@@ -10,6 +10,8 @@ use super::*;
 async fn reboot_at(hosts: &Fleet, config: &str, point: &str) -> Ran {
     let fault = [("UCP_SIM_AT", point), ("UCP_SIM_HOLD", "true")];
     hosts.set_bootstrapper_faults(fault.map(|(a, b)| (a.into(), b.into())).into());
+    // With a longer boot, the run may give up on its lock before it sees the reboot.
+    hosts.host(HostId(0), |host| host.boot_time = Duration::from_secs(10));
     let reboot = async {
         let is_held = "docker logs ucp 2>&1 | grep -q Held";
         while hosts.run_script(HostId(0), is_held).await != 0 {

@@ -24,6 +24,7 @@ fn installed(line: &str) -> Rehearsal {
 #[test]
 fn prints_the_authority_of_the_cluster() {
     let mut engine = installed("install");
+    engine.files.retain(|path, _| !path.starts_with("/certs/"));
 
     assert_eq!(engine.run("dump-certs --ca", &[]).data(), ["CLUSTER CA"]);
     assert_eq!(

@@ -115,6 +115,10 @@ async fn a_cluster_is_backed_up_by_its_bootstrapper_and_by_its_api() {
 #[tokio::test(start_paused = true)]
 async fn a_cluster_from_nothing_to_mke_and_back() {
     let cluster = Cluster::new(31, 3);
+    // The recordings are from the lab, which has no such container.
+    cluster
+        .fleet
+        .set_quirk(fake_mke::quirk::Quirk::NoKubeletContainer, true);
     assert_eq!(cluster.good(0, STATE).await, "inactive   false\n");
     let said = cluster
         .good(0, "docker swarm init --advertise-addr eth0")

@@ -136,7 +136,7 @@ async fn what_cannot_be_is_refused() {
             "install --ucp-node h0 --replica-https-port 443 MKE",
             "there is a replica already",
         ),
-        ("join EXISTING --ucp-node h9 MKE", "h9\\\" was not found"),
+        ("join EXISTING --ucp-node h9 MKE", "h9\" was not found"),
         (
             "join EXISTING --ucp-node h0 MKE",
             "already in use on node h0",
