@@ -29,6 +29,8 @@ pub struct ValidateMkeHealth;
 
 #[derive(Debug, Serialize)]
 pub struct WaitForMke {
+    /// The value of `nodesHealthRetry`. Only a released key of the JSON; `validate-mke-nodes` waits.
+    pub node_rounds: u32,
     /// Timeout for all managers to respond.
     #[serde(skip)]
     pub limit: Duration,
@@ -69,6 +71,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
             managers(hosts).filter(|id| !hosts[*id].facts.mke_health().is_healthy());
         let restarts = unhealthy.any(|id| starting(&hosts[id].facts).is_some());
         let change = WaitForMke {
+            node_rounds: hosts.run.config.mke.nodes_health_retry,
             limit: match cluster.is_disturbed || restarts {
                 true => RECOVERY_TIMEOUT,
                 false => STEADY_TIMEOUT,
