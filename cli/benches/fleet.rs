@@ -64,7 +64,7 @@ fn main() -> ExitCode {
     });
     let join = rehearsal::runtime().unwrap().block_on(join());
     let upgraded = rehearsal::runtime().unwrap().block_on(upgraded());
-    let adopted = rehearsal::runtime().unwrap().block_on(adopted());
+    let (adopted, checked) = rehearsal::runtime().unwrap().block_on(first_contact());
     let again_took = median(again.iter().map(|one| one.real.as_secs_f64()).collect());
     let again_peak = again.iter().map(|one| one.peak).fold(0.0, f64::max);
     let figure = |name, value, unit, budget, about| Figure {
@@ -133,6 +133,13 @@ fn main() -> ExitCode {
         2.0,
         "`init --from-cluster` on 100 hosts, compared with `plan`; the higher of the ratios in real and \
          in simulated time, median of five runs",
+    ));
+    figures.push(figure(
+        "check-cluster",
+        checked,
+        "×",
+        2.0,
+        "`check cluster` on 100 hosts, compared with `plan`; real time, median of five runs",
     ));
     println!(
         "fresh apply: {:.0} s of simulated time, longest chain {:.0} s, resident memory {:.0} MB",
@@ -214,20 +221,22 @@ async fn upgraded() -> f64 {
     length.as_secs_f64() / (slowest.as_secs_f64() * f64::from(WORKERS.div_ceil(WINDOW)))
 }
 
-/// Returns the ratio of the durations of `init --from-cluster` and `plan`.
-async fn adopted() -> f64 {
+/// Returns the durations of `init --from-cluster` and of `check cluster`, relative to `plan`.
+async fn first_contact() -> (f64, f64) {
     const COUNT: u32 = 100;
     let (fleet, config) = (hosts_of(COUNT, CHANNEL), config(COUNT, CHANNEL));
     apply(&fleet, &config).await;
     let manager = format!("ubuntu@{}", address(0));
-    let (mut real, mut simulated) = (Vec::new(), Vec::new());
+    let (mut real, mut simulated, mut checked) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..SAMPLES {
         let plan = measure(&fleet, &config, &["plan", "-c", "-"]).await;
         let init = measure(&fleet, "", &["init", "--from-cluster", &manager]).await;
+        let check = measure(&fleet, &config, &["check", "cluster", "-c", "-"]).await;
+        checked.push(check.real.div_duration_f64(plan.real));
         real.push(init.real.div_duration_f64(plan.real));
         simulated.push(init.length.div_duration_f64(plan.length));
     }
-    median(real).max(median(simulated))
+    (median(real).max(median(simulated)), median(checked))
 }
 
 fn config(count: u32, channel: &str) -> String {

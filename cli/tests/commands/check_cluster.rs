@@ -36,6 +36,8 @@ async fn tests_a_cluster_without_changes_and_saves_no_secrets() {
     // The configuration does not know these secrets.
     site.hosts.insert("w1", "");
     let before = site.fleet.snapshots();
+    let open = || ["m1", "m2"].map(|name| sessions(&site.fleet, site.id(name)).unwrap().open());
+    let open_before = open();
 
     let ran = site
         .expect("check cluster --out answers.json --disable-redact", 0)
@@ -44,7 +46,7 @@ async fn tests_a_cluster_without_changes_and_saves_no_secrets() {
     assert_snapshot!(ran.transcript());
     assert_eq!(sent(&site.fleet).1, 0);
     assert_eq!(differences(&before, &site.fleet.snapshots()), [""; 0]);
-    assert_eq!(sessions(&site.fleet, site.id("m1")).unwrap().open(), 0);
+    assert_eq!(open(), open_before);
     let saved = std::fs::read_to_string(ran.home.path().join("work/answers.json")).unwrap();
     for secret in [PASSWORD, "hunter2", "auth_token", "SWMTKN", "PRIVATE KEY"] {
         assert!(!saved.contains(secret), "{secret}");
