@@ -34,6 +34,8 @@ pub struct Hazard {
     pub reason: String,
     /// A safe next step for the user.
     pub hint: String,
+    /// The id of the check, for programs. A hazard is never skipped.
+    pub id: &'static str,
 }
 
 impl Hazard {
@@ -41,13 +43,26 @@ impl Hazard {
         Self {
             reason: reason.into(),
             hint: hint.into(),
+            id: "safety-rule",
+        }
+    }
+
+    #[must_use]
+    pub fn with_id(self, id: &'static str) -> Self {
+        Self { id, ..self }
+    }
+
+    fn failure(self, message: String) -> Failure {
+        Failure {
+            id: Some(self.id.to_owned()),
+            ..Failure::new(message).hint(self.hint).stopping_run()
         }
     }
 
     /// Converts the hazard into the failure of a step that was refused before it started.
     pub(crate) fn refusal(self, step: &AnyStep, roster: &Roster) -> Failure {
         let message = format!("refusing to {}: {}", step.change.what, self.reason);
-        let failure = Failure::new(message).hint(self.hint).stopping_run();
+        let failure = self.failure(message);
         match step.target {
             Target::Host => failure.on_host(roster.name(step.host)),
             Target::Node(_) | Target::Cluster => failure,
@@ -56,8 +71,8 @@ impl Hazard {
 
     /// Converts the hazard into a failure that reports the state of a host.
     pub(crate) fn damage(self, host: &str) -> Failure {
-        let failure = Failure::new(self.reason).hint(self.hint);
-        failure.on_host(host).stopping_run()
+        let message = self.reason.clone();
+        self.failure(message).on_host(host)
     }
 }
 

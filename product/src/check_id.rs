@@ -160,6 +160,7 @@ checks! {
     MultiHop "multi-hop" Required Run "`--multi-hop` cannot make the change"
     MixedSystems "mixed-systems" Required Run "`roll` runs one command on Linux and on Windows"
     Reboot "reboot" Required Run "a host cannot be rebooted"
+    SafetyRule "safety-rule" Required Run "a step would break a [safety rule](safety.md#the-rules)"
     InternalError "internal-error" Required Run "a plan breaks a rule of launchpad"
 }
 

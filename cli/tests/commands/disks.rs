@@ -47,12 +47,19 @@ async fn read_only_file_systems_stop_the_run_before_any_change() {
         let reset = run(&hosts, CONFIG, "reset --force").await;
 
         let told = format!("10.77.1.11: `{place}` is mounted read-only");
-        for ran in [applied, reset] {
-            assert_eq!(ran.status, 1, "{place}: {}", ran.stderr);
+        // The reset has nothing to remove, so it only warns.
+        for (ran, status) in [(applied, 1), (reset, 0)] {
+            assert_eq!(ran.status, status, "{place}: {}", ran.stderr);
             assert!(ran.stderr.contains(&told), "{place}: {}", ran.stderr);
         }
         assert_eq!(sent(&hosts).1, 0);
     }
+    let hosts = installed().await;
+    hosts
+        .run_script(WORKER, "mount -t tmpfs -o ro none /tmp")
+        .await;
+    let reset = run(&hosts, CONFIG, "reset --force").await;
+    assert_eq!((reset.status, sent(&hosts).1), (1, 0), "{}", reset.stderr);
 }
 
 #[tokio::test(start_paused = true)]

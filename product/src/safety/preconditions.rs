@@ -92,10 +92,16 @@ pub(crate) fn runs_alone(effects: &[Effect], host: HostId, start: &Hosts) -> boo
 /// See [`phase::Domain::check_host`].
 pub(crate) fn check_host(step: &AnyStep, before: &Hosts, after: &Facts) -> Result<(), Hazard> {
     let (facts, settings) = (&before[step.host].facts, &after.files.texts.daemon_json);
+    let of = |check: CheckId, hazard: Option<Hazard>| Some(hazard?.with_id(check.as_str()));
     let hazard = required(&step.effects).find_map(|precondition| match precondition {
-        EngineReturns => next_start::hazard(before, facts, settings.as_deref()),
-        StartsAtBoot if !step.has(Effect::StartsEngine) => next_start::boot_hazard(facts),
-        NoOldNode => prune::join_hazard(before, step.host),
+        EngineReturns => of(
+            CheckId::EngineRestart,
+            next_start::hazard(before, facts, settings.as_deref()),
+        ),
+        StartsAtBoot if !step.has(Effect::StartsEngine) => {
+            of(CheckId::EngineRestart, next_start::boot_hazard(facts))
+        }
+        NoOldNode => of(CheckId::OldNode, prune::join_hazard(before, step.host)),
         _ => None,
     });
     hazard.map_or(Ok(()), Err)
