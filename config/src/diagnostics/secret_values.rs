@@ -56,7 +56,7 @@ pub(crate) fn is_secret_label(name: &str) -> bool {
 }
 
 /// Returns whether `text` has a word that looks generated and is not in `public`.
-pub(crate) fn has_token(text: &str, public: &str) -> bool {
+pub fn has_token(text: &str, public: &str) -> bool {
     let is_random = |c: char| c.is_ascii_digit() || c.is_ascii_uppercase();
     text.split(|c: char| !c.is_ascii_alphanumeric())
         .any(|word| {

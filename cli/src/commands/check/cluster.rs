@@ -1,6 +1,6 @@
 //! `launchpad check cluster`: tests the assumptions about the vendor's software on a cluster.
 
-use config::Reads;
+use config::{Reads, Suggest};
 use phase::Ending;
 use product::commands::check_cluster::check_cluster;
 use product::vendor::record_answers::RecordAnswers;
@@ -60,6 +60,8 @@ pub(crate) async fn run(
         destination::commit_all(world, vec![out.stage(&text)?]).await?;
         world.inform("The answers are saved. Secrets are redacted; names and addresses are not.");
     }
+    let status_command = finished.run.config.command_line(Suggest::Status);
+    world.inform(&format!("next: {status_command}"));
     let fails = assessment
         .0
         .iter()
@@ -124,7 +126,10 @@ fn text(world: &World, assessment: &Assessment, missing: usize) -> String {
         let (result, reason) = result(&assessment.support(task), missing);
         table.row([task.names().1.to_owned(), result.to_owned(), reason].map(Some));
     }
-    format!("{text}\n{}", world.table(&table))
+    let table = world.table(&table);
+    format!(
+        "{text}\n{table}\nThis tests launchpad's assumptions, not the health of the cluster or the configuration.\n"
+    )
 }
 
 fn to_json(assessment: &Assessment, missing: usize) -> Value {
