@@ -550,6 +550,22 @@ async fn invalid_arguments_are_rejected_before_connecting() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn plan_shows_what_a_drop_in_made_by_hand_loses() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let lines = "Environment=\"HTTP_PROXY=http://bob:pa#b@proxy.lab\" DOCKER_TMPDIR=/var/tmp\nLimitNOFILE=9";
+    write_drop_in(&site, "m1", lines).await;
+    site.hosts
+        .insert("m1", "environment: {NO_PROXY: localhost}");
+
+    let plan = site.expect("plan", 3).await;
+
+    for name in ["HTTP_PROXY", "DOCKER_TMPDIR", "LimitNOFILE"] {
+        assert_has(&plan.stdout, &format!("- {name} in /etc/systemd"));
+    }
+    assert!(!plan.stdout.contains("pa#b"), "{}", plan.stdout);
+}
+
+#[tokio::test(start_paused = true)]
 async fn interrupt_writes_no_file() {
     let site = Site::installed(&["m1", "w1"], &[]).await;
     site.fleet

@@ -56,6 +56,30 @@ pub fn plan(
     Some(Edit { text: wanted })
 }
 
+/// Returns the names of the variables and other settings that a drop-in loses if `new` replaces it.
+pub fn lost_settings<'t>(old: &'t str, new: Option<&str>) -> Vec<&'t str> {
+    fn names(text: &str) -> impl Iterator<Item = &str> {
+        let lines = text
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.starts_with(['#', ';']));
+        let words = lines.flat_map(|line| {
+            let variables = line
+                .strip_prefix("Environment")
+                .map(|rest| rest.trim_start());
+            let variables = variables.and_then(|rest| rest.strip_prefix('='));
+            variables.unwrap_or(line).split_whitespace()
+        });
+        let names =
+            words.filter_map(|word| Some(word.trim_start_matches(['"', '\'']).split_once('=')?.0));
+        names.filter(|name| {
+            !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        })
+    }
+    let kept = Vec::from_iter(names(new.unwrap_or_default()));
+    names(old).filter(|name| !kept.contains(name)).collect()
+}
+
 fn has_same_proxies(wanted: &str, text: &str) -> bool {
     variables(text).is_some_and(|found| Some(found) == variables(wanted))
 }

@@ -160,11 +160,23 @@ impl Phase<MkeDomain> for PrepareHosts {
         let old = |name| configurer::environment::find(text.unwrap_or_default(), name);
         let mask = hosts.run.mask(step.host, config::Section::Environment);
         let edit = |name| edits::of(&mask, name, old(name), wanted.get(name).map(|new| &**new));
-        set.iter()
-            .chain(unset)
-            .map(String::as_str)
-            .map(edit)
-            .collect()
+        let mut all = Vec::from_iter(set.iter().chain(unset).map(String::as_str).map(edit));
+        // A drop-in that an administrator wrote may have more than the configured proxies.
+        let drop_in = hosts[step.host].facts.files.texts.proxy_drop_in.as_deref();
+        if let Some((old, new)) = drop_in.zip(step.change.proxy_settings.as_ref()) {
+            let lost = configurer::proxy::lost_settings(
+                old,
+                new.as_ref().map(ExposeSecret::expose_secret),
+            );
+            let lost = lost
+                .into_iter()
+                .filter(|name| !unset.iter().any(|one| one == name));
+            all.extend(lost.map(|name| phase::plan::Edit::Remove {
+                name: format!("{name} in {}", configurer::proxy::PATH),
+                from: None,
+            }));
+        }
+        all
     }
 
     fn predict(&self, step: &Step<&Prepare>, hosts: &mut Hosts) {
