@@ -566,6 +566,23 @@ async fn plan_shows_what_a_drop_in_made_by_hand_loses() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replica_that_the_file_omits_keeps_its_engine_compatible() {
+    let mut site = Site::bare(&["m1", "r1"], &[]);
+    site.mke = "3.8.12";
+    site.expect("apply", 0).await;
+    site.fleet
+        .add_engine_repository(config::REPO_URL, "stable-29.2");
+    site.channel = "stable-29.2";
+    site.edits.extend([
+        ("role: msr", "role: worker"),
+        ("msr: {version: 2.9.27}", ""),
+    ]);
+
+    site.expect_refusal("plan", "does not run on MCR 29 [msr-compatibility]")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn interrupt_writes_no_file() {
     let site = Site::installed(&["m1", "w1"], &[]).await;
     site.fleet

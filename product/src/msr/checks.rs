@@ -14,7 +14,9 @@ use crate::run::Hosts;
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if hosts.run.msr().is_none() {
-        return unmanaged(hosts);
+        let mut found = unmanaged(hosts);
+        found.extend(unmanaged_on_new_engine(hosts));
+        return found;
     }
     let mut found = fit(hosts);
     found.extend(version(hosts));
@@ -349,6 +351,25 @@ fn unmanaged(hosts: &Hosts) -> Vec<Finding> {
         .iter()
         .map(warning)
         .collect()
+}
+
+/// Reports an engine upgrade after which the installer of a replica no longer runs, if the
+/// configuration has no MSR.
+fn unmanaged_on_new_engine(hosts: &Hosts) -> Option<Finding> {
+    let run = &hosts.run;
+    let engine = run.config.mcr.newest_engine()?;
+    hosts.facts().find_map(|(id, facts)| {
+        let installed = Version::parse(facts.msr.as_ref()?.version.as_deref()?).ok()?;
+        let compatibility = &run.inputs.compatibility;
+        let fit = compatibility.fits_msr(&installed, Some(&engine), &run.config.mke.version);
+        (matches!(fit, MsrFit::NewEngine(_)) && needs_engine(run, id, facts)).then(|| {
+            CheckId::MsrCompatibility.error(
+                id,
+                format!("the host has a replica of MSR {installed}, which does not run on MCR {}", engine.major()),
+                "set `role: msr` for the hosts of MSR and a newer `spec.msr.version`, or a channel with older engines",
+            )
+        })
+    })
 }
 
 /// Reports an MSR installation that has no replica on any configured MSR host.
