@@ -583,6 +583,23 @@ async fn a_replica_that_the_file_omits_keeps_its_engine_compatible() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn names_survive_a_promotion_and_doubtful_settings_are_marked() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    site.on("m1", "docker node promote w1").await;
+    let settings = r#"{"registry-mirrors":["https://bob:t0ken-two x@mirror.lab"]}"#;
+    write(&site, "m1", "/etc/docker/daemon.json", settings).await;
+    settle().await;
+
+    let ran = adopt(&site.fleet, "init --from-cluster ssh://lab@10.77.1.1").await;
+
+    assert_has(&ran.stdout, "--san=10.77.1.1");
+    assert_has(
+        &ran.stderr,
+        "daemon.json was edited after the engine started",
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn interrupt_writes_no_file() {
     let site = Site::installed(&["m1", "w1"], &[]).await;
     site.fleet

@@ -87,7 +87,7 @@ pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adop
 
 fn to_do(failure: &Failure) -> String {
     format!(
-        "this host was not read ({}), so its settings are unknown: correct its connection, then check its plan",
+        "this host was not read ({}), so its settings are unknown: correct its connection, remove `mcrupgradeskip`, then check its plan",
         failure.message
     )
 }
@@ -135,6 +135,10 @@ fn add_facts(host: &mut AdoptedHost, facts: &Facts, channel: &str) {
     host.mcr_config = settings::engine(facts, channel, &mut host.notes);
     host.environment = settings::environment(facts, &mut host.notes);
     host.notes.extend(settings::pending_restart(facts));
+    if facts.engine.has_edited_settings {
+        let note = "daemon.json was edited after the engine started, so `mcrConfig` may have settings that it has never used";
+        host.notes.push(note.to_owned());
+    }
     if host.role == Role::Manager && facts.has_replica() {
         let note = "the manager also runs a replica of MSR, which launchpad does not manage";
         host.notes.push(note.to_owned());

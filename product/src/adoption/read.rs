@@ -145,7 +145,8 @@ fn installed_mke(facts: &Facts) -> Result<String, Failure> {
         return refuse("the host is not a node of a swarm", NEW);
     }
     if !facts.swarm.is_manager {
-        let managers = Vec::from_iter(facts.swarm.managers.values().map(String::as_str));
+        let mut managers = Vec::from_iter(facts.swarm.managers.values().map(String::as_str));
+        managers.sort_unstable();
         let hint = format!("pass the address of a manager: {}", managers.join(", "));
         return refuse("the host is a worker, which cannot list the nodes", &hint);
     }

@@ -72,6 +72,10 @@ pub(super) fn channel(members: &[Member<'_>], notes: &mut Vec<String>) -> String
 /// Returns whether a host needs `mcrupgradeskip` to keep its engine.
 pub(super) fn keeps_engine(facts: &Facts, channel: &str, notes: &mut Vec<String>) -> bool {
     let Some(version) = facts.engine_version() else {
+        notes.push(
+            "the version of the engine is unknown; to allow upgrades, remove `mcrupgradeskip`"
+                .to_owned(),
+        );
         return true;
     };
     let is_older = compare_with_channel(channel, version) == Some(Ordering::Less);
@@ -154,9 +158,11 @@ pub(super) fn mke_flags(
 fn sans<'m>(members: &[Member<'m>]) -> Vec<&'m str> {
     let managers = members.iter().map(|member| member.node);
     let managers = Vec::from_iter(managers.filter(|node| node.is_manager()));
-    let mut lists = managers.iter().map(|node| {
-        let names = node.labels.get(LABEL_SANS).map_or("", String::as_str);
-        Vec::from_iter(names.split(',').map(str::trim))
+    // A manager that was promoted by hand has no names yet.
+    let mut lists = managers.iter().filter_map(|node| {
+        Some(Vec::from_iter(
+            node.labels.get(LABEL_SANS)?.split(',').map(str::trim),
+        ))
     });
     let mut shared = lists.next().unwrap_or_default();
     for list in lists {

@@ -100,7 +100,7 @@ pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
             let hint = match Credentials::of(&run.config.mke) {
                 Err(_) => "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
                 Ok(_) => {
-                    "pull the image of the MKE installer on a manager: it prints the CA of MKE"
+                    "pull the image of the MKE installer on a healthy manager: it prints the CA of MKE"
                 }
             };
             problems.push(CheckId::MkeLogin.warning(None, NOT_ASKED, hint));
@@ -158,7 +158,12 @@ fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>
         None if !facts.msr_health().is_healthy() => "the MSR replica does not serve".to_owned(),
         None if members.is_empty() => {
             let message = "the MSR replica was only pinged, and not asked about the others";
-            let hint = "set `spec.mke.adminPassword`, and `role: msr` for the host";
+            let hint = match run.role(id) {
+                Role::Msr => "set `spec.mke.adminPassword`",
+                Role::Manager | Role::Worker => {
+                    "set `spec.mke.adminPassword`, and `role: msr` for the host"
+                }
+            };
             return problems.push(CheckId::MkeLogin.warning(id, message, hint));
         }
         None if members.get(own.as_str()) == Some(&true) => return,

@@ -45,6 +45,7 @@ pub(super) async fn adopt(
 }
 
 fn first_endpoint(arguments: &InitArguments, given: &str) -> Result<SshEndpoint, CliError> {
+    let given = given.strip_prefix("ssh://").unwrap_or(given);
     // An error quotes the value, which must not show a password.
     if given
         .rsplit_once('@')

@@ -151,7 +151,12 @@ fn secret_in(place: Place<'_>, text: &str) -> Option<Range<usize>> {
         Some(range) => &value[range.end + 1..],
         None => value,
     };
+    // A password with a space is not recognised as one.
+    let login = rest
+        .split_once("://")
+        .and_then(|(_, url)| url.rsplit_once('@'));
     let is_secret = has_secret_name
+        || login.is_some_and(|(login, _)| login.contains(':') && login.contains(' '))
         || is_secret_text(rest)
         || !passwords(rest).is_empty()
         || !in_text(rest).is_empty()
