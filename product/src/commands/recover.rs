@@ -17,6 +17,7 @@ use crate::commands::lists::{List, command};
 use crate::commands::restore::restore;
 use crate::discovery::gather_facts::Use;
 use crate::mke::restore_marker::{RECOVERING, RESTORING};
+use crate::mke::wait_for_nodes::WaitForNodes;
 use crate::recovery::force_new_swarm::ForceNewSwarm;
 use crate::recovery::inspect_raft::InspectRaft;
 use crate::recovery::rejoin_managers::{LeaveOldSwarm, RejoinManagers};
@@ -82,7 +83,11 @@ fn list(rejoin: List) -> List {
 }
 
 fn rejoin() -> List {
-    vec![Box::new(LeaveOldSwarm), Box::new(RejoinManagers)]
+    vec![
+        Box::new(LeaveOldSwarm),
+        Box::new(RejoinManagers),
+        Box::new(WaitForNodes),
+    ]
 }
 
 fn stage(run: Arc<Run>, manager: Manager<MkeDomain>) -> Stage<MkeDomain> {
