@@ -170,7 +170,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples: launchpad exec --target 10.0.0.11\n          \
                             launchpad exec --role worker --all --parallel uptime")]
     Exec(ExecArguments),
-    /// Test hosts, their network or a cluster without changing anything
+    /// Test hosts, their network or a cluster; changes nothing
     #[command(subcommand, arg_required_else_help = true)]
     Check(CheckCommand),
     /// Copy a file to hosts
