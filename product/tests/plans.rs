@@ -541,7 +541,7 @@ fn docker_ce_is_not_mistaken_for_mcr() {
 }
 
 #[test]
-fn rejects_mke_and_engine_downgrades() {
+fn rejects_a_downgrade_of_mke_but_not_an_engine_that_was_patched() {
     let newer = Case::installed().with_mke("3.9.0");
     let mut engine = Case::installed();
     engine.facts[2].engine.version = Some(phase::Known::Is("25.0.14".to_owned()));
@@ -552,12 +552,9 @@ fn rejects_mke_and_engine_downgrades() {
             .iter()
             .any(|error| error.contains("cannot be downgraded"))
     );
-    assert!(
-        engine
-            .errors()
-            .iter()
-            .any(|error| error.contains("engines cannot be downgraded"))
-    );
+    let findings = engine.findings(&product::commands::apply::apply(connecting(), None));
+    let finding = findings.iter().find(|one| one.id == "engine-downgrade");
+    assert_eq!(finding.unwrap().severity, Severity::Warning);
 }
 
 #[test]
