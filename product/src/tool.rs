@@ -77,6 +77,9 @@ pub const UPGRADE_OPERATION: &str = "upgrade";
 /// The container of the kubelet on Linux nodes.
 pub(crate) const MKE_KUBELET: &str = "ucp-kubelet";
 
+/// The dry run of an upgrade. Its container ends and removes itself, so discovery ignores it.
+pub(crate) const CHECKS_OPERATION: &str = "upgrade-checks";
+
 /// The volume with the server certificate, which the user may have supplied.
 pub(crate) const MKE_SERVER_CERTIFICATES: &str = "ucp-controller-server-certs";
 

@@ -34,7 +34,7 @@ const KNOWN: &[Known] = &[
     },
     Known {
         cause: "an upgrade whose installer was killed between two agents cannot continue",
-        symptoms: &["did not begin: MKE", "several services ucp-worker-agent"],
+        symptoms: &["[mke-upgrade-checks]", "several services ucp-worker-agent"],
         case: Case::Trial(kill_installer_between_agents),
     },
     Known {

@@ -270,7 +270,7 @@ impl Transcript {
     }
 }
 
-fn stderr_contains(failure: &Failure, words: &str) -> bool {
+pub(crate) fn stderr_contains(failure: &Failure, words: &str) -> bool {
     let mut lines = failure.command.iter().flat_map(|one| &one.stderr_tail);
     lines.any(|line| line.contains(words))
 }

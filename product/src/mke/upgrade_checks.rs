@@ -5,8 +5,9 @@ use phase::{Context, Failure, HostId};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::installer::operation::{FORCE_BACKUP, Operation};
-use crate::installer::{ask_with, help};
+use crate::installer::{ask_with, help, stderr_contains};
 use crate::run::MkeDomain;
+use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION};
 
 const COMMAND: [&str; 2] = ["upgrade", "checks"];
 
@@ -40,11 +41,16 @@ pub(super) async fn run(
     let arguments = Vec::from_iter(COMMAND.into_iter().chain(flags));
     let mut options = tool.options(facts.system.selinux_enforcing);
     options.push(format!("--name={}", tool.container));
+    options.push(format!("--label={LABEL_OPERATION}={CHECKS_OPERATION}"));
     let Err(failure) = ask_with(host, tool, image, options, &arguments).await else {
         return Ok(());
     };
     if failure.unreachable {
         return Err(failure);
+    }
+    // An earlier attempt has started the checks or the upgrade, which repeats them.
+    if stderr_contains(&failure, "is already in use by container") {
+        return Ok(());
     }
     let failure = Failure {
         message: "the upgrade checks of the MKE installer failed, and MKE is unchanged".to_owned(),

@@ -11,7 +11,7 @@ use crate::facts::swarm::SWARM_NOT_LISTED;
 use crate::facts::{
     Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, Swarm, UnitState,
 };
-use crate::tool::{MKE_KUBELET, TOOLS, is_mke_part};
+use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION, MKE_KUBELET, TOOLS, is_mke_part};
 
 /// The API responses in one part of the output. Each body is followed by its HTTP status and URL.
 struct Responses {
@@ -167,7 +167,8 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         .filter_map(|tool| {
             let mut containers = containers.iter();
             let found = containers.find(|one| one.name() == tool.container)?;
-            Some((tool.container, found.installer()))
+            let found = found.installer();
+            (found.label(LABEL_OPERATION) != CHECKS_OPERATION).then_some((tool.container, found))
         })
         .collect();
     facts.mke = mke(&responses, &containers, &swarm, &part("ping"));
