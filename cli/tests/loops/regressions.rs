@@ -41,6 +41,14 @@ async fn reference(words: &[&str], from_installed: bool) -> (Ran, Snapshot) {
 }
 
 #[test]
+fn dissolving_a_new_swarm_costs_no_majority() {
+    let event = Event::parse("do: fail-command, status: 1");
+    let fault = Fault::At(HostId(0), "read the swarm membership", event);
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+}
+
+#[test]
 fn partial_install_does_not_block_the_next_install() {
     for point in ["stored", "deployed", "finished"] {
         let faults = BTreeMap::from([

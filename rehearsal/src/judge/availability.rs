@@ -166,7 +166,10 @@ impl Swarm {
             false => record,
         };
         let is_stopped = matches!(record.what, Happening::Stopped | Happening::Left);
-        if is_stopped && node.down.is_none() {
+        // The cleanup of a failed `swarm init` dissolves a swarm that nothing has used.
+        let is_undone =
+            matches!(record.what, Happening::Left) && self.managers == 0 && self.nodes.len() == 1;
+        if is_stopped && node.down.is_none() && !is_undone {
             for lost in self.lost_without(node, steps, record.at) {
                 violations.add(Invariant::Majority, format!("stopping {name} left {lost}"));
             }
