@@ -77,7 +77,7 @@ pub const UPGRADE_OPERATION: &str = "upgrade";
 /// The container of the kubelet on Linux nodes.
 pub(crate) const MKE_KUBELET: &str = "ucp-kubelet";
 
-/// The dry run of an upgrade. Its container ends and removes itself, so discovery ignores it.
+/// The dry run of an upgrade. Its container counts as ended, so the next operation removes it.
 pub(crate) const CHECKS_OPERATION: &str = "upgrade-checks";
 
 /// The volume with the server certificate, which the user may have supplied.

@@ -167,8 +167,9 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         .filter_map(|tool| {
             let mut containers = containers.iter();
             let found = containers.find(|one| one.name() == tool.container)?;
-            let found = found.installer();
-            (found.label(LABEL_OPERATION) != CHECKS_OPERATION).then_some((tool.container, found))
+            let mut found = found.installer();
+            found.running &= found.label(LABEL_OPERATION) != CHECKS_OPERATION;
+            Some((tool.container, found))
         })
         .collect();
     facts.mke = mke(&responses, &containers, &swarm, &part("ping"));
