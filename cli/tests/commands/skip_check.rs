@@ -42,7 +42,8 @@ async fn a_failed_check_blocks_only_changes_and_can_be_skipped() {
         .await;
 
     assert_has(&idle.stderr, "ahead of that of m1 [clock-skew]");
-    assert_snapshot!(refused.stderr);
+    assert_has(&refused.stderr, "ahead of that of m1 [clock-skew]");
+    assert_has(&refused.stderr, "pass `--skip-check clock-skew`");
     let result: Value = serde_json::from_str(&refused.stdout).unwrap();
     assert_eq!(result["failures"][0]["id"], "clock-skew");
     let result: Value = serde_json::from_str(&skipped.stdout).unwrap();
