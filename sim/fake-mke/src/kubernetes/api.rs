@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::list::{self, Item, Query};
 use super::pod::Pod;
 use super::status::Failure;
+use super::workload::Kind;
 use super::{Kubernetes, version};
 use crate::http::{Answer, Request};
 
@@ -90,6 +91,12 @@ impl Kubernetes {
                 let node = node.ok_or_else(|| Failure::not_found("leases", name))?;
                 Ok(Answer::json(200, &node.lease(self.now)))
             }
+            ("GET", ["apis", "apps", "v1", "replicasets"]) => {
+                self.list_controllers(Kind::ReplicaSet, "ReplicaSet", &query)
+            }
+            ("GET", ["apis", "apps", "v1", "statefulsets"]) => {
+                self.list_controllers(Kind::StatefulSet, "StatefulSet", &query)
+            }
             ("GET", ["api", "v1", "pods"]) => self.list_pods(None, &query),
             ("GET", ["api", "v1", "namespaces", namespace, "pods"]) => {
                 self.list_pods(Some(namespace), &query)
@@ -168,10 +175,32 @@ impl Kubernetes {
                     ("spec.nodeName", pod.node.clone().unwrap_or_default()),
                     ("status.phase", pod.phase.name().to_owned()),
                 ],
-                labels: self.workloads.get(&pod.workload)?.labels.clone(),
+                labels: pod.labels(self.workloads.get(&pod.workload)?),
                 document: self.pod_document(pod)?,
             })
         });
+        list::answer(&kind, self.revision, items.collect(), query)
+    }
+
+    fn list_controllers(&self, kind: Kind, name: &str, query: &Query) -> Result<Answer, Failure> {
+        let workloads = self.workloads.values().filter(|one| one.kind == kind);
+        let items = workloads.map(|one| Item {
+            key: one.key(),
+            fields: Vec::new(),
+            labels: one.labels.clone(),
+            document: json!({
+                "metadata": {
+                    "name": one.name, "namespace": one.namespace,
+                    "uid": super::pod::uid(name, &one.name, std::time::Duration::ZERO),
+                },
+                "spec": { "replicas": one.replicas },
+            }),
+        });
+        let kind = list::Kind {
+            name,
+            version: "apps/v1",
+            fields: &[],
+        };
         list::answer(&kind, self.revision, items.collect(), query)
     }
 

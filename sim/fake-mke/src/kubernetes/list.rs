@@ -165,35 +165,46 @@ fn without_kind(mut document: Value) -> Value {
     document
 }
 
-/// A part of a selector, like `spec.nodeName=w1`.
+/// A part of a selector, like `spec.nodeName=w1`, `app in (a,b)` or `app`.
 struct Requirement<'a> {
     name: &'a str,
-    value: &'a str,
+    /// Empty if any value matches.
+    values: Vec<&'a str>,
     is_equal: bool,
 }
 
 impl Requirement<'_> {
     fn fits(&self, value: &str) -> bool {
-        (self.value == value) == self.is_equal
+        (self.values.is_empty() || self.values.contains(&value)) == self.is_equal
     }
 }
 
 fn requirements(selector: Option<&str>) -> Result<Vec<Requirement<'_>>, Failure> {
-    let parts = selector.unwrap_or_default().split(',');
-    let parts = parts.map(str::trim).filter(|part| !part.is_empty());
+    let selector = selector.unwrap_or_default();
+    let set = selector.strip_suffix(')');
+    if let Some((name, values)) = set.and_then(|set| set.split_once(" in (")) {
+        return Ok(vec![Requirement {
+            name,
+            values: values.split(',').collect(),
+            is_equal: true,
+        }]);
+    }
+    let parts = selector.split(',').map(str::trim);
     let requirement = |part| {
         let (name, value, is_equal) = match str::split_once(part, "!=") {
-            Some((name, value)) => (name, value, false),
+            Some((name, value)) => (name, Some(value), false),
             None => match part.split_once('=') {
-                Some((name, value)) => (name, value.strip_prefix('=').unwrap_or(value), true),
+                Some((name, value)) => (name, value.strip_prefix('=').or(Some(value)), true),
+                None if !part.contains([' ', '!', '(', ')']) => (part, None, true),
                 None => return Err(Failure::not_simulated(&format!("the selector `{part}`"))),
             },
         };
         Ok(Requirement {
             name: name.trim(),
-            value: value.trim(),
+            values: Vec::from_iter(value.map(str::trim)),
             is_equal,
         })
     };
+    let parts = parts.filter(|part| !part.is_empty());
     parts.map(requirement).collect()
 }

@@ -133,6 +133,33 @@ impl Kubernetes {
         self.reconcile();
     }
 
+    /// Changes the number of replicas of a ReplicaSet. The newest pods end first.
+    pub fn resize(&mut self, namespace: &str, name: &str, replicas: usize) {
+        let key = key(namespace, name);
+        if let Some(workload) = self.workloads.get_mut(&key) {
+            workload.replicas = replicas;
+        }
+        let pods = self.pods.values();
+        let mut own = Vec::from_iter(pods.filter(|pod| pod.workload == key && pod.end.is_none()));
+        own.sort_by_key(|pod| pod.created);
+        for pod in Vec::from_iter(own.into_iter().skip(replicas).map(pod::Pod::key)) {
+            self.end(&pod, None);
+        }
+        self.reconcile();
+    }
+
+    /// Returns the ReplicaSets and StatefulSets that have a ready pod, as `NAMESPACE/NAME`.
+    pub fn available(&self) -> std::collections::BTreeSet<String> {
+        let is_replicated = |key: &String| {
+            let kind = self.workloads.get(key).map(|one| one.kind);
+            matches!(kind, Some(Kind::ReplicaSet | Kind::StatefulSet))
+        };
+        let pods = self.pods.values();
+        let ready = pods.filter(|pod| pod.end.is_none() && self.is_ready(pod));
+        let keys = ready.map(|pod| &pod.workload);
+        keys.filter(|key| is_replicated(key)).cloned().collect()
+    }
+
     /// Creates or replaces a disruption budget.
     pub fn protect(&mut self, budget: Budget) {
         let revision = self.next_revision();

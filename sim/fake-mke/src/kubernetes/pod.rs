@@ -1,5 +1,6 @@
 //! Pods: their states, and how the API shows them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,16 @@ impl Pod {
         uid("pod", &self.key(), self.created)
     }
 
+    /// Returns the labels of its template, and those that its controller adds.
+    pub(super) fn labels(&self, workload: &Workload) -> BTreeMap<String, String> {
+        let mut labels = workload.labels.clone();
+        if workload.kind == Kind::StatefulSet {
+            let label = "statefulset.kubernetes.io/pod-name";
+            labels.insert(label.to_owned(), self.name.clone());
+        }
+        labels
+    }
+
     /// Returns it as the API shows it.
     pub(super) fn document(&self, workload: &Workload, is_ready: bool) -> Value {
         let mut metadata = json!({
@@ -72,7 +83,7 @@ impl Pod {
             "uid": self.uid(),
             "resourceVersion": self.revision.to_string(),
             "creationTimestamp": timestamp(self.created.as_secs()),
-            "labels": workload.labels,
+            "labels": self.labels(workload),
         });
         if let Some(end) = &self.end {
             metadata["deletionTimestamp"] = json!(timestamp(end.deadline.as_secs()));

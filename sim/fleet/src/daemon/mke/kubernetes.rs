@@ -108,7 +108,14 @@ pub(crate) fn answer(
     call: &Call,
     now: Duration,
 ) -> Result<Answer, Refusal> {
-    let answer = with(world, host, now, |kubernetes| kubernetes.answer(call))?;
+    let (answer, outages) = with(world, host, now, |kubernetes| {
+        let before = (call.request.method == "POST").then(|| kubernetes.available());
+        let answer = kubernetes.answer(call);
+        let outages = before.map(|before| &before - &kubernetes.available());
+        (answer, outages.unwrap_or_default())
+    })?;
+    let swarm = managed(world, host)?;
+    world.swarm_mut(swarm).outages.extend(outages);
     if answer.status == 501 {
         let what = format!("{} {}", call.request.method, call.request.path);
         world.note_not_simulated(host, "the API of Kubernetes", &what);

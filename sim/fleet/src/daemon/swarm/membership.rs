@@ -91,6 +91,7 @@ pub fn init(
         version: 10,
         is_reconciling: false,
         history: Vec::new(),
+        outages: Vec::new(),
     };
     swarm::add(&mut state, node, now);
     world.engines.swarms.push(state);

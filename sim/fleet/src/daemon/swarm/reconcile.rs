@@ -51,7 +51,10 @@ fn stop_unwanted(world: &mut World, swarm: usize, now: Duration) {
         .collect();
     for (id, end) in unwanted {
         match end {
-            End::AtOnce => tasks::stop(world, swarm, &id, now),
+            End::AtOnce => {
+                note_outage(world.swarm_mut(swarm), &id);
+                tasks::stop(world, swarm, &id, now);
+            }
             End::Soon => {
                 let until = now + Duration::from_millis(world.rng.random_range(2_500..3_500));
                 if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(&id) {
@@ -61,6 +64,24 @@ fn stop_unwanted(world: &mut World, swarm: usize, now: Duration) {
                 at(world, swarm, until);
             }
         }
+    }
+}
+
+/// Records an outage if a drain is about to stop the last running task of a replicated service.
+fn note_outage(state: &mut Swarm, id: &str) {
+    let runs = |task: &&Task| task.should_run && task.state == TaskState::Running;
+    let Some(task) = state.tasks.get(id).filter(runs) else {
+        return;
+    };
+    let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
+    let is_drained = node.is_some_and(|node| node.availability == Availability::Drain);
+    let is_sibling = |other: &Task| other.service == task.service && other.id != task.id;
+    if is_drained
+        && task.slot.is_some()
+        && !state.tasks.values().filter(runs).any(is_sibling)
+        && let Some(service) = state.services.get(&task.service)
+    {
+        state.outages.push(service.spec.name.clone());
     }
 }
 
@@ -253,17 +274,19 @@ fn fill_slots(world: &mut World, swarm: usize, service: &Service, count: u64, no
             }
             continue;
         }
-        let mut load: BTreeMap<&str, usize> = BTreeMap::new();
+        // The scheduler compares the tasks of this service first, and then all tasks.
+        let mut load: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for task in state.tasks.values().filter(|task| !task.state.is_over()) {
-            *load
-                .entry(task.node.as_deref().unwrap_or_default())
-                .or_default() += 1;
+            let node = task.node.as_deref().unwrap_or_default();
+            let (own, all) = load.entry(node).or_default();
+            *own += usize::from(task.service == service.id);
+            *all += 1;
         }
         let nodes = state
             .nodes
             .values()
             .filter(|node| service.wants(node, now) && node.availability == Availability::Active);
-        let node = nodes.min_by_key(|node| load.get(node.id.as_str()).copied().unwrap_or(0));
+        let node = nodes.min_by_key(|node| load.get(node.id.as_str()).copied().unwrap_or_default());
         if let Some(node) = node.map(|node| node.id.clone()) {
             add(world, swarm, service, Some(node), Some(slot), now);
         }

@@ -61,6 +61,7 @@ pub fn force_new_cluster(
     let old = Swarm {
         is_reconciling: false,
         history: Vec::new(),
+        outages: Vec::new(),
         ..world.swarm(own.swarm).clone()
     };
     let copy = world.engines.swarms.len();

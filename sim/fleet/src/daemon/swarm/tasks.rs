@@ -122,7 +122,8 @@ fn make(
             }
             change(world, swarm, &task.id, TaskState::Starting, now);
             let wait = Duration::from_millis(world.rng.random_range(400..1_200));
-            later(world, swarm, &task.id, now + wait);
+            let running = now + wait + service.spec.healthy_after;
+            later(world, swarm, &task.id, running);
         }
         Err(refusal) => {
             fail(world, swarm, &task.id, TaskState::Rejected, &refusal, now);

@@ -62,6 +62,8 @@ pub struct Swarm {
     pub(crate) is_reconciling: bool,
     /// What has happened.
     pub history: Vec<Record>,
+    /// The services and Kubernetes workloads whose last ready replica a drain has stopped, in order.
+    pub outages: Vec<String>,
 }
 
 /// Settings of a swarm.

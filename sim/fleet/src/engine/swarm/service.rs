@@ -35,6 +35,8 @@ pub struct Spec {
     pub restart: Restart,
     /// After which time.
     pub restart_delay: Duration,
+    /// The time until the first health check. A task is `starting` until then.
+    pub healthy_after: Duration,
     /// How tasks are replaced by those of another specification.
     pub update: Rolling,
     /// How often a look was forced.

@@ -48,6 +48,8 @@ const CREATE: &[Flag] = &[
     Flag::value("constraint"),
     Flag::value("restart-condition"),
     Flag::value("restart-delay"),
+    Flag::value("health-cmd"),
+    Flag::value("health-interval"),
     Flag::value("update-parallelism"),
     Flag::value("update-delay"),
     Flag::value("update-order"),
@@ -142,6 +144,7 @@ impl Docker<'_> {
         let known = [
             Flag::switch("quiet").short('q'),
             Flag::switch("no-trunc"),
+            Flag::switch("no-resolve"),
             Flag::value("filter").short('f'),
             Flag::value("format"),
         ];
@@ -250,6 +253,11 @@ impl Docker<'_> {
             restart_delay: match flags.value("restart-delay") {
                 Some(text) => span(text)?,
                 None => Duration::from_secs(5),
+            },
+            // The check is assumed to pass.
+            healthy_after: match flags.value("health-cmd") {
+                Some(_) => span(flags.value("health-interval").unwrap_or("30s"))?,
+                None => Duration::ZERO,
             },
             update: rolling(flags, Rolling::default())?,
             force: 0,
@@ -473,7 +481,8 @@ fn desired(task: &Task) -> &'static str {
 /// Returns a task as listings show it.
 pub(super) fn task_row(swarm: &Swarm, task: &Task, now: Duration, flags: &Flags) -> Value {
     let is_whole = flags.has("no-trunc");
-    let service = swarm.services.get(&task.service);
+    let resolves = !flags.has("no-resolve");
+    let service = swarm.services.get(&task.service).filter(|_| resolves);
     let service = service.map_or(task.service.as_str(), |service| service.spec.name.as_str());
     let node = task.node.as_ref().and_then(|id| swarm.nodes.get(id));
     let age = names::span(now.saturating_sub(task.since));
@@ -487,7 +496,7 @@ pub(super) fn task_row(swarm: &Swarm, task: &Task, now: Duration, flags: &Flags)
         "ID": if is_whole { task.id.clone() } else { names::short(&task.id) },
         "Name": task.short_name(service),
         "Image": if is_whole { &task.image } else { without_digest(&task.image) },
-        "Node": node.map(|node| node.host_name.clone()).unwrap_or_default(),
+        "Node": node.map_or("", |node| if resolves { &node.host_name } else { &node.id }),
         "DesiredState": capital(desired(task)),
         "CurrentState": state,
         "Error": error,
