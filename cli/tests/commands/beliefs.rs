@@ -190,6 +190,41 @@ async fn failed_upgrade_checks_stop_before_the_installer_unless_they_are_skipped
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_unreadable_help_does_not_prove_that_the_upgrade_has_no_checks() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.mke = "3.8.12";
+    let fail =
+        "case \"$*\" in *'upgrade checks --help') echo 'no space left' >&2; exit 125 ;; esac";
+    wrap(&site, "m1", "docker", fail).await;
+
+    let refused = site.expect("apply", 1).await;
+
+    assert_has(&refused.stderr, "no space left");
+    assert_has(&refused.stderr, "pass `--skip-check mke-upgrade-checks`");
+    site.on("m1", "docker ps -f name=ucp-proxy | grep 3.8.8")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unusable_client_bundle_is_not_downloaded_again() {
+    let site = outdated(&["m1", "w1"]).await;
+    site.fleet.set_quirk(Quirk::KubernetesRejectsToken, true);
+    let answer = ApiAnswer {
+        status: 200,
+        text: "not an archive".to_owned(),
+    };
+    let blow = Blow::ApiAnswers("/api/clientbundle".to_owned(), answer, None);
+    site.fleet
+        .plan_blow(site.id("m1"), When::At(site.fleet.elapsed()), blow);
+
+    let refused = site.expect_refusal("apply", "pass `--force-drain`").await;
+
+    assert_has(&refused.stderr, "cannot use a client bundle");
+    assert_has(&refused.stderr, "you can remove its public key");
+    assert!(!refused.stderr.contains("waited"), "{}", refused.stderr);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_client_bundle_replaces_a_rejected_token() {
     let site = outdated(&["m1", "w1", "w2"]).await;
     let workload = Workload {

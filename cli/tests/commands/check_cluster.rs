@@ -90,6 +90,17 @@ async fn nothing_is_known_to_work_without_an_answer() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_rejected_password_is_not_sent_again() {
+    let mut site = Site::installed(&["m1", "m2", "r1", "r2"], &[]).await;
+    site.edits.push((PASSWORD, "wrong-password"));
+
+    let ran = site.expect("check cluster --output json", 1).await;
+
+    assert_eq!(ids(&ran, "assumptions", "fails").len(), 1, "{}", ran.stdout);
+    assert_has(&ran.stdout, "has rejected the same password");
+}
+
 /// A failure here means that a cluster has answered in a way that the parsers do not understand.
 #[test]
 fn saved_answers_of_clusters_are_understood() {

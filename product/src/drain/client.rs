@@ -1,10 +1,12 @@
 //! Sends requests to Kubernetes with the administrator's session, or with a client bundle.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use phase::Failure;
+use phase::failure::chain;
 use secrecy::ExposeSecret as _;
 
 use crate::client_bundle::unpack::{File, unpack};
@@ -43,23 +45,24 @@ impl Client {
     }
 }
 
-/// Downloads a client bundle, and returns a client with its certificate and CA. The key stays in
-/// memory. MKE adds its public key to the administrator's profile.
-pub(super) async fn download_bundle(session: &Session, hosts: &Hosts) -> Result<Api, Failure> {
+/// Downloads a new client bundle. MKE adds its public key to the administrator's profile.
+pub(super) async fn download_bundle(session: &Session, hosts: &Hosts) -> Result<Bytes, String> {
+    let port = hosts.run.config.mke.controller_port();
+    let answer = session.call(port, Method::GET, "/api/clientbundle", None);
+    let failed = |cause: &dyn Display| format!("MKE returned no client bundle: {cause}");
+    match answer.await {
+        Ok(answer) if answer.status == StatusCode::OK => Ok(answer.body),
+        Ok(answer) => Err(failed(&ErrorResponse::of(&answer))),
+        Err(error) => Err(failed(&chain(&error))),
+    }
+}
+
+/// Returns a client with the certificate and the CA of a bundle. The key stays in memory.
+pub(super) fn open_bundle(archive: &[u8], hosts: &Hosts) -> Result<Api, Failure> {
     let failed =
         |error: &dyn std::error::Error| Failure::new("cannot use a client bundle").caused_by(error);
     let port = hosts.run.config.mke.controller_port();
-    let answer = session
-        .call(port, Method::GET, "/api/clientbundle", None)
-        .await;
-    let answer = answer.map_err(|error| failed(&error))?;
-    if answer.status != StatusCode::OK {
-        let response = ErrorResponse::of(&answer);
-        return Err(Failure::new(format!(
-            "MKE returned no client bundle: {response}"
-        )));
-    }
-    let files = unpack(&answer.body).map_err(|error| failed(&error))?;
+    let files = unpack(archive).map_err(|error| failed(&error))?;
     let file = |name: &str| {
         let found = files.iter().find(|file| file.name() == name);
         found.ok_or_else(|| Failure::new(format!("the client bundle has no `{name}`")))

@@ -12,7 +12,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::sync::OnceCell;
 
 use crate::check_id::CheckId;
-use crate::drain::client::{Client, download_bundle};
+use crate::drain::client::{Client, download_bundle, open_bundle};
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::mke::api::session::Session;
 use crate::mke::api::{Api, ca};
@@ -33,7 +33,8 @@ struct Access {
     /// Once this is set, the run may have cordoned nodes, and cannot do without Kubernetes.
     has_connected: AtomicBool,
     is_given_up: AtomicBool,
-    bundle: OnceCell<Api>,
+    /// Each download adds a key to the administrator's profile, so an unusable bundle is final.
+    bundle: OnceCell<Result<Api, Failure>>,
 }
 
 impl Kubernetes {
@@ -123,15 +124,16 @@ async fn poll(
             return Ok(Polled::Done(None));
         }
     }
+    let session = session()?;
     let bundle = access.bundle.get_or_try_init(|| async {
-        let api = download_bundle(&session()?, hosts).await?;
+        let archive = download_bundle(&session, hosts).await?;
         let message = "Kubernetes does not accept the login to MKE: using a new client bundle";
         cx.warn(None, message, Some(KEY_HINT));
-        Ok::<_, Failure>(api)
+        Ok(open_bundle(&archive, hosts))
     });
     let client = match bundle.await {
-        Ok(api) => Client::Bundle(api.clone(), cx.run.manager(manager)?),
-        Err(failure) => return Ok(Polled::NotYet(failure.to_string())),
+        Ok(api) => Client::Bundle(api.clone()?, cx.run.manager(manager)?),
+        Err(cause) => return Ok(Polled::NotYet(cause)),
     };
     Ok(match Kubernetes::on_any_port(mke, client).await {
         Ok(kubernetes) => Polled::Done(Some(kubernetes)),

@@ -1,6 +1,7 @@
 //! Runs `upgrade checks`, the dry run of the MKE installer, as the vendor's playbooks do.
 
 use phase::{Context, Failure, HostId};
+use rig::Host;
 
 use crate::check_id::CheckId;
 use crate::facts::Facts;
@@ -27,11 +28,18 @@ pub(super) async fn run(
     facts: &Facts,
 ) -> Result<(), Failure> {
     let (host, tool, image) = (cx.run.host(id)?, upgrade.tool, &upgrade.image);
-    // An installer without this command might ignore the word, and start the upgrade.
-    let text = help::read(host, tool, image, &COMMAND).await.ok().flatten();
-    let Some(text) = text.filter(|text| text.contains(&COMMAND.join(" "))) else {
-        cx.progress(id, "this release has no `upgrade checks`");
-        return Ok(());
+    let text = match find(host, upgrade).await {
+        Ok(Checks::Present { help }) => help,
+        Ok(Checks::Absent) => {
+            cx.progress(id, "this release has no `upgrade checks`");
+            return Ok(());
+        }
+        Ok(Checks::NoImage) => {
+            let message = format!("`upgrade checks` did not run: the host lacks `{image}`");
+            cx.warn(Some(id), message, None);
+            return Ok(());
+        }
+        Err(failure) => return refuse(cx, id, failure, "cannot be started"),
     };
     let is_passed = |flag: &&String| {
         FLAGS.contains(&flag.as_str())
@@ -45,15 +53,49 @@ pub(super) async fn run(
     let Err(failure) = ask_with(host, tool, image, options, &arguments).await else {
         return Ok(());
     };
-    if failure.unreachable {
-        return Err(failure);
-    }
     // An earlier attempt has started the checks or the upgrade, which repeats them.
     if stderr_contains(&failure, "is already in use by container") {
         return Ok(());
     }
+    refuse(cx, id, failure, "failed")
+}
+
+enum Checks {
+    Present { help: String },
+    Absent,
+    NoImage,
+}
+
+/// Finds out whether an installer has the checks. One that lacks them might ignore the word
+/// `checks`, and start the upgrade.
+async fn find(host: &Host, upgrade: &Operation) -> Result<Checks, Failure> {
+    let read = |command| help::read(host, upgrade.tool, &upgrade.image, command);
+    let failure = match read(&COMMAND).await {
+        Ok(Some(help)) if help.contains(&COMMAND.join(" ")) => return Ok(Checks::Present { help }),
+        Ok(Some(_)) => return Ok(Checks::Absent),
+        Ok(None) => return Ok(Checks::NoImage),
+        Err(failure) if failure.unreachable => return Err(failure),
+        Err(failure) => failure,
+    };
+    // An unknown command fails, but so does a container that cannot start.
+    let lists_checks = |line: &str| line.split_whitespace().next() == Some(COMMAND[1]);
+    match read(&COMMAND[..1]).await? {
+        Some(help) if !help.lines().any(lists_checks) => Ok(Checks::Absent),
+        Some(_) | None => Err(failure),
+    }
+}
+
+fn refuse(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    failure: Failure,
+    outcome: &str,
+) -> Result<(), Failure> {
+    if failure.unreachable {
+        return Err(failure);
+    }
     let failure = Failure {
-        message: "the upgrade checks of the MKE installer failed, and MKE is unchanged".to_owned(),
+        message: format!("the upgrade checks of the MKE installer {outcome}, and MKE is unchanged"),
         ..failure.hint("correct what the installer reports, then run the same command again")
     };
     cx.enforce(id, CheckId::MkeUpgradeChecks.failure(failure))

@@ -34,6 +34,12 @@ pub(crate) fn login(run: &Run) -> Option<(String, SecretString)> {
     Some((username.unwrap_or_else(|| ADMIN.to_owned()), password?))
 }
 
+/// Returns whether the replicas are asked with the password of `spec.mke`.
+pub(crate) fn shares_password(run: &Run) -> bool {
+    let msr = run.msr();
+    msr.is_some_and(|msr| !msr.install_flags.has("--ucp-password"))
+}
+
 /// Returns whether a host can be queried: it is an MSR host with a replica, and the login is known.
 pub(crate) fn can_ask(run: &Run, id: HostId, facts: &Facts) -> bool {
     facts.has_replica() && run.role(id) == Role::Msr && login(run).is_some()

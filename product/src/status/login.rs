@@ -26,12 +26,6 @@ pub(super) enum Login {
     Rejected(LoginError),
 }
 
-/// Returns whether the replicas of MSR are asked with the administrator's password.
-pub(super) fn is_shared_with_msr(run: &Run) -> bool {
-    let msr = run.msr();
-    msr.is_some_and(|msr| !msr.install_flags.has("--ucp-password"))
-}
-
 /// Returns a client for a manager, or `None` if the manager lacks the image of the installer, which
 /// prints the CA.
 pub(super) async fn client(

@@ -171,7 +171,7 @@ impl Asking<'_> {
         let Some(api) = login::client(self.run, (id, facts)).await? else {
             return Ok(None);
         };
-        let turn = match login::is_shared_with_msr(self.run) {
+        let turn = match msr::health::shares_password(self.run) {
             true => timeout(self.query_limit / 2, self.is_refused.lock())
                 .await
                 .ok(),
