@@ -12,8 +12,6 @@
 )]
 
 use std::collections::BTreeMap;
-use std::io;
-use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Instant;
@@ -209,24 +207,6 @@ fn fill(file: &mut std::fs::File, document: &str) {
     std::io::Write::write_all(file, document.as_bytes()).unwrap();
 }
 
-/// An environment without variables or files.
-struct EmptyWorld;
-
-impl config::World for EmptyWorld {
-    fn var(&self, _: &str) -> Option<String> {
-        None
-    }
-    fn home(&self) -> Option<PathBuf> {
-        None
-    }
-    fn current_dir(&self) -> PathBuf {
-        PathBuf::from("/")
-    }
-    fn read(&self, _: &Path) -> io::Result<Vec<u8>> {
-        Err(io::ErrorKind::NotFound.into())
-    }
-}
-
 fn address(index: usize) -> String {
     format!("10.77.{}.{}", 10 + index / 200, 1 + index % 200)
 }
@@ -301,21 +281,21 @@ fn source(document: &str) -> Source {
 }
 
 fn migrated(document: &str) -> String {
-    match config::migrated(source(document), &EmptyWorld) {
+    match config::migrated(source(document), &config::EmptyWorld) {
         Ok(migrated) => migrated.text,
         Err(problems) => panic!("{problems}"),
     }
 }
 
 fn refused(document: &str) -> String {
-    match config::load(source(document), &EmptyWorld) {
+    match config::load(source(document), &config::EmptyWorld) {
         Ok(_) => panic!("loaded: {document}"),
         Err(problems) => problems.to_string(),
     }
 }
 
 fn load(document: &str) -> Config {
-    match config::load(source(document), &EmptyWorld) {
+    match config::load(source(document), &config::EmptyWorld) {
         Ok(loaded) => loaded.config,
         Err(problems) => panic!("{problems}"),
     }

@@ -71,7 +71,7 @@ fn login(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hosts::selection::tests::EmptyWorld;
+    use config::EmptyWorld;
 
     const CONFIG: &str = "apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke+msr

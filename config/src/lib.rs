@@ -35,7 +35,7 @@ mod validation;
 mod writing;
 pub mod yaml;
 
-pub use decoding::world::{MAX_FILE_SIZE, NotFound, World, locate};
+pub use decoding::world::{EmptyWorld, MAX_FILE_SIZE, NotFound, World, locate};
 pub use diagnostics::code::{Code, Example, Page, Severity, UnknownCode, reference};
 pub use diagnostics::diagnostic::{Diagnostic, Diagnostics, Snippet};
 pub use diagnostics::secret::without_password;

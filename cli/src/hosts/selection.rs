@@ -332,4 +332,4 @@ pub(crate) fn check_count(
 
 #[cfg(test)]
 #[path = "selection_tests.rs"]
-pub(crate) mod tests;
+mod tests;

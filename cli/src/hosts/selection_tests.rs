@@ -1,28 +1,7 @@
 //! Tests for host selection.
 
 use super::*;
-use config::{Source, load};
-
-/// An environment without files or variables.
-pub(crate) struct EmptyWorld;
-
-impl config::World for EmptyWorld {
-    fn var(&self, _: &str) -> Option<String> {
-        None
-    }
-
-    fn home(&self) -> Option<std::path::PathBuf> {
-        None
-    }
-
-    fn current_dir(&self) -> std::path::PathBuf {
-        "/".into()
-    }
-
-    fn read(&self, _: &std::path::Path) -> std::io::Result<Vec<u8>> {
-        Err(std::io::ErrorKind::NotFound.into())
-    }
-}
+use config::{EmptyWorld, Source, load};
 
 fn config() -> Config {
     let text = "apiVersion: launchpad.mirantis.com/mke/v1.6

@@ -1,13 +1,11 @@
 //! Parses a compatibility table from YAML and reports all errors in the file at once.
 
-use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use jiff::civil::Date;
 
 use crate::decoding::decode::{Context, Fields, Value};
-use crate::decoding::world::World;
+use crate::decoding::world::EmptyWorld;
 use crate::diagnostics::code::Code;
 use crate::diagnostics::diagnostic::Diagnostics;
 use crate::diagnostics::problem::Problems;
@@ -52,27 +50,6 @@ impl Compatibility {
         all.registries.extend(given.registries);
         all.channels.extend(given.channels);
         Ok(all)
-    }
-}
-
-/// An environment without variables or files, because a compatibility table is self-contained.
-struct EmptyWorld;
-
-impl World for EmptyWorld {
-    fn var(&self, _: &str) -> Option<String> {
-        None
-    }
-
-    fn home(&self) -> Option<PathBuf> {
-        None
-    }
-
-    fn current_dir(&self) -> PathBuf {
-        PathBuf::new()
-    }
-
-    fn read(&self, _: &Path) -> io::Result<Vec<u8>> {
-        Err(io::ErrorKind::NotFound.into())
     }
 }
 

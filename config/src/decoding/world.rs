@@ -40,6 +40,27 @@ pub trait World {
     }
 }
 
+/// An environment without variables or files, for text that must be self-contained.
+pub struct EmptyWorld;
+
+impl World for EmptyWorld {
+    fn var(&self, _: &str) -> Option<String> {
+        None
+    }
+
+    fn home(&self) -> Option<PathBuf> {
+        None
+    }
+
+    fn current_dir(&self) -> PathBuf {
+        PathBuf::from("/")
+    }
+
+    fn read(&self, _: &Path) -> io::Result<Vec<u8>> {
+        Err(io::ErrorKind::NotFound.into())
+    }
+}
+
 /// Maximum size of a file that a configuration refers to, in bytes.
 pub const MAX_FILE_SIZE: usize = 4 << 20;
 

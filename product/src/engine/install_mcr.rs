@@ -15,6 +15,7 @@ use crate::engine::refused_setting;
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::execute_with_progress;
 use crate::host::upload::{Input, UploadProgress, upload};
+use crate::installer::stderr_contains;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 const MODULE_HINT: &str = "a module of the distribution may be in the way: run `dnf -y module disable container-tools` as root on the host, or in a `before` hook, then run again";
@@ -164,12 +165,8 @@ pub(crate) async fn install(
 
 /// Returns whether dnf names a module stream, or a package of one, as the obstacle.
 fn is_blocked_by_module(failure: &Failure) -> bool {
-    let mut lines = failure.command.iter().flat_map(|one| &one.stderr_tail);
-    lines.any(|line| {
-        ["modular filtering", ".module+el", ".module_el"]
-            .iter()
-            .any(|sign| line.contains(sign))
-    })
+    let signs = ["modular filtering", ".module+el", ".module_el"];
+    signs.iter().any(|sign| stderr_contains(failure, sign))
 }
 
 /// Returns the engine repository, with the installer if the host needs one.

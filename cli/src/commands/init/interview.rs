@@ -295,7 +295,7 @@ fn validate_answer(starter: &Starter, text: &str) -> Result<String, String> {
         name: String::new(),
         text: yaml.into_bytes(),
     };
-    match config::load(source, &EmptyWorld) {
+    match config::load(source, &config::EmptyWorld) {
         Ok(loaded) => match super::short_version(&loaded) {
             Some(short) => Err(short.to_owned()),
             None => Ok(text.to_owned()),
@@ -379,27 +379,6 @@ fn parse_user(text: &str) -> Result<String, String> {
         },
         text,
     )
-}
-
-/// An environment without variables or files, so that answers are validated in isolation.
-struct EmptyWorld;
-
-impl config::World for EmptyWorld {
-    fn var(&self, _name: &str) -> Option<String> {
-        None
-    }
-
-    fn home(&self) -> Option<PathBuf> {
-        None
-    }
-
-    fn current_dir(&self) -> PathBuf {
-        PathBuf::from("/")
-    }
-
-    fn read(&self, _path: &Path) -> std::io::Result<Vec<u8>> {
-        Err(std::io::ErrorKind::NotFound.into())
-    }
 }
 
 /// Returns the private keys in `~/.ssh`, starting with the default keys of `ssh`.

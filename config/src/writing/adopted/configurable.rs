@@ -1,13 +1,10 @@
 //! Tests whether a value from a host can be written to the configuration.
 
-use std::io;
-use std::path::{Path, PathBuf};
-
 use serde_json::{Value as Json, json};
 
 use super::write::tree;
 use crate::decoding::decode::{Context, Value};
-use crate::decoding::world::World;
+use crate::decoding::world::EmptyWorld;
 use crate::diagnostics::problem::Problems;
 use crate::model::engine;
 use crate::model::host::{self, Host};
@@ -42,27 +39,6 @@ fn decode(entry: &Json) -> Option<Host> {
     let text = Text::new(String::new(), yaml_out::write(&tree(entry)));
     let root = parse(&text, Duplicates::Refused).ok()?.root;
     let problems = Problems::default();
-    let cx = Context::new(&NoFiles, &problems, &[]);
+    let cx = Context::new(&EmptyWorld, &problems, &[]);
     host::decode(&Value::root(&cx, &root), 0).filter(|_| !problems.has_errors())
-}
-
-/// A machine without variables and files. The tested sections refer to neither.
-struct NoFiles;
-
-impl World for NoFiles {
-    fn var(&self, _: &str) -> Option<String> {
-        None
-    }
-
-    fn home(&self) -> Option<PathBuf> {
-        None
-    }
-
-    fn current_dir(&self) -> PathBuf {
-        PathBuf::new()
-    }
-
-    fn read(&self, _: &Path) -> io::Result<Vec<u8>> {
-        Err(io::ErrorKind::NotFound.into())
-    }
 }
