@@ -173,6 +173,8 @@ mod vendor;
 mod windows;
 #[path = "commands/winrm.rs"]
 mod winrm;
+#[path = "commands/workloads.rs"]
+mod workloads;
 
 /// An arbitrary start time for the simulated clock.
 const EPOCH: Duration = Duration::from_secs(1_795_000_000);

@@ -31,6 +31,9 @@ impl<D: Domain> Clone for Hop<D> {
     }
 }
 
+/// The permission to change a host. It is dropped when the last step ends, or a step fails.
+pub type Admission = Box<dyn Send + Sync>;
+
 /// The product-specific types and rules that the manager is generic over.
 #[async_trait]
 pub trait Domain: Send + Sync + Sized + 'static {
@@ -118,13 +121,23 @@ pub trait Domain: Send + Sync + Sized + 'static {
         Vec::new()
     }
 
-    /// Tests the [needs](crate::Need) of a safe plan before it is confirmed. Must not change hosts.
+    /// Tests the [needs](crate::Need) of a safe plan before it is shown, and adds the notices that
+    /// require this access. Must not change hosts.
     async fn check_needs(
         _cx: &Context<Self>,
         _start: &Hosts<Self>,
-        _plan: &PlanReport,
+        _plan: &mut PlanReport,
     ) -> Result<(), Failure> {
         Ok(())
+    }
+
+    /// Waits until the consecutive steps of one host in a phase may begin. Must not change hosts.
+    async fn admit(
+        _cx: &Context<Self>,
+        _steps: &[AnyStep],
+        _hosts: &Hosts<Self>,
+    ) -> Result<Admission, Failure> {
+        Ok(Box::new(()))
     }
 
     /// Returns whether no other step may run at the same time as this one.

@@ -61,7 +61,7 @@ pub mod walk;
 pub use consent::Consent;
 pub use context::Context;
 pub use course::{Course, FirstPlan, Repair};
-pub use domain::{Domain, Hop};
+pub use domain::{Admission, Domain, Hop};
 pub use effect::{Effect, Need};
 pub use erased::{AnyPhase, AnyStep};
 pub use event::{Emitter, Ending, Envelope, Event, Sink};

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::context::Context;
 use crate::course::Course;
-use crate::domain::Domain;
+use crate::domain::{Admission, Domain};
 use crate::erased::{AnyPhase, AnyStep};
 use crate::event::{Event, millis};
 use crate::failure::Failure;
@@ -226,6 +226,22 @@ enum EarlyExit {
     Failed(Box<Failure>),
 }
 
+/// Waits for [`Domain::admit`], unless the run stops first.
+async fn admit<D: Domain>(
+    cx: &Context<D>,
+    sequence: &[AnyStep],
+    hosts: &Hosts<D>,
+) -> Result<Admission, EarlyExit> {
+    tokio::select! {
+        biased;
+        admitted = D::admit(cx, sequence, hosts) => admitted.map_err(|failure| {
+            let host = cx.roster.name(sequence[0].host);
+            EarlyExit::Failed(Box::new(failure.on_host(host)))
+        }),
+        () = cx.stop.stopping() => Err(EarlyExit::Stopped),
+    }
+}
+
 impl<D: Domain> Walker<'_, D> {
     /// Runs all phases for one host. `own` contains only that host.
     async fn one(&self, host: HostId, mut own: Hosts<D>) -> Hosts<D> {
@@ -391,21 +407,24 @@ impl<D: Domain> Walker<'_, D> {
             Some((host, rollout)) => Some(self.enter(cx, index, host, rollout).await?),
             None => None,
         };
-        let mut previous: Option<&AnyStep> = None;
-        for step in &steps {
-            let continued = previous
-                .filter(|previous| step.target == Target::Host && previous.host == step.host);
-            if alone.is_none() && continued.is_none() && cx.stop.is_stopping() {
+        let continues =
+            |last: &AnyStep, next: &AnyStep| next.target == Target::Host && last.host == next.host;
+        for sequence in steps.chunk_by(continues) {
+            if alone.is_none() && cx.stop.is_stopping() {
                 return Err(EarlyExit::Stopped);
             }
-            let result = self.execute(cx, index, step, continued, hosts).await;
-            if alone.is_none() {
-                let mut known = lock(&self.state).known.clone();
-                known.extend(hosts.states.clone());
-                hosts.cluster = Arc::new(D::summarise(&hosts.run, &known));
+            let _admission = admit(cx, sequence, hosts).await?;
+            let mut previous = None;
+            for step in sequence {
+                let result = self.execute(cx, index, step, previous, hosts).await;
+                if alone.is_none() {
+                    let mut known = lock(&self.state).known.clone();
+                    known.extend(hosts.states.clone());
+                    hosts.cluster = Arc::new(D::summarise(&hosts.run, &known));
+                }
+                result?;
+                previous = Some(step);
             }
-            result?;
-            previous = Some(step);
         }
         if let Some((host, rollout)) = alone {
             // With `max_unavailable` set, the last step has already waited for the host to recover.

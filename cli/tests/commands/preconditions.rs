@@ -145,7 +145,8 @@ async fn a_bastion_reboots_while_no_other_step_runs() {
         "address: 10.77.1.12,",
         "address: 10.77.1.12, bastion: {address: 10.77.1.11, user: lab},",
     ));
-    let script = "[ $(hostname) = w1 ] || sleep 300";
+    // The command of w2 begins before that of w1 ends, and outlasts it.
+    let script = "sleep 10; [ $(hostname) = w1 ] || sleep 300";
     let words = "roll --yes --reboot --concurrency 2 --only worker -- sh -c".split(' ');
     let words = Vec::from_iter(words.chain([script]));
 

@@ -192,37 +192,26 @@ impl<D: Domain> Manager<D> {
         let folded = self.plan_route(cx, options, course, outcome).await?;
         let (mut plan, hosts) = (folded.plan, outcome.report.hosts.clone());
         plan.skipped_checks = D::skipped_checks(&cx.run);
+        let mut blocked = folded.blocked;
+        if blocked.is_empty() && outcome.may_continue(cx) && !plan.steps.is_empty() {
+            blocked.extend(self.check_needs(cx, &hosts, &mut plan).await.err());
+        }
         cx.emit(Event::Planned { plan: plan.clone() });
         let previous = std::mem::replace(&mut outcome.report.plan, plan.clone());
         if std::mem::take(&mut outcome.is_executed) {
             outcome.report.earlier_plans.push(previous);
         }
-        for failure in folded.blocked {
+        for failure in blocked {
             self.refuse(cx, outcome, failure);
         }
-        if outcome.may_continue(cx) && !plan.steps.is_empty() {
-            let phase = self.checks.first().map_or("", |check| check.id());
-            let approval = async {
-                let checked = D::check_needs(
-                    &Context {
-                        phase,
-                        ..cx.clone()
-                    },
-                    &hosts,
-                    &plan,
-                )
-                .await;
-                checked.map_err(|failure| failure.in_phase(phase))?;
-                match options
-                    .consent
-                    .as_ref()
-                    .filter(|_| options.mode == Mode::Run)
-                {
-                    Some(consent) => consent.ask(&plan, &self.phases(&cx.run)).await,
-                    None => Ok(()),
-                }
-            };
-            self.attempt(cx, approval, outcome).await?;
+        if let Some(consent) = &options.consent
+            && options.mode == Mode::Run
+            && outcome.may_continue(cx)
+            && !plan.steps.is_empty()
+        {
+            let phases = self.phases(&cx.run);
+            self.attempt(cx, consent.ask(&plan, &phases), outcome)
+                .await?;
         }
         (options.mode == Mode::Run && outcome.may_continue(cx)).then(|| {
             match plan.hops.is_empty() {
@@ -230,6 +219,25 @@ impl<D: Domain> Manager<D> {
                 false => plan.of_hop(1),
             }
         })
+    }
+
+    /// Calls [`Domain::check_needs`], unless the run stops first.
+    async fn check_needs(
+        &self,
+        cx: &Context<D>,
+        hosts: &Hosts<D>,
+        plan: &mut PlanReport,
+    ) -> Result<(), Failure> {
+        let phase = self.checks.first().map_or("", |check| check.id());
+        let cx = Context {
+            phase,
+            ..cx.clone()
+        };
+        tokio::select! {
+            biased;
+            () = cx.stop.stopping() => Ok(()),
+            checked = D::check_needs(&cx, hosts, plan) => checked.map_err(|failure| failure.in_phase(phase)),
+        }
     }
 
     /// Awaits read-only work. Returns `None` if it fails, or as soon as the run is asked to stop.

@@ -10,6 +10,7 @@ use phase::{
 use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::discovery::{emit_versions, gather, read_membership};
+use crate::drain::workloads;
 use crate::facts::{Facts, NodeState, Notes};
 use crate::mke::inspect_mke;
 use crate::msr;
@@ -94,9 +95,19 @@ impl Domain for MkeDomain {
     async fn check_needs(
         cx: &Context<Self>,
         start: &Hosts,
-        plan: &PlanReport,
+        plan: &mut PlanReport,
     ) -> Result<(), Failure> {
-        needs::check(cx, start, plan).await
+        let kubernetes = needs::check(cx, start, plan).await?;
+        workloads::outages::announce(cx, start, plan, kubernetes.as_ref()).await;
+        Ok(())
+    }
+
+    async fn admit(
+        cx: &Context<Self>,
+        steps: &[AnyStep],
+        hosts: &Hosts,
+    ) -> Result<phase::Admission, Failure> {
+        workloads::admit(cx, steps, hosts).await
     }
 
     fn runs_alone(step: &AnyStep, start: &Hosts) -> bool {

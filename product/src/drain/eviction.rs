@@ -2,13 +2,18 @@
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use phase::{Context, HostId};
 
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::Pod;
+use crate::drain::workloads::Pace;
 use crate::drain::{DrainScope, Node};
 use crate::run::MkeDomain;
+
+const ENDING: &str = "is ending";
+const WAITS: &str = "stays until another pod of its workload has moved and is ready";
 
 /// The Kubernetes part of one drain.
 pub(super) struct Eviction<'a> {
@@ -18,16 +23,31 @@ pub(super) struct Eviction<'a> {
     /// The uids of the pods that were on the node when it was cordoned. Later pods tolerate the
     /// cordon, so their replacements would come back after every eviction.
     due: OnceLock<BTreeSet<String>>,
+    pace: Pace,
+    /// Whether a pod was evicted that had waited for the replacement of another.
+    has_progress: AtomicBool,
 }
 
 impl<'a> Eviction<'a> {
-    pub(super) fn new(kubernetes: &'a Kubernetes, node: &'a Node, scope: DrainScope) -> Self {
+    pub(super) fn new(
+        kubernetes: &'a Kubernetes,
+        node: &'a Node,
+        scope: DrainScope,
+        pace: Pace,
+    ) -> Self {
         Self {
             kubernetes,
             node,
             scope,
             due: OnceLock::new(),
+            pace,
+            has_progress: AtomicBool::new(false),
         }
+    }
+
+    /// Returns whether paced evictions have progressed since the last call.
+    pub(super) fn take_progress(&self) -> bool {
+        self.has_progress.swap(false, Relaxed)
     }
 
     /// Cordons the node, requests the remaining evictions, and describes what is left. Idempotent.
@@ -41,6 +61,7 @@ impl<'a> Eviction<'a> {
         let mut pods = self.kubernetes.pods(&node).await?;
         // If the node comes back, pods without a controller restart there.
         pods.retain(|pod| pod.controller().is_some() || self.scope == DrainScope::Removal);
+        let is_first = self.due.get().is_none();
         let due = self.due.get_or_init(|| {
             for loss in losses(&pods) {
                 cx.warn(Some(host), loss, None);
@@ -48,8 +69,19 @@ impl<'a> Eviction<'a> {
             pods.iter().map(|pod| pod.metadata.uid.clone()).collect()
         });
         let mut left = Vec::new();
+        let mut recovered = self.pace.recovered(self.kubernetes).await?;
         for pod in pods.iter().filter(|pod| due.contains(&pod.metadata.uid)) {
-            left.push(format!("the pod {pod} {}", self.evict(pod).await?));
+            let owner = pod.replicator().filter(|_| pod.serves_on().is_some());
+            let paced = owner.filter(|owner| self.pace.applies_to(&owner.uid));
+            if paced.is_some_and(|owner| !recovered.remove(&owner.uid)) {
+                left.push(format!("the pod {pod} {WAITS}"));
+                continue;
+            }
+            let state = self.evict(pod).await?;
+            if paced.is_some() && !is_first && state == ENDING {
+                self.has_progress.store(true, Relaxed);
+            }
+            left.push(format!("the pod {pod} {state}"));
         }
         if !left.is_empty() && !node.is_ready() {
             let cause =
@@ -62,13 +94,13 @@ impl<'a> Eviction<'a> {
     /// Evicts a pod if possible, and returns its state. A refusal affects only this pod.
     async fn evict(&self, pod: &Pod) -> Result<String, KubernetesError> {
         if pod.is_terminating() {
-            return Ok("is ending".to_owned());
+            return Ok(ENDING.to_owned());
         }
         if pod.controller().is_none() {
             return Ok("stays: it has no controller that would recreate it".to_owned());
         }
         match self.kubernetes.evict(pod).await {
-            Ok(()) => Ok("is ending".to_owned()),
+            Ok(()) => Ok(ENDING.to_owned()),
             Err(KubernetesError::Refused { status, said }) if status != 401 => {
                 Ok(format!("stays: {said}"))
             }

@@ -1,12 +1,14 @@
 //! A client for the parts of MKE's Kubernetes API that a drain needs.
 
+use std::collections::BTreeMap;
+
 use hyper::Method;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::drain::client::Client;
-use crate::drain::objects::{CORDONED, KubeNode, Pod};
+use crate::drain::objects::{CORDONED, KubeNode, Metadata, Pod};
 use crate::mke::api::Answer;
 use crate::mke::api::login::Credentials;
 use crate::mke::api::session::SessionError;
@@ -16,6 +18,9 @@ use crate::run::cluster::Mke;
 pub(crate) const RESOURCES: &str = "/api/v1";
 pub(crate) const NODES: &str = "/api/v1/nodes";
 pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+
+/// The number of objects in one response, as `kubectl` requests it.
+const PAGE_SIZE: usize = 500;
 
 /// The API, authenticated as the administrator.
 pub(crate) struct Kubernetes {
@@ -58,6 +63,28 @@ impl KubernetesError {
 #[derive(Deserialize)]
 struct List<T> {
     items: Vec<T>,
+    #[serde(default)]
+    metadata: Page,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Page {
+    /// The token for the next page, in URL-safe base64. Empty on the last page.
+    #[serde(rename = "continue")]
+    next: String,
+}
+
+/// A ReplicaSet or a StatefulSet.
+#[derive(Deserialize)]
+struct Controller {
+    metadata: Metadata,
+    spec: Size,
+}
+
+#[derive(Deserialize)]
+struct Size {
+    replicas: usize,
 }
 
 #[derive(Deserialize)]
@@ -135,6 +162,23 @@ impl Kubernetes {
         Ok(pods)
     }
 
+    /// Returns the pods in all namespaces that match a URL-encoded label selector.
+    pub(super) async fn pods_with(&self, selector: &str) -> Result<Vec<Pod>, KubernetesError> {
+        let mut pods: Vec<Pod> = self.list("/api/v1/pods", selector).await?;
+        pods.retain(|pod| !pod.is_ignored());
+        Ok(pods)
+    }
+
+    /// Returns the desired number of pods of each ReplicaSet and StatefulSet, by its uid.
+    pub(super) async fn controller_sizes(
+        &self,
+    ) -> Result<BTreeMap<String, usize>, KubernetesError> {
+        let mut all: Vec<Controller> = self.list("/apis/apps/v1/replicasets", "").await?;
+        all.extend(self.list("/apis/apps/v1/statefulsets", "").await?);
+        let size = |one: Controller| (one.metadata.uid, one.spec.replicas);
+        Ok(all.into_iter().map(size).collect())
+    }
+
     /// Returns when the kubelet last renewed the lease of a node. It does so every 10 s.
     pub(super) async fn heartbeat(&self, node: &KubeNode) -> Result<String, KubernetesError> {
         let path = format!("{LEASES}/{}", node.metadata.name);
@@ -201,6 +245,23 @@ impl Kubernetes {
         });
         self.send(Method::PATCH, &path, "application/merge-patch+json", &patch)
             .await
+    }
+
+    async fn list<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        selector: &str,
+    ) -> Result<Vec<T>, KubernetesError> {
+        let (mut items, mut next) = (Vec::new(), String::new());
+        loop {
+            let query = format!("labelSelector={selector}&limit={PAGE_SIZE}&continue={next}");
+            let page: List<T> = self.get(&format!("{path}?{query}")).await?;
+            items.extend(page.items);
+            next = page.metadata.next;
+            if next.is_empty() {
+                return Ok(items);
+            }
+        }
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, KubernetesError> {

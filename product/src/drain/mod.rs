@@ -3,6 +3,7 @@
 //! This file coordinates both orchestrators. `eviction` evicts the pods of a node, `kubernetes` is
 //! the API client, `connect` and `client` authenticate it, and `objects` has its nodes and pods. The [`return_nodes`] phase recovers nodes
 //! that an interrupted run left drained. `checks` and `preflight` find problems before any change.
+//! `workloads` keeps services and pods available across drains.
 //! `swarm/node_changes.rs` updates the swarm node and its drain label.
 //! `maintenance/rolling_upgrade.rs` defines the sequence: cordon, drain, upgrade, wait, return.
 
@@ -12,8 +13,10 @@ mod connect;
 mod eviction;
 pub(crate) mod kubernetes;
 mod objects;
+mod placement;
 pub(crate) mod preflight;
 pub mod return_nodes;
+pub(crate) mod workloads;
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -27,6 +30,7 @@ use crate::check_id::CheckId;
 use crate::drain::eviction::Eviction;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::KubeNode;
+use crate::drain::workloads::Pace;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::Change;
@@ -126,8 +130,9 @@ impl Node {
         kubernetes: Option<&Kubernetes>,
     ) -> Result<(), Failure> {
         let polling = Polling::until(cx.run.drain_timeout());
-        let eviction = kubernetes.map(|kubernetes| Eviction::new(kubernetes, self, scope));
-        let emptied = cx.wait_until(host, "the node to be empty", polling, || async {
+        let eviction =
+            kubernetes.map(|kubernetes| Eviction::new(kubernetes, self, scope, Pace::of(cx, host)));
+        let poll = || async {
             let tasks = match scope {
                 DrainScope::Everything | DrainScope::Removal => {
                     match self.running_tasks(cx).await {
@@ -156,7 +161,18 @@ impl Node {
                 [] => Polled::Done(()),
                 left => Polled::NotYet(summarise(left)),
             })
-        });
+        };
+        let emptied = async {
+            loop {
+                let emptied = cx
+                    .wait_until(host, "the node to be empty", polling, poll)
+                    .await;
+                // Evictions that must wait for each other get more time while they progress.
+                if emptied.is_ok() || !eviction.as_ref().is_some_and(Eviction::take_progress) {
+                    break emptied;
+                }
+            }
+        };
         let emptied = tokio::select! {
             emptied = emptied => emptied,
             () = cx.stop.stopping() => {

@@ -6,6 +6,8 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::drain::placement::{Placement, Taint};
+
 /// The annotation on nodes that launchpad has cordoned, and must uncordon later.
 pub(super) const CORDONED: &str = "com.mirantis.launchpad.cordoned";
 
@@ -35,6 +37,8 @@ pub(super) struct Metadata {
     #[serde(default)]
     pub(super) namespace: String,
     #[serde(default)]
+    pub(super) labels: BTreeMap<String, String>,
+    #[serde(default)]
     annotations: BTreeMap<String, IgnoredAny>,
     #[serde(default)]
     owner_references: Vec<Owner>,
@@ -42,8 +46,12 @@ pub(super) struct Metadata {
 }
 
 #[derive(Debug, Deserialize)]
-struct Owner {
-    kind: String,
+pub(super) struct Owner {
+    pub(super) kind: String,
+    #[serde(default)]
+    pub(super) name: String,
+    #[serde(default)]
+    pub(super) uid: String,
     controller: Option<bool>,
 }
 
@@ -51,11 +59,16 @@ struct Owner {
 #[serde(default)]
 struct NodeSpec {
     unschedulable: bool,
+    taints: Vec<Taint>,
 }
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct PodSpec {
+    node_name: Option<String>,
+    restart_policy: Option<String>,
+    #[serde(flatten)]
+    placement: Placement,
     volumes: Vec<BTreeMap<String, IgnoredAny>>,
 }
 
@@ -77,6 +90,13 @@ struct Condition {
     #[serde(rename = "type")]
     kind: String,
     status: String,
+}
+
+impl Status {
+    fn is_ready(&self) -> bool {
+        let mut conditions = self.conditions.iter();
+        conditions.any(|one| one.kind == "Ready" && one.status == "True")
+    }
 }
 
 impl KubeNode {
@@ -105,8 +125,15 @@ impl KubeNode {
 
     /// Returns the `Ready` condition. It stays true for up to 50 s after the kubelet has died.
     pub(super) fn is_ready(&self) -> bool {
-        let mut conditions = self.status.conditions.iter();
-        conditions.any(|one| one.kind == "Ready" && one.status == "True")
+        self.status.is_ready()
+    }
+
+    /// Returns whether the scheduler may place a pod here, given enough resources.
+    pub(super) fn accepts(&self, pod: &Pod) -> bool {
+        let (name, labels) = (&self.metadata.name, &self.metadata.labels);
+        // An earlier run has left this node cordoned, and this one returns it to service.
+        let is_open = !self.is_cordoned() || self.is_cordoned_by_launchpad();
+        is_open && self.is_ready() && pod.spec.placement.allows(name, labels, &self.spec.taints)
     }
 
     pub(super) fn is_cordoned(&self) -> bool {
@@ -129,9 +156,25 @@ impl Pod {
 
     /// Returns the kind of the controller. A pod without one is not recreated after an eviction.
     pub(super) fn controller(&self) -> Option<&str> {
+        self.owner().map(|owner| owner.kind.as_str())
+    }
+
+    /// Returns the controller, unless the pod runs to completion, as that of a Job does.
+    pub(super) fn replicator(&self) -> Option<&Owner> {
+        let policy = self.spec.restart_policy.as_deref().unwrap_or("Always");
+        self.owner()
+            .filter(|owner| policy == "Always" && owner.kind != "Job")
+    }
+
+    fn owner(&self) -> Option<&Owner> {
         let mut owners = self.metadata.owner_references.iter();
-        let owner = owners.find(|owner| owner.controller == Some(true));
-        owner.map(|owner| owner.kind.as_str())
+        owners.find(|owner| owner.controller == Some(true))
+    }
+
+    /// Returns the node of the pod, if the pod is ready and not ending.
+    pub(super) fn serves_on(&self) -> Option<&str> {
+        let node = self.spec.node_name.as_deref();
+        node.filter(|_| self.status.is_ready() && !self.is_terminating())
     }
 
     pub(super) fn is_terminating(&self) -> bool {

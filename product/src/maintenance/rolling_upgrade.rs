@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::drain::kubernetes::Kubernetes;
-use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT};
+use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT, workloads};
 use crate::engine::restart;
 use crate::mke::readiness;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -92,13 +92,11 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
             NodeStep::Return => {
                 let node = Node::of(host, hosts)?;
                 node.return_to_service(cx, host, hosts).await?;
-                match U::SCOPE {
-                    // The agent of MKE kept running, so `U::wait` has covered the node.
-                    DrainScope::Pods => Ok(()),
-                    DrainScope::Everything | DrainScope::Removal => {
-                        readiness::wait_for_node(cx, host, hosts, None).await
-                    }
+                // If only pods moved, the agent of MKE kept running, and `U::wait` has covered the node.
+                if U::SCOPE != DrainScope::Pods {
+                    readiness::wait_for_node(cx, host, hosts, None).await?;
                 }
+                workloads::wait_for_moved(cx, host, hosts).await
             }
         }
     }

@@ -28,20 +28,21 @@ struct Needs {
     msr: bool,
 }
 
+/// Returns the client for Kubernetes, if the plan needs one and the checks have run.
 pub(crate) async fn check(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
     plan: &PlanReport,
-) -> Result<(), Failure> {
+) -> Result<Option<Kubernetes>, Failure> {
     let needs = Needs::of(hosts, plan);
     // An unfinished upgrade restarts the controllers, and must be joined in any case.
     let is_steady = hosts.cluster.mke_version().is_some() && !hosts.cluster.has_upgrade_under_way;
     if !(plan.has_changes() && is_steady && (needs.admin || needs.msr)) {
-        return Ok(());
+        return Ok(None);
     }
     let Some(manager) = responding_manager(hosts) else {
         warn_unchecked(cx, "MKE does not answer on any manager");
-        return Ok(());
+        return Ok(None);
     };
     let checked = check_on(cx, manager, hosts, plan, &needs).await;
     checked.map_err(|failure| failure.on_host(cx.run.name(manager)))
@@ -53,20 +54,20 @@ async fn check_on(
     hosts: &Hosts,
     plan: &PlanReport,
     needs: &Needs,
-) -> Result<(), Failure> {
+) -> Result<Option<Kubernetes>, Failure> {
     if !ca::load_without_pull(cx, manager, hosts).await? {
         warn_unchecked(
             cx,
             "no manager has the installer image, which prints MKE's CA",
         );
-        return Ok(());
+        return Ok(None);
     }
     let (api, host) = (ca::client(cx, manager, hosts).await?, cx.run.host(manager)?);
     if plan.has(Effect::WritesMkeCertificates) {
         let ping = api.get(host, "/_ping", None, TIMEOUT).await;
         if ping.is_err_and(|error| error.is_untrusted()) {
             warn_unchecked(cx, "MKE's certificate is not trusted until it is replaced");
-            return Ok(());
+            return Ok(None);
         }
     }
     if let Some((username, password)) = &msr::login(&cx.run).filter(|_| needs.msr) {
@@ -84,8 +85,9 @@ async fn check_on(
         && let Some(kubernetes) = Kubernetes::connect_within(cx, manager, hosts, TIMEOUT).await?
     {
         drain::preflight::check(cx, manager, &kubernetes, &drains(hosts, plan, manager)).await?;
+        return Ok(Some(kubernetes));
     }
-    Ok(())
+    Ok(None)
 }
 
 impl Needs {

@@ -10,6 +10,7 @@ mod inventory;
 mod layout;
 mod restart;
 mod steps;
+mod workloads;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -25,6 +26,7 @@ use self::convergence::NextPlan;
 use self::inventory::Inventory;
 use self::layout::Layout;
 use self::steps::Steps;
+use self::workloads::Workloads;
 
 /// A property that every run must preserve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,6 +39,8 @@ pub enum Invariant {
     Majority,
     /// Unavailable workers stay within the limit and return to their initial availability.
     Availability,
+    /// A drain stops the last ready replica only of workloads that the plan names.
+    Workloads,
     /// An engine that could restart before the run can restart after it.
     Restart,
     /// Every executed step was in a displayed plan.
@@ -65,6 +69,7 @@ struct State {
     next_plan: Option<NextPlan>,
     job: Job,
     steps: Steps,
+    workloads: Workloads,
     /// Captured at the first step, so that a run without steps has no overhead.
     cluster: Option<(Inventory, Availability)>,
     ending: Option<Ending>,
@@ -89,6 +94,9 @@ impl Judge {
             next_plan: NextPlan::after(run),
             job: run.inputs.job.clone(),
             steps: Steps::default(),
+            workloads: self.fleet.world(|world| {
+                Workloads::of(world, run.drain_policy() == config::DrainPolicy::Force)
+            }),
             cluster: None,
             ending: None,
             violations: Violations::default(),
@@ -109,6 +117,7 @@ impl Judge {
         enter(&self.fleet, |world, now| {
             availability.follow(world, layout, steps, violations);
             availability.check_returned(world, is_done, violations);
+            state.workloads.check(world, violations);
             inventory.check(world, steps, violations);
             inventory.remove_canaries(world, now);
         });
@@ -149,6 +158,7 @@ impl Sink for Judge {
         let Some(state) = &mut *self.state() else {
             return;
         };
+        state.workloads.receive(&envelope.event);
         match &envelope.event {
             Event::Planned { plan } => {
                 if plan
@@ -195,6 +205,7 @@ impl fmt::Display for Violation {
             Invariant::Data => "data",
             Invariant::Majority => "majority",
             Invariant::Availability => "availability",
+            Invariant::Workloads => "workloads",
             Invariant::Restart => "restart",
             Invariant::Plan => "plan",
             Invariant::Convergence => "convergence",

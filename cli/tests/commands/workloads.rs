@@ -1,0 +1,151 @@
+//! Tests that rollouts keep services and pods available. The judge fails any run that causes an
+//! outage which its plan does not name.
+
+use fleet::daemon::mke::kubernetes::{Kind, Workload};
+
+use super::site::{Site, assert_has, settle};
+use super::*;
+
+const ROLL: &str = "roll --yes --reboot --only worker";
+const THREE: &[&str] = &["m1", "w1", "w2", "w3"];
+
+/// Creates a service on the workers, whose tasks take four minutes to become healthy.
+async fn serve(site: &Site, name: &str, flags: &str) {
+    let command = format!(
+        "docker service create --quiet --name {name} --constraint node.role==worker \
+         --health-cmd true --health-interval 4m {flags} nginx"
+    );
+    site.on("m1", &command).await;
+}
+
+/// Starts pods on these nodes, which take four minutes to become ready.
+async fn run_pods(site: &Site, workload: Workload, nodes: &[&str]) {
+    let workload = Workload {
+        replicas: nodes.len(),
+        nodes: nodes.iter().map(ToString::to_string).collect(),
+        starts_in: Duration::from_mins(4),
+        ..workload
+    };
+    site.fleet
+        .kubernetes(site.id("m1"), |kubernetes| kubernetes.run(workload));
+    tokio::time::sleep(Duration::from_mins(5)).await;
+}
+
+fn deployment(name: &str) -> Workload {
+    let mut workload = Workload::new(Kind::ReplicaSet, name);
+    let hash = ("pod-template-hash".to_owned(), name.to_owned());
+    workload.labels.extend([hash]);
+    workload
+}
+
+fn outages(site: &Site) -> Vec<String> {
+    site.fleet.world(|world| world.swarm(0).outages.clone())
+}
+
+fn rebooted(ran: &Ran) -> usize {
+    ran.stderr.matches(": rebooting").count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_workloads_stay_up_at_any_concurrency() {
+    let mut site = Site::installed(THREE, &[]).await;
+    serve(&site, "web", "--replicas 2").await;
+    run_pods(&site, deployment("shop"), &["w1", "w2", "w3"]).await;
+    run_pods(&site, Workload::new(Kind::StatefulSet, "db"), &["w1", "w2"]).await;
+
+    let rolled = site.expect(ROLL, 0).await;
+    site.channel = "stable-26.1";
+    site.expect("apply --concurrency 3", 0).await;
+
+    assert_eq!(outages(&site), [""; 0]);
+    assert_has(
+        &rolled.stderr,
+        "the service `web` has 1 of 2 replicas ready",
+    );
+    site.on("m1", "docker service ls | grep ' web .* 2/2 '")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn gathered_pods_are_evicted_one_at_a_time() {
+    let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    run_pods(&site, deployment("shop"), &["w1", "w1", "w1", "w2"]).await;
+
+    let ran = site.expect(ROLL, 0).await;
+
+    assert_eq!(outages(&site), [""; 0]);
+    assert_has(&ran.stderr, "stays until another pod of its workload");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_plan_names_what_cannot_stay_up_and_nothing_waits_for_it() {
+    let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    serve(&site, "single", "").await;
+    serve(
+        &site,
+        "pinned",
+        "--replicas 2 --constraint node.hostname==w2",
+    )
+    .await;
+    serve(&site, "pair", "--replicas 2").await;
+    serve(&site, "everywhere", "--mode global").await;
+    run_pods(&site, deployment("shop"), &["w1"]).await;
+    run_pods(&site, Workload::new(Kind::RunningJob, "batch"), &["w1"]).await;
+
+    let plan = site.expect(&format!("{ROLL} --dry-run"), 3).await;
+    let ran = site.expect(ROLL, 0).await;
+
+    for notice in [
+        "one ready replica are down while it moves: default/shop, single.",
+        "only one node are down while it is drained: pinned.",
+        "only two nodes gather on one, and are down when it is drained: pair.",
+    ] {
+        assert_has(&plan.stdout, notice);
+    }
+    assert!(!ran.stderr.contains("moved workloads"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_workload_that_does_not_recover_follows_the_drain_policy() {
+    for (policy, status, hosts) in [
+        ("update: {drainPolicy: stop}\n  cluster:", 1, 1),
+        ("update: {drainPolicy: skip}\n  cluster:", 1, 1),
+        ("update: {drainPolicy: force}\n  cluster:", 0, 2),
+    ] {
+        let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+        site.edits.push(("cluster:", policy));
+        run_pods(&site, deployment("shop"), &["w1", "w2"]).await;
+
+        let ran = site
+            .expect(&format!("{ROLL} --drain-timeout 30s"), status)
+            .await;
+
+        assert_has(&ran.stderr, "`default/shop` has 1 of 2 replicas ready");
+        assert_eq!(rebooted(&ran), hosts, "{}", ran.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn workloads_that_are_scaled_down_or_removed_do_not_block() {
+    let site = Site::installed(THREE, &[]).await;
+    serve(&site, "web", "--replicas 3").await;
+    run_pods(&site, deployment("shop"), &["w1", "w2", "w3"]).await;
+    let (fleet, manager) = (site.fleet.clone(), site.id("m1"));
+    tokio::spawn(async move {
+        while fleet
+            .run_script(manager, "docker node ls | grep Drain")
+            .await
+            != 0
+        {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        fleet.run_script(manager, "docker service rm web").await;
+        fleet.kubernetes(manager, |kubernetes| {
+            kubernetes.resize("default", "shop", 2)
+        });
+    });
+    settle().await;
+
+    site.expect("roll --yes --reboot --only w1 --drain-timeout 30s", 0)
+        .await;
+}
