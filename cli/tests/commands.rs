@@ -125,6 +125,8 @@ mod recovery_guide;
 mod registries;
 #[path = "commands/reset.rs"]
 mod reset;
+#[path = "commands/restarts.rs"]
+mod restarts;
 #[path = "commands/restore.rs"]
 mod restore;
 #[path = "commands/restore_msr.rs"]

@@ -53,7 +53,7 @@ pub use model::mcr::{Mcr, REPO_URL};
 pub use model::mke::{Cloud, Mke};
 pub use model::msr::{Msr, ReplicaIds};
 pub use model::networks::KubernetesNetwork;
-pub use model::update::{DrainPolicy, Engines, Share, Update, duration};
+pub use model::update::{Drain, DrainPolicy, Engines, Share, Update, duration};
 pub use parsing::flags::Flags;
 pub use releases::channel::{compare as compare_with_channel, is_fips, version_in};
 pub use releases::compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath};

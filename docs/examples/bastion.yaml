@@ -21,3 +21,5 @@ spec:
     adminPassword: ${MKE_ADMIN_PASSWORD}
     installFlags:
       - --san=mke.example.com
+  update:
+    drain: always

@@ -161,6 +161,7 @@ spec:
   update:
     maxUnavailable: 20%
     maxFailures: 0
+    drain: always
     drainTimeout: 10m
     drainPolicy: stop
     mcr: channel

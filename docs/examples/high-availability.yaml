@@ -25,3 +25,5 @@ spec:
       - --san=mke.example.com # the name of the load balancer
   cluster:
     protect: true # refuse every loss; set to false to replace a host or to restore
+  update:
+    drain: always

@@ -25,3 +25,5 @@ spec:
     installFlags:
       - --dtr-external-url=https://registry.example.com
       - --nfs-storage-url=nfs://nfs.example.com/msr
+  update:
+    drain: always

@@ -54,6 +54,11 @@ const MUTATIONS: &[Mutation] = &[
     mutation(&["host.mcrConfig"], 6, |draft| {
         set(draft, "host.mcrConfig", json!({"debug": true}))
     }),
+    mutation(&[], 3, |draft| {
+        let drain = set(draft, "update.drain", json!("always"));
+        let setting = set(draft, "host.mcrConfig", json!({"debug": true}));
+        format!("{drain}, {setting}")
+    }),
     mutation(&[], 6, move_engine_state),
     mutation(&["host.name", "host.swarmAddress"], 1, name_host),
     mutation(
@@ -140,6 +145,7 @@ const VALUES: &[(&str, &str)] = &[
     ("cluster.protect", "true"),
     ("update.maxUnavailable", "2"),
     ("update.maxFailures", "1"),
+    ("update.drain", r#""always""#),
     ("update.drainTimeout", r#""5m""#),
     ("update.drainPolicy", r#""skip""#),
     ("update.drainPolicy", r#""force""#),

@@ -12,6 +12,7 @@ pub struct Update {
     pub max_unavailable: Option<Share>,
     /// Number of worker failures to tolerate before the run stops.
     pub max_failures: u32,
+    pub drain: Drain,
     /// Timeout for draining a worker.
     pub drain_timeout: Duration,
     pub drain_policy: DrainPolicy,
@@ -23,6 +24,7 @@ impl Default for Update {
         Self {
             max_unavailable: None,
             max_failures: 0,
+            drain: Drain::Upgrades,
             drain_timeout: Duration::from_secs(600),
             drain_policy: DrainPolicy::Stop,
             mcr: Engines::Channel,
@@ -35,6 +37,15 @@ impl Default for Update {
 pub enum Share {
     Hosts(u32),
     Percent(u8),
+}
+
+/// Selects the changes for which `apply` drains a worker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Drain {
+    /// Drain for upgrades, but not for a restart with new settings.
+    Upgrades,
+    /// Also drain for a restart with new settings.
+    Always,
 }
 
 /// The action to take if draining a worker times out.
@@ -57,6 +68,10 @@ pub enum Engines {
     Newest,
 }
 
+/// The valid values of `drain`.
+pub(crate) const DRAINS: [(&str, Drain); 2] =
+    [("upgrades", Drain::Upgrades), ("always", Drain::Always)];
+
 /// The valid values of `drainPolicy`.
 pub(crate) const POLICIES: [(&str, DrainPolicy); 3] = [
     ("stop", DrainPolicy::Stop),
@@ -77,6 +92,8 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
         .and_then(|value| value.parsed("a number or a percentage, 1 or more", share));
     let max_failures = fields.take("maxFailures");
     let max_failures = max_failures.and_then(|value| value.number(0, u32::MAX));
+    let drain = fields.take("drain");
+    let drain = drain.and_then(|value| value.one_of("a choice of drains", &DRAINS));
     let drain_timeout = fields.take("drainTimeout");
     let drain_timeout = drain_timeout
         .and_then(|value| value.parsed("a time such as `10m`, not 0", nonzero_duration));
@@ -88,6 +105,7 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
     Some(Update {
         max_unavailable,
         max_failures: max_failures.unwrap_or(otherwise.max_failures),
+        drain: drain.unwrap_or(otherwise.drain),
         drain_timeout: drain_timeout.unwrap_or(otherwise.drain_timeout),
         drain_policy: drain_policy.unwrap_or(otherwise.drain_policy),
         mcr: mcr.unwrap_or(otherwise.mcr),

@@ -163,6 +163,14 @@ pub(crate) static UPDATE: Block = Block {
         .value("0")
         .example("2"),
         key(
+            "drain",
+            Kind::Word(&["upgrades", "always"]),
+            "`upgrades`: `apply` drains a worker for an upgrade or a removal. `always`: also for a \
+             restart with new settings",
+        )
+        .value("upgrades")
+        .example("always"),
+        key(
             "drainTimeout",
             Kind::Duration,
             "timeout for draining a worker (`--drain-timeout`)",

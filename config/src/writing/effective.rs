@@ -14,7 +14,7 @@ use crate::model::host::{Hooks, Host};
 use crate::model::mcr::Mcr;
 use crate::model::mke::Mke;
 use crate::model::msr::{Msr, ReplicaIds};
-use crate::model::update::{ENGINES, POLICIES, Share, Update};
+use crate::model::update::{DRAINS, ENGINES, POLICIES, Share, Update};
 use crate::parsing::flags::Flags;
 use crate::text::CURRENT;
 use crate::text::node::{self, Node};
@@ -99,6 +99,7 @@ fn update(update: &Update) -> Tree {
     });
     map.some("maxUnavailable", share);
     map.put("maxFailures", number(update.max_failures));
+    map.put("drain", word(&DRAINS, update.drain));
     let timeout = match update.drain_timeout.as_secs() {
         seconds if seconds % 60 == 0 => format!("{}m", seconds / 60),
         seconds => format!("{seconds}s"),

@@ -16,6 +16,7 @@ use crate::images::read_images::ReadImages;
 use crate::images::upload_images::UploadImages;
 use crate::maintenance::prove_settings::ProveSettings;
 use crate::maintenance::restart_mcr::RestartMcr;
+use crate::maintenance::rolling_upgrade::Rolling;
 use crate::mke::api::session::LogOut;
 use crate::mke::configure_cloud_provider::ConfigureCloudProvider;
 use crate::mke::validate_mke_health::ValidateMkeHealth;
@@ -81,7 +82,7 @@ pub(super) fn restarts() -> List {
 }
 
 fn restart_engines() -> [Box<dyn AnyPhase<MkeDomain>>; 3] {
-    [Role::Manager, Role::Worker, Role::Msr].map(|role| Box::new(RestartMcr(role)) as _)
+    [Role::Manager, Role::Worker, Role::Msr].map(|role| Box::new(Rolling(RestartMcr, role)) as _)
 }
 
 /// Provides what MKE needs before its installer runs: images, the cloud provider and a swarm.

@@ -196,6 +196,11 @@ impl Facts {
         self.engine.state == EngineState::Running
     }
 
+    /// Returns whether the engine responds, and is a member of a swarm.
+    pub(crate) fn is_running_node(&self) -> bool {
+        self.engine_runs() && self.swarm.is_member()
+    }
+
     /// Returns whether the engine has started but has not rejoined its swarm yet. In this state, it
     /// is unknown whether the node is a manager.
     pub fn is_rejoining(&self) -> bool {

@@ -1,8 +1,8 @@
 //! Phases that take nodes of a running cluster out of service, temporarily or permanently.
 //!
 //! They test new engine settings on one host, restart engines, upgrade MCR, upgrade MKE on workers,
-//! run commands and reboot hosts for `roll`, and remove nodes. Both upgrades and `roll` use the
-//! sequence in [`rolling_upgrade`].
+//! run commands and reboot hosts for `roll`, and remove nodes. Restarts, upgrades and `roll` use
+//! the sequence in [`rolling_upgrade`].
 
 pub mod prove_settings;
 pub mod remove_nodes;

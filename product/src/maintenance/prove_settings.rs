@@ -14,7 +14,8 @@ use crate::engine::configure_mcr::{ConfigureMcr, WriteDaemonJson};
 use crate::engine::install_mcr::{InstallEngine, InstallMcr};
 use crate::engine::{configure_mcr, install_mcr, next_start};
 use crate::facts::{EngineState, Facts};
-use crate::maintenance::restart_mcr::{RestartEngine, RestartMcr};
+use crate::maintenance::restart_mcr::{self, RestartEngine, RestartMcr};
+use crate::maintenance::rolling_upgrade::{NodeStep, Rolling};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 pub struct ProveSettings;
@@ -23,7 +24,7 @@ pub struct ProveSettings;
 #[serde(untagged)]
 pub enum Prove {
     Write(WriteDaemonJson),
-    Restart(RestartEngine),
+    Restart(NodeStep<RestartEngine>),
     Install(InstallEngine),
 }
 
@@ -68,6 +69,25 @@ fn test_hosts(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
         .collect()
 }
 
+/// Returns the steps that start the engine of a test host with its new settings.
+fn start(hosts: &Hosts, id: HostId, why: &str) -> Vec<Step<Prove>> {
+    if let Some((install, _)) = install_mcr::change(&hosts.run, &hosts[id].facts) {
+        let install = Step::new(id, Prove::Install(install), why, Disruption::Live);
+        return vec![install.doing([Effect::StartsEngine])];
+    }
+    let steps = restart_mcr::steps(hosts, id, why).into_iter();
+    let wrap = |step: Step<_>| {
+        step.with_change(())
+            .with_change(Prove::Restart(step.change))
+    };
+    steps.map(wrap).collect()
+}
+
+/// Returns the phase that restarts the engine of a step's host.
+fn restart(step: &Step<&Prove>, hosts: &Hosts) -> Rolling<RestartMcr> {
+    Rolling(RestartMcr, hosts.run.role(step.host))
+}
+
 #[async_trait]
 impl Phase<MkeDomain> for ProveSettings {
     type Change = Prove;
@@ -87,16 +107,9 @@ impl Phase<MkeDomain> for ProveSettings {
     fn plan(&self, hosts: &Hosts) -> Plan<Prove> {
         let steps = test_hosts(hosts).into_iter().flat_map(|(id, change)| {
             let why = "other hosts get these settings only if this engine starts with them";
-            let start = match install_mcr::change(&hosts.run, &hosts[id].facts) {
-                Some((install, _)) => Step::new(id, Prove::Install(install), why, Disruption::Live)
-                    .doing([Effect::StartsEngine]),
-                None => Step::new(id, Prove::Restart(RestartEngine), why, Disruption::Restart),
-            };
-            [
-                Step::new(id, Prove::Write(change), why, Disruption::Live)
-                    .doing([Effect::WritesEngineSettings]),
-                start,
-            ]
+            let write = Step::new(id, Prove::Write(change), why, Disruption::Live);
+            let write = write.doing([Effect::WritesEngineSettings]);
+            [write].into_iter().chain(start(hosts, id, why))
         });
         Plan::steps_or_skip(
             steps.collect(),
@@ -107,7 +120,7 @@ impl Phase<MkeDomain> for ProveSettings {
     fn values(&self, step: &Step<&Prove>, hosts: &Hosts) -> Value {
         match step.change {
             Prove::Write(change) => ConfigureMcr.values(&step.with_change(change), hosts),
-            Prove::Restart(_) => Value::Null,
+            Prove::Restart(change) => restart(step, hosts).values(&step.with_change(change), hosts),
             Prove::Install(change) => InstallMcr.values(&step.with_change(change), hosts),
         }
     }
@@ -123,8 +136,7 @@ impl Phase<MkeDomain> for ProveSettings {
         match step.change {
             Prove::Write(change) => ConfigureMcr.predict(&step.with_change(change), hosts),
             Prove::Restart(change) => {
-                let role = hosts.run.role(step.host);
-                RestartMcr(role).predict(&step.with_change(change), hosts);
+                restart(step, hosts).predict(&step.with_change(change), hosts);
             }
             Prove::Install(change) => InstallMcr.predict(&step.with_change(change), hosts),
         }
@@ -143,12 +155,24 @@ impl Phase<MkeDomain> for ProveSettings {
         match step.change {
             Prove::Write(change) => ConfigureMcr.run(cx, &step.with_change(change), hosts).await,
             Prove::Restart(change) => {
-                let role = cx.run.role(step.host);
-                RestartMcr(role)
+                restart(step, hosts)
                     .run(cx, &step.with_change(change), hosts)
                     .await
             }
             Prove::Install(change) => InstallMcr.run(cx, &step.with_change(change), hosts).await,
         }
+    }
+
+    async fn clean_up(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Prove>,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        let Prove::Restart(change) = step.change else {
+            return Ok(false);
+        };
+        let phase = restart(step, hosts);
+        phase.clean_up(cx, &step.with_change(change), hosts).await
     }
 }

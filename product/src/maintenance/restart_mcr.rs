@@ -1,27 +1,30 @@
 //! Restarts engines that do not respond, or whose configuration has changed.
 //!
 //! Managers are restarted one at a time, the leader last, with a health check after each. Workers
-//! are restarted a few at a time.
+//! are restarted a few at a time, and drained first if `spec.update.drain` is `always`.
 
 use std::fmt;
 
 use async_trait::async_trait;
-use config::Role;
+use config::{Drain, Role};
 use configurer::Platform;
-use phase::{Context, Disruption, Failure, HostId, Known, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Known, Plan, Step};
 use rig::CommandError;
 use serde::Serialize;
+use serde_json::{Value, json};
 
+use crate::drain::DrainScope;
 use crate::engine::{self, configure_mcr, refused_setting};
-use crate::facts::{EngineState, Facts, Swarm};
+use crate::facts::{EngineState, Facts};
 use crate::host::actions::follow;
+use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::msr;
 use crate::run::failure::explain_or;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Hosts, MkeDomain};
 use crate::swarm::health;
 
-/// Restarts the engines of the hosts with one role.
-pub struct RestartMcr(pub Role);
+/// Restarts engines.
+pub struct RestartMcr;
 
 #[derive(Debug, Serialize)]
 pub struct RestartEngine;
@@ -43,43 +46,53 @@ fn why_restart(facts: &Facts) -> Option<String> {
     }
 }
 
+/// Returns the steps that restart the engine of a host.
+pub(super) fn steps(hosts: &Hosts, id: HostId, why: &str) -> Vec<Step<NodeStep<RestartEngine>>> {
+    let (run, facts) = (&hosts.run, &hosts[id].facts);
+    // An engine that does not respond cannot stop its tasks.
+    let is_worker = !run.is_manager(id) && facts.is_running_node();
+    if is_worker && run.config.update.drain == Drain::Always {
+        return NodeStep::around(id, RestartEngine, Effect::StopsEngine, why);
+    }
+    let change = NodeStep::Change(RestartEngine);
+    vec![Step::new(id, change, why, Disruption::Restart)]
+}
+
 #[async_trait]
-impl Phase<MkeDomain> for RestartMcr {
+impl Upgrade for RestartMcr {
     type Change = RestartEngine;
 
-    fn id(&self) -> &'static str {
-        match self.0 {
-            Role::Manager => "restart-mcr",
-            Role::Worker => "restart-mcr-on-workers",
-            Role::Msr => "restart-mcr-on-msr",
+    const SCOPE: DrainScope = DrainScope::Everything;
+
+    fn names(role: Role) -> (&'static str, &'static str) {
+        match role {
+            Role::Manager => ("restart-mcr", "Restart MCR on managers"),
+            Role::Worker => ("restart-mcr-on-workers", "Restart MCR on workers"),
+            Role::Msr => ("restart-mcr-on-msr", "Restart MCR on MSR hosts"),
         }
     }
 
-    fn title(&self) -> &'static str {
-        match self.0 {
-            Role::Manager => "Restart MCR on managers",
-            Role::Worker => "Restart MCR on workers",
-            Role::Msr => "Restart MCR on MSR hosts",
-        }
-    }
-
-    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        engine::restart::scope(run, cluster, self.0)
-    }
-
-    fn plan(&self, hosts: &Hosts) -> Plan<RestartEngine> {
-        let mut steps: Vec<Step<RestartEngine>> = hosts
+    fn plan(hosts: &Hosts) -> Plan<NodeStep<RestartEngine>> {
+        let mut steps: Vec<_> = hosts
             .facts()
             .filter(|(_, facts)| !hosts.run.keeps_settings(facts))
-            .filter_map(|(host, facts)| Some((host, why_restart(facts)?)))
-            .map(|(host, why)| Step::new(host, RestartEngine, why, Disruption::Restart))
+            .filter_map(|(id, facts)| Some(steps(hosts, id, &why_restart(facts)?)))
+            .flatten()
             .collect();
         steps.sort_by_key(|step| hosts[step.host].facts.restart_order());
         Plan::steps_or_skip(steps, "every engine runs with its configuration")
     }
 
-    fn predict(&self, step: &Step<&RestartEngine>, hosts: &mut Hosts) {
-        let host = &mut hosts[step.host];
+    /// A saved plan permits fewer steps than it lists, so the restart itself pins its drain.
+    fn values(_: &RestartEngine, hosts: &Hosts) -> Value {
+        match hosts.run.config.update.drain {
+            Drain::Upgrades => Value::Null,
+            Drain::Always => json!("drain"),
+        }
+    }
+
+    fn predict(id: HostId, _: &RestartEngine, hosts: &mut Hosts) {
+        let host = &mut hosts[id];
         host.notes.mke_disturbed = true;
         host.facts.engine.needs_restart = false;
         host.facts.engine.started = Some(Known::AfterApply);
@@ -89,52 +102,45 @@ impl Phase<MkeDomain> for RestartMcr {
         }
     }
 
-    fn changes(&self) -> Option<Aspect> {
-        Some(Aspect::Everything)
+    async fn upgrade(
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        _: &Self::Change,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        // If the step is retried after a lost connection, the engine may have been restarted already.
+        if why_restart(&hosts[id].facts).is_none() {
+            return Ok(());
+        }
+        let platform = hosts[id].facts.platform()?;
+        match configurer::run(cx.run.host(id)?, &platform.restart_engine()).await {
+            Ok(next) => follow(cx, id, next).await,
+            Err(error) => Err(does_not_start(cx, id, hosts, &*platform, &error).await),
+        }
     }
 
-    async fn run(
-        &self,
+    async fn wait(
         cx: &Context<MkeDomain>,
-        step: &Step<&RestartEngine>,
+        id: HostId,
+        _: &Self::Change,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         // Quorum may be impossible while other managers are down, so wait only after the last one.
-        let is_down = |(id, facts): (HostId, &Facts)| {
+        let is_down = |(other, facts): (HostId, &Facts)| {
             // A hung engine does not prevent the quorum if the swarm has a leader.
             let is_harmless = facts.is_hanging() && !hosts.cluster.nodes.is_empty();
-            id != step.host && cx.run.is_manager(id) && facts.is_unresponsive() && !is_harmless
+            other != id && cx.run.is_manager(other) && facts.is_unresponsive() && !is_harmless
         };
         let is_last = !hosts.facts().any(is_down);
-        let swarm = restart(cx, step.host, hosts, is_last).await?;
+        let platform = hosts[id].facts.platform()?;
+        let swarm = engine::restart::wait_until_ready(cx, id, &*platform, is_last).await?;
         // An engine that comes up with an unexpected role is reported by the second plan's checks.
-        match swarm.is_manager && cx.run.is_manager(step.host) {
-            true if is_last => health::gate(cx, step.host, hosts).await,
+        match swarm.is_manager && cx.run.is_manager(id) {
+            true if is_last => health::gate(cx, id, hosts).await,
             true => Ok(()),
-            false => msr::gate_after_restart(cx, step.host, hosts).await,
+            false => msr::gate_after_restart(cx, id, hosts).await,
         }
     }
-}
-
-/// Restarts a host's engine and waits until it responds. If `has_quorum` is set, also waits until
-/// the node has rejoined the swarm. Returns the host's swarm membership.
-async fn restart(
-    cx: &Context<MkeDomain>,
-    id: HostId,
-    hosts: &Hosts,
-    has_quorum: bool,
-) -> Result<Swarm, Failure> {
-    let host = cx.run.host(id)?;
-    let platform = hosts[id].facts.platform()?;
-    let platform = &*platform;
-    // If the step is retried after a lost connection, the engine may have been restarted already.
-    if why_restart(&hosts[id].facts).is_some() {
-        match configurer::run(host, &platform.restart_engine()).await {
-            Ok(next) => follow(cx, id, next).await?,
-            Err(error) => return Err(does_not_start(cx, id, hosts, platform, &error).await),
-        }
-    }
-    engine::restart::wait_until_ready(cx, id, platform, has_quorum).await
 }
 
 /// Explains why an engine failed to start. If this run changed the engine settings, restores the

@@ -1,7 +1,7 @@
 //! Rolling node upgrades: cordon, drain, upgrade, wait, and return to service.
 //!
 //! [`Rolling`] is the phase. An [`Upgrade`] supplies only the parts that differ between engine
-//! upgrades, MKE upgrades and `roll`.
+//! upgrades, MKE upgrades, restarts and `roll`.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use config::Role;
 use phase::{
     Cleanup, Context, Disruption, Effect, Failure, HostId, Need, Phase, Plan, Scope, Step,
 };
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
 use crate::drain::kubernetes::Kubernetes;
@@ -25,8 +25,7 @@ const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
 /// Upgrades all hosts of a given role, respecting the limit on unavailable hosts.
 pub struct Rolling<U>(pub U, pub Role);
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Debug)]
 pub enum NodeStep<C> {
     Drain,
     Change(C),
@@ -179,6 +178,21 @@ impl<C> NodeStep<C> {
         Step::new(host, Self::Return, why, Disruption::Live)
             .doing([Effect::ReturnsToService])
             .needing([Need::Kubernetes])
+    }
+}
+
+impl<C: Serialize> Serialize for NodeStep<C> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let value = match self {
+            Self::Drain => json!("drain"),
+            Self::Change(change) => match json!(change) {
+                // The change of a restart was released as `null`.
+                Value::Null => Value::Null,
+                change => json!({ "change": change }),
+            },
+            Self::Return => json!("return"),
+        };
+        value.serialize(serializer)
     }
 }
 

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::Role;
+use config::{Drain, Role};
 use phase::{Effect, HostId, PlannedStep, StepKind};
 
+use crate::drain::kubernetes::Kubernetes;
 use crate::facts::{Facts, Health};
 use crate::mke::upgrade_mke::releases_workers;
 use crate::run::{DrainSettings, Hosts};
@@ -85,10 +86,21 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
                 "No drain: containers on {undrained} stop while the engine restarts."
             ));
         }
+        step.notices.extend(no_eviction(start, step));
         if drains_host(step) || node.is_some_and(|(id, _)| run.role(*id) == Role::Worker) {
             step.notices.push(format!("Workers: {window}."));
         }
     }
+}
+
+/// Returns the notice for a drain that cannot move pods. The checks of upgrades and `roll` warn of
+/// this, too, but cannot foresee a restart.
+fn no_eviction(start: &Hosts, step: &PlannedStep) -> Option<String> {
+    let lacks_login = || Kubernetes::is_installed(start) && !Kubernetes::is_used(start);
+    (start.run.config.update.drain == Drain::Always && drains_host(step) && lacks_login()).then(|| {
+        "No eviction: pods stay on drained workers without `spec.mke.adminUsername` and `adminPassword`."
+            .to_owned()
+    })
 }
 
 /// Returns the notice for workers that an upgrade of MKE reaches outside of the window.
