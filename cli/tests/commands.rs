@@ -85,6 +85,8 @@ mod kubernetes;
 mod labels;
 #[path = "commands/losses.rs"]
 mod losses;
+#[path = "commands/maintenance_hooks.rs"]
+mod maintenance_hooks;
 #[path = "commands/migrate.rs"]
 mod migrate;
 #[path = "commands/mke_certificates.rs"]

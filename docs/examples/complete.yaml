@@ -47,6 +47,11 @@ spec:
             - uptime
           after:
             - docker ps --quiet
+        maintenance:
+          before:
+            - touch /tmp/offline
+          after:
+            - rm -f /tmp/offline
         reset:
           before:
             - uptime

@@ -18,6 +18,8 @@ pub enum Effect {
     Reboots,
     /// Runs a command of the operator, which may restart the engine.
     RunsCommand,
+    /// Runs hooks of the operator within a phase that also has other steps.
+    RunsHooks,
     Drains,
     /// Ends a drain.
     ReturnsToService,

@@ -94,6 +94,7 @@ checks! {
     NodeAddress "node-address" Required Run "a node has joined with another address than the configuration selects"
     NodeInactive "node-inactive" Required Run "a node is drained or paused"
     LeftDrained "left-drained" Required Run "an unfinished run has left a node drained"
+    PendingHooks "pending-hooks" Required Run "an unfinished run has not completed `hooks.maintenance.after` of a host"
     UnlistedNode "unlisted-node" Required Run "a node has no host in the configuration"
     OldNode "old-node" Required Run "the node of a lost or reinstalled host must be removed first"
     NoLeader "no-leader" Required Run "the swarm has no leader, or has lost its majority"

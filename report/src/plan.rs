@@ -286,7 +286,7 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
     value
 }
 
-/// The ids of the phases that run hooks. Stored events have no other way to identify hooks.
+/// The ids of the phases that only run hooks. Stored events have no other way to identify these.
 const HOOK_PHASES: [&str; 4] = [
     "run-before-apply-hooks",
     "run-after-apply-hooks",
@@ -295,7 +295,7 @@ const HOOK_PHASES: [&str; 4] = [
 ];
 
 fn is_hook(step: &PlannedStep) -> bool {
-    HOOK_PHASES.contains(&step.phase.as_str())
+    step.has(phase::Effect::RunsHooks) || HOOK_PHASES.contains(&step.phase.as_str())
 }
 
 #[cfg(test)]

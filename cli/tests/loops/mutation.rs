@@ -59,6 +59,11 @@ const MUTATIONS: &[Mutation] = &[
         let setting = set(draft, "host.mcrConfig", json!({"debug": true}));
         format!("{drain}, {setting}")
     }),
+    mutation(&[], 3, |draft| {
+        let hooks = json!({"maintenance": {"before": ["hostname"], "after": ["id"]}});
+        let hooks = set(draft, "host.hooks", hooks);
+        format!("{hooks}, {}", upgrade_engines(draft))
+    }),
     mutation(&[], 6, move_engine_state),
     mutation(&["host.name", "host.swarmAddress"], 1, name_host),
     mutation(
@@ -179,6 +184,7 @@ const LEFT_OUT: &[(&str, &[&str])] = &[
         "it is part of the value of `host.hooks` or `mke.cloud`",
         &[
             "hooks.apply",
+            "hooks.maintenance",
             "hookPair.before",
             "hookPair.after",
             "cloud.provider",

@@ -70,6 +70,8 @@ pub struct HookPair {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Hooks {
     pub apply: HookPair,
+    /// The commands around each downtime of the host.
+    pub maintenance: HookPair,
     pub reset: HookPair,
 }
 
@@ -301,6 +303,7 @@ fn hooks(value: &Value<'_>) -> Option<Hooks> {
     };
     let hooks = Hooks {
         apply: pair("apply"),
+        maintenance: pair("maintenance"),
         reset: pair("reset"),
     };
     fields.finish();

@@ -186,6 +186,12 @@ pub(crate) static HOOKS: Block = Block {
     keys: &[
         key("apply", Kind::One(&HOOK_PAIR), "commands around `apply`")
             .example("{before: [uptime]}"),
+        key(
+            "maintenance",
+            Kind::One(&HOOK_PAIR),
+            "commands around each restart, upgrade or `roll` of the host",
+        )
+        .example("{before: [touch /tmp/offline], after: [rm -f /tmp/offline]}"),
         key("reset", Kind::One(&HOOK_PAIR), "commands around `reset`")
             .example("{after: [df -h /var]}"),
     ],

@@ -73,7 +73,7 @@ impl Reads {
             // An unknown key may be a misspelling of `hooks`, which `reset` uses. A missing
             // connection or role is reported separately.
             (Code::UnknownKey | Code::OlderKey, [_]) => self == Self::Removal,
-            (_, ["hooks", "apply", ..]) => false,
+            (_, ["hooks", "apply" | "maintenance", ..]) => false,
             (_, ["hooks", ..]) => self == Self::Removal,
             (_, [key, ..]) => !HOST_INSTALL.contains(key),
             (_, []) => true,

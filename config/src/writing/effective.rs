@@ -283,7 +283,11 @@ impl Writer<'_> {
 
     fn hooks(&self, hooks: &Hooks, path: &str) -> Tree {
         let mut map = Map::default();
-        for (name, pair) in [("apply", &hooks.apply), ("reset", &hooks.reset)] {
+        for (name, pair) in [
+            ("apply", &hooks.apply),
+            ("maintenance", &hooks.maintenance),
+            ("reset", &hooks.reset),
+        ] {
             let mut inner = Map::default();
             for (when, commands) in [("before", &pair.before), ("after", &pair.after)] {
                 let path = node::key_path(&node::key_path(path, name), when);

@@ -13,6 +13,7 @@ use crate::drain::return_nodes::ReturnNodes;
 use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::maintenance::remove_nodes::RemoveNodes;
 use crate::maintenance::rolling_upgrade::Rolling;
+use crate::maintenance::run_pending_hooks::RunPendingHooks;
 use crate::maintenance::upgrade_mcr::UpgradeMcr;
 use crate::maintenance::upgrade_mke_on_workers::UpgradeMkeOnWorkers;
 use crate::maintenance::validate_cluster_health::ValidateClusterHealth;
@@ -143,5 +144,7 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
 fn upgrades() -> List {
     let roles = [Role::Manager, Role::Worker, Role::Msr].into_iter();
     let upgrades = roles.map(|role| Box::new(Rolling(UpgradeMcr, role)) as _);
-    upgrades.chain(lists::restarts()).collect()
+    let mut list: List = vec![Box::new(RunPendingHooks)];
+    list.extend(upgrades.chain(lists::restarts()));
+    list
 }

@@ -14,6 +14,7 @@ use crate::images::list_mke_images::ListMkeImages;
 use crate::images::pull_mke_images::PullMkeImages;
 use crate::images::read_images::ReadImages;
 use crate::images::upload_images::UploadImages;
+use crate::maintenance::hooks::ReportPendingHooks;
 use crate::maintenance::prove_settings::ProveSettings;
 use crate::maintenance::restart_mcr::RestartMcr;
 use crate::maintenance::rolling_upgrade::Rolling;
@@ -48,7 +49,11 @@ pub fn command(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
             Box::new(Connect(Arc::new(connecting))),
             Box::new(GatherFacts(facts_for)),
         ],
-        closing: vec![Box::new(CloseConnection), Box::new(LogOut)],
+        closing: vec![
+            Box::new(ReportPendingHooks),
+            Box::new(CloseConnection),
+            Box::new(LogOut),
+        ],
         ..Manager::default()
     }
 }

@@ -8,7 +8,7 @@ use crate::commands::{selection, windows_checks};
 use crate::drain;
 use crate::engine::{self};
 use crate::facts::Facts;
-use crate::maintenance::upgrade_mke_on_workers;
+use crate::maintenance::{hooks, upgrade_mke_on_workers};
 use crate::mke::{self};
 use crate::msr;
 use crate::run::{Hosts, MkeDomain};
@@ -33,6 +33,7 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(mke::checks::mke_version(hosts));
         found.extend(mke::checks::held_back(hosts));
         found.extend(drain::checks::left_drained(hosts));
+        found.extend(hooks::findings(hosts));
         found.extend(drain::checks::pods(hosts));
         found.extend(drain::checks::removals(hosts));
         found.extend(drain::checks::inactive(hosts));

@@ -117,5 +117,8 @@ pub(crate) const SWARM_NOT_LISTED: &str = "cannot list the nodes and services of
 /// that were removed, separated by commas.
 pub(crate) const LABEL_REMOVED_MANAGERS: &str = "com.mirantis.launchpad.removed-managers";
 
+/// Label of a node whose maintenance has begun, until its hooks of `maintenance.after` have succeeded.
+pub(crate) const LABEL_PENDING_HOOKS: &str = "com.mirantis.launchpad.pending-hooks";
+
 /// Label that lists the labels that launchpad has set from the configuration, as a JSON object.
 pub(crate) const LABEL_CONFIGURED: &str = "com.mirantis.launchpad.labels";

@@ -1,4 +1,4 @@
-//! Runs the user's hooks on a host, before or after `apply` and `reset`.
+//! Runs the user's hooks on a host. The phases run those before or after `apply` and `reset`.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,14 +7,15 @@ use async_trait::async_trait;
 use configurer::docker;
 use phase::failure::FailedCommand;
 use phase::plan::Edit;
-use phase::{Context, Disruption, Failure, Phase, Plan, Step};
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
 use rig::Host;
 use rig::command::{Command, Effect};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::facts::Facts;
 use crate::run::failure::{explain, last_lines};
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{Hosts, MkeDomain, Run};
 
 const HOOK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
@@ -87,17 +88,12 @@ impl Phase<MkeDomain> for RunHooks {
 
     fn values(&self, step: &Step<&RunHooksOfHost>, hosts: &Hosts) -> Value {
         let run = &hosts.run;
-        json!([
-            self.commands(run.host_config(step.host)),
-            run.environment(step.host)
-        ])
+        values(run, step.host, self.commands(run.host_config(step.host)))
     }
 
     fn edits(&self, step: &Step<&RunHooksOfHost>, hosts: &Hosts) -> Vec<Edit> {
-        let commands = self.commands(hosts.run.host_config(step.host)).iter();
-        let mask = hosts.run.mask(step.host, config::Section::Hooks);
-        let commands = commands.map(|text| mask.configured("", &json!(text)));
-        commands.map(|command| Edit::Run { command }).collect()
+        let run = &hosts.run;
+        edits(run, step.host, self.commands(run.host_config(step.host)))
     }
 
     fn predict(&self, _: &Step<&RunHooksOfHost>, _: &mut Hosts) {}
@@ -113,45 +109,67 @@ impl Phase<MkeDomain> for RunHooks {
         step: &Step<&RunHooksOfHost>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let id = step.host;
-        let is_restricted = hosts[id].facts.capabilities().restricts_engine_socket;
-        let host = cx.run.host(id)?;
-        let commands = self.commands(cx.run.host_config(id));
-        for (index, text) in commands.iter().enumerate() {
-            let number = index + 1;
-            // Pass the variables explicitly: the session may predate changes to /etc/environment.
-            let environment = cx.run.environment(id).into_iter();
-            let command = environment
-                .fold(
-                    Command::raw(text, Effect::Change),
-                    |command, (name, value)| command.env(name, value),
-                )
-                .title(format!("hook {number} of {}", commands.len()))
-                .timeout(HOOK_TIMEOUT);
-            let command = match is_restricted
-                && command.is_user_docker_command()
-                && !may_use_engine(host).await?
+        let commands = self.commands(cx.run.host_config(step.host));
+        run(cx, step.host, &hosts[step.host].facts, commands).await
+    }
+}
+
+/// Returns the values that a plan pins for hooks.
+pub(crate) fn values(run: &Run, id: HostId, commands: &[String]) -> Value {
+    json!([commands, run.environment(id)])
+}
+
+/// Returns hooks as a plan shows them, with secrets masked.
+pub(crate) fn edits(run: &Run, id: HostId, commands: &[String]) -> Vec<Edit> {
+    let mask = run.mask(id, config::Section::Hooks);
+    let commands = commands
+        .iter()
+        .map(|text| mask.configured("", &json!(text)));
+    commands.map(|command| Edit::Run { command }).collect()
+}
+
+/// Runs hooks in order, until one fails.
+pub(crate) async fn run(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+    commands: &[String],
+) -> Result<(), Failure> {
+    let is_restricted = facts.capabilities().restricts_engine_socket;
+    let host = cx.run.host(id)?;
+    for (index, text) in commands.iter().enumerate() {
+        let number = index + 1;
+        // Pass the variables explicitly: the session may predate changes to /etc/environment.
+        let environment = cx.run.environment(id).into_iter();
+        let command = environment
+            .fold(
+                Command::raw(text, Effect::Change),
+                |command, (name, value)| command.env(name, value),
+            )
+            .title(format!("hook {number} of {}", commands.len()))
+            .timeout(HOOK_TIMEOUT);
+        let command =
+            match is_restricted && command.is_user_docker_command() && !may_use_engine(host).await?
             {
                 true => command.elevated(),
                 false => command,
             };
-            let mut show = |line: &str| cx.progress(id, format!("hook {number}: {line}"));
-            let ended = host
-                .stream(command, &mut show)
-                .await
-                .map_err(|error| explain(&format!("hook {number} could not be run"), &error))?;
-            if !ended.status.success() {
-                return Err(Failure::new(format!("hook {number} failed"))
-                    .command(FailedCommand {
-                        command: format!("hook {number} of {}", commands.len()),
-                        status: ended.status.to_string(),
-                        stderr_tail: last_lines(&ended.stderr),
-                    })
-                    .hint(hint(&ended.stderr)));
-            }
+        let mut show = |line: &str| cx.progress(id, format!("hook {number}: {line}"));
+        let ended = host
+            .stream(command, &mut show)
+            .await
+            .map_err(|error| explain(&format!("hook {number} could not be run"), &error))?;
+        if !ended.status.success() {
+            return Err(Failure::new(format!("hook {number} failed"))
+                .command(FailedCommand {
+                    command: format!("hook {number} of {}", commands.len()),
+                    status: ended.status.to_string(),
+                    stderr_tail: last_lines(&ended.stderr),
+                })
+                .hint(hint(&ended.stderr)));
         }
-        Ok(())
     }
+    Ok(())
 }
 
 /// Returns whether the login user can access the engine without becoming root.

@@ -2,13 +2,15 @@
 //!
 //! They test new engine settings on one host, restart engines, upgrade MCR, upgrade MKE on workers,
 //! run commands and reboot hosts for `roll`, and remove nodes. Restarts, upgrades and `roll` use
-//! the sequence in [`rolling_upgrade`].
+//! the sequence in [`rolling_upgrade`], with the [`hooks`] of each host.
 
+pub mod hooks;
 pub mod prove_settings;
 pub mod remove_nodes;
 pub mod restart_mcr;
 pub mod roll;
 pub mod rolling_upgrade;
+pub mod run_pending_hooks;
 pub mod upgrade_mcr;
 pub mod upgrade_mke_on_workers;
 pub mod validate_cluster_health;

@@ -75,7 +75,7 @@ fn start(hosts: &Hosts, id: HostId, why: &str) -> Vec<Step<Prove>> {
         let install = Step::new(id, Prove::Install(install), why, Disruption::Live);
         return vec![install.doing([Effect::StartsEngine])];
     }
-    let steps = restart_mcr::steps(hosts, id, why).into_iter();
+    let steps = NodeStep::with_hooks(restart_mcr::steps(hosts, id, why), hosts).into_iter();
     let wrap = |step: Step<_>| {
         step.with_change(())
             .with_change(Prove::Restart(step.change))
@@ -128,7 +128,8 @@ impl Phase<MkeDomain> for ProveSettings {
     fn edits(&self, step: &Step<&Prove>, hosts: &Hosts) -> Vec<Edit> {
         match step.change {
             Prove::Write(change) => ConfigureMcr.edits(&step.with_change(change), hosts),
-            Prove::Restart(_) | Prove::Install(_) => Vec::new(),
+            Prove::Restart(change) => restart(step, hosts).edits(&step.with_change(change), hosts),
+            Prove::Install(_) => Vec::new(),
         }
     }
 

@@ -1,12 +1,13 @@
 //! Rolling node upgrades: cordon, drain, upgrade, wait, and return to service.
 //!
 //! [`Rolling`] is the phase. An [`Upgrade`] supplies only the parts that differ between engine
-//! upgrades, MKE upgrades, restarts and `roll`.
+//! upgrades, MKE upgrades, restarts and `roll`. The hooks of each host are added around its steps.
 
-use std::fmt;
+use std::{fmt, iter};
 
 use async_trait::async_trait;
 use config::Role;
+use phase::plan::Edit;
 use phase::{
     Cleanup, Context, Disruption, Effect, Failure, HostId, Need, Phase, Plan, Scope, Step,
 };
@@ -16,11 +17,19 @@ use serde_json::{Value, json};
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT, workloads};
 use crate::engine::restart;
+use crate::host::run_hooks;
+use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
 const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
+
+/// The cleanups before the change, on a host that has `after` hooks.
+const UNDO_HOOKS: Cleanup =
+    Cleanup::Restore("run the hooks after maintenance, if those before it have succeeded");
+const UNDO_DRAIN: Cleanup =
+    Cleanup::Restore("return the node to service, and run the hooks after maintenance");
 
 /// Upgrades all hosts of a given role, respecting the limit on unavailable hosts.
 pub struct Rolling<U>(pub U, pub Role);
@@ -30,6 +39,7 @@ pub enum NodeStep<C> {
     Drain,
     Change(C),
     Return,
+    Hooks(Hooks),
 }
 
 /// The software that a rolling upgrade replaces. The methods correspond to those of [`Phase`].
@@ -77,7 +87,10 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let host = step.host;
+        // Whichever step is the first of the host records that hooks have to follow.
+        hooks::begin(cx, host, hosts).await?;
         match step.change {
+            NodeStep::Hooks(change) => hooks::run(cx, host, change.side, hosts).await,
             NodeStep::Drain => {
                 let node = Node::of(host, hosts)?;
                 let kubernetes = Kubernetes::connect(cx, node.leader, hosts).await?;
@@ -109,8 +122,10 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
         match step.change {
             NodeStep::Drain => {
                 let node = Node::of(step.host, hosts)?;
-                node.undo_drain(cx, step.host, hosts).await.map(|()| true)
+                node.undo_drain(cx, step.host, hosts).await?;
+                hooks::undo(cx, step.host, hosts).await.map(|_| true)
             }
+            NodeStep::Hooks(_) => hooks::undo(cx, step.host, hosts).await,
             NodeStep::Change(_) => {
                 let name = &hosts[step.host].facts.system.hostname;
                 let message = format!("the node `{name}` stays drained");
@@ -134,20 +149,42 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Self::Change> {
-        U::plan(hosts)
+        match U::plan(hosts) {
+            Plan::Steps(steps) => Plan::Steps(NodeStep::with_hooks(steps, hosts)),
+            skip @ Plan::Skip(_) => skip,
+        }
     }
 
     fn values(&self, step: &Step<&Self::Change>, hosts: &Hosts) -> Value {
+        let (run, host) = (&hosts.run, step.host);
+        let commands = |side: Side| side.commands(run, host);
         match step.change {
-            NodeStep::Change(change) => U::values(change, hosts),
+            NodeStep::Change(change) => match [Side::Before, Side::After].map(commands) {
+                [[], []] => U::values(change, hosts),
+                // A saved plan permits fewer steps than it lists, so the change pins its hooks.
+                both => json!([U::values(change, hosts), both]),
+            },
+            NodeStep::Hooks(change) => run_hooks::values(run, host, commands(change.side)),
             NodeStep::Drain | NodeStep::Return => json!(step.change),
         }
     }
 
+    fn edits(&self, step: &Step<&Self::Change>, hosts: &Hosts) -> Vec<Edit> {
+        let NodeStep::Hooks(change) = step.change else {
+            return Vec::new();
+        };
+        let (run, host) = (&hosts.run, step.host);
+        run_hooks::edits(run, host, change.side.commands(run, host))
+    }
+
     /// Draining does not change the host's facts, because only managers store node availability.
     fn predict(&self, step: &Step<&Self::Change>, hosts: &mut Hosts) {
-        if let NodeStep::Change(change) = step.change {
-            U::predict(step.host, change, hosts);
+        match step.change {
+            NodeStep::Change(change) => U::predict(step.host, change, hosts),
+            NodeStep::Hooks(change) if change.side == Side::After => {
+                hooks::predict_end(step.host, hosts);
+            }
+            NodeStep::Hooks(_) | NodeStep::Drain | NodeStep::Return => {}
         }
     }
 
@@ -173,6 +210,41 @@ impl<C> NodeStep<C> {
         steps
     }
 
+    /// Adds the hooks of each host around its steps, which must be consecutive. A host that is not a
+    /// running node gets none: a failing hook would prevent its repair.
+    pub(super) fn with_hooks(steps: Vec<Step<Self>>, hosts: &Hosts) -> Vec<Step<Self>> {
+        let mut all = Vec::new();
+        let mut steps = steps.into_iter().peekable();
+        while let Some(first) = steps.peek() {
+            let (host, why) = (first.host, first.why.clone());
+            let mut own = Vec::from_iter(iter::from_fn(|| steps.next_if(|step| step.host == host)));
+            let is_due = hosts[host].facts.is_running_node();
+            let [mut before, after] = [Side::Before, Side::After].map(|side| {
+                let change = Self::Hooks(side.of(&hosts.run, host).filter(|_| is_due)?);
+                Some(Step::new(host, change, &why, Disruption::None).doing([Effect::RunsHooks]))
+            });
+            if after.is_some() {
+                before = before.map(|step| step.on_failure(UNDO_HOOKS));
+                let drains = own
+                    .iter_mut()
+                    .filter(|step| matches!(step.change, Self::Drain));
+                drains.for_each(|step| step.cleanup = Some(UNDO_DRAIN));
+            }
+            // A node that only returns from an earlier run has had its `before` hooks.
+            let changes = own
+                .iter()
+                .any(|step| matches!(step.change, Self::Change(_)));
+            all.extend(
+                before
+                    .filter(|_| changes)
+                    .into_iter()
+                    .chain(own)
+                    .chain(after),
+            );
+        }
+        all
+    }
+
     /// Returns the step that returns a node to service.
     pub(super) fn returning(host: HostId, why: &str) -> Step<Self> {
         Step::new(host, Self::Return, why, Disruption::Live)
@@ -191,6 +263,7 @@ impl<C: Serialize> Serialize for NodeStep<C> {
                 change => json!({ "change": change }),
             },
             Self::Return => json!("return"),
+            Self::Hooks(hooks) => json!({ "hooks": hooks }),
         };
         value.serialize(serializer)
     }
@@ -202,6 +275,7 @@ impl<C: fmt::Display> fmt::Display for NodeStep<C> {
             Self::Drain => f.write_str("drain the node"),
             Self::Change(change) => change.fmt(f),
             Self::Return => f.write_str("return the node to service"),
+            Self::Hooks(hooks) => hooks.fmt(f),
         }
     }
 }

@@ -8,7 +8,8 @@ use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
 use crate::facts::{
-    EngineState, Facts, LABEL_REMOVED_MANAGERS, MsrOnHost, Node, Notes, SwarmState,
+    EngineState, Facts, LABEL_PENDING_HOOKS, LABEL_REMOVED_MANAGERS, MsrOnHost, Node, Notes,
+    SwarmState,
 };
 use crate::run::Run;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, UPGRADE_OPERATION};
@@ -59,6 +60,9 @@ pub struct Cluster {
     /// Hosts that have an MSR replica, but are configured as workers.
     #[serde(skip)]
     pub workers_with_replica: BTreeSet<HostId>,
+    /// The hosts whose hooks of `maintenance.after` have not succeeded since their last downtime.
+    #[serde(skip)]
+    pub pending_hooks: BTreeSet<HostId>,
     /// The hosts that collect packages for a bundle: one per operating system and architecture.
     #[serde(skip)]
     pub collectors: BTreeSet<HostId>,
@@ -169,7 +173,10 @@ where
     let releases = hosts.values().map(|host| &host.facts.mke.proxy_version);
     let mut releases = releases.flatten();
     let first_release = releases.next();
+    let nodes = nodes.clone().find(|nodes| !nodes.is_empty());
+    let nodes = nodes.cloned().unwrap_or_default();
     Cluster {
+        pending_hooks: pending_hooks(run, hosts, &nodes),
         is_mixed: has_upgrade_under_way
             || releases.any(|release| Some(release) != first_release)
             || steady_msr.is_none() && run.msr_hosts().iter().any(has_replica),
@@ -179,11 +186,7 @@ where
         // Without a quorum, managers do not report the swarm id.
         swarm_id: swarm_id.or_else(|| in_swarm().next().map(|_| Known::AfterApply)),
         join_address: leader.map(|(id, host)| run.swarm_address(*id, &host.facts)),
-        nodes: nodes
-            .clone()
-            .find(|nodes| !nodes.is_empty())
-            .cloned()
-            .unwrap_or_default(),
+        nodes,
         mke: mke_state(managers.iter().map(|(_, host)| &host.facts)),
         install_under_way: install.map(|found| found.label(LABEL_VERSION).to_owned()),
         has_upgrade_under_way,
@@ -215,6 +218,19 @@ where
         },
         is_disturbed: managers.iter().any(|(_, host)| host.notes.mke_disturbed),
     }
+}
+
+fn pending_hooks(
+    run: &Run,
+    hosts: &States<impl Domain<Facts = Facts>>,
+    nodes: &BTreeMap<String, Node>,
+) -> BTreeSet<HostId> {
+    let is_pending = |id: &HostId| {
+        let node = || nodes.get(hosts.get(id)?.facts.node_id()?);
+        !run.host_config(*id).hooks.maintenance.after.is_empty()
+            && node().is_some_and(|node| node.labels.contains_key(LABEL_PENDING_HOOKS))
+    };
+    run.ids().filter(is_pending).collect()
 }
 
 /// Returns the node ids of the managers that recoveries have removed, including that of this run.

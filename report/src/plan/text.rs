@@ -96,7 +96,7 @@ impl Page<'_> {
             indent += 2;
         }
         // After a drain, cleanups only return the node to service or report that they have not.
-        let is_drained = is_drain(block[0].step);
+        let is_drained = block.iter().any(|group| is_drain(group.step));
         let shows_cleanup = self.detail == Detail::Full || !is_drained;
         for Group { step, .. } in block {
             self.step(indent, &hosts, step);

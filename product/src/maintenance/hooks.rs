@@ -1,0 +1,196 @@
+//! Runs `hooks.maintenance` around the downtime of a host.
+//!
+//! A host whose `after` hooks have not run may still be out of its load balancer. Its node therefore
+//! has a label from its first step until those hooks succeed, which also outlasts a killed run.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+
+use async_trait::async_trait;
+use config::Suggest;
+use phase::{Closing, Context, Failure, Finding, HostId, HostState, StopReason};
+use serde::Serialize;
+
+use crate::check_id::CheckId;
+use crate::drain::Node;
+use crate::facts::LABEL_PENDING_HOOKS;
+use crate::host::run_hooks;
+use crate::run::{Hosts, MkeDomain, Run};
+use crate::swarm::node_changes::Change;
+
+const PENDING: &str =
+    "the hooks of `maintenance.after` have not completed, so the host may still be out of service";
+
+/// The hooks on one side of a downtime.
+#[derive(Debug, Serialize)]
+pub struct Hooks {
+    pub(super) side: Side,
+    /// Only the number of hooks is stored, because their commands may contain secrets.
+    count: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Side {
+    Before,
+    After,
+}
+
+impl Side {
+    pub(super) fn commands(self, run: &Run, id: HostId) -> &[String] {
+        let hooks = &run.host_config(id).hooks.maintenance;
+        match self {
+            Self::Before => &hooks.before,
+            Self::After => &hooks.after,
+        }
+    }
+
+    /// Returns the change that runs these hooks of a host, if it has any.
+    pub(super) fn of(self, run: &Run, id: HostId) -> Option<Hooks> {
+        let count = self.commands(run, id).len();
+        (count > 0).then_some(Hooks { side: self, count })
+    }
+}
+
+impl fmt::Display for Hooks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let count = self.count;
+        let side = match self.side {
+            Side::Before => "before",
+            Side::After => "after",
+        };
+        write!(
+            f,
+            "{} {side} maintenance",
+            run_hooks::RunHooksOfHost { count }
+        )
+    }
+}
+
+/// The hosts that this run has labelled, and whose `after` hooks have yet to succeed.
+#[derive(Default)]
+struct Open(Mutex<BTreeMap<HostId, Stage>>);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// The `before` hooks have not succeeded.
+    Leaving,
+    Out,
+}
+
+fn with_open<T>(run: &Run, access: impl FnOnce(&mut BTreeMap<HostId, Stage>) -> T) -> T {
+    let open = run.cache::<Open>();
+    let mut open = open.0.lock().unwrap_or_else(PoisonError::into_inner);
+    access(&mut open)
+}
+
+/// Labels the node of a host that has `after` hooks, unless this run has already done so.
+pub(super) async fn begin(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    let has_hooks = Side::After.of(&cx.run, id).is_some() && hosts[id].facts.is_running_node();
+    if !has_hooks || with_open(&cx.run, |open| open.contains_key(&id)) {
+        return Ok(());
+    }
+    let label = Change::set_labels([(LABEL_PENDING_HOOKS, "true")]);
+    Node::of(id, hosts)?.change(cx, id, &label).await?;
+    let stage = Side::Before
+        .of(&cx.run, id)
+        .map_or(Stage::Out, |_| Stage::Leaving);
+    with_open(&cx.run, |open| open.insert(id, stage));
+    Ok(())
+}
+
+/// Runs the hooks of one side. A failure stops the run, even if the host could be excluded.
+pub(super) async fn run(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    side: Side,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    let ran = async {
+        run_hooks::run(cx, id, &hosts[id].facts, side.commands(&cx.run, id)).await?;
+        if side == Side::Before {
+            with_open(&cx.run, |open| {
+                open.get_mut(&id).map(|stage| *stage = Stage::Out)
+            });
+            return Ok(());
+        }
+        with_open(&cx.run, |open| open.remove(&id));
+        let unlabel = Change::Label([(LABEL_PENDING_HOOKS.to_owned(), None)].into());
+        Node::of(id, hosts)?.change(cx, id, &unlabel).await
+    };
+    ran.await.map_err(|mut failure: Failure| {
+        // The manager would retry the step, and hooks may not be idempotent.
+        failure.unreachable = false;
+        failure.stopping_run()
+    })
+}
+
+/// Runs the `after` hooks of a host that was not changed, if its `before` hooks have succeeded.
+/// Otherwise, each worker that a run skips would stay out of service. Returns whether they ran.
+pub(super) async fn undo(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+) -> Result<bool, Failure> {
+    if with_open(&cx.run, |open| open.get(&id) != Some(&Stage::Out)) {
+        return Ok(false);
+    }
+    let ran = run(cx, id, Side::After, hosts).await;
+    ran.inspect_err(|_| cx.stop.gracefully(StopReason::Failed))?;
+    Ok(true)
+}
+
+/// Predicts that the `after` hooks of a host remove the label of its node.
+pub(super) fn predict_end(id: HostId, hosts: &mut Hosts) {
+    let Some(node) = hosts[id].facts.node_id().map(str::to_owned) else {
+        return;
+    };
+    let listing = hosts.facts().filter(|(_, facts)| {
+        let listed = facts.nodes.get(&node);
+        listed.is_some_and(|listed| listed.labels.contains_key(LABEL_PENDING_HOOKS))
+    });
+    for manager in Vec::from_iter(listing.map(|(manager, _)| manager)) {
+        if let Some(listed) = hosts[manager].facts.nodes.get_mut(&node) {
+            listed.labels.remove(LABEL_PENDING_HOOKS);
+        }
+    }
+}
+
+/// Warns about the hosts whose `after` hooks an earlier run has not completed.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let pending = hosts.cluster.pending_hooks.iter();
+    let warning = |id: &HostId| CheckId::PendingHooks.warning(*id, PENDING, hint(&hosts.run));
+    pending.map(warning).collect()
+}
+
+fn hint(run: &Run) -> String {
+    let apply = run.config.command_line(Suggest::Apply);
+    format!("once the host works, `{apply}` runs them; so does a `roll` of this host")
+}
+
+/// Warns about the hosts whose `after` hooks this run has not completed, however it has ended.
+pub(crate) struct ReportPendingHooks;
+
+#[async_trait]
+impl Closing<MkeDomain> for ReportPendingHooks {
+    fn id(&self) -> &'static str {
+        "report-pending-hooks"
+    }
+
+    async fn close(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        _: &HostState<MkeDomain>,
+    ) -> Result<(), Failure> {
+        if with_open(&cx.run, |open| open.remove(&id)).is_some() {
+            cx.warn(Some(id), PENDING, Some(&hint(&cx.run)));
+        }
+        Ok(())
+    }
+}
