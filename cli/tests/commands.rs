@@ -137,6 +137,8 @@ mod restore_msr;
 mod restore_removal;
 #[path = "commands/reviewed.rs"]
 mod reviewed;
+#[path = "commands/roles.rs"]
+mod roles;
 #[path = "commands/roll.rs"]
 mod roll;
 #[path = "commands/runs.rs"]

@@ -25,6 +25,10 @@ pub enum Effect {
     ReturnsToService,
     /// Adds the host to the swarm, or its replica to MSR.
     Joins,
+    /// Makes the host a manager.
+    Promotes,
+    /// Makes the target node a worker.
+    Demotes,
     ForcesSwarm,
     LoadsImages,
     BacksUp,

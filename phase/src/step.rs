@@ -286,6 +286,8 @@ pub enum LossKind {
     Data,
     /// A manager node.
     Manager,
+    /// The manager role of a node that stays in the cluster, with its copy of the cluster's state.
+    ManagerRole,
     /// A replica of the registry.
     MsrReplica,
     /// A worker node.

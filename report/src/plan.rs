@@ -113,7 +113,7 @@ impl Summary {
         Self {
             removed_nodes,
             removed_replicas,
-            sizes: match removed_nodes + removed_replicas {
+            sizes: match removed_nodes + removed_replicas + removed(LossKind::ManagerRole) {
                 0 => Vec::new(),
                 _ => plan.sizes.clone(),
             },

@@ -72,6 +72,9 @@ pub(crate) struct ChangeOptions {
     /// Rebuild MSR from a surviving replica after a permanent loss of quorum
     #[arg(long)]
     pub(crate) repair_msr: bool,
+    /// Promote and demote nodes whose `role` has changed
+    #[arg(long, conflicts_with_all = ["only", "multi_hop"])]
+    pub(crate) change_roles: bool,
     /// Rename the cluster to `metadata.name`
     #[arg(long, conflicts_with = "only")]
     pub(crate) rename: bool,
@@ -85,6 +88,7 @@ impl ChangeOptions {
     pub(crate) fn plan_words(&self, run: &RunOptions) -> Vec<String> {
         let only = (!self.only.is_empty()).then(|| config::option("only", &self.only.join(",")));
         let flags = [
+            ("--change-roles", self.change_roles),
             ("--force-upgrade", self.force_upgrade == Some(true)),
             ("--multi-hop", self.multi_hop),
             ("--no-backup", self.no_backup),

@@ -52,6 +52,9 @@ pub(crate) struct RehearseArguments {
     /// Rebuild MSR from a surviving replica after a permanent loss of quorum
     #[arg(long)]
     pub(crate) repair_msr: bool,
+    /// Promote and demote nodes whose `role` has changed
+    #[arg(long, conflicts_with_all = ["only", "multi_hop"])]
+    pub(crate) change_roles: bool,
     #[command(flatten)]
     pub(crate) releases: ReleaseOptions,
     #[command(flatten, next_help_heading = "Options of `--command roll`")]

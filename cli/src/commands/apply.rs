@@ -88,6 +88,7 @@ pub(super) async fn inputs(
         job: Job::Apply(ApplyJob {
             forces_upgrade: on(options.force_upgrade),
             repairs_msr: options.repair_msr,
+            changes_roles: options.change_roles,
             renames: options.rename,
             is_multi_hop: options.multi_hop,
             requires_health: false,

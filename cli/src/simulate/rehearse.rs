@@ -174,6 +174,8 @@ fn refuse_other_flags(arguments: &RehearseArguments) -> Result<(), CliError> {
     let roll = &arguments.roll;
     let text = if !is_apply && arguments.multi_hop {
         "`--multi-hop` can only be rehearsed with `--command apply`"
+    } else if !is_apply && arguments.change_roles {
+        "`--change-roles` can only be rehearsed with `--command apply`"
     } else if !is_apply && arguments.bundle.is_some() {
         "`--bundle` can only be rehearsed with `--command apply`"
     } else if !is_apply && !is_roll && !arguments.only.is_empty() {
@@ -400,6 +402,7 @@ fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     if arguments.repair_msr && arguments.command == RehearsedCommand::Apply {
         words.push("--repair-msr".to_owned());
     }
+    words.extend(arguments.change_roles.then(|| "--change-roles".to_owned()));
     if arguments.multi_hop {
         words.push("--multi-hop".to_owned());
     }

@@ -9,8 +9,8 @@ use crate::site::{Site, assert_has, settle};
 const HOOKS: (&str, &str) = (
     "  hosts:",
     "  hostDefaults: {all: {hooks: {maintenance: {\
-     before: ['echo before >>/tmp/log', 'test ! -e /tmp/before'], \
-     after: ['echo after >>/tmp/log', 'test ! -e /tmp/after']}}}}\n  hosts:",
+     before: ['echo before >>/home/lab/log', 'test ! -e /tmp/before'], \
+     after: ['echo after >>/home/lab/log', 'test ! -e /tmp/after']}}}}\n  hosts:",
 );
 const DEBUG: &str = "mcrConfig: {debug: true}";
 const PENDING: &str = "the hooks of `maintenance.after` have not completed";
@@ -29,8 +29,20 @@ async fn site(names: &[&'static str]) -> Site {
 fn log(site: &Site, name: &str) -> String {
     let text = site
         .fleet
-        .host(site.id(name), |host| host.files.text("/tmp/log"));
+        .host(site.id(name), |host| host.files.text("/home/lab/log"));
     text.unwrap_or_default().trim().replace('\n', " ")
+}
+
+/// Returns the sorted logs of two workers, which a rollout may take in either order.
+fn logs(site: &Site) -> [String; 2] {
+    let mut logs = ["w1", "w2"].map(|name| log(site, name));
+    logs.sort();
+    logs
+}
+
+async fn on_workers(site: &Site, script: &str) {
+    site.on("w1", script).await;
+    site.on("w2", script).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -56,31 +68,30 @@ async fn hooks_surround_each_restart_upgrade_and_reboot() {
 #[tokio::test(start_paused = true)]
 async fn a_failed_hook_stops_the_rollout_before_the_drain() {
     let site = site(&["m1", "w1", "w2"]).await;
-    site.on("w1", "touch /tmp/before").await;
+    on_workers(&site, "touch /tmp/before").await;
 
     let ran = site.expect("apply --allow-unreachable 1", 1).await;
 
     assert_has(&ran.stderr, "hook 2 failed");
     assert_has(&ran.stderr, PENDING);
-    assert_eq!([log(&site, "w1"), log(&site, "w2")], ["before", ""]);
-    assert_eq!(history(&site, "w1"), [""; 0]);
+    assert_eq!(logs(&site), ["", "before"]);
+    assert!(history(&site, "w1").is_empty() && history(&site, "w2").is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn unfinished_hooks_run_before_the_next_host_is_changed() {
     let site = site(&["m1", "w1", "w2"]).await;
-    site.on("w1", "touch /tmp/after").await;
+    on_workers(&site, "touch /tmp/after").await;
 
     site.expect("apply", 1).await;
     let plan = site.expect("plan", 3).await;
     site.expect("apply", 1).await;
-    assert_eq!(log(&site, "w2"), "");
-    site.on("w1", "rm /tmp/after").await;
+    assert_eq!(logs(&site), ["", "before after after"]);
+    on_workers(&site, "rm /tmp/after").await;
     site.expect("apply", 0).await;
 
     assert_has(&plan.stderr, PENDING);
-    assert_eq!(log(&site, "w1"), "before after after after");
-    assert_eq!(log(&site, "w2"), "before after");
+    assert_eq!(logs(&site), ["before after", "before after after after"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -88,7 +99,7 @@ async fn unfinished_hooks_do_not_block_the_change_that_repairs_the_host() {
     let mut site = site(&["m1", "w1"]).await;
     site.on("w1", "touch /tmp/after").await;
     site.expect("apply", 1).await;
-    site.on("w1", "rm /tmp/after /tmp/log").await;
+    site.on("w1", "rm /tmp/after /home/lab/log").await;
     site.hosts.insert("w1", "");
 
     site.expect("apply", 0).await;

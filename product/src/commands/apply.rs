@@ -11,6 +11,8 @@ use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
 use crate::drain::return_nodes::ReturnNodes;
 use crate::host::run_hooks::{HookStage, RunHooks};
+use crate::maintenance::demote_nodes::DemoteNodes;
+use crate::maintenance::promote_nodes::PromoteNodes;
 use crate::maintenance::remove_nodes::RemoveNodes;
 use crate::maintenance::rolling_upgrade::Rolling;
 use crate::maintenance::run_pending_hooks::RunPendingHooks;
@@ -66,8 +68,8 @@ struct Damage {
     has_lost_node: bool,
     /// A lost MSR replica must be removed before any other swarm change.
     has_lost_replica: bool,
-    /// Whether engine restarts are deferred until the replacement hosts have joined. Never set
-    /// during an MKE upgrade, which needs the new engines first.
+    /// Whether engine restarts are deferred until the replacement hosts have joined, and all nodes
+    /// have their roles. Never set during an MKE upgrade, which needs the new engines first.
     restarts_last: bool,
 }
 
@@ -78,7 +80,10 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
     let has_lost_node = prune::removes_lost_node(hosts);
     let replicas = remove_msr_replicas::unlisted_replicas(hosts);
     let has_lost_replica = replicas.iter().any(|(_, answers)| !answers);
-    (has_lost_node || has_lost_replica).then(|| Repair {
+    let changes_roles = hosts
+        .facts()
+        .any(|(id, facts)| hosts.run.changes_role(id, facts));
+    (has_lost_node || has_lost_replica || changes_roles).then(|| Repair {
         list: list(
             back_up,
             Damage {
@@ -117,9 +122,11 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
         Box::new(InstallMkeCertificates),
         Box::new(InstallMke),
         Box::new(UpgradeMke),
+        Box::new(PromoteNodes),
     ]);
     list.extend(lists::joins());
     list.extend::<List>(vec![
+        Box::new(DemoteNodes),
         Box::new(Rolling(UpgradeMkeOnWorkers, Role::Worker)),
         Box::new(Rolling(UpgradeMkeOnWorkers, Role::Msr)),
         Box::new(UpgradeMsr),

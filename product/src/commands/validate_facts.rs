@@ -13,7 +13,7 @@ use crate::mke::{self};
 use crate::msr;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::checks::Purpose;
-use crate::swarm::{self, cluster_name, prune};
+use crate::swarm::{self, cluster_name, prune, roles};
 
 pub struct ValidateFacts;
 
@@ -27,6 +27,10 @@ impl Check<MkeDomain> for ValidateFacts {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        // The other checks would take the cluster for a broken one.
+        if let Some(finding) = roles::no_manager_stays(hosts) {
+            return vec![finding];
+        }
         let mut found = swarm::checks::one_swarm(hosts, Purpose::Apply);
         found.extend(mke::checks::mke_state(hosts));
         found.extend(selection::findings(hosts));

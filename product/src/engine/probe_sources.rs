@@ -36,7 +36,7 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
     }
     let mke = &run.config.mke;
     let is_outdated = run.has_other_release(facts);
-    let pulls = (!facts.swarm.is_member() || is_outdated)
+    let pulls = (run.is_new_in_role(id, facts) || is_outdated)
         && run.needs_pulled_images(id, facts)
         && !has_release(run, facts);
     // A curl probe is not representative if the engine has its own mirror or proxy settings.

@@ -45,7 +45,9 @@ pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
     let is_due = match &cluster.mke {
         _ if run.replaces_mke() => true,
         Mke::Absent => cluster.install_under_way.is_none(),
-        Mke::Installed(_) => !host.facts.swarm.is_member() || cluster.outdated_mke(run).is_some(),
+        Mke::Installed(_) => {
+            run.is_new_in_role(id, &host.facts) || cluster.outdated_mke(run).is_some()
+        }
         Mke::Unknown | Mke::Partial => false,
     };
     // A node whose engine has just started does not run MKE yet, so its release is unknown.
@@ -55,7 +57,9 @@ pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
 
 /// Returns whether MKE or MSR will be installed or upgraded on a host.
 pub fn needs_new_images(run: &Run, id: HostId, facts: &Facts) -> bool {
-    !facts.swarm.is_member() || run.has_other_release(facts) || needs_msr_images(run, id, facts)
+    run.is_new_in_role(id, facts)
+        || run.has_other_release(facts)
+        || needs_msr_images(run, id, facts)
 }
 
 /// Returns whether MSR will be installed or upgraded on a host.

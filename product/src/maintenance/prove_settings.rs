@@ -48,7 +48,7 @@ pub(crate) fn untested_settings(run: &Run, id: HostId, facts: &Facts) -> Option<
 }
 
 /// Picks one test host for each set of untested settings that several hosts share. Prefers workers,
-/// then managers other than the leader.
+/// then managers other than the leader. A node whose role changes must not restart yet.
 fn test_hosts(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
     let mut groups: BTreeMap<String, Vec<(HostId, WriteDaemonJson)>> = BTreeMap::new();
     for (id, facts) in hosts.facts() {
@@ -62,7 +62,11 @@ fn test_hosts(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
     let several = groups.into_values().filter(|group| group.len() > 1);
     let cost = |(id, _): &(HostId, WriteDaemonJson)| {
         let facts = &hosts[*id].facts;
-        (hosts.run.is_manager(*id), facts.swarm.is_leader)
+        (
+            hosts.run.changes_role(*id, facts),
+            hosts.run.is_manager(*id),
+            facts.swarm.is_leader,
+        )
     };
     several
         .filter_map(|group| group.into_iter().min_by_key(cost))

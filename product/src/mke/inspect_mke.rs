@@ -19,10 +19,12 @@ const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// Contains the result of [`unasked_managers`], or `None` if the plan stops no manager.
 pub(crate) struct InspectMke(pub(crate) Option<Vec<String>>);
 
-/// Returns the node ids of the running managers that the run is not connected to.
+/// Returns the node ids of the running managers that are no configured, running manager.
 pub(crate) fn unasked_managers(hosts: &Hosts) -> Vec<String> {
     let unasked = hosts.cluster.nodes.iter().filter(|(id, node)| {
-        let is_own = |(_, facts): (_, &Facts)| facts.engine_runs() && belongs_to(facts, id, node);
+        let is_own = |(host, facts): (_, &Facts)| {
+            hosts.run.is_manager(host) && facts.engine_runs() && belongs_to(facts, id, node)
+        };
         node.is_manager() && !node.is_down() && !hosts.facts().any(is_own)
     });
     unasked.map(|(id, _)| id.clone()).collect()

@@ -165,7 +165,7 @@ where
         .any(|found| found.label(LABEL_OPERATION) == UPGRADE_OPERATION);
     let joins = |(&id, host): (&HostId, _)| {
         let host: &HostState<D> = host;
-        let is_new = !host.facts.swarm.is_member() && run.may_change(id);
+        let is_new = run.is_new_in_role(id, &host.facts) && run.may_change(id);
         is_new && run.needs_pulled_images(id, &host.facts)
     };
     let steady_msr = msr_version(run, hosts, |msr, first| msr.version == first.version);

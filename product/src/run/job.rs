@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use crate::facts::Facts;
+use phase::HostId;
+
+use crate::facts::{Facts, SwarmState};
 use crate::run::Run;
 
 /// A command, with the options that only this command has.
@@ -32,6 +34,8 @@ pub struct ApplyJob {
     pub forces_upgrade: bool,
     /// `--repair-msr`: rebuild MSR from the surviving replica if the majority is lost.
     pub repairs_msr: bool,
+    /// `--change-roles`: promote and demote nodes to their configured role.
+    pub changes_roles: bool,
     /// `--rename`: replace the recorded cluster name with the configured one.
     pub renames: bool,
     /// `--multi-hop`: upgrade through the intermediate releases.
@@ -92,6 +96,18 @@ impl Run {
             Job::Apply(options) => options,
             _ => ApplyJob::default(),
         }
+    }
+
+    /// Returns whether the node of a host has yet to be promoted or demoted by this run.
+    pub(crate) fn changes_role(&self, id: HostId, facts: &Facts) -> bool {
+        self.apply_options().changes_roles
+            && facts.swarm.state == SwarmState::Active
+            && facts.swarm.is_manager != self.is_manager(id)
+    }
+
+    /// Returns whether a host has yet to join the swarm or to become a manager.
+    pub(crate) fn is_new_in_role(&self, id: HostId, facts: &Facts) -> bool {
+        !facts.swarm.is_member() || self.is_manager(id) && self.changes_role(id, facts)
     }
 
     /// Returns the work of `roll`, which is empty for other commands.

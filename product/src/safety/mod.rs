@@ -4,7 +4,7 @@
 //! | rule | meaning |
 //! |---|---|
 //! | identity | A run that found a swarm never creates one, and a node keeps its id. |
-//! | swarm majority | A majority of the managers stays up while a step's target is down. |
+//! | swarm majority | A majority of the managers stays up while a step's target is down, or changes its role. |
 //! | MKE majority | MKE stays healthy on a majority of the managers while an engine is stopped. |
 //! | recovery | A swarm is forced only if its surviving managers are not a majority. Only the managers that this removes may discard their state. |
 //! | MSR majority | A majority of the MSR replicas stays up while a step's target is down. |
@@ -32,6 +32,9 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
         return Vec::new();
     }
     if step.loses(LossKind::Majority) || step.loses(LossKind::Membership) {
+        return hosts.run.managers();
+    }
+    if step.has(Effect::Promotes) {
         return hosts.run.managers();
     }
     if joins_installer(step, hosts) {
@@ -115,7 +118,10 @@ fn check_majorities(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict
     let is_outdated = start.cluster.has_upgrade_under_way
         && (step.has(Effect::UpgradesMke)
             || witnesses.iter().any(|(_, host)| host.notes.mke_disturbed));
-    let mut groups: Vec<fn(&Hosts, &Hosts) -> Quorum> = vec![Quorum::of_swarm, Quorum::of_msr];
+    let mut groups: Vec<fn(&Hosts, &Hosts) -> Quorum> = vec![Quorum::of_swarm];
+    if !step.has(Effect::Promotes) {
+        groups.push(Quorum::of_msr);
+    }
     if stops_engine && start.cluster.mke_version().is_some() && !is_outdated {
         groups.push(Quorum::of_mke);
     }
@@ -124,6 +130,10 @@ fn check_majorities(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict
         let (mut now, at_start) = (quorum(start, witnesses), quorum(start, start));
         if let Target::Node(id) = &step.target {
             now.without_member(id)?;
+            continue;
+        }
+        if step.has(Effect::Promotes) {
+            now.with_member(step.host)?;
             continue;
         }
         if stops_engine && at_start.is_lost() {

@@ -57,12 +57,14 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         if step.has(Effect::ForcesSwarm) {
             step.notices.extend(other_survivors(start, &step.host));
         }
+        step.notices.extend(demoted_leader(start, step));
         let node = restarted(step);
         // The outage of a cluster that is too small for a quorum says more.
         if step.outage.is_none() {
             let outage = mke_outage(step);
             step.notices.extend(outage.map(str::to_owned));
-            if node.is_some_and(|(_, facts)| facts.swarm.is_leader) {
+            // A leader that is demoted restarts as a worker.
+            if node.is_some_and(|(id, facts)| facts.swarm.is_leader && run.is_manager(*id)) {
                 step.notices.push(format!(
                     "Outage: the API pauses for an election when the leader {} restarts.",
                     step.host
@@ -100,6 +102,15 @@ fn no_eviction(start: &Hosts, step: &PlannedStep) -> Option<String> {
     (start.run.config.update.drain == Drain::Always && drains_host(step) && lacks_login()).then(|| {
         "No eviction: pods stay on drained workers without `spec.mke.adminUsername` and `adminPassword`."
             .to_owned()
+    })
+}
+
+/// Returns the notice for a step that demotes the leader.
+fn demoted_leader(start: &Hosts, step: &PlannedStep) -> Option<String> {
+    let node = start.cluster.nodes.get(step.node()?)?;
+    (step.has(Effect::Demotes) && node.leader).then(|| {
+        let name = &node.hostname;
+        format!("Outage: the API pauses for an election when the leader {name} is demoted.")
     })
 }
 

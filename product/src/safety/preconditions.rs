@@ -35,6 +35,8 @@ enum Precondition {
     /// The majorities remain. `super::hazard` checks them with fresh facts.
     Majorities,
     NoAutolock,
+    /// The node has its configured role, which decides how it is counted and restarted.
+    HasItsRole,
     /// The data directory is writable, and the host has no replica that waits for a majority.
     HostIsSound,
     StartsAtBoot,
@@ -63,7 +65,9 @@ fn required(effects: &[Effect]) -> impl Iterator<Item = Precondition> {
                 Majorities,
                 NoAutolock,
                 HostIsSound,
+                HasItsRole,
             ],
+            Effect::Promotes | Effect::Demotes => &[ClusterIsSteady, Majorities],
             // Most commands restart nothing, so `roll` only warns of autolock.
             Effect::RunsCommand => &[EngineReturns, ClusterIsSteady, Majorities],
             Effect::Reboots => &[StartsAtBoot, NotInUseAsBastion],
@@ -101,6 +105,13 @@ pub(crate) fn check_host(step: &AnyStep, before: &Hosts, after: &Facts) -> Resul
         StartsAtBoot if !step.has(Effect::StartsEngine) => {
             of(CheckId::EngineRestart, next_start::boot_hazard(facts))
         }
+        HasItsRole if before.run.changes_role(step.host, facts) => Some(
+            Hazard::new(
+                "the engine would have to restart before the node has its new role",
+                "change the roles and the settings of the engines in separate runs",
+            )
+            .with_id(CheckId::NodeRole.as_str()),
+        ),
         NoOldNode => of(CheckId::OldNode, prune::join_hazard(before, step.host)),
         _ => None,
     });

@@ -103,7 +103,9 @@ impl Quorum {
             };
             let name = run.name(host).to_owned();
             let node = known.node_id().and_then(|id| view?.1.nodes.get(id));
-            if node.is_some_and(Node::is_expelled) || former.contains(&host) {
+            // A configured manager may have yet to be promoted.
+            let has_no_vote = |node: &Node| node.is_expelled() || !node.is_manager();
+            if node.is_some_and(has_no_vote) || former.contains(&host) {
                 continue;
             }
             // Raft may not have detected a stopped engine yet, and the node state lags even more.
@@ -262,6 +264,20 @@ impl Quorum {
         }
         let (up, size) = (self.up_except(id), self.size() - 1);
         match up > size / 2 {
+            true => Ok(()),
+            false => Err(self.hazard(id, up, size)),
+        }
+    }
+
+    /// Checks that the group can take a host as a new member, which raises the quorum before it
+    /// serves. The others must be all up, or be a quorum without it.
+    pub(super) fn with_member(&self, host: HostId) -> Result<(), Hazard> {
+        // An interrupted promotion has already listed the host.
+        let mut members = self.members.iter();
+        let own = members.find(|(_, member)| member.host == Some(host));
+        let id = own.map_or("", |(id, _)| id);
+        let (up, size) = (self.up_except(id), self.size() + usize::from(own.is_none()));
+        match up + 1 == size || up > size / 2 {
             true => Ok(()),
             false => Err(self.hazard(id, up, size)),
         }

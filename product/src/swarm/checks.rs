@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use config::{Role, Suggest};
+use config::Suggest;
 use phase::{Finding, HostId};
 
 use crate::catalogue::Catalogue;
@@ -11,8 +11,8 @@ use crate::check_id::CheckId;
 use crate::facts::{Facts, SwarmState};
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
-use crate::swarm;
 use crate::swarm::majority::{self, Leaderless};
+use crate::swarm::{self, roles};
 
 /// The command that the swarm checks run for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +27,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let mut found = majority::findings(hosts);
     found.extend(clones(hosts));
+    found.extend(roles::no_manager_stays(hosts));
     if !found.is_empty() && purpose == Purpose::Apply {
         return found;
     }
@@ -99,24 +100,8 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     }
     found.extend(orphaned_workers(hosts, &orphans));
     // A node's role in another swarm is irrelevant.
-    for (id, facts) in hosts.facts().filter(|(id, _)| !foreign.contains(id)) {
-        let is = if facts.swarm.is_manager {
-            "manager"
-        } else {
-            "worker"
-        };
-        let should = match run.role(id) {
-            Role::Manager => "manager",
-            Role::Worker | Role::Msr => "worker",
-        };
-        if facts.swarm.is_member() && !facts.is_rejoining() && is != should {
-            found.push(CheckId::NodeRole.error(
-                id,
-                format!("the node is a {is} of the swarm, and a {should} in the configuration"),
-                "change `role`, or promote or demote the node with `docker node`",
-            ));
-        }
-    }
+    let own = hosts.facts().filter(|(id, _)| !foreign.contains(id));
+    found.extend(own.filter_map(|(id, facts)| roles::finding(hosts, id, facts)));
     found
 }
 

@@ -132,7 +132,9 @@ async fn pass(
     mke_port: Option<u16>,
     healthy_rounds: u32,
 ) -> Result<(), Failure> {
-    let is_manager = |id: &HostId| hosts[*id].facts.swarm.is_manager || *id == disturbed;
+    // A manager that the run has yet to demote is configured as a worker.
+    let stays = |id: HostId| cx.run.is_manager(id) && hosts[id].facts.swarm.is_manager;
+    let is_manager = |id: &HostId| stays(*id) || *id == disturbed;
     let managers: Vec<HostId> = hosts.ids().filter(is_manager).collect();
     // An MKE that was unhealthy before may recover only after the last such manager was restarted.
     let was_unhealthy = |id: HostId| hosts[id].facts.mke_health() == Health::Unhealthy;

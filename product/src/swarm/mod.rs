@@ -16,6 +16,7 @@ pub(crate) mod node_changes;
 pub(crate) mod nodes;
 pub(crate) mod prune;
 pub mod record_cluster_name;
+pub(crate) mod roles;
 pub mod unlisted_nodes;
 
 use std::time::Duration;

@@ -58,6 +58,7 @@ pub(crate) enum Change {
     Return,
     /// Removes [`LABEL_HELD`], so that MKE upgrades the worker.
     Release,
+    Promote,
     Demote,
 }
 
@@ -113,6 +114,9 @@ impl Change {
                         inactive.unwrap_or("active").into(),
                     );
                 }
+            }
+            Self::Promote => {
+                spec.insert("Role".to_owned(), Value::from("manager"));
             }
             Self::Demote => {
                 spec.insert("Role".to_owned(), Value::from("worker"));

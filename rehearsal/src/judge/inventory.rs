@@ -85,6 +85,7 @@ struct Node {
     host: HostId,
     /// The data in the node's engine. `None` if the host has lost its state or left the swarm.
     data: Option<BTreeSet<Data>>,
+    is_manager: bool,
     is_former_manager: bool,
     could_restart: bool,
 }
@@ -213,6 +214,7 @@ impl Cluster {
             });
             let could_restart = restart::check(world, host).is_ok();
             let node = Node {
+                is_manager: world.swarm(swarm).nodes[&id].is_manager,
                 is_former_manager: world.swarm(swarm).nodes[&id].is_manager
                     && (data.is_none() || !world.engine(host).is_running),
                 host,
@@ -300,6 +302,11 @@ impl Node {
         if !world.swarm(swarm).nodes.contains_key(id) {
             let what = format!("the node of {name} was removed from the swarm");
             violations.add(Invariant::Identity, what);
+        }
+        let now = world.swarm(swarm).nodes.get(id);
+        let is_demoted = self.is_manager && now.is_some_and(|node| !node.is_manager);
+        if is_demoted && !declares(LossKind::ManagerRole) {
+            violations.add(Invariant::Identity, format!("{name} was demoted"));
         }
         let own = world.engine(self.host).membership.as_ref();
         if self.data.is_some() && own.is_none_or(|own| own.node != id) {
