@@ -115,6 +115,8 @@ mod planted_secrets;
 mod ports;
 #[path = "commands/preconditions.rs"]
 mod preconditions;
+#[path = "commands/pruned.rs"]
+mod pruned;
 #[path = "commands/readiness.rs"]
 mod readiness;
 #[path = "commands/recover.rs"]

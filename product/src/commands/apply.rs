@@ -32,6 +32,7 @@ use crate::msr::remove_msr_replicas::{self, RemoveMsrReplicas};
 use crate::msr::repair_msr::RepairMsr;
 use crate::msr::upgrade_msr::UpgradeMsr;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
+use crate::recovery::rejoin_managers::LeaveOldSwarm;
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::prune;
@@ -103,6 +104,7 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
         Box::new(RunHooks(HookStage::BeforeApply)),
         Box::new(back_up.clone()),
         Box::new(BackUpMsr(back_up.clone())),
+        Box::new(LeaveOldSwarm::PrunedHosts),
     ];
     list.extend(lists::engines());
     list.push(Box::new(ReturnNodes));

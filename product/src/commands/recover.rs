@@ -84,7 +84,7 @@ fn list(rejoin: List) -> List {
 
 fn rejoin() -> List {
     vec![
-        Box::new(LeaveOldSwarm),
+        Box::new(LeaveOldSwarm::FormerManagers),
         Box::new(RejoinManagers),
         Box::new(WaitForNodes),
     ]

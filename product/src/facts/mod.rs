@@ -32,7 +32,9 @@ pub use probed::Probed;
 pub use products::{InstallerContainer, MkeOnHost, MsrOnHost, MsrProblem};
 pub use script::Discovery;
 pub use swarm::{Availability, Node, NodeRole, NodeState, Reachability, Swarm, SwarmState};
-pub(crate) use swarm::{LABEL_CONFIGURED, LABEL_PENDING_HOOKS, LABEL_REMOVED_MANAGERS};
+pub(crate) use swarm::{
+    LABEL_CONFIGURED, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS,
+};
 pub use system::{
     FileHashes, Files, Init, InterfaceAddress, Machine, Network, Os, Packages, System, Texts,
 };

@@ -117,6 +117,9 @@ pub(crate) const SWARM_NOT_LISTED: &str = "cannot list the nodes and services of
 /// that were removed, separated by commas.
 pub(crate) const LABEL_REMOVED_MANAGERS: &str = "com.mirantis.launchpad.removed-managers";
 
+/// Label of managers that lists the ids of the last nodes that were pruned, separated by commas.
+pub(crate) const LABEL_PRUNED: &str = "com.mirantis.launchpad.pruned";
+
 /// Label of a node whose maintenance has begun, until its hooks of `maintenance.after` have succeeded.
 pub(crate) const LABEL_PENDING_HOOKS: &str = "com.mirantis.launchpad.pending-hooks";
 

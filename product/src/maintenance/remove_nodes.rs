@@ -4,6 +4,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use futures_util::future::try_join_all;
 use phase::{
     Context, Disruption, Effect, Failure, HostId, LossKind, Need, Phase, Plan, Scope, Step,
 };
@@ -53,6 +54,33 @@ impl fmt::Display for RemoveNode {
         };
         write!(f, "{how} the node `{}` ({})", self.hostname, self.address)
     }
+}
+
+/// Records a node on the managers that stay, as proof for a run that adds its host again. A wiped
+/// host needs none.
+async fn record(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    node: &str,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    let listed = &hosts.cluster.nodes;
+    if listed
+        .get(node)
+        .is_some_and(|node| wiped_host(hosts, node).is_some())
+    {
+        return Ok(());
+    }
+    let (manager, change) = (
+        cx.run.manager(leader)?,
+        Change::RecordPruned(node.to_owned()),
+    );
+    let staying = hosts.facts().filter(|(id, _)| cx.run.is_manager(*id));
+    let staying =
+        staying.filter_map(|(_, facts)| facts.node_id().filter(|_| facts.swarm.is_manager));
+    let updates =
+        Vec::from_iter(staying.map(|own| nodes::change(cx, leader, own, &manager, &change)));
+    try_join_all(updates).await.map(drop)
 }
 
 #[async_trait]
@@ -142,6 +170,7 @@ impl Phase<MkeDomain> for RemoveNodes {
     ) -> Result<(), Failure> {
         let (leader, node) = (step.host, step.change.node.as_str());
         let manager = cx.run.manager(leader)?;
+        record(cx, leader, node, hosts).await?;
         if step.change.is_manager {
             nodes::change(cx, leader, node, &manager, &Change::Demote).await?;
             nodes::wait_for_demotion(cx, leader, node).await?;

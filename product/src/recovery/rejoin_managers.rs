@@ -1,4 +1,5 @@
 //! Makes former managers discard their state, and joins them to the recovered swarm as new nodes.
+//! `apply` discards the state of pruned hosts in the same way.
 
 use std::fmt;
 
@@ -16,7 +17,10 @@ use crate::swarm::majority::former_managers;
 use crate::swarm::{health, leave};
 use crate::tool::{MKE, MKE_SERVER_CERTIFICATES, MKE_VOLUMES};
 
-pub(crate) struct LeaveOldSwarm;
+pub(crate) enum LeaveOldSwarm {
+    FormerManagers,
+    PrunedHosts,
+}
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Discard;
@@ -43,16 +47,29 @@ impl Phase<MkeDomain> for LeaveOldSwarm {
     }
 
     fn title(&self) -> &'static str {
-        "Reset former managers"
+        match self {
+            Self::FormerManagers => "Reset former managers",
+            Self::PrunedHosts => "Reset pruned hosts",
+        }
     }
 
-    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
-        Scope::Together(run.ids().collect())
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        let is_due = matches!(self, Self::FormerManagers) || !cluster.pruned.is_empty();
+        Scope::Together(run.ids().filter(|_| is_due).collect())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Discard> {
-        let steps = former_managers(hosts).into_iter().map(|id| {
-            let why = "its node was removed from the recovered swarm";
+        let (due, why) = match self {
+            Self::FormerManagers => (
+                former_managers(hosts),
+                "its node was removed from the recovered swarm",
+            ),
+            Self::PrunedHosts => (
+                hosts.cluster.pruned.clone(),
+                "its node was pruned from this swarm",
+            ),
+        };
+        let steps = due.into_iter().map(|id| {
             let loss = format!(
                 "the old swarm state of `{}`, its running tasks, and its copy of MKE's data",
                 hosts.run.name(id)
@@ -61,10 +78,7 @@ impl Phase<MkeDomain> for LeaveOldSwarm {
             let step = Step::new(id, Discard, why, Disruption::Destroy);
             step.losing_all(LossKind::Membership, loss, volumes)
         });
-        Plan::steps_or_skip(
-            steps.collect(),
-            "no host has the state of a removed manager",
-        )
+        Plan::steps_or_skip(steps.collect(), "no host has the state of a removed node")
     }
 
     fn predict(&self, step: &Step<&Discard>, hosts: &mut Hosts) {

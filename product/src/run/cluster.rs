@@ -8,8 +8,8 @@ use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
 use crate::facts::{
-    EngineState, Facts, LABEL_PENDING_HOOKS, LABEL_REMOVED_MANAGERS, MsrOnHost, Node, Notes,
-    SwarmState,
+    EngineState, Facts, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS, MsrOnHost, Node,
+    Notes, SwarmState,
 };
 use crate::run::Run;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, UPGRADE_OPERATION};
@@ -63,6 +63,9 @@ pub struct Cluster {
     /// The hosts whose hooks of `maintenance.after` have not succeeded since their last downtime.
     #[serde(skip)]
     pub pending_hooks: BTreeSet<HostId>,
+    /// The hosts that still have the state of a node that was pruned from this swarm.
+    #[serde(skip)]
+    pub pruned: BTreeSet<HostId>,
     /// The hosts that collect packages for a bundle: one per operating system and architecture.
     #[serde(skip)]
     pub collectors: BTreeSet<HostId>,
@@ -177,6 +180,7 @@ where
     let nodes = nodes.cloned().unwrap_or_default();
     Cluster {
         pending_hooks: pending_hooks(run, hosts, &nodes),
+        pruned: pruned(hosts.iter().map(|(id, host)| (*id, &host.facts)), &nodes),
         is_mixed: has_upgrade_under_way
             || releases.any(|release| Some(release) != first_release)
             || steady_msr.is_none() && run.msr_hosts().iter().any(has_replica),
@@ -218,6 +222,24 @@ where
         },
         is_disturbed: managers.iter().any(|(_, host)| host.notes.mke_disturbed),
     }
+}
+
+/// Returns the hosts whose node is recorded as pruned, and is not among `nodes`. A manager may have
+/// become another cluster since, and a replica may have the last copy of a registry.
+pub(crate) fn pruned<'f>(
+    hosts: impl Iterator<Item = (HostId, &'f Facts)>,
+    nodes: &BTreeMap<String, Node>,
+) -> BTreeSet<HostId> {
+    let records = nodes
+        .values()
+        .filter_map(|node| node.labels.get(LABEL_PRUNED));
+    let recorded: BTreeSet<&str> = records.flat_map(|ids| ids.split(',')).collect();
+    let is_pruned = |(_, facts): &(HostId, &Facts)| {
+        let is_worker = facts.swarm.state == SwarmState::Active && !facts.swarm.is_manager;
+        let is_removed = |node| recorded.contains(node) && !nodes.contains_key(node);
+        is_worker && !facts.has_replica() && facts.node_id().is_some_and(is_removed)
+    };
+    hosts.filter(is_pruned).map(|(id, _)| id).collect()
 }
 
 fn pending_hooks(

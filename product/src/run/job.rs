@@ -110,6 +110,11 @@ impl Run {
         !facts.swarm.is_member() || self.is_manager(id) && self.changes_role(id, facts)
     }
 
+    /// Returns whether the run adds a host again that was pruned.
+    pub(crate) fn adds_pruned(&self, id: HostId) -> bool {
+        matches!(self.inputs.job, Job::Apply(_)) && self.may_change(id)
+    }
+
     /// Returns the work of `roll`, which is empty for other commands.
     pub(crate) fn roll(&self) -> &RollJob {
         static NONE: LazyLock<RollJob> = LazyLock::new(RollJob::default);

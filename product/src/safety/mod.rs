@@ -6,7 +6,7 @@
 //! | identity | A run that found a swarm never creates one, and a node keeps its id. |
 //! | swarm majority | A majority of the managers stays up while a step's target is down, or changes its role. |
 //! | MKE majority | MKE stays healthy on a majority of the managers while an engine is stopped. |
-//! | recovery | A swarm is forced only if its surviving managers are not a majority. Only the managers that this removes may discard their state. |
+//! | recovery | A swarm is forced only if its surviving managers are not a majority. Only the managers that this removes, and pruned nodes, may discard their state. |
 //! | MSR majority | A majority of the MSR replicas stays up while a step's target is down. |
 //! | data | A step may remove a replica or the engine's data only if it declares that loss. |
 //! | consent to losses | No loss is allowed if the cluster is protected or has a different name. |
@@ -21,6 +21,7 @@ use phase::{AnyStep, Disruption, Effect, Hazard, HostId, Known, LossKind, Target
 
 use crate::facts::{EngineState, Facts, SwarmState};
 use crate::run::Hosts;
+use crate::run::cluster::pruned;
 use crate::safety::quorum::Quorum;
 use crate::swarm::cluster_name;
 use crate::swarm::majority::{Leaderless, former_managers};
@@ -32,7 +33,8 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
         return Vec::new();
     }
     if step.loses(LossKind::Majority) || step.loses(LossKind::Membership) {
-        return hosts.run.managers();
+        let own = Some(step.host).filter(|id| !hosts.run.is_manager(*id));
+        return hosts.run.managers().into_iter().chain(own).collect();
     }
     if step.has(Effect::Promotes) {
         return hosts.run.managers();
@@ -165,10 +167,13 @@ fn check_force(witnesses: &Hosts) -> Result<(), Hazard> {
 
 /// Checks that the swarm has already removed the node whose state a step discards.
 fn check_former(step: &AnyStep, witnesses: &Hosts) -> Result<(), Hazard> {
-    match former_managers(witnesses).contains(&step.host) {
+    let is_pruned = |(id, facts): (HostId, &Facts)| {
+        witnesses.run.is_manager(id) && pruned(witnesses.facts(), &facts.nodes).contains(&step.host)
+    };
+    match former_managers(witnesses).contains(&step.host) || witnesses.facts().any(is_pruned) {
         true => Ok(()),
         false => Err(Hazard::new(
-            "the host is not a manager that a recovery has removed",
+            "neither a recovery nor `prune` has removed the node of the host",
             "check `role` of the host, and see `docker node ls` on the managers",
         )),
     }

@@ -77,6 +77,10 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
             continue;
         }
         foreign.insert(id);
+        if cluster.pruned.contains(&id) {
+            found.extend((!run.adds_pruned(id)).then(|| pruned(hosts, id)));
+            continue;
+        }
         if is_orphan(hosts, facts) {
             orphans.push(id);
             continue;
@@ -103,6 +107,15 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     let own = hosts.facts().filter(|(id, _)| !foreign.contains(id));
     found.extend(own.filter_map(|(id, facts)| roles::finding(hosts, id, facts)));
     found
+}
+
+fn pruned(hosts: &Hosts, id: HostId) -> Finding {
+    let apply = hosts.run.config.command_line(Suggest::Apply);
+    CheckId::OtherSwarm.error(
+        id,
+        "the host was pruned from this swarm, and still has its old state",
+        format!("remove it from `spec.hosts`, or run `{apply}`, which discards that state and joins it again"),
+    )
 }
 
 /// Returns whether a host is a worker of this cluster, whose managers have all lost their state.

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::sync::oneshot;
 
-use crate::facts::{self, Availability};
+use crate::facts::{self, Availability, LABEL_PRUNED};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 
@@ -31,6 +31,9 @@ pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
 
 /// Label of workers that keep their MKE release while the managers are upgraded.
 pub(crate) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";
+
+/// Maximum number of ids in [`LABEL_PRUNED`], which every discovery reads.
+const MAX_PRUNED: usize = 50;
 
 /// Returns the availability that the administrator has chosen, disregarding a drain by launchpad.
 pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
@@ -58,6 +61,8 @@ pub(crate) enum Change {
     Return,
     /// Removes [`LABEL_HELD`], so that MKE upgrades the worker.
     Release,
+    /// Adds a node id to [`LABEL_PRUNED`].
+    RecordPruned(String),
     Promote,
     Demote,
 }
@@ -114,6 +119,13 @@ impl Change {
                         inactive.unwrap_or("active").into(),
                     );
                 }
+            }
+            Self::RecordPruned(node) => {
+                let known = labels[LABEL_PRUNED].as_str().unwrap_or_default().split(',');
+                let others = known.filter(|id| !id.is_empty() && id != node);
+                let ids =
+                    Vec::from_iter([node.as_str()].into_iter().chain(others).take(MAX_PRUNED));
+                labels[LABEL_PRUNED] = Value::from(ids.join(","));
             }
             Self::Promote => {
                 spec.insert("Role".to_owned(), Value::from("manager"));
