@@ -12,6 +12,8 @@ const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const REBOOT: &str = r#"now=$(cat "$1") || exit
 [ "$now" != "$2" ] || reboot"#;
 
+const SHUTDOWNS: &str = include_str!("scripts/read_shutdowns.sh");
+
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Windows derives the boot time from its clock, which may be adjusted by this many seconds.
@@ -63,6 +65,19 @@ impl Boot {
                 .timeout(TIMEOUT),
             Self::Time(_) => windows::read_boot(),
         }
+    }
+
+    /// Returns the command that prints what may end this boot, one line each: `stopping`,
+    /// `shutdown <id>` or `timer <unit> <command>`. Windows does not report a pending shutdown.
+    pub fn shutdowns(&self) -> Option<Command> {
+        matches!(self, Self::Id(_)).then(|| {
+            Command::script(SHUTDOWNS, Effect::Read)
+                .title("look for a scheduled shutdown")
+                // The command of a timer may contain secrets.
+                .sensitive_output()
+                .timeout(TIMEOUT)
+                .elevated()
+        })
     }
 
     /// Returns the command that reboots the host. The connection may end before the command does.

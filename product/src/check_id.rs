@@ -161,6 +161,8 @@ checks! {
     MultiHop "multi-hop" Required Run "`--multi-hop` cannot make the change"
     MixedSystems "mixed-systems" Required Run "`roll` runs one command on Linux and on Windows"
     Reboot "reboot" Required Run "a host cannot be rebooted"
+    ScheduledShutdown "scheduled-shutdown" Skippable Run "the command of `roll` may shut its host down, or a shutdown is scheduled"
+    EngineChannel "engine-channel" Skippable Run "the command of `roll` has taken an engine out of the channel"
     SafetyRule "safety-rule" Required Run "a step would break a [safety rule](safety.md#the-rules)"
     InternalError "internal-error" Required Run "a plan breaks a rule of launchpad"
 }

@@ -8,6 +8,7 @@ use phase::event::NextCommand;
 use phase::{Ending, HostId, Mode};
 use product::commands::roll::roll;
 use product::maintenance::roll::Remaining;
+use product::maintenance::shutdown_words;
 use product::run::{Job, RollJob, Run, RunInputs};
 
 use crate::arguments::{RollArguments, RollWork, RunOptions};
@@ -18,36 +19,6 @@ use crate::world::World;
 use crate::{configuration, consent, outcome, output};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-
-/// Programs that take a host down after they have reported success.
-const SHUTDOWNS: &[&str] = &[
-    "reboot",
-    "shutdown",
-    "shutdown.exe",
-    "poweroff",
-    "halt",
-    "kexec",
-    "soft-reboot",
-    "init",
-    "telinit",
-    "restart-computer",
-    "stop-computer",
-];
-
-/// Words that may precede the name of a program in a command.
-const PREFIXES: &[&str] = &[
-    "sudo",
-    "doas",
-    "systemctl",
-    "env",
-    "nohup",
-    "exec",
-    "then",
-    "else",
-    "sh",
-    "bash",
-    "powershell",
-];
 
 pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<u8, CliError> {
     let work = &arguments.work;
@@ -101,22 +72,12 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
 }
 
 /// Refuses a command that shuts its host down: the next host would start before this one is back.
-/// This catches the obvious cases only.
+/// This catches the obvious cases only; the plan warns of others.
 fn check_command(words: &[String]) -> Result<(), CliError> {
     if words.first().is_some_and(String::is_empty) {
         return Err(CliError::Usage("the command is empty".to_owned()));
     }
-    let text = words.join(" ").to_lowercase();
-    let mut programs = text
-        .split([';', '&', '|', '\n', '(', ')', '{'])
-        .filter_map(|command| {
-            let words = command
-                .split_whitespace()
-                .filter(|word| !word.starts_with('-') && !word.contains('='));
-            let mut names = words.filter_map(|word| word.rsplit('/').next());
-            names.find(|name| !PREFIXES.contains(name))
-        });
-    match programs.find(|program| SHUTDOWNS.contains(program)) {
+    match shutdown_words::called(&words.join(" ")) {
         None => Ok(()),
         Some(program) => Err(CliError::Usage(format!(
             "the command runs `{program}`, so the next host could go down before this one is back"
@@ -135,16 +96,38 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
     if remaining.untouched.len() == selected.count() {
         return next;
     }
+    let names = |hosts: &[HostId]| Vec::from_iter(hosts.iter().map(|id| run.name(*id))).join(", ");
     if !remaining.unready.is_empty() {
-        let names: Vec<&str> = remaining.unready.iter().map(|id| run.name(*id)).collect();
         next.push(NextCommand {
             why: format!(
                 "Rolled, but not seen ready, and perhaps still drained: {}. Check first",
-                names.join(", ")
+                names(&remaining.unready)
             ),
             command: run.config.command_line(Suggest::Status),
         });
     }
+    if !remaining.outside_channel.is_empty() {
+        let mut why = format!(
+            "The engine has left its channel on {}. ",
+            names(&remaining.outside_channel)
+        );
+        let unrolled = [remaining.failed, remaining.unrebooted, remaining.untouched].concat();
+        if !unrolled.is_empty() {
+            why = format!(
+                "{why}Correct the command before you roll {}. ",
+                names(&unrolled)
+            );
+        }
+        next.push(NextCommand {
+            why: format!("{why}Check first"),
+            command: run.config.command_line(Suggest::Status),
+        });
+        return next;
+    }
+    let work = RollWork {
+        reboot: arguments.work.reboot || remaining.needs_reboots,
+        ..arguments.work.clone()
+    };
     let reboot = RollWork {
         reboot: true,
         ..RollWork::default()
@@ -153,7 +136,7 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
         (
             "The command has not succeeded on these hosts. Check them; to run it there again",
             &remaining.failed,
-            &arguments.work,
+            &work,
         ),
         (
             "The command has succeeded on these hosts, but no reboot was seen. To reboot them",
@@ -161,9 +144,12 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
             &reboot,
         ),
         (
-            "To continue with the remaining hosts",
+            match work.reboot == arguments.work.reboot {
+                true => "To continue with the remaining hosts",
+                false => "To continue with the remaining hosts, and also reboot them",
+            },
             &remaining.untouched,
-            &arguments.work,
+            &work,
         ),
     ];
     for (title, hosts, work) in groups {
@@ -193,35 +179,4 @@ fn command_line(run: &Run, arguments: &RollArguments, hosts: &[HostId], work: &R
         only: &names,
         options: &words,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn is_refused(words: &[&str]) -> bool {
-        let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
-        check_command(&words).is_err()
-    }
-
-    #[test]
-    fn refuses_commands_that_shut_the_host_down() {
-        assert!(is_refused(&["/sbin/reboot"]));
-        assert!(is_refused(&["sudo", "-n", "systemctl", "reboot"]));
-        assert!(is_refused(&[
-            "sh",
-            "-c",
-            "dnf -y upgrade && shutdown -r +1"
-        ]));
-        assert!(is_refused(&[
-            "powershell",
-            "-Command",
-            "Restart-Computer -Force"
-        ]));
-        assert!(is_refused(&["systemctl", "kexec"]));
-        assert!(is_refused(&["init", "6"]));
-        assert!(is_refused(&["env", "LANG=C", "reboot"]));
-        assert!(!is_refused(&["echo", "reboot"]));
-        assert!(!is_refused(&["sh", "-c", "test -f /run/reboot-required"]));
-    }
 }

@@ -156,6 +156,101 @@ async fn first_failure_stops_the_run_and_the_suggested_commands_finish_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn failed_worker_stays_drained_while_only_excludes_it() {
+    let site = site(&["m1", "w1", "w2", "w3"]).await;
+    site.on("w2", "touch /root/broken").await;
+    let line = "roll --yes --concurrency 1 --only worker --sudo -- sh /root/patch";
+    let next = suggested(&site.expect(line, 1).await);
+
+    let continued = site.expect(&next[1], 0).await;
+    site.expect("apply --only w3", 0).await;
+
+    assert_has(&continued.stderr, "`w2` stays drained");
+    assert_patched(&site, &["w3"], 1).await;
+    site.on("m1", "docker node ls | grep -q 'w2 *Ready *Drain'")
+        .await;
+    site.on("w2", "rm /root/broken").await;
+    site.expect(&next[0], 0).await;
+    site.expect("plan", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn scheduled_shutdown_stops_the_run_and_the_suggested_commands_reboot() {
+    let site = site(&["m1", "m2", "m3"]).await;
+    site.make_leader("m3");
+    let before = boot_ids(&site);
+
+    let line = "roll --yes --sudo -- timeout 9 shutdown -r +30";
+    let ran = site.expect(line, 1).await;
+
+    assert_has(&ran.stderr, "the command mentions `shutdown`");
+    assert_has(&ran.stderr, "m1: the command has scheduled a shutdown");
+    assert_has(&ran.stderr, "and also reboot them");
+    let next = [
+        "roll --only m1 --yes --reboot",
+        "roll --only m2,m3 --yes --reboot --sudo -- timeout 9 shutdown -r +30",
+    ];
+    assert_eq!(suggested(&ran), next);
+    for line in next {
+        site.expect(line, 0).await;
+    }
+    assert_eq!(rebooted(&site, &before), ["m1", "m2", "m3"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn earlier_shutdown_only_warns_and_can_be_cancelled() {
+    let site = site(&["m1"]).await;
+    site.on("m1", "/usr/sbin/shutdown -r +30").await;
+    let before = boot_ids(&site);
+
+    let patched = site.expect("roll --yes --sudo -- sh /root/patch", 0).await;
+    let cancelled = site.expect("roll --yes --sudo -- shutdown -c", 0).await;
+
+    assert_has(&patched.stderr, "was already scheduled");
+    assert!(!cancelled.stderr.contains("WARN"), "{}", cancelled.stderr);
+    tokio::time::sleep(Duration::from_mins(35)).await;
+    assert_eq!(boot_ids(&site), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn timer_that_reboots_stops_the_run_unless_the_check_is_skipped() {
+    let site = site(&["m1"]).await;
+    let timer = r#"mkdir -p /run/systemd/transient; cd /run/systemd/transient; : >run-$1.timer
+                   echo ExecStart=\"/usr/bin/systemctl\" \"$2\" >run-$1.service"#;
+    site.on("m1", &format!("echo '{timer}' >/root/timer")).await;
+    let roll = |flags, timer| format!("roll --yes {flags} -- sh /root/timer {timer}");
+
+    site.expect(&roll("--sudo", "a daemon-reload"), 0).await;
+    let stopped = site.expect(&roll("--sudo", "b reboot"), 1).await;
+    let flags = "--sudo --skip-check scheduled-shutdown";
+    site.expect(&roll(flags, "c reboot"), 0).await;
+
+    assert_has(&stopped.stderr, "`systemctl stop run-b.timer`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn stops_at_the_first_engine_that_leaves_its_channel() {
+    let site = site(&["m1", "w1", "w2"]).await;
+    let upgrade = "sed -i s/stable-25.0/stable-26.1/ /etc/apt/sources.list.d/mirantis.sources
+                   apt-get update && apt-get -y install docker-ee docker-ee-cli";
+    for name in ["w1", "w2"] {
+        site.on(name, &format!("echo '{upgrade}' >>/root/patch"))
+            .await;
+    }
+    let before = boot_ids(&site);
+
+    let line = "roll --yes --only worker --reboot --sudo -- sh /root/patch";
+    let ran = site.expect(line, 1).await;
+
+    assert_has(&ran.stderr, "outside the channel `stable-25.0`");
+    assert_patched(&site, &["w2"], 0).await;
+    assert_eq!(boot_ids(&site), before);
+    assert_eq!(suggested(&ran), ["status"]);
+    let skipping = line.replace("--yes", "--yes --skip-check engine-channel");
+    site.expect(&skipping, 0).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn ctrl_c_finishes_the_current_host_and_names_the_others() {
     let site = site(&ALL).await;
     let (sender, signals) = unbounded_channel();

@@ -85,18 +85,23 @@ pub(crate) fn inactive(hosts: &Hosts) -> Vec<Finding> {
     hosts.facts().filter_map(finding).collect()
 }
 
-/// Warns about nodes that an earlier run drained and that cannot return to service yet.
+/// Warns about nodes that an earlier run drained and that this run does not return to service.
 pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
-    let nodes = hosts.cluster.nodes.values();
-    let drained = nodes.filter(|node| node.labels.contains_key(LABEL_DRAINED));
-    drained
-        .filter(|node| node.state != NodeState::Ready)
-        .map(|node| {
-            let message = format!(
-                "the node `{}` stays drained from an earlier run while it is {}",
-                node.hostname, node.state
-            );
-            CheckId::LeftDrained.warning(None, message, RETURN_HINT)
-        })
-        .collect()
+    let nodes = hosts.cluster.nodes.iter();
+    let drained = nodes.filter(|(_, node)| node.labels.contains_key(LABEL_DRAINED));
+    let findings = drained.filter_map(|(id, node)| {
+        let (why, hint) = if node.state != NodeState::Ready {
+            (format!(" while it is {}", node.state), RETURN_HINT)
+        } else if !hosts.cluster.is_selected(id) {
+            let why = ", because `--only` excludes it; its workloads have one node less";
+            let hint = "check the host; an `apply` or `roll` that selects it returns it to service";
+            (why.to_owned(), hint)
+        } else {
+            return None;
+        };
+        let name = &node.hostname;
+        let message = format!("the node `{name}` stays drained from an earlier run{why}");
+        Some(CheckId::LeftDrained.warning(None, message, hint))
+    });
+    findings.collect()
 }

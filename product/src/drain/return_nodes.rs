@@ -1,5 +1,6 @@
 //! Restores nodes that an interrupted run left drained. This happens before any other node is
-//! drained, so that evicted workloads can be rescheduled.
+//! drained, so that evicted workloads can be rescheduled. A node that `--only` excludes stays
+//! drained, because the work on it may have failed halfway.
 
 use std::fmt;
 
@@ -46,8 +47,10 @@ impl Phase<MkeDomain> for ReturnNodes {
 
     fn plan(&self, hosts: &Hosts) -> Plan<ReturnToService> {
         // A node that is down is returned to service when its engine is upgraded or restarted.
-        let marked = hosts.cluster.nodes.iter().filter(|(_, node)| {
-            node.labels.contains_key(LABEL_DRAINED) && node.state == NodeState::Ready
+        let marked = hosts.cluster.nodes.iter().filter(|(id, node)| {
+            node.labels.contains_key(LABEL_DRAINED)
+                && node.state == NodeState::Ready
+                && hosts.cluster.is_selected(id)
         });
         let mut nodes: Vec<(String, String)> = marked
             .map(|(id, node)| (id.clone(), node.hostname.clone()))
@@ -55,9 +58,12 @@ impl Phase<MkeDomain> for ReturnNodes {
         nodes.sort_by(|one, other| phase::natural_order(&one.1, &other.1));
         let leader = hosts.cluster.leader.filter(|_| !nodes.is_empty());
         let Some(leader) = leader else {
-            return Plan::skip("no run has left a node out of service");
+            return Plan::skip(match hosts.cluster.is_marked(LABEL_DRAINED) {
+                true => "the drained nodes are not ready, or not selected",
+                false => "no run has left a node out of service",
+            });
         };
-        let why = "an earlier run was cut off";
+        let why = "an earlier run has not finished";
         let step = Step::new(leader, ReturnToService { nodes }, why, Disruption::Live)
             .needing([Need::Kubernetes]);
         step.for_cluster().of_kind(StepKind::Recovery).into()

@@ -20,6 +20,7 @@ use crate::drain::DrainScope;
 use crate::engine::restart;
 use crate::facts::{EngineState, Facts, Health, SwarmState, UnitState};
 use crate::host::reboot::reboot;
+use crate::maintenance::roll_aftermath::{self, Shutdowns};
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::msr;
 use crate::run::failure::{explain_briefly, last_lines};
@@ -90,10 +91,11 @@ impl Upgrade for Roll {
         task: &Task,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
+        let facts = &hosts[id].facts;
         let result = match (task, Progress::of(&cx.run, id)) {
-            (Task::Run { .. }, Stage::Untouched) => run_command(cx, id).await,
+            (Task::Run { .. }, Stage::Untouched) => run_and_check(cx, id, facts).await,
             (Task::Reboot, Stage::Untouched | Stage::CommandDone) => {
-                reboot_host(cx, id, &hosts[id].facts).await
+                reboot_host(cx, id, facts).await
             }
             _ => Ok(()),
         };
@@ -140,6 +142,22 @@ fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
     }
 }
 
+async fn run_and_check(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Result<(), Failure> {
+    let before = Shutdowns::read(cx, id, facts).await?;
+    run_command(cx, id).await?;
+    check_engine(cx, id, facts).await?;
+    let checked = Shutdowns::read(cx, id, facts).await?.check(cx, id, &before);
+    checked.inspect_err(|_| Progress::set(&cx.run, id, Stage::ShutdownScheduled))
+}
+
+async fn check_engine(cx: &Context<MkeDomain>, id: HostId, before: &Facts) -> Result<(), Failure> {
+    let Some(version) = roll_aftermath::engine_outside_channel(cx, id, before).await? else {
+        return Ok(());
+    };
+    let checked = cx.enforce(id, roll_aftermath::left_channel(cx, &version));
+    checked.inspect_err(|_| Progress::set(&cx.run, id, Stage::LeftChannel))
+}
+
 async fn run_command(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
     let (host, job) = (cx.run.host(id)?, cx.run.roll());
     let command = Command::words(job.command.iter().cloned(), Effect::Change).timeout(job.timeout);
@@ -180,7 +198,11 @@ async fn reboot_host(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Resu
     let booted = booted.ok_or_else(|| Failure::new("the host reports no boot id"))?;
     reboot(cx, id, &booted, false).await?;
     Progress::set(&cx.run, id, Stage::Rebooted);
-    Ok(())
+    match cx.run.roll().command.is_empty() {
+        true => Ok(()),
+        // The command may have prepared an upgrade that the boot installs.
+        false => check_engine(cx, id, facts).await,
+    }
 }
 
 /// Waits until the host's node is ready, and its manager or MSR replica is healthy.
@@ -241,6 +263,8 @@ enum Stage {
     Untouched,
     CommandStarted,
     CommandDone,
+    ShutdownScheduled,
+    LeftChannel,
     Rebooted,
     Ready,
 }
@@ -273,6 +297,10 @@ pub struct Remaining {
     pub unrebooted: Vec<HostId>,
     /// The command and the reboot have succeeded, and the node was not seen ready.
     pub unready: Vec<HostId>,
+    /// The command has taken the engine out of its channel.
+    pub outside_channel: Vec<HostId>,
+    /// Whether the command schedules a shutdown, so that it is safe only with `--reboot`.
+    pub needs_reboots: bool,
 }
 
 impl Remaining {
@@ -284,6 +312,11 @@ impl Remaining {
                 Stage::CommandStarted => remaining.failed.push(id),
                 Stage::CommandDone if run.roll().reboots => remaining.unrebooted.push(id),
                 Stage::CommandDone | Stage::Rebooted => remaining.unready.push(id),
+                Stage::ShutdownScheduled => {
+                    remaining.unrebooted.push(id);
+                    remaining.needs_reboots = true;
+                }
+                Stage::LeftChannel => remaining.outside_channel.push(id),
                 Stage::Ready => {}
             }
         }

@@ -11,6 +11,7 @@ use crate::drain;
 use crate::drain::kubernetes::Kubernetes;
 use crate::facts::Facts;
 use crate::host;
+use crate::maintenance::shutdown_words;
 use crate::run::Hosts;
 use crate::swarm::checks::Purpose;
 use crate::swarm::{self, cluster_name};
@@ -27,6 +28,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(autolock(hosts));
     found.extend(pods(hosts));
     found.extend(mixed_systems(hosts));
+    found.extend(shutdown(hosts));
     for (id, facts) in hosts.facts() {
         found.extend(running_installer(hosts, id, facts));
     }
@@ -109,6 +111,19 @@ fn mixed_systems(hosts: &Hosts) -> Option<Finding> {
             "select the hosts of one system with `--only`",
         )
     })
+}
+
+/// Warns if the command may shut its host down. The obvious cases are refused before the run.
+fn shutdown(hosts: &Hosts) -> Option<Finding> {
+    let word = shutdown_words::mentioned(&hosts.run.roll().command.join(" "))?;
+    Some(CheckId::ScheduledShutdown.warning(
+        None,
+        format!(
+            "the command mentions `{word}`: if it shuts its host down, the next host could go down \
+             before this one is back"
+        ),
+        "to reboot the hosts, remove that from the command, and pass `--reboot`",
+    ))
 }
 
 /// Reports a host that must not be rebooted, or whose reboot could not be confirmed.

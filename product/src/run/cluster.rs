@@ -66,6 +66,9 @@ pub struct Cluster {
     /// The hosts that still have the state of a node that was pruned from this swarm.
     #[serde(skip)]
     pub pruned: BTreeSet<HostId>,
+    /// The node ids of the hosts that `--only` selects, or `None` without that flag.
+    #[serde(skip)]
+    pub selected_nodes: Option<BTreeSet<String>>,
     /// The hosts that collect packages for a bundle: one per operating system and architecture.
     #[serde(skip)]
     pub collectors: BTreeSet<HostId>,
@@ -100,6 +103,12 @@ impl Cluster {
         let installed = self.mke_version()?;
         let version = Version::parse(installed).ok()?;
         (version < run.config.mke.version).then_some(installed)
+    }
+
+    /// Returns whether `--only` lets the run change a node.
+    pub(crate) fn is_selected(&self, node: &str) -> bool {
+        let selected = self.selected_nodes.as_ref();
+        selected.is_none_or(|selected| selected.contains(node))
     }
 
     pub fn has_swarm(&self) -> bool {
@@ -216,6 +225,10 @@ where
             .filter(|(id, host)| run.role(**id) == Role::Worker && host.facts.has_replica())
             .map(|(id, _)| *id)
             .collect(),
+        selected_nodes: run.inputs.only.as_ref().map(|only| {
+            let nodes = only.iter().filter_map(|id| hosts.get(id)?.facts.node_id());
+            nodes.map(str::to_owned).collect()
+        }),
         collectors: match run.collects_packages() {
             true => collectors(hosts.iter().map(|(id, host)| (*id, &host.facts))),
             false => BTreeSet::new(),

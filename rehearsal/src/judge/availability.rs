@@ -81,13 +81,15 @@ impl Availability {
                     scheduling,
                     ..IN_SERVICE
                 };
+                let is_listed = layout.hosts.values().any(|host| *host == node.host);
                 let wanted = match real.labels.get(MARKER).map(String::as_str) {
+                    // A node that `--only` excludes must stay as an earlier run has left it.
+                    _ if is_listed && !layout.selected.contains(&node.host) => node.service,
                     Some("pause") => out_of_service(Scheduling::Pause),
                     Some("drain") => out_of_service(Scheduling::Drain),
                     Some(_) => IN_SERVICE,
                     None => node.service,
                 };
-                let is_listed = layout.hosts.values().any(|host| *host == node.host);
                 let is_member = inventory.was_member(index, id);
                 node.wanted =
                     (is_member && (is_listed || wanted == node.service)).then_some(wanted);

@@ -14,6 +14,8 @@ pub(super) struct Layout {
     pub(super) hosts: BTreeMap<String, HostId>,
     /// The hosts with the role `worker`.
     pub(super) workers: BTreeSet<HostId>,
+    /// The hosts that `--only` does not exclude.
+    pub(super) selected: BTreeSet<HostId>,
     /// Maximum number of workers that may be unavailable at the same time.
     pub(super) window: usize,
     pub(super) mke_port: u16,
@@ -24,9 +26,11 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn of(fleet: &Fleet, run: &Run) -> Self {
         let (mut hosts, mut workers) = (BTreeMap::new(), BTreeSet::new());
-        for (name, host) in run.config.host_names().into_iter().zip(&run.config.hosts) {
+        let mut selected = BTreeSet::new();
+        for (index, host) in run.ids().zip(&run.config.hosts) {
             if let Some(id) = fleet.world(|world| world.host_at(host.address())) {
-                hosts.insert(name, id);
+                hosts.insert(run.name(index).to_owned(), id);
+                selected.extend(run.may_change(index).then_some(id));
                 workers.extend((host.role == Role::Worker).then_some(id));
             }
         }
@@ -41,6 +45,7 @@ impl Layout {
         Self {
             hosts,
             workers,
+            selected,
             window: window.max(1),
             mke_port: run.config.mke.controller_port(),
             began: fleet.elapsed(),
