@@ -34,6 +34,21 @@ pub struct Failure {
     /// Whether the run stops even if the host could be excluded.
     #[serde(skip)]
     pub stops_run: bool,
+    /// Whether waiting or retrying can help.
+    #[serde(skip)]
+    pub persistence: Persistence,
+}
+
+/// How long the cause of a failure lasts. Waits and retries decide by it when to give up.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Persistence {
+    /// The cause may end at any time, like a host that is down.
+    #[default]
+    Temporary,
+    /// The cause is permanent unless it ends soon, like a login that a booting host refuses.
+    Persistent,
+    /// The cause lasts until the user corrects it.
+    Permanent,
 }
 
 /// A remote command that failed, redacted.
@@ -61,6 +76,15 @@ impl Failure {
             unreachable: false,
             excludes_host: false,
             stops_run: false,
+            persistence: Persistence::Temporary,
+        }
+    }
+
+    /// Returns a failure with the message of an error, and its sources as causes.
+    pub fn of(error: &(dyn Error + '_)) -> Self {
+        Self {
+            causes: error.source().map(texts).unwrap_or_default(),
+            ..Self::new(error.to_string())
         }
     }
 
@@ -75,6 +99,25 @@ impl Failure {
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
+    }
+
+    /// Sets the hint, unless the failure has its own.
+    #[must_use]
+    pub fn or_hint(mut self, hint: impl Into<String>) -> Self {
+        self.hint.get_or_insert_with(|| hint.into());
+        self
+    }
+
+    /// Records how long the cause lasts.
+    #[must_use]
+    pub fn lasting(mut self, persistence: Persistence) -> Self {
+        self.persistence = persistence;
+        self
+    }
+
+    /// Returns whether neither a wait nor a retry can help.
+    pub fn is_permanent(&self) -> bool {
+        self.persistence == Persistence::Permanent
     }
 
     #[must_use]

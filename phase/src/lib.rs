@@ -65,7 +65,7 @@ pub use domain::{Admission, Domain, Hop};
 pub use effect::{Effect, Need};
 pub use erased::{AnyPhase, AnyStep};
 pub use event::{Emitter, Ending, Envelope, Event, Sink};
-pub use failure::Failure;
+pub use failure::{Failure, Persistence};
 pub use hosts::{HostState, Hosts, States};
 pub use limits::{ConcurrencyClass, Limits};
 pub use manager::{Environment, Manager, Mode, NextStage, Options, RunReport, Stage};

@@ -1,5 +1,6 @@
 //! Polls for a condition, with backoff and a deadline.
 
+use std::cmp::Reverse;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::context::Context;
 use crate::domain::Domain;
-use crate::failure::Failure;
+use crate::failure::{Failure, Persistence};
 use crate::roster::HostId;
 
 /// Delay before the first progress report of a wait.
@@ -15,6 +16,10 @@ const PROGRESS_DELAY: Duration = Duration::from_secs(2);
 
 /// Minimum interval between progress reports.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How long a persistent failure may last. A booting host can refuse logins until its network is
+/// online, for which systemd waits up to two minutes.
+const GRACE_PERIOD: Duration = Duration::from_secs(180);
 
 /// Polling intervals and timeout.
 #[derive(Debug, Clone, Copy)]
@@ -45,6 +50,28 @@ pub enum Polled<T> {
     Done(T),
     /// The condition is not met yet. Contains the current status as a phrase.
     NotYet(String),
+    /// The poll has failed. The [`Persistence`] of the failure decides whether the wait continues.
+    Failed(Box<Failure>),
+}
+
+impl<T> Polled<T> {
+    /// Returns [`Self::Failed`].
+    pub fn failed(failure: Failure) -> Self {
+        Self::Failed(Box::new(failure))
+    }
+}
+
+impl Polled<()> {
+    /// Combines polls that must all succeed. Returns the first of the most persistent problems.
+    pub fn all(polls: impl IntoIterator<Item = Self>) -> Self {
+        let rank = |polled: &Self| match polled {
+            Self::Done(()) => None,
+            Self::NotYet(_) => Some(Persistence::Temporary),
+            Self::Failed(failure) => Some(failure.persistence),
+        };
+        let worst = polls.into_iter().min_by_key(|polled| Reverse(rank(polled)));
+        worst.unwrap_or(Self::Done(()))
+    }
 }
 
 /// Polls until the condition is met or the deadline has passed.
@@ -53,6 +80,9 @@ pub enum Polled<T> {
 ///
 /// An error from `look` ends the wait and is returned. The timeout error includes `what` and the
 /// last status. A poll that is still in progress at the deadline is cancelled.
+///
+/// A permanent [`Polled::Failed`] ends the wait at once, and a persistent one after a grace period.
+/// The error then has the hint of that failure, so add your own with [`Failure::or_hint`].
 pub async fn wait_until<T, F>(
     what: &str,
     polling: Polling,
@@ -63,20 +93,27 @@ where
 {
     let end = Instant::now() + polling.deadline;
     let mut pause = polling.first;
-    let mut last = "no answer yet".to_owned();
-    loop {
-        match tokio::time::timeout_at(end, look()).await {
-            Ok(Ok(Polled::Done(value))) => return Ok(value),
-            Ok(Ok(Polled::NotYet(status))) => last = status,
-            Ok(Err(failure)) => return Err(failure),
-            Err(_elapsed) => return Err(timeout_failure(what, polling.deadline, &last)),
+    let mut last = Failure::new("no answer yet");
+    let mut persistent_since = None;
+    while let Ok(polled) = tokio::time::timeout_at(end, look()).await {
+        last = match polled? {
+            Polled::Done(value) => return Ok(value),
+            Polled::NotYet(status) => Failure::new(status),
+            Polled::Failed(failure) => *failure,
+        };
+        match last.persistence {
+            Persistence::Temporary => persistent_since = None,
+            Persistence::Persistent
+                if persistent_since.get_or_insert_with(Instant::now).elapsed() < GRACE_PERIOD => {}
+            Persistence::Persistent | Persistence::Permanent => return Err(given_up(what, last)),
         }
         if Instant::now() + pause >= end {
-            return Err(timeout_failure(what, polling.deadline, &last));
+            break;
         }
         tokio::time::sleep(pause).await;
         pause = (pause + pause / 2).min(polling.longest);
     }
+    Err(timeout_failure(what, polling.deadline, last))
 }
 
 impl<D: Domain> Context<D> {
@@ -104,8 +141,10 @@ impl<D: Domain> Context<D> {
             let seen = look();
             async {
                 let seen = seen.await;
-                if let Ok(Polled::NotYet(status)) = &seen {
-                    report(status);
+                match &seen {
+                    Ok(Polled::NotYet(status)) => report(status),
+                    Ok(Polled::Failed(failure)) => report(&failure.to_string()),
+                    Ok(Polled::Done(_)) | Err(_) => {}
                 }
                 seen
             }
@@ -114,9 +153,64 @@ impl<D: Domain> Context<D> {
     }
 }
 
-fn timeout_failure(what: &str, deadline: Duration, last: &str) -> Failure {
-    Failure::new(format!(
-        "waited {} s for {what}; last seen: {last}",
-        deadline.as_secs()
-    ))
+fn given_up(what: &str, mut failure: Failure) -> Failure {
+    let cause = std::mem::replace(&mut failure.message, format!("stopped waiting for {what}"));
+    failure.causes.insert(0, cause);
+    failure.lasting(Persistence::Permanent)
+}
+
+fn timeout_failure(what: &str, deadline: Duration, last: Failure) -> Failure {
+    let seconds = deadline.as_secs();
+    let mut failure = Failure::new(format!("waited {seconds} s for {what}; last seen: {last}"));
+    if last.persistence != Persistence::Temporary {
+        failure.hint = last.hint;
+    }
+    failure
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Persistence::{Permanent, Persistent, Temporary};
+
+    fn failed(persistence: Persistence) -> Polled<()> {
+        Polled::failed(Failure::new("no").hint("own").lasting(persistence))
+    }
+
+    /// Waits with polls whose result depends on the second. Returns the minutes taken and the hint.
+    async fn wait(minutes: u64, poll: impl Fn(u64) -> Polled<()>) -> (u64, Option<String>) {
+        let started = Instant::now();
+        let look = || async { Ok(poll(started.elapsed().as_secs())) };
+        let waited = wait_until("it", Polling::until(Duration::from_mins(minutes)), look).await;
+        let seconds = started.elapsed().as_secs();
+        ((seconds + 30) / 60, waited.unwrap_err().hint)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn persistence_decides_how_long_a_failing_wait_lasts() {
+        let own = || Some("own".to_owned());
+
+        assert_eq!(wait(30, |_| failed(Temporary)).await, (30, None));
+        assert_eq!(wait(30, |_| failed(Persistent)).await, (3, own()));
+        assert_eq!(wait(1, |_| failed(Persistent)).await, (1, own()));
+        assert_eq!(wait(30, |_| failed(Permanent)).await, (0, own()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn another_result_restarts_the_grace_period() {
+        let poll = |second| match second {
+            100..120 => failed(Temporary),
+            _ => failed(Persistent),
+        };
+
+        assert_eq!(wait(30, poll).await.0, 5);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_host_does_not_hide_the_permanent_failure_of_another() {
+        let slow = || Polled::NotYet("slow".to_owned());
+        let poll = |_| Polled::all([Polled::Done(()), slow(), failed(Permanent), slow()]);
+
+        assert_eq!(wait(30, poll).await.0, 0);
+    }
 }

@@ -10,6 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use crate::attached::Attached;
 use crate::command::{Command, Effect};
 use crate::connection::{ByteStream, ConnectionError};
+use crate::error::{CommandError, NOT_FOUND};
 use crate::host::Host;
 
 /// The relay script ($1 address, $2 port). Its first line confirms that a relay program exists.
@@ -28,15 +29,10 @@ impl Host {
         host: &str,
         port: u16,
     ) -> Result<Box<dyn ByteStream>, ConnectionError> {
-        let connection = self
-            .connection()
-            .await
-            .map_err(|error| ConnectionError::Lost {
-                reason: error.to_string(),
-            })?;
+        let connection = self.connection().await.map_err(ConnectionError::Connect)?;
         match connection.dial(host, port).await {
             Err(forbidden @ ConnectionError::DialForbidden { .. }) => {
-                open(self, host, port).await.ok_or(forbidden)
+                open(self, host, port).await?.ok_or(forbidden)
             }
             dialed => dialed,
         }
@@ -44,14 +40,34 @@ impl Host {
 }
 
 /// Connects to an address through a relay program. Returns `None` if the host has no such program.
-async fn open(host: &Host, address: &str, port: u16) -> Option<Box<dyn ByteStream>> {
+async fn open(
+    host: &Host,
+    address: &str,
+    port: u16,
+) -> Result<Option<Box<dyn ByteStream>>, ConnectionError> {
+    let failed = |reason| ConnectionError::DialRefused {
+        target: format!("{address}:{port}"),
+        reason,
+    };
+    let convert = |error| match error {
+        CommandError::Connect(error) => ConnectionError::Connect(error),
+        CommandError::Connection { source, .. } => source,
+        error => failed(error.to_string()),
+    };
     let command = Command::script(SCRIPT, Effect::Read)
         .args([address, &port.to_string()])
         .title(format!("connect to {address}:{port}"));
-    let mut attached = host.attach(command, true).await.ok()?;
+    let mut attached = host.attach(command, true).await.map_err(convert)?;
     let mut said = [0; READY.len()];
-    attached.stdout.read_exact(&mut said).await.ok()?;
-    (said == READY).then(|| Box::new(Bridge(attached)) as Box<dyn ByteStream>)
+    match attached.stdout.read_exact(&mut said).await {
+        Ok(_) if said == READY => Ok(Some(Box::new(Bridge(attached)))),
+        Ok(_) => Err(failed("the relay printed something unexpected".to_owned())),
+        // The exit status distinguishes a missing program from a lost connection.
+        Err(_) => match attached.ending.wait().await.map_err(convert)? {
+            NOT_FOUND => Ok(None),
+            status => Err(failed(format!("the relay ended with {status}"))),
+        },
+    }
 }
 
 /// Combines the relay's standard input and output into one stream.

@@ -297,6 +297,23 @@ impl ConnectError {
         }
     }
 
+    /// Returns whether the error needs a correction by the user, unless the host is still booting.
+    pub fn is_persistent(&self) -> bool {
+        match self {
+            Self::Bastion { source, .. } => source.is_persistent(),
+            // A name can disappear while its host is down, and a proxy reports such a host with
+            // an error of its own. Windows answers with faults while it installs updates.
+            Self::Dns { .. }
+            | Self::WinRm(
+                WinRmError::Proxy { .. }
+                | WinRmError::NotWinRm { .. }
+                | WinRmError::Refused { .. }
+                | WinRmError::Quota { .. },
+            ) => false,
+            _ => !self.is_transient(),
+        }
+    }
+
     /// Returns a stable, machine-readable error category.
     pub fn class(&self) -> &'static str {
         match self {

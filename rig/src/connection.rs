@@ -94,6 +94,9 @@ pub enum ConnectionError {
     /// The connection broke, or closed without an exit status.
     #[error("the connection was lost: {reason}")]
     Lost { reason: String },
+    /// The connection had ended, and a new one cannot be opened.
+    #[error("cannot connect to the host")]
+    Connect(#[source] Arc<ConnectError>),
     /// The host refused to open another session or channel.
     #[error("the host refused to open a channel: {reason}")]
     ChannelRefused { reason: String },
@@ -138,12 +141,13 @@ pub enum ConnectionError {
 impl ConnectionError {
     /// Returns whether the connection was lost.
     pub fn is_lost(&self) -> bool {
-        matches!(self, Self::Lost { .. } | Self::Io(_))
+        matches!(self, Self::Lost { .. } | Self::Connect(_) | Self::Io(_))
     }
 
     /// Returns a suggested fix.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
+            Self::Connect(error) => return error.hint(),
             Self::ChannelRefused { .. } => {
                 "raise `MaxSessions` in sshd_config of the host, and look \
                  for `no-pty` or `restrict` in its authorized_keys"

@@ -9,6 +9,9 @@ use crate::limits::MAX_OUTPUT;
 use crate::privilege::NoPrivilege;
 use crate::remedy;
 
+/// The exit status of a POSIX shell that does not find a program.
+pub(crate) const NOT_FOUND: ExitStatus = ExitStatus::Code(127);
+
 /// An error from running a command. All `command` fields are redacted.
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
@@ -91,6 +94,25 @@ impl CommandError {
             Self::Connection { source, .. } => source.is_lost(),
             _ => false,
         }
+    }
+
+    /// Returns whether the error needs a correction by the user, unless the host is still booting.
+    pub fn is_persistent(&self) -> bool {
+        match self {
+            Self::Connect(error) => error.is_persistent(),
+            Self::Exited { .. } => self.is_missing_program(),
+            Self::Connection { .. } | Self::TimedOut { .. } | Self::TooMuchOutput { .. } => false,
+            Self::RefusedInDryRun { .. }
+            | Self::Build { .. }
+            | Self::NoShell { .. }
+            | Self::NotConfirmed { .. }
+            | Self::Privilege { .. } => true,
+        }
+    }
+
+    /// Returns whether the shell has not found a program.
+    pub fn is_missing_program(&self) -> bool {
+        matches!(self, Self::Exited { status, .. } if *status == NOT_FOUND)
     }
 
     /// Returns a suggested fix.

@@ -1,4 +1,5 @@
-//! Tests how long commands wait for hosts that are down, and for the lock of a killed run.
+//! Tests how long commands wait for hosts that are down, after permanent errors, and for the lock of
+//! a killed run.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,10 +7,13 @@ use std::time::Duration;
 use cli::simulate::{self, Setting};
 use cli::world::{Capture, Stream};
 use fleet::Fleet;
-use fleet::fault::Blow;
+use fleet::access::Trouble;
+use fleet::fault::{Blow, When};
+use fleet::host::Power;
 use product::run::lock::LocalProcess;
 
 use super::{strike, three_managers};
+use crate::site::{Site, assert_has};
 use crate::{CONFIG, PASSWORD, bare, installed, run};
 
 #[tokio::test(start_paused = true)]
@@ -36,6 +40,66 @@ async fn booting_hosts_are_awaited_if_the_command_needs_them() {
         let ran = run(&hosts, CONFIG, command).await;
 
         assert_eq!(ran.status, status, "{command}: {}", ran.stderr);
+    }
+}
+
+/// Reboots `w1`, which comes back with `trouble`. Returns standard error and the time taken.
+async fn reboot_into(site: &Site, trouble: Blow, status: u8) -> (String, Duration) {
+    let (id, started) = (site.id("w1"), site.fleet.elapsed());
+    let strike = async {
+        for power_is_on in [true, false] {
+            while site.fleet.host(id, |host| host.power == Power::On) == power_is_on {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        }
+        let now = When::At(site.fleet.elapsed());
+        site.fleet.plan_blow(id, now, trouble);
+    };
+    let (ran, ()) = tokio::join!(site.expect("roll --yes --reboot --only w1", status), strike);
+    (ran.stderr, site.fleet.elapsed() - started)
+}
+
+#[tokio::test(start_paused = true)]
+async fn permanent_errors_end_the_wait_for_a_reboot_with_their_own_hint() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    let brief = Blow::Access(Trouble::LoginRefused, Some(Duration::from_secs(100)));
+    reboot_into(&site, brief, 0).await;
+
+    for (trouble, hint) in [
+        (Trouble::HostKeyChanged, "ssh-keygen -R"),
+        (Trouble::LoginRefused, "set `keyPath`"),
+        (Trouble::ShellEnds, "ForceCommand"),
+    ] {
+        let (stderr, took) = reboot_into(&site, Blow::Access(trouble, None), 1).await;
+
+        assert_has(&stderr, hint);
+        assert!(took < Duration::from_mins(6), "{took:?}: {stderr}");
+        site.fleet.end_troubles();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn missing_programs_end_a_wait_with_their_own_hint() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    site.fleet
+        .trouble(site.id("m1"), Trouble::NoForwarding, true);
+    site.on("m1", "rm /usr/bin/socat").await;
+
+    for (line, hint, seconds) in [
+        ("roll --dry-run --reboot", "install `socat`", 15),
+        (
+            "roll --yes --only m1 --sudo -- rm /usr/bin/curl",
+            "install the missing program",
+            240,
+        ),
+    ] {
+        let started = site.fleet.elapsed();
+
+        let ran = site.expect(line, 1).await;
+
+        let took = site.fleet.elapsed() - started;
+        assert_has(&ran.stderr, hint);
+        assert!(took.as_secs() < seconds, "{took:?}: {}", ran.stderr);
     }
 }
 

@@ -201,6 +201,7 @@ async fn run_step<D: Domain>(
     let mut attempt = 1;
     loop {
         let failure = match phase.run(cx, step, hosts).await {
+            Err(failure) if failure.is_permanent() => return Err(failure),
             Err(failure) if failure.unreachable && phase.is_repeatable() => failure,
             result => return result,
         };

@@ -14,6 +14,7 @@ use crate::mke::api::login::Credentials;
 use crate::mke::api::session::SessionError;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
+use crate::run::failure::Classify;
 
 pub(crate) const RESOURCES: &str = "/api/v1";
 pub(crate) const NODES: &str = "/api/v1/nodes";
@@ -56,6 +57,16 @@ impl KubernetesError {
             Self::Session(SessionError::Login(_)) | Self::Unreadable(_) | Self::UnknownNode(_) => {
                 false
             }
+        }
+    }
+}
+
+impl Classify for KubernetesError {
+    /// A refusal is temporary: budgets and admission webhooks use it to defer an eviction.
+    fn classify(&self, failure: phase::Failure) -> phase::Failure {
+        match self {
+            Self::Session(error) => error.classify(failure),
+            Self::Refused { .. } | Self::Unreadable(_) | Self::UnknownNode(_) => failure,
         }
     }
 }

@@ -22,7 +22,6 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use config::DrainPolicy;
-use phase::failure::chain;
 use phase::{Cleanup, Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
@@ -31,6 +30,7 @@ use crate::drain::eviction::Eviction;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::KubeNode;
 use crate::drain::workloads::Pace;
+use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::Change;
@@ -130,6 +130,7 @@ impl Node {
         kubernetes: Option<&Kubernetes>,
     ) -> Result<(), Failure> {
         let polling = Polling::until(cx.run.drain_timeout());
+        let is_forced = cx.run.drain_policy() == DrainPolicy::Force;
         let eviction =
             kubernetes.map(|kubernetes| Eviction::new(kubernetes, self, scope, Pace::of(cx, host)));
         let poll = || async {
@@ -139,7 +140,7 @@ impl Node {
                         Ok(tasks) => tasks,
                         Err(failure) if failure.unreachable => return Err(failure),
                         // A leader election can outlast the query's retries, so keep polling.
-                        Err(failure) => return Ok(Polled::NotYet(failure.to_string())),
+                        Err(failure) => return Ok(Polled::failed(failure)),
                     }
                 }
                 DrainScope::Pods => Some(Vec::new()),
@@ -151,7 +152,11 @@ impl Node {
             let mut left = match &eviction {
                 Some(eviction) => match eviction.poll(cx, host).await {
                     Ok(left) => left,
-                    Err(error) => return Ok(Polled::NotYet(chain(&error))),
+                    // A forced drain must not end early while tasks are still stopping.
+                    Err(error) if is_forced && !tasks.is_empty() => {
+                        vec![error.failure().to_string()]
+                    }
+                    Err(error) => return Ok(error.polled()),
                 },
                 None => Vec::new(),
             };
@@ -189,9 +194,11 @@ impl Node {
                 Ok(())
             }
             DrainPolicy::Skip => Err(failure
-                .hint("free resources on other nodes, or relax what keeps it there, then run again")
+                .or_hint(
+                    "free resources on other nodes, or relax what keeps it there, then run again",
+                )
                 .excluding_host()),
-            DrainPolicy::Stop => Err(failure.hint(
+            DrainPolicy::Stop => Err(failure.or_hint(
                 "free resources on other nodes, or relax what keeps it there; `--drain-timeout` \
                  gives it more time, and `--force-drain` stops what is left",
             )),
@@ -289,12 +296,13 @@ impl Node {
             Ok(match poll().await {
                 Ok(polled) => polled,
                 Err(KubernetesError::UnknownNode(_)) if is_forced => Polled::Done(()),
-                Err(error) => Polled::NotYet(chain(&error)),
+                Err(error) => error.polled(),
             })
         });
         let hint = format!("see `docker logs ucp-kubelet` on the node; {RETURN_HINT}");
-        let enforce =
-            |failure: Failure| cx.enforce(host, CheckId::KubeletReady.failure(failure.hint(hint)));
+        let enforce = |failure: Failure| {
+            cx.enforce(host, CheckId::KubeletReady.failure(failure.or_hint(hint)))
+        };
         ready.await.or_else(enforce)
     }
 
@@ -323,8 +331,7 @@ impl Node {
         let message = format!("cannot return the node `{}` to service", self.hostname);
         let cause = std::mem::replace(&mut failure.message, message);
         failure.causes.insert(0, cause);
-        failure.hint.get_or_insert_with(|| RETURN_HINT.to_owned());
-        failure
+        failure.or_hint(RETURN_HINT)
     }
 
     /// Updates the swarm node. Events are attributed to `host`.
@@ -360,7 +367,7 @@ impl Node {
 fn done_or_unknown(result: Result<(), KubernetesError>) -> Polled<()> {
     match result {
         Ok(()) | Err(KubernetesError::UnknownNode(_)) => Polled::Done(()),
-        Err(error) => Polled::NotYet(chain(&error)),
+        Err(error) => error.polled(),
     }
 }
 

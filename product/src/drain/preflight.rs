@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use config::DrainPolicy;
-use phase::failure::chain;
 use phase::fold::some;
 use phase::{Context, Failure, HostId, Polled, Polling};
 
@@ -11,6 +10,7 @@ use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::KubeNode;
 use crate::drain::{DrainScope, Node};
 use crate::run::MkeDomain;
+use crate::run::failure::Classify as _;
 
 /// Timeout for the queries, and for the kubelet of a new node to register.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -30,7 +30,7 @@ pub(crate) async fn check(
     let listed = cx.wait_until(manager, what, Polling::until(TIMEOUT), || async {
         Ok(match bare_pods(kubernetes, drains).await {
             Ok(pods) => Polled::Done(pods),
-            Err(error) => Polled::NotYet(chain(&error)),
+            Err(error) => error.polled(),
         })
     });
     let failure = match listed.await {
@@ -40,7 +40,7 @@ pub(crate) async fn check(
             pods.join(", ")
         ))
         .hint("move or delete these pods, or pass `--force-drain` to give them up"),
-        Err(failure) => failure.hint(
+        Err(failure) => failure.or_hint(
             "compare `kubectl get nodes -o wide` with the hosts, and see `docker logs ucp-kubelet` \
              on a host that is missing; `--force-drain` continues without moving its pods",
         ),

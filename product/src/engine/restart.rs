@@ -110,7 +110,7 @@ pub(crate) async fn wait_until_ready(
                 Polled::NotYet("the node is coming back to its swarm".to_owned())
             }
             Ok(()) => Polled::Done(facts.swarm),
-            Err(failure) => Polled::NotYet(failure.to_string()),
+            Err(failure) => Polled::failed(failure),
         })
     })
     .await

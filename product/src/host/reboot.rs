@@ -8,7 +8,7 @@ use configurer::Boot;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::Host;
 
-use crate::run::failure::explain;
+use crate::run::failure::{Classify as _, explain};
 use crate::run::{MkeDomain, lock};
 
 /// Timeout for a reboot. Servers test their memory, and Windows installs updates while it boots.
@@ -39,19 +39,18 @@ pub(crate) async fn reboot(
                 Ok(Some(now)) if now.is_after(booted) => return Ok(Polled::Done(())),
                 Ok(_) if is_requested.load(Ordering::Relaxed) => {}
                 Ok(_) => is_requested.store(request(host, booted).await?, Ordering::Relaxed),
-                Err(error) => {
-                    let status = explain("it does not answer", &error).to_string();
-                    return Ok(Polled::NotYet(status));
+                Err(error) if error.is_persistent() => {
+                    // A login that was refused in part can leave a useless connection open.
+                    host.close().await;
+                    return Ok(error.polled());
                 }
+                Err(error) => return Ok(Polled::failed(explain("it does not answer", &error))),
             }
             host.close().await;
             Ok(Polled::NotYet("it has not gone down yet".to_owned()))
         });
-        back.await.map_err(|mut failure| {
-            let hint = || "see the console of the host".to_owned();
-            failure.hint.get_or_insert_with(hint);
-            failure
-        })
+        let hint = "see the console of the host";
+        back.await.map_err(|failure| failure.or_hint(hint))
     })
     .await
 }

@@ -8,6 +8,7 @@ use rig::{Command, Effect};
 
 use crate::facts::{Inventory, Object};
 use crate::run::MkeDomain;
+use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 
 const LIST: &str = include_str!("scripts/list_objects.sh");
@@ -93,10 +94,10 @@ pub(crate) async fn remove(
             _ => Command::change("docker").args([kind, "rm"]),
         };
         let command = command.args(names(kind)).timeout(REMOVAL_TIMEOUT).docker();
-        Ok(Polled::NotYet(match cx.run.host(id)?.run(command).await {
-            Ok(_) => format!("{kind}s were removed"),
-            Err(error) => error.to_string(),
-        }))
+        Ok(match cx.run.host(id)?.run(command).await {
+            Ok(_) => Polled::NotYet(format!("{kind}s were removed")),
+            Err(error) => error.polled(),
+        })
     });
     removed.await
 }

@@ -26,7 +26,7 @@ use crate::facts::{Facts, InstallerContainer};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::installer::log::{Level, parse_line};
 use crate::installer::operation::{Found, Operation};
-use crate::run::failure::explain;
+use crate::run::failure::{Classify as _, explain};
 use crate::run::retry::run_with_retry;
 use crate::run::{MkeDomain, Run};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, Tool};
@@ -350,7 +350,7 @@ async fn follow(
             .sensitive_output()
             .docker();
         if let Err(error) = host.stream(command, &mut sink).await {
-            return Ok(Polled::NotYet(error.to_string()));
+            return Ok(error.polled());
         }
         read_status(cx, host, operation.tool).await
     })
@@ -370,7 +370,7 @@ async fn read_status(
         .docker();
     let text = match host.run(command).await {
         Ok(output) => output.stdout_text().trim().to_owned(),
-        Err(error) => return Ok(Polled::NotYet(error.to_string())),
+        Err(error) => return Ok(error.polled()),
     };
     match text
         .strip_prefix("exited ")

@@ -194,11 +194,11 @@ impl Upgrade for UpgradeMkeOnWorkers {
             let looked = MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await;
             Ok(match looked {
                 Ok(()) => is_upgraded(&seen.mke, &change.to),
-                Err(failure) => Polled::NotYet(failure.to_string()),
+                Err(failure) => Polled::failed(failure),
             })
         });
         upgraded.await.map_err(|failure| {
-            failure.hint("see `docker ps -a` on the worker, then run the same command again")
+            failure.or_hint("see `docker ps -a` on the worker, then run the same command again")
         })?;
         readiness::wait_for_node(cx, id, hosts, Some(&change.to)).await?;
         msr::gate_after_restart(cx, id, hosts).await

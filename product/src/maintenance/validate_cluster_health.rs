@@ -69,20 +69,23 @@ impl Phase<MkeDomain> for ValidateClusterHealth {
         let polling = Polling::until(TIMEOUT);
         let healthy = cx.wait_until(step.host, "a healthy cluster", polling, || async {
             let look = |id| async move {
-                let problem = match gather(&cx.run, id).await {
-                    Ok(facts) => problem(known, id, &facts),
-                    Err(failure) => Some(failure.message),
-                };
-                problem.map(|problem| format!("{}: {problem}", cx.run.name(id)))
+                let name = cx.run.name(id);
+                match gather(&cx.run, id)
+                    .await
+                    .map(|facts| problem(known, id, &facts))
+                {
+                    Ok(None) => Polled::Done(()),
+                    Ok(Some(problem)) => Polled::NotYet(format!("{name}: {problem}")),
+                    Err(failure) => Polled::failed(failure.on_host(name)),
+                }
             };
             let seen = cx.on_each_host(known.ids(), ConcurrencyClass::Gather, look);
             // Hosts are skipped only if the run is stopping.
-            let first = seen.await.into_iter().flatten().flatten().next();
-            Ok(first.map_or(Polled::Done(()), Polled::NotYet))
+            Ok(Polled::all(seen.await.into_iter().flatten()))
         });
         healthy.await.map_err(|failure| {
             let status = cx.run.config.command_line(Suggest::Status);
-            failure.hint(format!(
+            failure.or_hint(format!(
                 "see `{status}`, correct the cause, then run the same command again"
             ))
         })?;

@@ -40,12 +40,12 @@ pub(crate) async fn wait_until_served(cx: &Context<MkeDomain>, id: HostId) -> Re
         Ok(match served(host, port).await {
             Ok(served) if served == wanted => Polled::Done(()),
             Ok(served) => Polled::NotYet(format!("it serves {served}")),
-            Err(reason) => Polled::NotYet(reason),
+            Err(failure) => Polled::failed(failure),
         })
     });
     let hint = "see `docker logs ucp-controller` on that manager, or upload the certificate in the web interface of MKE";
     done.await.or_else(|failure| {
-        let failure = failure.on_host(cx.run.name(id)).hint(hint);
+        let failure = failure.on_host(cx.run.name(id)).or_hint(hint);
         cx.enforce(id, CheckId::CertificateServed.failure(failure))
     })
 }

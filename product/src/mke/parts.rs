@@ -9,6 +9,7 @@ use rig::Command;
 
 use crate::discovery::gather;
 use crate::facts::Facts;
+use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
 use crate::tool::{MKE, MKE_VOLUMES};
@@ -93,8 +94,8 @@ async fn attempt(
     removal: Command,
     names: &[String],
 ) -> Result<Polled<()>, Failure> {
-    Ok(Polled::NotYet(match cx.run.host(id)?.run(removal).await {
-        Ok(_) => format!("removing {}", names.join(", ")),
-        Err(error) => error.to_string(),
-    }))
+    Ok(match cx.run.host(id)?.run(removal).await {
+        Ok(_) => Polled::NotYet(format!("removing {}", names.join(", "))),
+        Err(error) => error.polled(),
+    })
 }

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use config::Version;
 use hyper::Method;
-use phase::failure::chain;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -19,8 +18,9 @@ use crate::discovery::gather;
 use crate::facts::{Availability, Facts, MkeOnHost};
 use crate::mke::api::login::Credentials;
 use crate::mke::api::nodes::{self, NodeList};
-use crate::mke::api::session::{Session, SessionError};
+use crate::mke::api::session::Session;
 use crate::mke::api::{Api, ca};
+use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::chosen_availability;
 
@@ -38,15 +38,8 @@ const OUTAGE_LIMIT: Duration = Duration::from_secs(30);
 const MAX_AGE: Duration = Duration::from_millis(900);
 const MAX_AGE_PER_NODE: Duration = Duration::from_millis(4);
 
-/// Why MKE has not listed its nodes.
-#[derive(Debug, Clone)]
-enum Unanswered {
-    /// Another request would fail, too. A rejected password is not sent again.
-    Permanent(String),
-    Temporary(String),
-}
-
-type Listing = Result<Arc<NodeList>, Unanswered>;
+/// The nodes that MKE lists. After a permanent failure, no further request is sent.
+type Listing = Result<Arc<NodeList>, Failure>;
 
 #[derive(Default)]
 struct Shared {
@@ -108,8 +101,8 @@ pub(crate) async fn until_ready(
         || hosts.cluster.has_kubelets && facts.capabilities().has_kubelet_container;
     let on_host = || async {
         match gather(&cx.run, id).await {
-            Ok(seen) => missing_part(&seen.mke, needs_kubelet, release),
-            Err(failure) => Some(failure.to_string()),
+            Ok(seen) => missing_part(&seen.mke, needs_kubelet, release).map(Failure::new),
+            Err(failure) => Some(failure),
         }
     };
     let started = Instant::now();
@@ -120,23 +113,23 @@ pub(crate) async fn until_ready(
             return Some(problem);
         }
         match list_since(cx, hosts, started).await {
-            None => Some("no answer yet".to_owned()),
+            None => Some(Failure::new("no answer yet")),
             Some(Ok(nodes)) => {
                 let readiness = nodes.readiness(node);
-                (!readiness.health.is_healthy()).then_some(readiness.report)
+                (!readiness.health.is_healthy()).then(|| Failure::new(readiness.report))
             }
-            Some(Err(Unanswered::Temporary(why))) if started.elapsed() < OUTAGE_LIMIT => Some(why),
-            Some(Err(Unanswered::Temporary(why) | Unanswered::Permanent(why))) => {
+            Some(Err(why)) if !why.is_permanent() && started.elapsed() < OUTAGE_LIMIT => Some(why),
+            Some(Err(why)) => {
                 warn_once(cx, &why);
                 on_host().await
             }
         }
     };
     let ready = cx.wait_until(id, "the node to be ready in MKE", POLLING, || async {
-        Ok(problem().await.map_or(Polled::Done(()), Polled::NotYet))
+        Ok(problem().await.map_or(Polled::Done(()), Polled::failed))
     });
     let hint = "see `docker ps -a` on the host, and the node in the web interface of MKE";
-    ready.await.map_err(|failure| failure.hint(hint))
+    ready.await.map_err(|failure| failure.or_hint(hint))
 }
 
 /// Waits until MKE reports all nodes as ready, except those with the ids in `ignored`.
@@ -167,10 +160,12 @@ pub(crate) async fn wait_for_all(
         match list_since(cx, hosts, started).await {
             None => Ok(Polled::NotYet("no answer yet".to_owned())),
             Some(Ok(nodes)) => Ok(problem(&nodes).map_or(Polled::Done(()), Polled::NotYet)),
-            Some(Err(Unanswered::Temporary(why))) => Ok(Polled::NotYet(why)),
-            Some(Err(Unanswered::Permanent(why))) => Err(Failure::new(format!(
-                "cannot ask MKE for its nodes (`nodesHealthRetry`): {why}"
-            ))),
+            Some(Err(why)) if why.is_permanent() => Err(Failure {
+                message: format!("cannot ask MKE for its nodes (`nodesHealthRetry`): {why}"),
+                causes: Vec::new(),
+                ..why
+            }),
+            Some(Err(why)) => Ok(Polled::failed(why)),
         }
     })
     .await
@@ -189,7 +184,7 @@ fn missing_part(seen: &MkeOnHost, needs_kubelet: bool, release: Option<&str>) ->
     }
 }
 
-fn warn_once(cx: &Context<MkeDomain>, why: &str) {
+fn warn_once(cx: &Context<MkeDomain>, why: &Failure) {
     let shared = cx.run.cache::<Shared>();
     if !shared.has_warned.swap(true, Ordering::Relaxed) {
         let message = format!(
@@ -206,7 +201,7 @@ async fn list_since(cx: &Context<MkeDomain>, hosts: &Hosts, start: Instant) -> O
     let mut requests = shared.requests.lock().await;
     let asked = Instant::now();
     let latest = match requests.latest.clone() {
-        Some(latest) if matches!(latest.listing, Err(Unanswered::Permanent(_))) => {
+        Some(latest) if latest.listing.as_ref().is_err_and(Failure::is_permanent) => {
             return Some(latest.listing);
         }
         Some(latest) if asked < latest.expires => latest,
@@ -227,26 +222,18 @@ async fn list_since(cx: &Context<MkeDomain>, hosts: &Hosts, start: Instant) -> O
 
 async fn request(cx: &Context<MkeDomain>, hosts: &Hosts, api: &mut Option<Api>) -> Listing {
     let mke = &cx.run.config.mke;
-    Credentials::of(mke).map_err(|error| Unanswered::Permanent(chain(&error)))?;
-    let temporary = |failure: Failure| Unanswered::Temporary(failure.to_string());
+    Credentials::of(mke).map_err(|error| error.failure())?;
     let leader = hosts.cluster.leader;
-    let leader = leader.ok_or_else(|| Unanswered::Temporary("there is no manager".to_owned()))?;
+    let leader = leader.ok_or_else(|| Failure::new("there is no manager"))?;
     let api = if let Some(api) = api {
         api
     } else {
-        api.insert(ca::client_for(cx, leader, hosts).await.map_err(temporary)?)
+        api.insert(ca::client_for(cx, leader, hosts).await?)
     };
-    let session = Session::try_new(&cx.run, api.clone(), leader).map_err(temporary)?;
+    let session = Session::try_new(&cx.run, api.clone(), leader)?;
     let answer = session.call(mke.controller_port(), Method::GET, nodes::PATH, None);
-    match answer.await {
-        Ok(answer) => NodeList::parse(&answer)
-            .map(Arc::new)
-            .map_err(Unanswered::Temporary),
-        Err(SessionError::Login(error)) if error.is_final() => {
-            Err(Unanswered::Permanent(chain(&error)))
-        }
-        Err(error) => Err(Unanswered::Temporary(chain(&error))),
-    }
+    let answer = answer.await.map_err(|error| error.failure())?;
+    NodeList::parse(&answer).map(Arc::new).map_err(Failure::new)
 }
 
 #[cfg(test)]

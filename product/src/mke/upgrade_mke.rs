@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::iter::once;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -326,7 +327,7 @@ async fn settle(
     let seen = cx.wait_until(step.host, &what, polling, || async {
         let seen = match read_managers(cx, known).await {
             Ok(seen) => seen,
-            Err(failure) if failure.unreachable => return Ok(Polled::NotYet(failure.to_string())),
+            Err(failure) if failure.unreachable => return Ok(Polled::failed(failure)),
             Err(failure) => return Err(failure),
         };
         let late = seen
@@ -342,7 +343,7 @@ async fn settle(
         )))
     });
     let seen = seen.await.map_err(|failure| {
-        failure.hint(format!(
+        failure.or_hint(format!(
             "the installer ended without an error; if MKE {from} still runs, it was rolled back: see \
              `docker ps` on the managers, then run the same command again"
         ))
@@ -364,12 +365,17 @@ async fn wait_for_rollback(
     let last = Mutex::new(BTreeMap::new());
     let what = format!("the rollback to MKE {release}");
     let rolled_back = cx.wait_until(leader, &what, Polling::until(SETTLE_TIMEOUT), || async {
-        let read = |id| async move { Some((id, gather(&cx.run, id).await.ok()?)) };
-        let seen = futures_util::future::join_all(managers(hosts).into_iter().map(read)).await;
-        let seen: BTreeMap<HostId, Facts> = seen.into_iter().flatten().collect();
+        let read = |id| async move { (id, gather(&cx.run, id).await) };
+        let (mut seen, mut failed) = (BTreeMap::new(), Vec::new());
+        for answer in futures_util::future::join_all(managers(hosts).into_iter().map(read)).await {
+            match answer {
+                (id, Ok(facts)) => drop(seen.insert(id, facts)),
+                (_, Err(failure)) => failed.push(Polled::failed(failure)),
+            }
+        }
         let polled = match all_run(hosts, &seen, release) {
             true => Polled::Done(()),
-            false => Polled::NotYet(releases(hosts, &seen)),
+            false => Polled::all(once(Polled::NotYet(releases(hosts, &seen))).chain(failed)),
         };
         *last.lock().unwrap_or_else(PoisonError::into_inner) = seen;
         Ok(polled)

@@ -4,7 +4,6 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::failure::chain;
 use phase::{
     Context, Disruption, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
 };
@@ -14,6 +13,7 @@ use crate::facts::{Facts, Health};
 use crate::mke::api::{Api, ca};
 use crate::mke::certificates;
 use crate::run::cluster::Mke;
+use crate::run::failure::Classify as _;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::report;
 
@@ -119,16 +119,12 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
             longest: MAX_POLL_INTERVAL,
             ..Polling::until(step.change.limit)
         };
-        cx.wait_until(step.host, what, polling, || async {
-            Ok(match ping_all(cx, &api, &managers).await? {
-                None => Polled::Done(()),
-                Some(problem) => Polled::NotYet(problem),
-            })
-        })
-        .await
-        .map_err(|failure| {
-            failure.hint("see `docker ps -a` and `docker logs ucp-controller` on that manager")
-        })?;
+        cx.wait_until(step.host, what, polling, || ping_all(cx, &api, &managers))
+            .await
+            .map_err(|failure| {
+                failure
+                    .or_hint("see `docker ps -a` and `docker logs ucp-controller` on that manager")
+            })?;
         managers.iter().for_each(|id| report(cx, *id, "well"));
         mark_healthy(hosts);
         for id in managers {
@@ -162,24 +158,25 @@ fn mark_healthy(hosts: &mut Hosts) {
     }
 }
 
-/// Pings every manager once, and returns the problem of the first unhealthy one.
+/// Pings every manager once.
 async fn ping_all(
     cx: &Context<MkeDomain>,
     api: &Api,
     managers: &[HostId],
-) -> Result<Option<String>, Failure> {
+) -> Result<Polled<()>, Failure> {
     let answers = futures_util::future::join_all(managers.iter().map(|&id| async move {
         let host = cx.run.host(id)?;
         Ok::<_, Failure>(api.get(host, "/_ping", None, REQUEST_TIMEOUT).await)
     }))
     .await;
+    let mut problems = Vec::new();
     for (id, answer) in managers.iter().zip(answers) {
         let problem = match answer? {
             Ok(answer) if Health::of_ping(Some(answer.status.as_u16())).is_healthy() => continue,
-            Ok(answer) => format!("status {}", answer.status.as_u16()),
-            Err(error) => chain(&error),
+            Ok(answer) => Failure::new(format!("status {}", answer.status.as_u16())),
+            Err(error) => error.failure(),
         };
-        return Ok(Some(format!("{}: {problem}", cx.roster.name(*id))));
+        problems.push(Polled::failed(problem.on_host(cx.roster.name(*id))));
     }
-    Ok(None)
+    Ok(Polled::all(problems))
 }

@@ -82,7 +82,7 @@ pub(crate) async fn wait(
     let what = "MSR to serve the new certificate";
     cx.wait_until(id, what, Polling::until(RENEWAL_TIMEOUT), || async {
         let trouble = trouble(cx, &all, wanted).await?;
-        Ok(trouble.map_or(Polled::Done(()), Polled::NotYet))
+        Ok(trouble.map_or(Polled::Done(()), Polled::failed))
     })
     .await?;
     for (id, _) in all {
@@ -110,14 +110,14 @@ async fn trouble(
     cx: &Context<MkeDomain>,
     all: &[(HostId, u16)],
     wanted: &Certificate,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<Failure>, Failure> {
     for (id, port) in all {
-        let said = match served(cx.run.host(*id)?, *port).await {
+        let failure = match served(cx.run.host(*id)?, *port).await {
             Ok(served) if served == *wanted => continue,
-            Ok(served) => format!("it serves {served}"),
-            Err(trouble) => trouble,
+            Ok(served) => Failure::new(format!("it serves {served}")),
+            Err(failure) => failure,
         };
-        return Ok(Some(format!("{}: {said}", cx.roster.name(*id))));
+        return Ok(Some(failure.on_host(cx.roster.name(*id))));
     }
     Ok(None)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use config::Role;
-use phase::{Context, Domain, Failure, HostId};
+use phase::{Context, Domain, Failure, HostId, Persistence};
 use rig::Command;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Deserialize;
@@ -12,6 +12,7 @@ use serde::Deserialize;
 use crate::facts::{Facts, MsrOnHost, MsrProblem};
 use crate::installer::generated_password;
 use crate::run::Run;
+use crate::run::failure::Classify;
 use crate::run::linux_host::LinuxHost;
 
 /// MKE's default administrator name.
@@ -57,6 +58,18 @@ pub(crate) enum Answer {
     Known(BTreeMap<String, bool>),
     /// The replica did not report the members.
     Trouble(MsrProblem),
+}
+
+impl Classify for MsrProblem {
+    /// A replica that restarts can reject a valid login until it reaches MKE.
+    fn classify(&self, failure: Failure) -> Failure {
+        match self {
+            Self::Login => failure.lasting(Persistence::Persistent).hint(
+                "check `spec.mke.adminPassword`, and `--ucp-password` in `spec.msr.installFlags`",
+            ),
+            Self::CannotServe(_) | Self::Silent(_) => failure,
+        }
+    }
 }
 
 #[derive(Deserialize)]

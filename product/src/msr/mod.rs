@@ -20,6 +20,7 @@ pub mod repair_msr;
 pub mod uninstall_msr;
 pub mod upgrade_msr;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -37,6 +38,7 @@ use crate::installer::operation::{Operation, Secret};
 use crate::mke::api::ca::{self, cluster_ca};
 use crate::mke::api::login::{Credentials, LoginError, verify};
 use crate::msr::health::{last_error_line, no_password};
+use crate::run::failure::Classify as _;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
@@ -420,26 +422,27 @@ pub(crate) async fn wait(
         let answers = all
             .iter()
             .map(|(id, port)| async { (*id, ask(cx, *id, *port).await) });
-        let mut known = BTreeMap::new();
+        let (mut known, mut problems) = (BTreeMap::new(), Vec::new());
         for (id, answer) in futures_util::future::join_all(answers).await {
             let trouble = match answer {
                 Ok(Answer::Known(members)) => {
                     let trouble = trouble(&members);
                     known.extend(members);
-                    trouble
+                    trouble.map(Failure::new)
                 }
-                Ok(Answer::Trouble(trouble)) => Some(trouble.to_string()),
-                Err(failure) if failure.unreachable => Some(failure.to_string()),
+                Ok(Answer::Trouble(trouble)) => Some(trouble.failure()),
+                Err(failure) if failure.unreachable => Some(failure),
                 Err(failure) => return Err(failure),
             };
-            if let Some(trouble) = trouble {
-                return Ok(Polled::NotYet(format!("{}: {trouble}", cx.roster.name(id))));
-            }
+            problems.extend(trouble.map(|trouble| trouble.on_host(cx.roster.name(id))));
         }
-        Ok(Polled::Done(known))
+        let worst = problems
+            .into_iter()
+            .min_by_key(|one| Reverse(one.persistence));
+        Ok(worst.map_or(Polled::Done(known), Polled::failed))
     });
     gate.await.map_err(|failure| {
-        failure.hint("see `docker ps -a` on the hosts of MSR, then run the same command again")
+        failure.or_hint("see `docker ps -a` on the hosts of MSR, then run the same command again")
     })
 }
 
@@ -477,6 +480,7 @@ pub(crate) async fn gate_after_restart(
             .timeout(Duration::from_secs(30));
         Ok(match host.run(ping).await {
             Ok(_) => Polled::Done(()),
+            Err(error) if error.is_persistent() => error.polled(),
             Err(error) => Polled::NotYet(last_error_line(&error)),
         })
     })

@@ -10,6 +10,7 @@ use crate::installer::inventory;
 use crate::installer::inventory::Product;
 use crate::installer::operation::Operation;
 use crate::msr::{self, Answer};
+use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain};
 use crate::tool::MSR;
 
@@ -93,7 +94,7 @@ async fn members(
     let members = cx.wait_until(id, what, Polling::until(MEMBERS_TIMEOUT), || async {
         Ok(match msr::ask(cx, id, port).await? {
             Answer::Known(members) => Polled::Done(members.into_keys().collect()),
-            Answer::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
+            Answer::Trouble(trouble) => trouble.polled(),
         })
     });
     members.await

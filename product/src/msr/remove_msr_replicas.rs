@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::msr::{self, Answer, pull_msr_images};
+use crate::run::failure::Classify as _;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 pub struct RemoveMsrReplicas;
@@ -163,7 +164,7 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
                 Ok(match msr::ask(cx, asked, port).await? {
                     Answer::Known(members) if !members.contains_key(replica) => Polled::Done(()),
                     Answer::Known(_) => Polled::NotYet("it is still listed".to_owned()),
-                    Answer::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
+                    Answer::Trouble(trouble) => trouble.polled(),
                 })
             },
         )

@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 ///
 /// # Errors
 ///
-/// Fails if the run is interrupted.
+/// Fails if the run is interrupted, or the queries fail permanently.
 pub(super) async fn wait_at_most(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -26,12 +26,12 @@ pub(super) async fn wait_at_most(
     let wait = cx.wait_until(id, what, Polling::until(TIMEOUT), || async {
         Ok(match gather(&cx.run, id).await {
             Ok(facts) => problem(&facts).map_or(Polled::Done(()), Polled::NotYet),
-            // A failed query says nothing about the condition, and must not shorten the wait.
-            Err(failure) => Polled::NotYet(failure.message),
+            Err(failure) => Polled::failed(failure),
         })
     });
     tokio::select! {
-        _ = wait => Ok(()),
+        // A failed query says nothing about the condition, so it must not pass for a timeout.
+        waited = wait => waited.err().filter(Failure::is_permanent).map_or(Ok(()), Err),
         () = cx.stop.interrupted() => {
             let failure = Failure::new(format!("the wait for {what} was interrupted"));
             Err(failure.hint("run the same command again to finish the recovery"))

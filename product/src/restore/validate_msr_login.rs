@@ -5,7 +5,6 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::failure::chain;
 use phase::{Context, Disruption, Failure, Phase, Plan, Polled, Polling, Scope, Step};
 use serde::Serialize;
 
@@ -13,6 +12,7 @@ use crate::mke::api::ca;
 use crate::mke::api::login::{Credentials, verify};
 use crate::msr::{self, health::no_password};
 use crate::restore::remove_msr::hosts_with_parts;
+use crate::run::failure::Classify as _;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
@@ -72,7 +72,7 @@ impl Phase<MkeDomain> for ValidateMsrLogin {
                     let message = "MKE rejects the login, so MSR is left as it is";
                     Err(Failure::new(message).caused_by(&error).hint(hint(&cx.run)))
                 }
-                Err(error) => Ok(Polled::NotYet(chain(&error))),
+                Err(error) => Ok(error.polled()),
             }
         })
         .await

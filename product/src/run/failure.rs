@@ -1,14 +1,76 @@
 //! Converts `rig` errors into failures for the event stream.
 
-use phase::Failure;
+use std::error::Error;
+
 use phase::failure::FailedCommand;
-use rig::CommandError;
+use phase::{Failure, Persistence, Polled};
+use rig::{CommandError, ConnectionError};
 
 const STDERR_LINES: usize = 20;
 
+const MISSING_PROGRAM: &str =
+    "install the missing program on the host, or add its directory to `PATH`, then run again";
+
+/// An error that knows whether waiting can help.
+pub(crate) trait Classify: Error + Sized {
+    /// Adds the persistence and the hint of this error to a failure, unless the error is temporary.
+    fn classify(&self, failure: Failure) -> Failure;
+
+    /// Converts the error into a classified failure.
+    fn failure(&self) -> Failure {
+        self.classify(Failure::of(self))
+    }
+
+    /// Converts the error into the result of a poll.
+    fn polled<T>(&self) -> Polled<T> {
+        Polled::failed(self.failure())
+    }
+}
+
+impl Classify for CommandError {
+    fn classify(&self, failure: Failure) -> Failure {
+        if !self.is_persistent() {
+            return failure;
+        }
+        // `docker run` has the same exit status if the program is missing in an image.
+        let is_in_image = self
+            .exited()
+            .is_some_and(|(_, _, stderr)| stderr.contains("from daemon"));
+        let missing =
+            || (self.is_missing_program() && !is_in_image).then(|| MISSING_PROGRAM.to_owned());
+        Failure {
+            hint: self.hint().or_else(missing),
+            unreachable: self.is_connection_lost(),
+            ..failure.lasting(Persistence::Persistent)
+        }
+    }
+
+    fn failure(&self) -> Failure {
+        with_command(self.classify(Failure::of(self)), self)
+    }
+}
+
+impl Classify for ConnectionError {
+    fn classify(&self, failure: Failure) -> Failure {
+        let persistence = match self {
+            Self::Connect(error) if error.is_persistent() => Persistence::Persistent,
+            Self::DialForbidden { .. } | Self::Unsupported { .. } => Persistence::Permanent,
+            _ => return failure,
+        };
+        Failure {
+            hint: self.hint(),
+            unreachable: self.is_lost(),
+            ..failure.lasting(persistence)
+        }
+    }
+}
+
 /// Converts a command error into a failure with the message `what`.
 pub fn explain(what: &str, error: &CommandError) -> Failure {
-    let failure = explain_briefly(what, error);
+    with_command(explain_briefly(what, error), error)
+}
+
+fn with_command(failure: Failure, error: &CommandError) -> Failure {
     match error.exited() {
         None => failure,
         Some((command, status, stderr)) => failure.command(FailedCommand {
@@ -28,13 +90,13 @@ pub fn explain_briefly(what: &str, error: &CommandError) -> Failure {
     if error.is_connection_lost() {
         failure = failure.unreachable();
     }
-    failure
+    error.classify(failure)
 }
 
 /// Like [`explain`], with a fallback hint for errors that have none.
 pub fn explain_or(what: &str, error: &CommandError, otherwise: impl Into<String>) -> Failure {
     let failure = explain(what, error);
-    match failure.hint {
+    match error.hint() {
         Some(_) => failure,
         None => failure.hint(otherwise),
     }

@@ -249,11 +249,11 @@ pub(crate) async fn across_reboot(
         Ok(match locks.take(&host, record, false).await {
             Ok(Answer::Ours { .. }) => Polled::Done(()),
             Ok(Answer::Held { by, age }) => Polled::NotYet(held_failure(&by.record, age).message),
-            Err(failure) => Polled::NotYet(failure.to_string()),
+            Err(failure) => Polled::failed(failure),
         })
     });
     let hint = "wait until no other run is under way";
-    retaken.await.map_err(|failure| failure.hint(hint))?;
+    retaken.await.map_err(|failure| failure.or_hint(hint))?;
     reboots.hosts.lock().await.remove(host.name());
     Ok(())
 }

@@ -42,8 +42,9 @@ where
         seed: Some(host.0 as u64),
     };
     let is_temporary = |line: &String| TEMPORARY.iter().any(|words| line.contains(words));
-    let is_retryable =
-        |failure: &Failure| failure.unreachable || error_lines(failure).any(is_temporary);
+    let is_retryable = |failure: &Failure| {
+        !failure.is_permanent() && (failure.unreachable || error_lines(failure).any(is_temporary))
+    };
     let note = |attempt, delay: Duration, failure: &Failure| {
         cx.emit(Event::Retrying {
             host: cx.roster.name(host).to_owned(),

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use phase::failure::chain;
 use phase::{Context, Effect, Failure, HostId, Need, PlanReport, PlannedStep, Polled, Polling};
 use secrecy::ExposeSecret;
 
@@ -13,6 +12,7 @@ use crate::mke::api::ca;
 use crate::mke::api::login::{Credentials, LoginError, verify};
 use crate::mke::api::session::Session;
 use crate::msr;
+use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain};
 
 /// Timeout for each check. Short, because the manager responded during discovery.
@@ -167,10 +167,10 @@ async fn wait_for_login<F: Future<Output = Result<(), LoginError>>>(
     let what = "MKE to answer the login";
     let answered = cx.wait_until(manager, what, Polling::until(TIMEOUT), || async {
         Ok(match login().await {
-            Err(error) if !error.is_final() => Polled::NotYet(chain(&error)),
+            Err(error) if !error.is_final() => error.polled(),
             result => Polled::Done(result),
         })
     });
     let hint = "see `docker ps -a` and `docker logs ucp-controller` on that manager";
-    answered.await.map_err(|failure| failure.hint(hint))
+    answered.await.map_err(|failure| failure.or_hint(hint))
 }

@@ -213,8 +213,8 @@ impl Asking<'_> {
     }
 
     async fn certificate(&self, host: &Host, port: u16) -> Served {
-        let served = timeout_at(self.deadline, handshake::served(host, port)).await;
-        served.unwrap_or_else(|_elapsed| Err(TOO_LATE.to_owned()))
+        let served = self.in_time(handshake::served(host, port)).await;
+        served.map_err(|failure| failure.to_string())
     }
 
     async fn in_time<T>(

@@ -15,6 +15,7 @@ use rig::command::{Command, Effect};
 
 use crate::facts::Health;
 use crate::run::cluster::Mke;
+use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain};
 
 /// Number of consecutive rounds in which all managers must be healthy.
@@ -157,7 +158,7 @@ async fn pass(
     let reports = HealthReports::default();
     cx.wait_until(disturbed, "healthy managers", polling, || async {
         match round(cx, &managers, &reports).await? {
-            None => {
+            Polled::Done(()) => {
                 let times = good.fetch_add(1, Ordering::Relaxed) + 1;
                 let wanted = wanted.load(Ordering::Relaxed);
                 if times >= wanted {
@@ -165,40 +166,42 @@ async fn pass(
                 }
                 Ok(Polled::NotYet(format!("healthy {times} of {wanted} times")))
             }
-            Some(problem) => {
+            problem => {
                 good.store(0, Ordering::Relaxed);
                 // The disruption has started, so the extra rounds are no longer needed.
                 wanted.fetch_min(HEALTHY_ROUNDS, Ordering::Relaxed);
-                Ok(Polled::NotYet(problem))
+                Ok(problem)
             }
         }
     })
     .await
-    .map_err(|failure| failure.hint(hint))
+    .map_err(|failure| failure.or_hint(hint))
 }
 
-/// Probes every manager once, each with its port of MKE. Returns the first problem.
+/// Probes every manager once, each with its port of MKE.
 async fn round(
     cx: &Context<MkeDomain>,
     managers: &[(HostId, Option<u16>)],
     reports: &HealthReports,
-) -> Result<Option<String>, Failure> {
-    let problems =
-        futures_util::future::try_join_all(managers.iter().map(|&(id, port)| async move {
-            let answer = match cx.run.manager(id)?.run(probe(port)).await {
-                Ok(output) => {
-                    let answer = output.stdout_text().trim().to_owned();
-                    if port.is_some() {
-                        reports.report(cx, id, &answer);
-                    }
-                    answer
+) -> Result<Polled<()>, Failure> {
+    let polls = futures_util::future::try_join_all(managers.iter().map(|&(id, port)| async move {
+        let name = cx.roster.name(id);
+        let answer = match cx.run.manager(id)?.run(probe(port)).await {
+            Ok(output) => {
+                let answer = output.stdout_text().trim().to_owned();
+                if port.is_some() {
+                    reports.report(cx, id, &answer);
                 }
-                Err(error) => error.to_string(),
-            };
-            let problem = || format!("{}: {answer}", cx.roster.name(id));
-            Ok::<_, Failure>((!health_of(&answer).is_healthy()).then(problem))
-        }));
-    Ok(problems.await?.into_iter().flatten().next())
+                answer
+            }
+            Err(error) => return Ok(Polled::failed(error.failure().on_host(name))),
+        };
+        Ok::<_, Failure>(match health_of(&answer).is_healthy() {
+            true => Polled::Done(()),
+            false => Polled::NotYet(format!("{name}: {answer}")),
+        })
+    }));
+    Ok(Polled::all(polls.await?))
 }
 
 /// Returns the command that probes a manager. A further argument selects the MKE of another one.

@@ -176,10 +176,7 @@ pub async fn join(
                 }
             },
         );
-    joined.await.map_err(|failure| match failure.hint {
-        Some(_) => failure,
-        None => failure.hint(hint),
-    })
+    joined.await.map_err(|failure| failure.or_hint(hint))
 }
 
 /// Returns whether the join continues in the background. The engine ends the request after 20 s,

@@ -68,7 +68,7 @@ pub(crate) async fn wait_until_ready(
         })
     });
     let hint = "see `docker info` on the host, and `docker node ls` on a manager";
-    ready.await.map_err(|failure| failure.hint(hint))
+    ready.await.map_err(|failure| failure.or_hint(hint))
 }
 
 /// Determines from a manager's response whether a node has left the raft group.

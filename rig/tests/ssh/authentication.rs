@@ -55,6 +55,26 @@ fn server_with_authority() -> (Server, PathBuf) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_connection_uses_a_replaced_key_and_keeps_a_removed_one() {
+    let server = Server::start();
+    let connector = SshConnector::new(server.options());
+    let endpoint = Endpoint::Ssh(server.endpoint());
+    connector.connect(&endpoint).await.unwrap();
+    let (key, new) = (server.path(".ssh/id_ed25519"), server.path("new"));
+    keygen(&new, "ed25519", &[]);
+    fs::write(server.path("authorized"), "").unwrap();
+    server.authorize(&new);
+
+    fs::rename(&new, &key).unwrap();
+    let replaced = connector.connect(&endpoint).await;
+    fs::remove_file(&key).unwrap();
+    let removed = connector.connect(&endpoint).await;
+
+    assert!(replaced.is_ok(), "{:?}", replaced.err());
+    assert!(removed.is_ok(), "{:?}", removed.err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn logs_in_with_a_certificate_next_to_its_key() {
     let (server, authority) = server_with_authority();
     for (index, (kind, arguments)) in [

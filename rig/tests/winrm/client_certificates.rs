@@ -145,6 +145,19 @@ async fn authenticates_every_connection_with_the_client_certificate() {
 }
 
 #[tokio::test]
+async fn a_new_connection_uses_a_replaced_certificate() {
+    let (old, new) = (client(), client());
+    let listener = Listener::start(&TLS13, new.verifier(), PASSWORD).await;
+    let connector = connector();
+    failure(&connector, listener.endpoint(old.pem())).await;
+
+    let replaced = Endpoint::WinRm(listener.endpoint(new.pem()));
+    let connected = connector.connect(&replaced).await;
+
+    assert!(connected.is_ok(), "{:?}", connected.err());
+}
+
+#[tokio::test]
 async fn the_certificate_overrides_password_and_ntlm_even_in_insecure_mode() {
     let client = client();
     let listener = Listener::start(&TLS13, client.verifier(), PASSWORD).await;

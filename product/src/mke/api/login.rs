@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use config::Mke;
 use hyper::{Method, StatusCode};
-use phase::Failure;
+use phase::{Failure, Persistence};
 use rig::Host;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 
 use crate::mke::api::{Answer, Api, ApiError};
+use crate::run::failure::Classify;
 
 /// Timeout for a logout, and for the login of [`verify`].
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,8 +45,7 @@ impl LoginError {
 
     /// Converts the error to a failure with the message `what` and a hint.
     pub(crate) fn explain(&self, what: &str) -> Failure {
-        let failure = Failure::new(what).caused_by(self);
-        self.hint().into_iter().fold(failure, Failure::hint)
+        self.classify(Failure::new(what).caused_by(self))
     }
 
     pub fn hint(&self) -> Option<String> {
@@ -60,6 +60,20 @@ impl LoginError {
                 Some("check in MKE whether the user is active, and an administrator".to_owned())
             }
             Self::Status(_) | Self::NoToken(_) | Self::Api(_) => None,
+        }
+    }
+}
+
+impl Classify for LoginError {
+    /// A rejected password is never sent again, because MKE may lock the account.
+    fn classify(&self, failure: Failure) -> Failure {
+        match self {
+            Self::Api(error) => error.classify(failure),
+            _ if self.is_final() => Failure {
+                hint: self.hint(),
+                ..failure.lasting(Persistence::Permanent)
+            },
+            _ => failure,
         }
     }
 }
@@ -176,10 +190,15 @@ pub(crate) enum LogoutError {
     Api(#[from] ApiError),
 }
 
-impl LogoutError {
-    /// Returns whether a retry would fail, too.
-    pub(crate) fn is_final(&self) -> bool {
-        matches!(self, Self::Status(response) if response.status.is_client_error())
+impl Classify for LogoutError {
+    fn classify(&self, failure: Failure) -> Failure {
+        match self {
+            Self::Api(error) => error.classify(failure),
+            Self::Status(response) if response.status.is_client_error() => {
+                failure.lasting(Persistence::Permanent)
+            }
+            Self::Status(_) => failure,
+        }
     }
 }
 

@@ -18,6 +18,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
+use phase::Failure;
 use rig::Host;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -26,6 +27,8 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
 };
+
+use crate::run::failure::Classify;
 
 /// Maximum size of a response body, in bytes. A list of 1000 nodes takes a few MB.
 const MAX_RESPONSE_SIZE: usize = 64 << 20;
@@ -81,6 +84,16 @@ impl ApiError {
         };
         let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
         matches!(inner, Some(rustls::Error::InvalidCertificate(_)))
+    }
+}
+
+impl Classify for ApiError {
+    /// An untrusted certificate is temporary: MKE replaces its certificates in the background.
+    fn classify(&self, failure: Failure) -> Failure {
+        match self {
+            Self::Dial { source, .. } => source.classify(failure),
+            _ => failure,
+        }
     }
 }
 

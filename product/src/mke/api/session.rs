@@ -9,13 +9,13 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
-use phase::failure::chain;
 use phase::{Closing, Context, Failure, HostId, HostState, Polled, Polling};
 use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::Mutex;
 
 use crate::mke::api::login::{Credentials, LoginError, log_in, log_out};
 use crate::mke::api::{Answer, Api, ApiError};
+use crate::run::failure::Classify;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{MkeDomain, Run};
 
@@ -37,6 +37,15 @@ pub(crate) enum SessionError {
     Login(#[from] LoginError),
     #[error(transparent)]
     Api(#[from] ApiError),
+}
+
+impl Classify for SessionError {
+    fn classify(&self, failure: Failure) -> Failure {
+        match self {
+            Self::Login(error) => error.classify(failure),
+            Self::Api(error) => error.classify(failure),
+        }
+    }
 }
 
 /// The run's login. Locked while logging in, so that concurrent steps get the same token.
@@ -134,8 +143,7 @@ impl Closing<MkeDomain> for LogOut {
         phase::wait::wait_until("MKE to end the session of this run", polling, || async {
             match log_out(&login.api, &login.manager, &login.token).await {
                 Ok(()) => Ok(Polled::Done(())),
-                Err(error) if error.is_final() => Err(Failure::new(chain(&error))),
-                Err(error) => Ok(Polled::NotYet(chain(&error))),
+                Err(error) => Ok(error.polled()),
             }
         })
         .await

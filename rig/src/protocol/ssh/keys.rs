@@ -1,4 +1,4 @@
-//! Loads and caches private keys, so that each file is read and unlocked only once.
+//! Loads private keys. Each connection reads the files again, but a key is unlocked only once.
 
 use std::collections::HashMap;
 use std::io;
@@ -86,36 +86,51 @@ impl KeyFault {
 /// A cache of loaded key files.
 #[derive(Default)]
 pub(super) struct KeyFiles {
-    files: Mutex<HashMap<PathBuf, KeyFile>>,
+    files: Mutex<HashMap<PathBuf, Loaded>>,
+}
+
+/// A key file, and the text that it had.
+#[derive(Clone)]
+struct Loaded {
+    text: Arc<Zeroizing<String>>,
+    file: KeyFile,
 }
 
 impl KeyFiles {
-    /// Loads a key file, or returns the cached contents.
+    /// Loads a key file. A file that has been removed or damaged keeps its last key.
     pub(super) fn load(&self, path: &Path) -> Result<KeyFile, KeyFault> {
-        if let Some(file) = self.known(path) {
-            return Ok(file);
-        }
+        let known = self.known(path);
+        let loaded = self.refresh(path, known.as_ref());
+        loaded.or_else(|fault| known.map(|known| known.file).ok_or(fault))
+    }
+
+    fn refresh(&self, path: &Path, known: Option<&Loaded>) -> Result<KeyFile, KeyFault> {
         let text = read(path)?;
-        let mut file = parse(&text, path)?;
-        if let KeyFile::Encrypted {
-            public: public @ None,
-            ..
-        } = &mut file
-        {
-            *public = public_beside(path);
+        if let Some(known) = known.filter(|known| *known.text == text) {
+            return Ok(known.file.clone());
         }
-        self.keep(path, file.clone());
+        let mut file = parse(&text, path)?;
+        if let KeyFile::Encrypted { public, .. } = &mut file {
+            *public = public.take().or_else(|| public_beside(path));
+            // A new passphrase leaves the key unchanged, and cannot be asked for during a run.
+            if let Some(KeyFile::Ready(key)) = known.map(|known| &known.file)
+                && public.as_ref().map(PublicKey::key_data) == Some(key.public_key().key_data())
+            {
+                file = KeyFile::Ready(Arc::clone(key));
+            }
+        }
+        self.keep(path, Arc::new(text), file.clone());
         Ok(file)
     }
 
-    fn known(&self, path: &Path) -> Option<KeyFile> {
+    fn known(&self, path: &Path) -> Option<Loaded> {
         let files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
         files.get(path).cloned()
     }
 
-    fn keep(&self, path: &Path, file: KeyFile) {
+    fn keep(&self, path: &Path, text: Arc<Zeroizing<String>>, file: KeyFile) {
         let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
-        files.insert(path.to_owned(), file);
+        files.insert(path.to_owned(), Loaded { text, file });
     }
 
     /// Prompts for the passphrase of an encrypted key and caches the decrypted key.
@@ -129,13 +144,14 @@ impl KeyFiles {
             let Some(passphrase) = ask.ask(path, attempt > 0).await else {
                 return Err(locked(path));
             };
-            let text = Arc::clone(&text);
+            let encrypted = Arc::clone(&text);
             // Key derivation is deliberately slow and can take most of a second.
-            let decrypted =
-                tokio::task::spawn_blocking(move || decrypt(&text, passphrase.expose_secret()))
-                    .await;
+            let decrypted = tokio::task::spawn_blocking(move || {
+                decrypt(&encrypted, passphrase.expose_secret())
+            })
+            .await;
             if let Ok(Some(key)) = decrypted {
-                self.keep(path, KeyFile::Ready(Arc::new(key)));
+                self.keep(path, Arc::clone(&text), KeyFile::Ready(Arc::new(key)));
                 return Ok(());
             }
         }

@@ -58,7 +58,12 @@ impl Trust {
             ..tls.clone()
         };
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(settings) = known.get(&key) {
+        if let Some(settings) = known.get_mut(&key) {
+            // The client certificate may have been renewed. If it is unusable, keep the last one.
+            if let Ok(identity @ Some(_)) = identity::load(&key) {
+                let client = settings.client.clone();
+                *settings = Arc::new(Settings { client, identity });
+            }
             return Ok(Arc::clone(settings));
         }
         let settings = Arc::new(Settings {
