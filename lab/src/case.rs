@@ -111,6 +111,17 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(change::run(scene)),
     },
     Case {
+        name: "maintenance",
+        about: "a service whose two replicas start slowly always has one while three workers reboot",
+        // As `change` leaves them.
+        hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(upgrade::maintenance::reboot(scene)),
+    },
+    Case {
         name: "upgrade",
         about: "a changed data-root is refused; upgrades with a stopped and a lost manager keep the cluster",
         hosts: &["m1", "m2", "m3", "w1", "w2"],
@@ -149,6 +160,16 @@ const CASES: &[Case] = &[
         leaves: State::Used,
         tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::roll(scene)),
+    },
+    Case {
+        name: "hard/maintenance",
+        about: "a slow service stays up during an upgrade and a new setting; a worker and a manager exchange roles",
+        hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(upgrade::maintenance::changes(scene)),
     },
     Case {
         name: "hard/mixed",

@@ -22,6 +22,8 @@ pub(crate) struct Fault {
     pub(crate) plant: for<'a> fn(&'a mut Lab) -> BoxFuture<'a, Result<()>>,
 }
 
+const REPLACE_REPLICAS: &str = "docker service update --detach --force --update-parallelism 0 web";
+
 /// All faults.
 pub(crate) const FAULTS: &[Fault] = &[
     Fault {
@@ -157,6 +159,22 @@ END
         about: "a worker loses a volume",
         sign: "the node id and the volume of w1",
         plant: |lab| Box::pin(on(lab, "w1", "docker volume rm canary")),
+    },
+    Fault {
+        name: "replicas-replaced-in-roll",
+        case: "maintenance",
+        moment: "clients-started",
+        about: "both replicas are replaced at once during the reboots",
+        sign: "3 workers were silent",
+        plant: |lab| Box::pin(on(lab, "m1", REPLACE_REPLICAS)),
+    },
+    Fault {
+        name: "replicas-replaced-in-upgrade",
+        case: "hard/maintenance",
+        moment: "clients-started",
+        about: "both replicas are replaced at once during the upgrade",
+        sign: "3 workers were silent",
+        plant: |lab| Box::pin(on(lab, "m1", REPLACE_REPLICAS)),
     },
     Fault {
         name: "command-repeated",

@@ -5,6 +5,7 @@ mod canary;
 mod clients;
 mod damaged;
 mod history;
+pub(super) mod maintenance;
 
 use std::time::Duration;
 

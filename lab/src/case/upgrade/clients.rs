@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::case::Scene;
+use crate::case::interrupted::wait_for;
 use crate::lab::Host;
 use crate::lab::cluster::{self, Health, HealthWatch};
 use crate::lab::services::MKE_VERSIONS;
@@ -25,22 +26,33 @@ const START: Duration = Duration::from_secs(90);
 /// The port that each worker serves on.
 const PORT: u16 = 8099;
 
-/// A service with a task on each worker. Its program is the host's own perl: the registry of the lab has images of
+/// Creates a service on the workers. Its program is the host's own perl: the registry of the lab has images of
 /// MKE only.
-const SERVE: &str = r#"docker service create --detach --name web --mode global --constraint node.role==worker \
-    --publish mode=host,target=8099,published=8099 \
+const CREATE: &str = "docker service create --detach --name web --constraint node.role==worker \
     --mount type=bind,src=/usr,dst=/usr,ro --mount type=bind,src=/usr/lib,dst=/lib,ro \
-    --mount type=bind,src=/usr/lib64,dst=/lib64,ro --entrypoint /usr/bin/perl \
+    --mount type=bind,src=/usr/lib64,dst=/lib64,ro --entrypoint /usr/bin/perl";
+
+/// A task on each worker.
+const GLOBAL: &str = r#"--mode global --publish mode=host,target=8099,published=8099 \
     mirantis/ucp-agent:3.8.8 -MIO::Socket::INET -e \
     '$s = IO::Socket::INET->new(LocalPort => 8099, Listen => 64, ReuseAddr => 1) or die;
      while ($c = $s->accept) { print $c "here\n"; close $c }'"#;
+
+/// Two replicas that take 40 s to become healthy. They can share a worker.
+const SLOW: &str = r#"--replicas 2 --network host --mount type=bind,src=/usr/bin,dst=/bin,ro \
+    --health-cmd 'test -e /ready' --health-interval 2s --health-start-period 5m \
+    mirantis/ucp-agent:3.8.8 -MIO::Socket::INET -e \
+    '$SIG{TERM} = sub { exit }; sleep 40;
+     $s = IO::Socket::INET->new(LocalPort => 8099, Listen => 64, ReuseAddr => 1, ReusePort => 1) or die;
+     open(F, ">/ready") or die; while ($c = $s->accept) { print $c "here\n"; close $c }'"#;
 
 /// For how long no manager may answer: an election, and one more where its first candidate fails.
 const ELECTION: Duration = Duration::from_secs(20);
 
 /// Starts a service, and waits until it answers on every worker.
 pub(super) async fn serve(scene: &Scene) -> Result<()> {
-    scene.lab.managers()[0].sh(SERVE).await?;
+    let manager = scene.lab.managers()[0];
+    manager.sh(&format!("{CREATE} {GLOBAL}")).await?;
     let started = Instant::now();
     while Group::Workers.silent(&scene.lab.hosts).await > 0 {
         if started.elapsed() > START {
@@ -49,6 +61,14 @@ pub(super) async fn serve(scene: &Scene) -> Result<()> {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     Ok(())
+}
+
+/// Starts a service with two slow replicas, and waits until both are healthy.
+pub(super) async fn serve_slowly(scene: &Scene) -> Result<()> {
+    let manager = scene.lab.managers()[0];
+    manager.sh(&format!("{CREATE} {SLOW}")).await?;
+    let is_healthy = "sleep 1; docker service ls --filter name=web | grep -q ' 2/2 '";
+    wait_for(manager, is_healthy).await
 }
 
 /// Clients of MKE's API, of the swarm's managers, and of the service.
