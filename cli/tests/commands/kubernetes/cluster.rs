@@ -11,6 +11,7 @@ use fake_mke::kubernetes::{Budget, Kind, Kubelet, Limit, Workload};
 use serde_json::{Value, json};
 
 use super::control_plane::{Client, wait_until};
+use super::kubelet::{self, Probes};
 use super::scenarios::Scenario;
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
@@ -23,6 +24,8 @@ pub(super) struct Cluster {
     /// The last reported state of each kubelet.
     kubelets: BTreeMap<String, Kubelet>,
     is_settled: bool,
+    /// Set if [`kubelet::NODE`] has a real kubelet.
+    real: Option<Probes>,
 }
 
 impl Cluster {
@@ -34,6 +37,7 @@ impl Cluster {
             workloads: scenario.workloads.clone(),
             kubelets: BTreeMap::new(),
             is_settled: false,
+            real: None,
         };
         client.expect("DELETE", "/api/v1/nodes", &Value::Null);
         client.expect("DELETE", LEASES, &Value::Null);
@@ -47,6 +51,20 @@ impl Cluster {
             cluster.create_budget(budget);
         }
         cluster
+    }
+
+    /// Stops standing in for the kubelet of [`kubelet::NODE`].
+    pub(super) fn use_real_kubelet(&mut self, probes: Probes) {
+        self.real = Some(probes);
+    }
+
+    /// Waits for the pods of a workload that the test has created itself. It replaces all others.
+    pub(super) fn expect_pods(&mut self, name: &str, replicas: usize) {
+        self.workloads = vec![Workload {
+            replicas,
+            ..Workload::new(Kind::ReplicaSet, name)
+        }];
+        self.settle();
     }
 
     /// Deletes a namespace. No namespace controller runs, so its pods stay.
@@ -64,14 +82,24 @@ impl Cluster {
     /// Passes a request on to the API server.
     pub(super) fn answer(&mut self, request: &Request, kubelets: &[Kubelet]) -> Answer {
         for kubelet in kubelets {
-            self.report(kubelet);
+            if self.probes_of(&kubelet.node).is_none() {
+                self.report(kubelet);
+            }
         }
-        if !self.is_settled {
+        let lease = request.path.strip_prefix(&format!("{LEASES}/"));
+        if lease.and_then(|node| self.probes_of(node)).is_some() {
+            kubelet::wait_for_renewal(&self.client, &request.path);
+        }
+        if !self.is_settled || self.real.is_some() {
             self.settle();
         }
         let answer = self.client.exchange(request).unwrap();
         self.is_settled = request.method == "GET" || answer.status >= 400;
         answer
+    }
+
+    fn probes_of(&self, node: &str) -> Option<&Probes> {
+        self.real.as_ref().filter(|_| node == kubelet::NODE)
     }
 
     /// Registers a node, renews its lease, and updates its status.
@@ -153,6 +181,9 @@ impl Cluster {
         let Some(node) = pod["spec"]["nodeName"].as_str() else {
             return true;
         };
+        if let Some(probes) = self.probes_of(node) {
+            return probes.is_changing(pod);
+        }
         if !self.kubelets[node].is_running {
             return false;
         }

@@ -12,13 +12,16 @@ use fake_mke::http::{Answer, Body, Request};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use serde_json::{Value, json};
 
+use super::kubelet::is_ready;
+
 const PORT: u16 = 16443;
 
 /// Only detects a hang. The API server needs about 10 s of CPU time to start.
 const DEADLINE: Duration = Duration::from_secs(180);
 
 /// The node lifecycle controller is left out, because it judges kubelets by the real clock.
-const CONTROLLERS: &str = "disruption,replicaset,statefulset,daemonset,job,serviceaccount";
+const CONTROLLERS: &str =
+    "disruption,deployment,replicaset,statefulset,daemonset,job,serviceaccount";
 
 /// The servers, which are killed when this value is dropped.
 pub(super) struct ControlPlane {
@@ -115,13 +118,31 @@ impl ControlPlane {
         self.wait_for("/api/v1/namespaces/default/serviceaccounts/default");
     }
 
+    /// Starts a kubelet and its container runtime, and waits until the node is ready.
+    pub(super) fn start_kubelet(&mut self, name: &str, labels: &str) {
+        let unshare = "unshare --mount --uts --ipc --pid --kill-child --mount-proc sh -c";
+        let kubelet = self.programs.join("kubelet").display().to_string();
+        let script = [include_str!("kubelet.sh"), "sh", name, labels, &kubelet];
+        self.run("kubelet", unshare.split(' ').chain(script));
+        self.wait_for(&format!("/api/v1/nodes/{name}"));
+        wait_until(|| {
+            let path = format!("/api/v1/nodes/{name}");
+            let node = self.client.expect("GET", &path, &Value::Null);
+            is_ready(&node).then_some(()).ok_or(node.to_string())
+        });
+    }
+
     fn spawn(&mut self, program: &'static str, flags: &str) {
+        let path = self.programs.join(program).display().to_string();
+        self.run(program, std::iter::once(&*path).chain(flags.split(' ')));
+    }
+
+    fn run<'w>(&mut self, program: &'static str, words: impl Iterator<Item = &'w str>) {
         let log = File::create(self.log(program)).unwrap();
         // The kernel kills the server even if the test is killed.
         let child = Command::new("setpriv")
             .args(["--pdeathsig", "KILL"])
-            .arg(self.programs.join(program))
-            .args(flags.split(' '))
+            .args(words)
             .current_dir(self.directory.path())
             .stdout(log.try_clone().unwrap())
             .stderr(log)

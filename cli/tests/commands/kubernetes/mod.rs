@@ -2,10 +2,11 @@
 //! must be equal. `./dev kubernetes` installs the real ones, and runs the ignored tests.
 //!
 //! `control_plane` starts the real servers, `cluster` stands in for their kubelets, and `scenarios`
-//! lists the cases.
+//! lists the cases. `kubelet` has one rollout with a real kubelet.
 
 mod cluster;
 mod control_plane;
+mod kubelet;
 mod scenarios;
 
 use std::collections::BTreeSet;

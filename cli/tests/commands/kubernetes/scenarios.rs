@@ -96,7 +96,7 @@ pub(super) fn all() -> Vec<Scenario> {
 }
 
 impl Scenario {
-    fn new(name: &'static str, mut workloads: Vec<Workload>) -> Self {
+    pub(super) fn new(name: &'static str, mut workloads: Vec<Workload>) -> Self {
         for workload in workloads.iter_mut().filter(|one| one.namespace != STALLED) {
             name.clone_into(&mut workload.namespace);
         }
