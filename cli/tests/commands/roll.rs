@@ -22,7 +22,7 @@ async fn site(names: &[&'static str]) -> Site {
     site
 }
 
-fn boot_ids(site: &Site) -> BTreeMap<&'static str, String> {
+pub(super) fn boot_ids(site: &Site) -> BTreeMap<&'static str, String> {
     let boot_id = |name| site.fleet.host(site.id(name), |host| host.boot_id.clone());
     site.hosts
         .keys()
@@ -31,7 +31,7 @@ fn boot_ids(site: &Site) -> BTreeMap<&'static str, String> {
 }
 
 /// Returns the hosts whose boot id differs from `before`.
-fn rebooted(site: &Site, before: &BTreeMap<&str, String>) -> Vec<&'static str> {
+pub(super) fn rebooted(site: &Site, before: &BTreeMap<&str, String>) -> Vec<&'static str> {
     let now = boot_ids(site).into_iter();
     let changed = now.filter(|(name, id)| before[name] != *id);
     changed.map(|(name, _)| name).collect()

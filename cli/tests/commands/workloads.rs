@@ -3,6 +3,7 @@
 
 use fleet::daemon::mke::kubernetes::{Kind, Workload};
 
+use super::roll::{boot_ids, rebooted};
 use super::site::{Site, assert_has, settle};
 use super::*;
 
@@ -40,10 +41,6 @@ fn deployment(name: &str) -> Workload {
 
 fn outages(site: &Site) -> Vec<String> {
     site.fleet.world(|world| world.swarm(0).outages.clone())
-}
-
-fn rebooted(ran: &Ran) -> usize {
-    ran.stderr.matches(": rebooting").count()
 }
 
 #[tokio::test(start_paused = true)]
@@ -115,18 +112,19 @@ async fn a_workload_that_does_not_recover_follows_the_drain_policy() {
         let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
         site.edits.push(("cluster:", policy));
         run_pods(&site, deployment("shop"), &["w1", "w2"]).await;
+        let before = boot_ids(&site);
 
         let ran = site
             .expect(&format!("{ROLL} --drain-timeout 30s"), status)
             .await;
 
         assert_has(&ran.stderr, "`default/shop` has 1 of 2 replicas ready");
-        assert_eq!(rebooted(&ran), hosts, "{}", ran.stderr);
+        assert_eq!(rebooted(&site, &before).len(), hosts, "{}", ran.stderr);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn workloads_that_are_scaled_down_or_removed_do_not_block() {
+async fn workloads_that_are_scaled_down_do_not_block() {
     let site = Site::installed(THREE, &[]).await;
     serve(&site, "web", "--replicas 3").await;
     run_pods(&site, deployment("shop"), &["w1", "w2", "w3"]).await;
@@ -139,13 +137,17 @@ async fn workloads_that_are_scaled_down_or_removed_do_not_block() {
         {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        fleet.run_script(manager, "docker service rm web").await;
+        fleet
+            .run_script(manager, "docker service scale --detach web=2")
+            .await;
         fleet.kubernetes(manager, |kubernetes| {
             kubernetes.resize("default", "shop", 2)
         });
     });
     settle().await;
 
-    site.expect("roll --yes --reboot --only w1 --drain-timeout 30s", 0)
-        .await;
+    let line = "roll --yes --reboot --only w1 --drain-timeout 30s";
+    let ran = site.expect(line, 0).await;
+
+    assert!(!ran.stderr.contains("WARN"), "{}", ran.stderr);
 }

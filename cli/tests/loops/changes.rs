@@ -63,6 +63,10 @@ struct Trial {
     careless: Option<Careless>,
 }
 
+/// Creates a service whose replicas take 20 s to become healthy.
+const SERVICE: &str = "docker service create --detach --name shop --replicas 2 \
+    --constraint node.role==worker --health-cmd true --health-interval 20s nginx";
+
 /// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     block_on_simulated(async {
@@ -204,6 +208,7 @@ impl Trial {
         // would legitimately block the drain.
         let workload = Workload {
             replicas: if self.start == Start::Wiped { 1 } else { 2 },
+            starts_in: Duration::from_secs(20),
             ..Workload::new(Kind::ReplicaSet, "web")
         };
         fleet.run_pods(
@@ -211,6 +216,7 @@ impl Trial {
             Some(&Budget::new("web", Limit::MaxUnavailable(1))),
         );
         fleet.kubernetes(self.leader, |_| ());
+        assert_eq!(fleet.run_script(self.leader, SERVICE).await, 0);
         fleet.world(|world| {
             let node = world.engine(self.leader).membership.clone().unwrap().node;
             world.swarm_mut(0).leader = Some(node);

@@ -173,7 +173,7 @@ pub(crate) static UPDATE: Block = Block {
         key(
             "drainTimeout",
             Kind::Duration,
-            "timeout for draining a worker (`--drain-timeout`)",
+            "timeout for draining a worker, and for the workloads that have moved (`--drain-timeout`)",
         )
         .value("10m")
         .example("30m"),

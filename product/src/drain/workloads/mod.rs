@@ -20,6 +20,7 @@ use self::census::{Census, Place};
 use self::ledger::{Ledger, Obstacle};
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::{Node, summarise};
+use crate::run::failure::Classify as _;
 use crate::run::retry::retry;
 use crate::run::{Hosts, MkeDomain};
 
@@ -68,11 +69,14 @@ pub(crate) async fn admit(
         let what = "workloads to be ready on other nodes";
         let admitted = cx.wait_until(host, what, polling, || async {
             let obstacle = survey.try_admit(&release.0, hosts).await;
-            *queued() = matches!(obstacle, Some(Obstacle::Queued(_)));
+            *queued() = matches!(obstacle, Ok(Some(Obstacle::Queued(_))));
             match obstacle {
-                None => Ok(Polled::Done(())),
-                Some(Obstacle::Queued(why) | Obstacle::Recovering(why)) => Ok(Polled::NotYet(why)),
-                Some(Obstacle::Final(why)) => Err(Failure::new(why)),
+                Ok(None) => Ok(Polled::Done(())),
+                Ok(Some(Obstacle::Queued(why) | Obstacle::Recovering(why))) => {
+                    Ok(Polled::NotYet(why))
+                }
+                Ok(Some(Obstacle::Final(why))) => Err(Failure::new(why)),
+                Err(failure) => Ok(Polled::failed(failure)),
             }
         });
         match admitted.await {
@@ -82,7 +86,8 @@ pub(crate) async fn admit(
             Err(failure) => break failure,
         }
     };
-    let refusal = Failure::new(format!("not drained: {failure}")).hint(HINT);
+    let hint = failure.hint.as_deref().unwrap_or(HINT);
+    let refusal = Failure::new(format!("not drained: {failure}")).hint(hint);
     match cx.run.drain_policy() {
         DrainPolicy::Stop => Err(refusal.excluding_host().stopping_run()),
         DrainPolicy::Skip => Err(refusal.excluding_host()),
@@ -120,7 +125,7 @@ pub(crate) async fn wait_for_moved(
     let recovered = cx.wait_until(host, "the moved workloads", polling, || async {
         let census = match survey.census(&owed).await {
             Ok(census) => census,
-            Err(cause) => return Ok(Polled::NotYet(cause)),
+            Err(failure) => return Ok(Polled::failed(failure)),
         };
         let ledger = workloads.ledger();
         let shortage = |id: &String| Some((id.clone(), ledger.shortage(id, census.get(id)?)?));
@@ -159,7 +164,7 @@ fn give_up(
         debt.is_overdue
     });
     let consequence = match (is_blocked, policy) {
-        (true, DrainPolicy::Stop) => return Err(failure.hint(HINT).stopping_run()),
+        (true, DrainPolicy::Stop) => return Err(failure.or_hint(HINT).stopping_run()),
         (true, _) => "nodes with their remaining replicas are not drained",
         (false, _) => "continuing",
     };
@@ -224,21 +229,19 @@ impl<'c> Survey<'c> {
     }
 
     /// Records the node as drained, or returns the obstacle.
-    async fn try_admit(&self, workloads: &Workloads, hosts: &Hosts) -> Option<Obstacle> {
+    async fn try_admit(
+        &self,
+        workloads: &Workloads,
+        hosts: &Hosts,
+    ) -> Result<Option<Obstacle>, Failure> {
         let _turn = workloads.turn.lock().await;
-        let read = async {
-            let (place, mut own) = self.own_pods().await.map_err(|error| unreadable(&error))?;
-            for (id, workload) in &mut own {
-                if let Some(debt) = workloads.ledger().debts.get(id) {
-                    workload.desired = debt.before.desired;
-                }
+        let (place, mut own) = self.own_pods().await.map_err(|error| unreadable(&error))?;
+        for (id, workload) in &mut own {
+            if let Some(debt) = workloads.ledger().debts.get(id) {
+                workload.desired = debt.before.desired;
             }
-            Ok((place, self.census(&own).await?))
-        };
-        let (place, census) = match read.await {
-            Ok(read) => read,
-            Err(cause) => return Some(Obstacle::Recovering(cause)),
-        };
+        }
+        let census = self.census(&own).await?;
         let mut ledger = workloads.ledger();
         match ledger.obstacle(&place, &census, &hosts.cluster.nodes) {
             None => {}
@@ -246,10 +249,10 @@ impl<'c> Survey<'c> {
                 self.cx
                     .warn(Some(self.host), format!("{why}; continuing"), None);
             }
-            obstacle => return obstacle,
+            obstacle => return Ok(obstacle),
         }
         ledger.admit(self.host, self.cx.run.name(self.host), place, census);
-        None
+        Ok(None)
     }
 
     /// Returns the node's names, and the Kubernetes workloads that have pods on it.
@@ -272,11 +275,12 @@ impl<'c> Survey<'c> {
     }
 
     /// Returns all services, and the Kubernetes workloads in `known`.
-    async fn census(&self, known: &Census) -> Result<Census, String> {
+    async fn census(&self, known: &Census) -> Result<Census, Failure> {
         let mut census = Census::new();
         if self.has_services {
-            let services = services::read(self.cx, self.node.leader, false).await;
-            census = services.map_err(|failure| failure.to_string())?.census;
+            census = services::read(self.cx, self.node.leader, false)
+                .await?
+                .census;
         }
         if let Some(kubernetes) = &self.kubernetes {
             let pods = pods::refresh(kubernetes, known).await;
@@ -286,6 +290,6 @@ impl<'c> Survey<'c> {
     }
 }
 
-fn unreadable(error: &KubernetesError) -> String {
-    format!("cannot read the pods: {}", phase::failure::chain(error))
+fn unreadable(error: &KubernetesError) -> Failure {
+    error.classify(Failure::new("cannot read the pods").caused_by(error))
 }

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use phase::failure::chain;
-use phase::{Context, Effect, HostId, PlanReport, PlannedStep};
+use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
 
 use super::census::{Kind, Workload};
 use super::services::{self, Rules};
@@ -46,7 +45,7 @@ pub(crate) async fn announce(
     if let Some(kubernetes) = kubernetes
         && let Err(error) = add_pods(kubernetes, &drained, &mut outages).await
     {
-        problems.push(format!("cannot read the pods: {}", chain(&error)));
+        problems.push(super::unreadable(&error));
     }
     let mut names: BTreeMap<Cause, BTreeSet<&str>> = BTreeMap::new();
     for (cause, name) in outages.values() {
@@ -85,14 +84,13 @@ async fn add_services(
     (leader, hosts): (HostId, &Hosts),
     drained: &[(Node, bool)],
     outages: &mut Outages,
-) -> Result<(), String> {
+) -> Result<(), Failure> {
     let drained = drained.iter().filter(|(_, moves_tasks)| *moves_tasks);
     let drained = BTreeSet::from_iter(drained.map(|(node, _)| &node.id));
     if drained.is_empty() {
         return Ok(());
     }
-    let read = services::read(cx, leader, true).await;
-    let services = read.map_err(|failure| failure.to_string())?;
+    let services = services::read(cx, leader, true).await?;
     for (id, rules) in &services.rules {
         if let Some(service) = services.census.get(id)
             && let Some(cause) = of_service(service, rules, &hosts.cluster.nodes, &drained)
