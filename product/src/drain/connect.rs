@@ -16,6 +16,7 @@ use crate::drain::client::{Client, download_bundle, open_bundle};
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::mke::api::session::Session;
 use crate::mke::api::{Api, ca};
+use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain};
 
 /// Total timeout for connecting. MKE can take minutes to recover after an engine restart.
@@ -72,7 +73,7 @@ impl Kubernetes {
                 access.has_connected.fetch_or(found.is_some(), Relaxed);
                 return Ok(found);
             }
-            // Only a rejected login has a hint.
+            // Only a permanent error, such as a rejected login, has a hint.
             Err(failure) if failure.hint.is_some() || failure.unreachable => return Err(failure),
             Err(failure) => CheckId::KubernetesAccess.failure(failure),
         };
@@ -105,7 +106,7 @@ async fn poll(
         match session()?.ensure_login().await {
             Ok(()) => {}
             Err(error) if error.is_final() => return Err(error.explain("cannot log in to MKE")),
-            Err(error) => return Ok(Polled::NotYet(chain(&error))),
+            Err(error) => return Ok(error.polled()),
         }
         let errors = match Kubernetes::on_any_port(mke, Client::Session(session()?)).await {
             Ok(kubernetes) => return Ok(Polled::Done(Some(kubernetes))),

@@ -122,7 +122,7 @@ async fn wait_for_worker(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Fail
     let what = "the host to become a worker";
     let demoted = cx.wait_until(id, what, Polling::until(TIMEOUT), || async {
         let problem = match gather(&cx.run, id).await {
-            Err(failure) => failure.to_string(),
+            Err(failure) => return Ok(Polled::failed(failure)),
             Ok(seen) if !seen.is_running_node() || seen.is_rejoining() => {
                 "its engine is not active in the swarm".to_owned()
             }
@@ -143,5 +143,5 @@ async fn wait_for_worker(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Fail
     let hint = "see `docker info` and `docker ps -a` on the host before you demote another manager";
     demoted
         .await
-        .map_err(|failure| failure.hint(hint).on_host(cx.run.name(id)))
+        .map_err(|failure| failure.or_hint(hint).on_host(cx.run.name(id)))
 }

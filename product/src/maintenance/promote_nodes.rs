@@ -91,7 +91,7 @@ impl Phase<MkeDomain> for PromoteNodes {
             .change(cx, id, &Change::Promote)
             .await?;
         health::gate(cx, id, hosts).await.map_err(|failure| {
-            failure.hint(
+            failure.or_hint(
                 "check that the managers and this host reach each other on the ports of managers, and \
                  see `docker ps -a` on it; then run the same command again",
             )
