@@ -49,6 +49,14 @@ fn dissolving_a_new_swarm_costs_no_majority() {
 }
 
 #[test]
+fn a_probe_that_overlaps_with_its_retry_leaves_nothing_behind() {
+    let event = Event::parse("do: restart-sshd");
+    let fault = Fault::At(HostId(1), "probe repositories and registries", event);
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+}
+
+#[test]
 fn partial_install_does_not_block_the_next_install() {
     for point in ["stored", "deployed", "finished"] {
         let faults = BTreeMap::from([

@@ -207,13 +207,21 @@ pub(crate) fn must_succeed(ran: &Ran) -> Result<(), String> {
     ))
 }
 
+/// Returns whether changes concern only temporary directories of apt probes, and none is left. A probe
+/// that has lost its connection overlaps with its retry, so the audit of each sees the other's directory.
+fn is_about_removed_scratch(fleet: &Fleet, changes: &[String]) -> bool {
+    let is_scratch = |text: &String| text.contains(" file /run/launchpad-apt.");
+    changes.iter().all(is_scratch) && !fleet.snapshots().keys().any(is_scratch)
+}
+
 /// Checks the conditions that must hold after every run, with or without faults.
 pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
     let unknown = fleet.not_simulated();
     if !unknown.is_empty() {
         return Err(format!("not simulated: {unknown:?}"));
     }
-    let breaches = fleet.breaches();
+    let mut breaches = fleet.breaches();
+    breaches.retain(|breach| !is_about_removed_scratch(fleet, &breach.changes));
     if !breaches.is_empty() {
         return Err(format!(
             "a command that only looks has changed something: {breaches:#?}"
