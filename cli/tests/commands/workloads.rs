@@ -93,7 +93,7 @@ async fn the_plan_names_what_cannot_stay_up_and_nothing_waits_for_it() {
     let ran = site.expect(ROLL, 0).await;
 
     for notice in [
-        "one ready replica are down while it moves: default/shop, single.",
+        "one replica are down while it moves: default/shop, single.",
         "only one node are down while it is drained: pinned.",
         "only two nodes gather on one, and are down when it is drained: pair.",
     ] {
@@ -150,4 +150,68 @@ async fn workloads_that_are_scaled_down_do_not_block() {
     let ran = site.expect(line, 0).await;
 
     assert!(!ran.stderr.contains("WARN"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_run_waits_for_a_replica_that_is_still_starting() {
+    let site = Site::installed(THREE, &[]).await;
+    serve(&site, "web", "--replicas 2").await;
+    run_pods(&site, deployment("shop"), &["w1", "w2"]).await;
+    let line = "roll --yes --only worker --drain-timeout 30s -- true";
+    site.expect(line, 1).await;
+
+    let ran = site.expect("roll --yes --only w2,w3 -- true", 0).await;
+
+    assert_has(&ran.stderr, "already lack replicas");
+    assert_eq!(outages(&site), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_incomplete_workload_is_named_and_delays_the_run_once() {
+    let site = Site::installed(THREE, &[]).await;
+    serve(&site, "web", "--replicas 2").await;
+    site.on("m1", "docker service scale --detach web=3").await;
+
+    let line = "roll --yes --only worker --drain-timeout 10s -- true";
+    let ran = site.expect(line, 0).await;
+
+    assert_has(&ran.stderr, "already lack replicas");
+    assert_eq!(
+        ran.stderr.matches("; continuing").count(),
+        1,
+        "{}",
+        ran.stderr
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_is_not_drained_while_the_replica_on_a_manager_restarts() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    run_pods(&site, deployment("shop"), &["m1", "w1"]).await;
+
+    site.expect("roll --yes --reboot", 0).await;
+
+    assert_eq!(outages(&site), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_plan_names_services_that_lose_their_nodes_to_a_role_change_or_a_removal() {
+    let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    serve(&site, "pair", "--replicas 2").await;
+    serve(&site, "own", "--constraint node.hostname==w1").await;
+
+    site.edits
+        .push(("name: w1, role: worker", "name: w1, role: manager"));
+    let promotion = site.expect("plan --change-roles", 3).await;
+    site.edits.clear();
+    site.hosts.remove("w1");
+    (site.cluster, site.channel) = ("prune: true", "stable-26.1");
+    let removal = site.expect("plan", 3).await;
+
+    let text = |ran: &Ran| Vec::from_iter(ran.stdout.split_whitespace()).join(" ");
+    assert_has(&text(&promotion), "nodes stop there: own.");
+    assert_has(
+        &text(&removal),
+        "one node are down while it is drained: pair.",
+    );
 }

@@ -73,11 +73,25 @@ struct PodSpec {
 }
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct Status {
     phase: String,
     addresses: Vec<Address>,
     conditions: Vec<Condition>,
+    container_statuses: Vec<ContainerStatus>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct ContainerStatus {
+    /// Has one key: `waiting`, `running` or `terminated`.
+    state: BTreeMap<String, ContainerState>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct ContainerState {
+    reason: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -177,6 +191,15 @@ impl Pod {
         node.filter(|_| self.status.is_ready() && !self.is_terminating())
     }
 
+    /// Returns whether the pod has a node and is not ready, unless a container crashes or has no image.
+    pub(super) fn is_starting(&self) -> bool {
+        let containers = self.status.container_statuses.iter();
+        let mut states = containers.flat_map(|one| one.state.values());
+        let is_failing = states.any(|one| one.reason.ends_with("BackOff"));
+        let is_waiting = self.spec.node_name.is_some() && !self.status.is_ready();
+        is_waiting && !is_failing && !self.is_terminating()
+    }
+
     pub(super) fn is_terminating(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
     }
@@ -217,6 +240,24 @@ mod tests {
             let pod: Pod = serde_json::from_value(pod).unwrap();
 
             assert_eq!(pod.is_ignored(), is_ignored, "{kind}");
+        }
+    }
+
+    #[test]
+    fn a_pod_that_crashes_or_has_no_node_is_not_starting() {
+        for (node, reason, is_starting) in [
+            (Some("w1"), "ContainerCreating", true),
+            (Some("w1"), "CrashLoopBackOff", false),
+            (None, "", false),
+        ] {
+            let pod = json!({
+                "metadata": { "name": "p", "uid": "1" }, "spec": { "nodeName": node },
+                "status": { "containerStatuses": [{ "state": { "waiting": { "reason": reason } } }] },
+            });
+
+            let pod: Pod = serde_json::from_value(pod).unwrap();
+
+            assert_eq!(pod.is_starting(), is_starting, "{reason}");
         }
     }
 

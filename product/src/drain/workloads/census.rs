@@ -14,6 +14,8 @@ pub(super) struct Workload {
     pub(super) desired: usize,
     /// The number of ready replicas on each node, by the name that its orchestrator uses.
     pub(super) ready: BTreeMap<String, usize>,
+    /// Whether a replica has a node, is not ready yet, and is not known to fail.
+    pub(super) is_starting: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

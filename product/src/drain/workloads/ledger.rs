@@ -10,8 +10,11 @@ use crate::facts::Node;
 
 #[derive(Default)]
 pub(super) struct Ledger {
-    /// The workloads whose outage the plan has announced.
+    /// The workloads whose outage the plan has announced. Nothing waits for them.
     pub(super) announced: BTreeSet<String>,
+    /// The workloads that the plan has named because they lack replicas. They move to `announced`
+    /// when a wait for them times out.
+    pub(super) incomplete: BTreeSet<String>,
     pub(super) rules: BTreeMap<String, Rules>,
     /// The nodes between their admission and the end of their last step.
     pub(super) claims: BTreeMap<HostId, Claim>,
@@ -37,12 +40,14 @@ pub(super) struct Debt {
 }
 
 /// The reason why a node cannot be drained now.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Obstacle {
     /// Another drain must end first.
     Queued(String),
     /// A workload has yet to recover, and no other drain waits for it.
     Recovering(String),
+    /// The workload with this id was incomplete in the plan, but one of its replicas is starting.
+    Starting(String, String),
     /// Waiting does not help.
     Final(String),
 }
@@ -98,17 +103,25 @@ impl Ledger {
             return None;
         }
         let reason = format!("{workload} has no ready replica on another node");
-        // Pods are evicted one at a time, but the swarm stops all tasks of a node at once.
-        let is_surprise =
-            workload.is_service() && own >= workload.desired && !self.announced.contains(id);
-        match self.claims.is_empty() {
-            false => Some(Obstacle::Queued(reason)),
-            true => is_surprise.then(|| {
-                Obstacle::Final(format!(
-                    "{reason}, and the plan did not announce its outage"
-                ))
-            }),
+        if !self.claims.is_empty() {
+            Some(Obstacle::Queued(reason))
+        } else if self.announced.contains(id) {
+            None
+        } else if self.incomplete.contains(id) {
+            let is_awaited = workload.is_starting && own < workload.desired;
+            is_awaited.then(|| Obstacle::Starting(id.to_owned(), reason))
+        } else if own < workload.desired {
+            Some(Obstacle::Recovering(reason))
+        } else {
+            // Pods are evicted one at a time, but the swarm stops all tasks of a node at once.
+            let surprise = format!("{reason}, and the plan did not announce its outage");
+            workload.is_service().then_some(Obstacle::Final(surprise))
         }
+    }
+
+    /// Stops waiting for a workload, if the plan has named it as incomplete.
+    pub(super) fn abandon(&mut self, id: &str) {
+        self.announced.extend(self.incomplete.take(id));
     }
 
     /// Objects if concurrent drains would leave a service only one node, on which all its replicas

@@ -62,28 +62,34 @@ pub(crate) async fn admit(
     let effects = Vec::from_iter(steps.iter().flat_map(|step| step.effects.iter().copied()));
     let survey = Survey::open(cx, host, hosts, moves_tasks(&effects)).await?;
     let release = Release(cx.run.cache(), host);
-    let is_queued = Mutex::new(false);
-    let queued = || is_queued.lock().unwrap_or_else(PoisonError::into_inner);
+    let last = Mutex::new(None);
+    let last = || last.lock().unwrap_or_else(PoisonError::into_inner);
     let polling = Polling::until(cx.run.drain_timeout());
     let failure = loop {
         let what = "workloads to be ready on other nodes";
         let admitted = cx.wait_until(host, what, polling, || async {
             let obstacle = survey.try_admit(&release.0, hosts).await;
-            *queued() = matches!(obstacle, Ok(Some(Obstacle::Queued(_))));
+            *last() = obstacle.clone().ok().flatten();
             match obstacle {
                 Ok(None) => Ok(Polled::Done(())),
-                Ok(Some(Obstacle::Queued(why) | Obstacle::Recovering(why))) => {
-                    Ok(Polled::NotYet(why))
-                }
                 Ok(Some(Obstacle::Final(why))) => Err(Failure::new(why)),
+                Ok(Some(
+                    Obstacle::Queued(why) | Obstacle::Recovering(why) | Obstacle::Starting(_, why),
+                )) => Ok(Polled::NotYet(why)),
                 Err(failure) => Ok(Polled::failed(failure)),
             }
         });
-        match admitted.await {
-            Ok(()) => return Ok(Box::new(release)),
+        let Err(failure) = admitted.await else {
+            return Ok(Box::new(release));
+        };
+        match last().take() {
             // The steps of the other nodes have their own timeouts.
-            Err(_) if *queued() => {}
-            Err(failure) => break failure,
+            Some(Obstacle::Queued(_)) => {}
+            Some(Obstacle::Starting(id, _)) => {
+                cx.warn(Some(host), format!("{failure}; continuing"), None);
+                release.0.ledger().abandon(&id);
+            }
+            _ => break failure,
         }
     };
     let hint = failure.hint.as_deref().unwrap_or(HINT);
@@ -91,7 +97,6 @@ pub(crate) async fn admit(
     match cx.run.drain_policy() {
         DrainPolicy::Stop => Err(refusal.excluding_host().stopping_run()),
         DrainPolicy::Skip => Err(refusal.excluding_host()),
-        // The workloads could not be read.
         DrainPolicy::Force => {
             cx.warn(Some(host), format!("{failure}; continuing"), None);
             Ok(Box::new(release))
@@ -155,7 +160,8 @@ fn give_up(
 ) -> Result<(), Failure> {
     let (workloads, policy) = (cx.run.cache::<Workloads>(), cx.run.drain_policy());
     let mut is_blocked = false;
-    workloads.ledger().debts.retain(|id, debt| {
+    let mut ledger = workloads.ledger();
+    ledger.debts.retain(|id, debt| {
         if !late.contains(id) {
             return true;
         }
@@ -163,6 +169,9 @@ fn give_up(
         is_blocked |= debt.is_overdue;
         debt.is_overdue
     });
+    for id in late {
+        ledger.abandon(id);
+    }
     let consequence = match (is_blocked, policy) {
         (true, DrainPolicy::Stop) => return Err(failure.or_hint(HINT).stopping_run()),
         (true, _) => "nodes with their remaining replicas are not drained",

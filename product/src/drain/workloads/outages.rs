@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
+use phase::{Context, Effect, Failure, HostId, LossKind, PlanReport, PlannedStep};
 
 use super::census::{Kind, Workload};
 use super::services::{self, Rules};
@@ -10,7 +10,7 @@ use super::{Workloads, pods};
 use crate::drain::Node;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::KubeNode;
-use crate::facts;
+use crate::facts::{self, NodeRole};
 use crate::run::{Hosts, MkeDomain};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,26 +20,38 @@ enum Cause {
     Gathered,
     TwoNodes,
     NoRestart,
+    Role,
+    Incomplete,
 }
+
+/// The nodes of the swarm, by their ids.
+type Nodes = BTreeMap<String, facts::Node>;
 
 /// The workloads that will be down, by their ids.
 type Outages = BTreeMap<String, (Cause, String)>;
 
-/// Adds the notices to the first drain of `plan`, and records that these workloads never block.
+/// Adds the notices to the first drain or role change of `plan`, and records that these workloads
+/// never block.
 pub(crate) async fn announce(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
     plan: &mut PlanReport,
     kubernetes: Option<&Kubernetes>,
 ) {
-    let is_drain = |step: &PlannedStep| step.has(Effect::Drains) && step.changes_host();
-    let (Some(leader), Some(first)) = (hosts.cluster.leader, plan.steps.iter().position(is_drain))
-    else {
+    let moves_workloads = |step: &PlannedStep| {
+        let changes_role = step.has(Effect::Promotes) || step.has(Effect::Demotes);
+        step.changes_host() && step.has(Effect::Drains)
+            || changes_role && hosts.run.apply_options().changes_roles
+    };
+    let (Some(leader), Some(first)) = (
+        hosts.cluster.leader,
+        plan.steps.iter().position(moves_workloads),
+    ) else {
         return;
     };
     let drained = drained_nodes(hosts, plan);
     let (mut outages, mut problems) = (Outages::new(), Vec::new());
-    if let Err(failure) = add_services(cx, (leader, hosts), &drained, &mut outages).await {
+    if let Err(failure) = add_services(cx, (leader, hosts), plan, &drained, &mut outages).await {
         problems.push(failure);
     }
     if let Some(kubernetes) = kubernetes
@@ -56,7 +68,9 @@ pub(crate) async fn announce(
     let unknown = |problem| format!("Outages of workloads are unknown: {problem}.");
     notices.extend(problems.into_iter().map(unknown));
     let workloads = cx.run.cache::<Workloads>();
-    workloads.ledger().announced = outages.into_keys().collect();
+    let mut ledger = workloads.ledger();
+    let is_incomplete = |id: &String| outages[id].0 == Cause::Incomplete;
+    (ledger.incomplete, ledger.announced) = outages.keys().cloned().partition(is_incomplete);
 }
 
 /// Returns the nodes that the plan drains, and whether it drains them in the swarm, too.
@@ -82,18 +96,21 @@ fn drained_nodes(hosts: &Hosts, plan: &PlanReport) -> Vec<(Node, bool)> {
 async fn add_services(
     cx: &Context<MkeDomain>,
     (leader, hosts): (HostId, &Hosts),
+    plan: &PlanReport,
     drained: &[(Node, bool)],
     outages: &mut Outages,
 ) -> Result<(), Failure> {
     let drained = drained.iter().filter(|(_, moves_tasks)| *moves_tasks);
     let drained = BTreeSet::from_iter(drained.map(|(node, _)| &node.id));
-    if drained.is_empty() {
+    if drained.is_empty() && !hosts.run.apply_options().changes_roles {
         return Ok(());
     }
+    let nodes = planned_nodes(hosts, plan);
     let services = services::read(cx, leader, true).await?;
     for (id, rules) in &services.rules {
         if let Some(service) = services.census.get(id)
-            && let Some(cause) = of_service(service, rules, &hosts.cluster.nodes, &drained)
+            && let Some(cause) =
+                of_service(service, rules, [&hosts.cluster.nodes, &nodes], &drained)
         {
             outages.insert(id.clone(), (cause, service.name.clone()));
         }
@@ -102,27 +119,69 @@ async fn add_services(
     Ok(())
 }
 
+/// Returns the nodes of the swarm after the removals and role changes of a plan.
+fn planned_nodes(hosts: &Hosts, plan: &PlanReport) -> Nodes {
+    let mut nodes = hosts.cluster.nodes.clone();
+    let removals = plan.steps.iter().filter(|step| {
+        let mut kinds = step.losses.iter().map(|loss| loss.kind);
+        kinds.any(|kind| matches!(kind, LossKind::Manager | LossKind::Worker))
+    });
+    for node in removals.filter_map(PlannedStep::node) {
+        nodes.remove(node);
+    }
+    for (id, facts) in hosts.facts() {
+        if hosts.run.changes_role(id, facts)
+            && let Some(node) = facts.node_id().and_then(|node| nodes.get_mut(node))
+        {
+            node.role = match hosts.run.is_manager(id) {
+                true => NodeRole::Manager,
+                false => NodeRole::Worker,
+            };
+        }
+    }
+    nodes
+}
+
 fn of_service(
     service: &Workload,
     rules: &Rules,
-    nodes: &BTreeMap<String, facts::Node>,
+    [present, planned]: [&Nodes; 2],
     drained: &BTreeSet<&String>,
 ) -> Option<Cause> {
-    if !service.ready.keys().any(|node| drained.contains(node)) {
+    let eligible = BTreeSet::from_iter(rules.eligible(planned));
+    let is_displaced = |node: &String| {
+        let is_manager = |nodes: &Nodes| nodes.get(node).map(facts::Node::is_manager);
+        planned.contains_key(node)
+            && is_manager(present) != is_manager(planned)
+            && !eligible.contains(node)
+    };
+    if !service.ready.is_empty() && service.ready.keys().all(is_displaced) {
+        return Some(Cause::Role);
+    }
+    // The replicas of a removed or displaced node can move to any eligible one.
+    let stays = |node: &&String| planned.contains_key(*node) && !is_displaced(node);
+    let mut holders = BTreeSet::from_iter(service.ready.keys().filter(stays));
+    if holders.len() < service.ready.len() {
+        holders.extend(&eligible);
+    }
+    if holders.is_disjoint(drained) {
         return None;
     }
-    let eligible = Vec::from_iter(rules.eligible(nodes).take(3));
-    let is_swapped = eligible.len() == 2 && eligible.iter().all(|node| drained.contains(node));
+    let is_all_drained = eligible.is_subset(drained) && holders.is_subset(drained);
     let can_gather = service.kind == Kind::Service { can_gather: true };
     let causes = [
         (!rules.replaces_tasks(), Cause::NoRestart),
-        (service.total() == 1, Cause::OneReplica),
+        (service.desired == 1, Cause::OneReplica),
+        (eligible.len() < 2 && is_all_drained, Cause::Pinned),
         (
-            service.ready.len() == 1 && eligible.len() < 2,
-            Cause::Pinned,
+            service.ready.len() == 1 && service.total() >= service.desired,
+            Cause::Gathered,
         ),
-        (service.ready.len() == 1, Cause::Gathered),
-        (is_swapped && can_gather, Cause::TwoNodes),
+        (
+            eligible.len() == 2 && eligible.is_subset(drained) && can_gather,
+            Cause::TwoNodes,
+        ),
+        (service.total() < service.desired, Cause::Incomplete),
     ];
     let mut causes = causes.into_iter();
     causes.find_map(|(applies, cause)| applies.then_some(cause))
@@ -142,15 +201,18 @@ async fn add_pods(
         let Some((owner, own)) = pod.replicator().zip(pod.serves_on()) else {
             continue;
         };
-        let workload = census.get(&owner.uid).filter(|one| one.ready.len() == 1);
-        let Some(workload) = workload.filter(|_| drained.contains(own)) else {
+        let Some(workload) = census.get(&owner.uid).filter(|_| drained.contains(own)) else {
             continue;
         };
         let is_alternative = |node: &KubeNode| node.metadata.name != own && node.accepts(pod);
-        let cause = match workload.total() {
-            1 => Cause::OneReplica,
-            _ if nodes.iter().any(is_alternative) => continue,
-            _ => Cause::Pinned,
+        let cause = if workload.desired == 1 {
+            Cause::OneReplica
+        } else if workload.ready.len() == 1 && !nodes.iter().any(is_alternative) {
+            Cause::Pinned
+        } else if workload.total() < workload.desired {
+            Cause::Incomplete
+        } else {
+            continue;
         };
         outages.insert(owner.uid.clone(), (cause, workload.name.clone()));
     }
@@ -160,7 +222,7 @@ async fn add_pods(
 impl Cause {
     fn notice(self, names: BTreeSet<&str>) -> String {
         let subject = match self {
-            Self::OneReplica => "workloads with one ready replica are down while it moves",
+            Self::OneReplica => "workloads with one replica are down while it moves",
             Self::Pinned => "workloads that can run on only one node are down while it is drained",
             Self::Gathered => {
                 "services whose replicas are all on one node are down while they move"
@@ -169,6 +231,12 @@ impl Cause {
                 "services that can run on only two nodes gather on one, and are down when it is drained"
             }
             Self::NoRestart => "services with the restart condition `none` lose their tasks",
+            Self::Role => {
+                "services whose constraints exclude the new role of all their nodes stop there"
+            }
+            Self::Incomplete => {
+                "workloads that already lack replicas are down if no other replica becomes ready"
+            }
         };
         format!("Outage: {subject}: {}.", Vec::from_iter(names).join(", "))
     }

@@ -27,7 +27,9 @@ pub(super) fn group(pods: &[Pod]) -> Census {
             }),
             desired: 0,
             ready: BTreeMap::new(),
+            is_starting: false,
         });
+        workload.is_starting |= pod.is_starting();
         workload.desired += usize::from(!pod.is_terminating());
         if let Some(node) = pod.serves_on() {
             *workload.ready.entry(node.to_owned()).or_default() += 1;
@@ -53,6 +55,7 @@ pub(super) async fn refresh(
         let mut now = seen.remove(id).unwrap_or_else(|| Workload {
             desired: 0,
             ready: BTreeMap::new(),
+            is_starting: false,
             ..before.clone()
         });
         if now.desired < before.desired && before.kind == Kind::Pods(Controller::Other) {

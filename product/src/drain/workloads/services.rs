@@ -77,12 +77,24 @@ impl Services {
                     kind: Kind::Service { can_gather },
                     desired,
                     ready: BTreeMap::new(),
+                    is_starting: false,
                 };
                 self.census.insert(id.get(..SHORT_ID)?.to_owned(), workload);
             }
             ["task", name, node, "Running", ..] => {
                 if let Some(service) = self.census.get_mut(name.get(..SHORT_ID)?) {
                     *service.ready.entry(node.to_owned()).or_default() += 1;
+                }
+            }
+            [
+                "task",
+                name,
+                _,
+                "Assigned" | "Accepted" | "Preparing" | "Starting",
+                ..,
+            ] => {
+                if let Some(service) = self.census.get_mut(name.get(..SHORT_ID)?) {
+                    service.is_starting = true;
                 }
             }
             ["rules", id, ..] => {
@@ -163,6 +175,7 @@ mod tests {
             kind: Kind::Service { can_gather: false },
             desired: 4,
             ready: BTreeMap::from([("n1".to_owned(), 2)]),
+            is_starting: true,
         };
         assert_eq!(Vec::from_iter(services.census.values()), [&expected]);
         assert_eq!(services.add("Error response from daemon"), None);
