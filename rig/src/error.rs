@@ -7,6 +7,7 @@ use crate::command::{BuildError, Dialect};
 use crate::connection::{ConnectError, ConnectionError, ExitStatus};
 use crate::limits::MAX_OUTPUT;
 use crate::privilege::NoPrivilege;
+use crate::privilege::remedy_of_refusal;
 use crate::remedy;
 
 /// The exit status of a POSIX shell that does not find a program.
@@ -100,7 +101,9 @@ impl CommandError {
     pub fn is_persistent(&self) -> bool {
         match self {
             Self::Connect(error) => error.is_persistent(),
-            Self::Exited { .. } => self.is_missing_program(),
+            Self::Exited { stderr, .. } => {
+                self.is_missing_program() || remedy_of_refusal(stderr).is_some()
+            }
             Self::Connection { .. } | Self::TimedOut { .. } | Self::TooMuchOutput { .. } => false,
             Self::RefusedInDryRun { .. }
             | Self::Build { .. }
@@ -124,7 +127,9 @@ impl CommandError {
                 dialect, printed, ..
             } => Some(remedy::of_shell(*dialect, printed).to_owned()),
             Self::Connection { source, .. } => source.hint(),
-            Self::Exited { stderr, .. } => remedy::of_stderr(stderr).map(str::to_owned),
+            Self::Exited { stderr, .. } => {
+                remedy_of_refusal(stderr).or_else(|| remedy::of_stderr(stderr).map(str::to_owned))
+            }
             _ => None,
         }
     }

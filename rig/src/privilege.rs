@@ -88,6 +88,15 @@ const REMEDIES: &[(&[&str], &str)] = &[
     ),
 ];
 
+/// Returns a suggested fix if `stderr` ends with a refusal by sudo or doas.
+pub(crate) fn remedy_of_refusal(stderr: &str) -> Option<String> {
+    let last = stderr.lines().last()?;
+    let program = last.split_once(':')?.0.trim_end_matches("-rs");
+    let mut marks = REMEDIES.iter().flat_map(|(marks, _)| *marks);
+    let is_refusal = ["sudo", "doas"].contains(&program) && marks.any(|mark| last.contains(mark));
+    is_refusal.then(|| NoPrivilege::parse(&format!("{program}> {last}")).hint())
+}
+
 impl NoPrivilege {
     /// Parses the error messages in the output of [`DETECT`].
     pub fn parse(text: &str) -> Self {

@@ -69,6 +69,7 @@ async fn permanent_errors_end_the_wait_for_a_reboot_with_their_own_hint() {
         (Trouble::HostKeyChanged, "ssh-keygen -R"),
         (Trouble::LoginRefused, "set `keyPath`"),
         (Trouble::ShellEnds, "ForceCommand"),
+        (Trouble::SudoPassword, "NOPASSWD"),
     ] {
         let (stderr, took) = reboot_into(&site, Blow::Access(trouble, None), 1).await;
 
