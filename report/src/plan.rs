@@ -132,8 +132,14 @@ impl Summary {
 /// Returns the hosts that a step changes. For a node removal, this is the removed node rather than
 /// the host that runs the command.
 fn changed(step: &PlannedStep) -> Vec<&str> {
+    // A demoted node stays a host of the configuration, and other steps may change it, too.
+    let is_demotion = step
+        .losses
+        .iter()
+        .any(|loss| loss.kind == LossKind::ManagerRole);
+    let demoted = step.change["name"].as_str().filter(|_| is_demotion);
     match step.changes_node() {
-        true => vec![&step.target],
+        true => vec![demoted.unwrap_or(&step.target)],
         false => disturbed(step).collect(),
     }
 }

@@ -72,7 +72,7 @@ async fn a_failed_hook_stops_the_rollout_before_the_drain() {
 
     let ran = site.expect("apply --allow-unreachable 1", 1).await;
 
-    assert_has(&ran.stderr, "hook 2 failed");
+    assert_has(&ran.stderr, "`hooks.maintenance.before`: hook 2 failed");
     assert_has(&ran.stderr, PENDING);
     assert_eq!(logs(&site), ["", "before"]);
     assert!(history(&site, "w1").is_empty() && history(&site, "w2").is_empty());
@@ -85,12 +85,16 @@ async fn unfinished_hooks_run_before_the_next_host_is_changed() {
 
     site.expect("apply", 1).await;
     let plan = site.expect("plan", 3).await;
+    let roll = site.expect("roll --dry-run --only w1 --reboot", 3).await;
+    let status = run(&site.fleet, &site.config(), "status").await;
     site.expect("apply", 1).await;
     assert_eq!(logs(&site), ["", "before after after"]);
     on_workers(&site, "rm /tmp/after").await;
     site.expect("apply", 0).await;
 
     assert_has(&plan.stderr, PENDING);
+    assert_has(&roll.stderr, PENDING);
+    assert_has(&status.stdout, "`maintenance.after`");
     assert_eq!(logs(&site), ["before after", "before after after after"]);
 }
 
@@ -153,4 +157,16 @@ async fn a_saved_plan_pins_the_hooks_and_hides_their_secrets() {
     for text in texts.chain(ran.files().into_values()) {
         assert!(!text.contains("t0ken-of-lb"), "{text}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_plan_shows_the_hooks_of_one_manager_before_its_reboot() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.make_leader("m3");
+    site.hosts
+        .insert("m3", "hooks: {maintenance: {before: [leave]}}");
+
+    let plan = site.expect("roll --dry-run --reboot", 3).await.stdout;
+
+    assert_has(plan.split_once("$ leave").unwrap().1, "reboot the host");
 }

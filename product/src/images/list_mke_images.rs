@@ -56,6 +56,9 @@ impl Phase<MkeDomain> for ListMkeImages {
             _ if hosts.run.replaces_mke() => "MKE will be restored",
             (true, _, _) => "MKE is not installed",
             (false, true, _) => "MKE will be upgraded",
+            (false, false, true) if hosts.run.apply_options().changes_roles => {
+                "hosts will join or be promoted"
+            }
             (false, false, true) => "hosts will join",
             (false, false, false) => return Plan::skip("no host needs images"),
         };

@@ -38,6 +38,13 @@ pub(super) enum Side {
 }
 
 impl Side {
+    fn key(self) -> &'static str {
+        match self {
+            Self::Before => "before",
+            Self::After => "after",
+        }
+    }
+
     pub(super) fn commands(self, run: &Run, id: HostId) -> &[String] {
         let hooks = &run.host_config(id).hooks.maintenance;
         match self {
@@ -56,10 +63,7 @@ impl Side {
 impl fmt::Display for Hooks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = self.count;
-        let side = match self.side {
-            Side::Before => "before",
-            Side::After => "after",
-        };
+        let side = self.side.key();
         write!(
             f,
             "{} {side} maintenance",
@@ -112,7 +116,11 @@ pub(super) async fn run(
     hosts: &Hosts,
 ) -> Result<(), Failure> {
     let ran = async {
-        run_hooks::run(cx, id, &hosts[id].facts, side.commands(&cx.run, id)).await?;
+        let ran = run_hooks::run(cx, id, &hosts[id].facts, side.commands(&cx.run, id));
+        ran.await.map_err(|failure| Failure {
+            message: format!("`hooks.maintenance.{}`: {}", side.key(), failure.message),
+            ..failure
+        })?;
         if side == Side::Before {
             with_open(&cx.run, |open| {
                 open.get_mut(&id).map(|stage| *stage = Stage::Out)

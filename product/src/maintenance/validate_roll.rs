@@ -11,7 +11,7 @@ use crate::drain;
 use crate::drain::kubernetes::Kubernetes;
 use crate::facts::Facts;
 use crate::host;
-use crate::maintenance::shutdown_words;
+use crate::maintenance::{hooks, shutdown_words};
 use crate::run::Hosts;
 use crate::swarm::checks::Purpose;
 use crate::swarm::{self, cluster_name};
@@ -24,7 +24,9 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         found.extend(cluster(hosts));
     }
     found.extend(drain::checks::left_drained(hosts));
-
+    // The selected hosts get their hooks again.
+    let is_excluded = |one: &Finding| one.host.is_some_and(|id| !hosts.run.may_change(id));
+    found.extend(hooks::findings(hosts).into_iter().filter(is_excluded));
     found.extend(autolock(hosts));
     found.extend(pods(hosts));
     found.extend(mixed_systems(hosts));

@@ -10,6 +10,7 @@ use super::Survey;
 use super::problem::{Problems, TOO_LATE, exec_hint, run_hint};
 use crate::check_id::CheckId;
 use crate::facts::{Availability, Facts, Node, NodeState, Reachability, SwarmState};
+use crate::maintenance::hooks;
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
 use crate::swarm::node_changes::LABEL_DRAINED;
@@ -30,6 +31,7 @@ pub(super) fn check_swarm(hosts: &Hosts, problems: &mut Problems<'_>) {
     }
     problems.extend(majority::findings(hosts));
     problems.extend(checks::clones(hosts));
+    problems.extend(hooks::findings(hosts));
     if let Some((message, _)) = cluster_name::mismatch(hosts) {
         problems.push(CheckId::ClusterName.error(
             None,
@@ -176,7 +178,10 @@ fn membership(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<
         ),
         (SwarmState::Active, None) if swarm.is_manager != run.is_manager(id) => (
             "the role of the node differs from the configuration".to_owned(),
-            plan(),
+            format!(
+                "correct `role`, or run `{} --change-roles`",
+                run.config.command_line(Suggest::Plan)
+            ),
         ),
         (SwarmState::Active, None) => return,
         (state, None) => (format!("the swarm state of the host is `{state}`"), info()),

@@ -215,11 +215,17 @@ fn fact(fact: &Value) -> String {
 fn merged<'a>(steps: impl Iterator<Item = &'a PlannedStep>, detail: Detail) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     let mut places = HashMap::new();
-    for (index, step) in steps.enumerate() {
+    // Hosts with other hooks are not grouped, so that each hook keeps its place among the steps.
+    let steps = Vec::from_iter(steps);
+    let mut hooks: HashMap<&str, Vec<&[Edit]>> = HashMap::new();
+    for step in steps.iter().filter(|step| step.has(Effect::RunsHooks)) {
+        hooks.entry(&step.host).or_default().push(&step.edits);
+    }
+    for (index, step) in steps.into_iter().enumerate() {
         let own = (detail == Detail::Full).then_some(index);
         let looks = (&step.what, &step.why, &step.also, &step.edits);
         let place = *places
-            .entry((looks, step.disruption, own))
+            .entry((looks, step.disruption, own, hooks.get(step.host.as_str())))
             .or_insert_with(|| {
                 let hosts = Vec::new();
                 groups.push(Group { step, hosts });
