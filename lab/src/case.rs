@@ -101,20 +101,9 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(again::run(scene)),
     },
     Case {
-        name: "change",
-        about: "a new host, engine settings, an environment, labels: only those hosts are touched",
-        hosts: &["m1", "m2", "m3", "w1", "w2"],
-        flavour: Flavour::Bare,
-        from: State::Installed,
-        leaves: State::Installed,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(change::run(scene)),
-    },
-    Case {
         name: "maintenance",
         about: "a service whose two replicas start slowly always has one while three workers reboot",
-        // As `change` leaves them.
-        hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],
+        hosts: &["m1", "w1", "w2", "w3"],
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Used,
@@ -203,9 +192,19 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(reset::run(scene)),
     },
     Case {
+        name: "hard/change",
+        about: "a new host, engine settings, an environment, labels: only those hosts are touched",
+        hosts: &["m1", "m2", "m3", "w1", "w2"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Installed,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(change::run(scene)),
+    },
+    Case {
         name: "hard/outages",
         about: "a dead engine, a frozen host, a new host key, another swarm, a slow way, a reboot",
-        // As `change` leaves them: `lab run change hard/outages` installs only once.
+        // As `hard/change` leaves them: `lab run hard/change hard/outages` installs only once.
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],
         flavour: Flavour::Bare,
         from: State::Installed,

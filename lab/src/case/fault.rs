@@ -106,7 +106,7 @@ pub(crate) const FAULTS: &[Fault] = &[
     },
     Fault {
         name: "no-daemon-reload",
-        case: "change",
+        case: "hard/change",
         moment: "before-change",
         about: "systemd on w1 does not read changed units again",
         // Launchpad notices by itself, and does not call it done.
@@ -126,7 +126,7 @@ END
     },
     Fault {
         name: "other-host-touched",
-        case: "change",
+        case: "hard/change",
         moment: "before-comparing",
         about: "the engine of a host that has nothing to change is restarted",
         sign: "w2 was not to be touched",
