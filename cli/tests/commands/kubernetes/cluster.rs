@@ -93,9 +93,25 @@ impl Cluster {
         if !self.is_settled || self.real.is_some() {
             self.settle();
         }
-        let answer = self.client.exchange(request).unwrap();
+        let answer = self.client.exchange(&self.scoped(request)).unwrap();
         self.is_settled = request.method == "GET" || answer.status >= 400;
         answer
+    }
+
+    /// Hides the pods of earlier scenarios, which no garbage collector removes.
+    fn scoped(&self, request: &Request) -> Request {
+        let mut request = request.clone();
+        if request.path == "/api/v1/pods" {
+            let own = format!("labelSelector=scenario%3D{}", self.scenario);
+            let query = request.query.unwrap_or_default();
+            request.query = Some(match query.contains("labelSelector=") {
+                true => query
+                    .replace("labelSelector=", &format!("{own},"))
+                    .replace(",&", "&"),
+                false => format!("{own}&{query}"),
+            });
+        }
+        request
     }
 
     fn probes_of(&self, node: &str) -> Option<&Probes> {
@@ -184,13 +200,18 @@ impl Cluster {
         if let Some(probes) = self.probes_of(node) {
             return probes.is_changing(pod);
         }
-        if !self.kubelets[node].is_running {
-            return false;
-        }
+        let kubelet = &self.kubelets[node];
         let text = |key: &str| pod["metadata"][key].as_str().unwrap();
         let (namespace, name) = (text("namespace"), text("name"));
         let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
-        if pod["metadata"]["deletionTimestamp"].is_string() {
+        if pod["status"]["phase"] == "Running" && kubelet::is_ready(pod) != kubelet.is_ready {
+            // The node lifecycle controller does this, also for a dead kubelet.
+            let ready = json!({ "type": "Ready", "status": if kubelet.is_ready { "True" } else { "False" } });
+            let status = json!({ "status": { "conditions": [ready] } });
+            self.try_send("PATCH", &format!("{path}/status"), &status);
+        } else if !kubelet.is_running {
+            return false;
+        } else if pod["metadata"]["deletionTimestamp"].is_string() {
             let now = json!({ "gracePeriodSeconds": 0, "preconditions": { "uid": text("uid") } });
             self.try_send("DELETE", &path, &now);
         } else if pod["status"]["phase"] == "Pending" {

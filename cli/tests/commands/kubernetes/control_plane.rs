@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use fake_mke::http::{Answer, Body, Request};
@@ -15,6 +16,9 @@ use serde_json::{Value, json};
 use super::kubelet::is_ready;
 
 const PORT: u16 = 16443;
+
+/// The number of control planes that this process has started.
+static STARTED: AtomicU8 = AtomicU8::new(0);
 
 /// Only detects a hang. The API server needs about 10 s of CPU time to start.
 const DEADLINE: Duration = Duration::from_secs(180);
@@ -46,7 +50,12 @@ impl ControlPlane {
         let releases = std::env::var("KUBERNETES_RELEASES").unwrap();
         // An address of its own lets each control plane use fixed ports.
         let [.., high, low] = std::process::id().to_be_bytes();
-        let address = Ipv4Addr::new(127, 200 + minor, high, low);
+        let address = Ipv4Addr::new(
+            127,
+            220 + STARTED.fetch_add(1, Ordering::Relaxed),
+            high,
+            low,
+        );
         let identity = rcgen::generate_simple_self_signed([address.to_string()]).unwrap();
         let token = format!("{:032x}", rand::random::<u128>());
         let directory = tempfile::tempdir().unwrap();
