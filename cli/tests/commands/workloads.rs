@@ -215,3 +215,16 @@ async fn the_plan_names_services_that_lose_their_nodes_to_a_role_change_or_a_rem
         "one node are down while it is drained: pair.",
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_single_replica_that_becomes_ready_during_the_run_is_named() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    let create = "docker service create --detach --name web --constraint node.role==worker \
+                  --health-cmd true --health-interval 20s nginx";
+    site.on("m1", create).await;
+
+    let ran = site.expect("roll --yes --reboot", 0).await;
+
+    assert_eq!(outages(&site), ["web"]);
+    assert_has(&ran.stderr, " web.");
+}

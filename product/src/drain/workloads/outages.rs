@@ -158,10 +158,10 @@ fn of_service(
     if !service.ready.is_empty() && service.ready.keys().all(is_displaced) {
         return Some(Cause::Role);
     }
-    // The replicas of a removed or displaced node can move to any eligible one.
+    // Missing replicas, and those of a removed or displaced node, can start on any eligible one.
     let stays = |node: &&String| planned.contains_key(*node) && !is_displaced(node);
     let mut holders = BTreeSet::from_iter(service.ready.keys().filter(stays));
-    if holders.len() < service.ready.len() {
+    if holders.len() < service.ready.len() || service.total() < service.desired {
         holders.extend(&eligible);
     }
     if holders.is_disjoint(drained) {
@@ -171,7 +171,10 @@ fn of_service(
     let can_gather = service.kind == Kind::Service { can_gather: true };
     let causes = [
         (!rules.replaces_tasks(), Cause::NoRestart),
-        (service.desired == 1, Cause::OneReplica),
+        (
+            service.desired == 1 && service.total() > 0,
+            Cause::OneReplica,
+        ),
         (eligible.len() < 2 && is_all_drained, Cause::Pinned),
         (
             service.ready.len() == 1 && service.total() >= service.desired,
@@ -197,24 +200,40 @@ async fn add_pods(
     let drained = drained.iter().filter_map(|(node, _)| position(node));
     let drained = BTreeSet::from_iter(drained.map(|index| nodes[index].metadata.name.as_str()));
     let census = pods::group(&all);
-    for pod in &all {
-        let Some((owner, own)) = pod.replicator().zip(pod.serves_on()) else {
+    let lasting = nodes.iter().filter(|node| node.is_ready());
+    let mut lasting = BTreeSet::from_iter(lasting.map(|node| node.metadata.name.as_str()));
+    lasting.retain(|name| !drained.contains(name));
+    for pod in all
+        .iter()
+        .filter(|pod| !drained.is_empty() && !pod.is_terminating())
+    {
+        let Some((owner, workload)) = pod
+            .replicator()
+            .and_then(|owner| Some((owner, census.get(&owner.uid)?)))
+        else {
             continue;
         };
-        let Some(workload) = census.get(&owner.uid).filter(|_| drained.contains(own)) else {
+        // Any other pod is on a drained node, or can become ready on one.
+        let own = pod.serves_on();
+        if own.is_some_and(|own| lasting.contains(own)) {
             continue;
+        }
+        let is_alternative = |node: &KubeNode| {
+            !workload.ready.contains_key(&node.metadata.name) && node.accepts(pod)
         };
-        let is_alternative = |node: &KubeNode| node.metadata.name != own && node.accepts(pod);
-        let cause = if workload.desired == 1 {
+        let cause = if workload.desired == 1 && own.is_some() {
             Cause::OneReplica
-        } else if workload.ready.len() == 1 && !nodes.iter().any(is_alternative) {
+        } else if workload.ready.len() == 1 && own.is_some() && !nodes.iter().any(is_alternative) {
             Cause::Pinned
         } else if workload.total() < workload.desired {
             Cause::Incomplete
         } else {
             continue;
         };
-        outages.insert(owner.uid.clone(), (cause, workload.name.clone()));
+        let known = outages
+            .entry(owner.uid.clone())
+            .or_insert((cause, workload.name.clone()));
+        known.0 = known.0.min(cause);
     }
     Ok(())
 }
