@@ -32,6 +32,8 @@ pub(crate) async fn changes(scene: &mut Scene) -> Result<()> {
     keep_a_replica(scene, &config, &["apply"], "the new setting").await?;
 
     announce_on_two_workers(scene, &config).await?;
+    // Health checks create temporary files, which would look like changes by the last `apply`.
+    scene.lab.managers()[0].sh("docker service rm web").await?;
     exchange_roles(scene, config).await
 }
 
