@@ -22,6 +22,8 @@ async fn a_pruned_host_discards_its_state_and_joins_again() {
 
     assert_has(&ran.stderr, "Destroys the old swarm state of `w1`");
     site.assert_nodes("m1 m2 w1").await;
+    settle().await;
+    site.expect("roll --yes --only w1 -- true", 0).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -94,8 +94,8 @@ pub struct Kubernetes {
     ending: BTreeSet<String>,
     /// The nodes whose kubelets a test has stopped, and when.
     stopped: BTreeMap<String, Duration>,
-    /// Members of the swarm whose nodes were deleted. A kubelet registers only when it starts.
-    deleted: BTreeSet<String>,
+    /// The swarm ids of deleted nodes, by name. A kubelet registers only when it starts.
+    deleted: BTreeMap<String, String>,
     #[serde(skip)]
     upstream: Option<Upstream>,
 }
@@ -113,7 +113,7 @@ impl Kubernetes {
             budgets: BTreeMap::new(),
             ending: BTreeSet::new(),
             stopped: BTreeMap::new(),
-            deleted: BTreeSet::new(),
+            deleted: BTreeMap::new(),
             upstream: None,
         }
     }

@@ -23,6 +23,8 @@ const REPORT: Duration = Duration::from_secs(300);
 /// A member of the swarm, as far as Kubernetes depends on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
+    /// Its id in the swarm.
+    pub id: String,
     /// The name of its host.
     pub host_name: String,
     /// Its address.
@@ -39,6 +41,7 @@ impl Member {
     pub fn seen(node: &engine::Node, now: Duration) -> Self {
         let is_up = node.state == "ready";
         Self {
+            id: node.id.clone(),
             host_name: node.host_name.clone(),
             address: node.address.clone(),
             is_manager: node.is_manager,
@@ -51,6 +54,8 @@ impl Member {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Node {
     pub(super) name: String,
+    /// The id of the swarm member whose kubelet reports for it.
+    member: String,
     pub(super) address: String,
     pub(super) is_manager: bool,
     pub(super) created: Duration,
@@ -77,6 +82,7 @@ impl Node {
                 "true".to_owned(),
             )]),
             name,
+            member: member.id.clone(),
             address: member.address.clone(),
             is_manager: member.is_manager,
             created: now,
@@ -228,7 +234,8 @@ impl Kubernetes {
                 *host = member;
             }
         }
-        self.deleted.retain(|name| hosts.contains_key(name));
+        self.deleted
+            .retain(|name, id| hosts.get(name).is_some_and(|member| member.id == *id));
         self.nodes.retain(|name, node| {
             let is_member = hosts.contains_key(name);
             if !is_member {
@@ -236,7 +243,7 @@ impl Kubernetes {
             }
             is_member || node.is_unschedulable
         });
-        hosts.retain(|name, _| !self.deleted.contains(name));
+        hosts.retain(|name, _| !self.deleted.contains_key(name));
         for (name, member) in hosts {
             let stopped = self.stopped.get(&name).copied();
             let member = Member {
@@ -249,8 +256,8 @@ impl Kubernetes {
 
     pub(super) fn delete_node(&mut self, name: &str) -> Result<Answer, Failure> {
         let node = self.nodes.remove(name);
-        node.ok_or_else(|| Failure::not_found("nodes", name))?;
-        self.deleted.insert(name.to_owned());
+        let node = node.ok_or_else(|| Failure::not_found("nodes", name))?;
+        self.deleted.insert(name.to_owned(), node.member);
         self.next_revision();
         self.reconcile();
         Ok(success(200))
@@ -265,6 +272,7 @@ impl Kubernetes {
             return;
         };
         let mut node = Node {
+            member: member.id.clone(),
             address: member.address.clone(),
             is_manager: member.is_manager,
             silent_since: member

@@ -20,6 +20,7 @@ impl Cluster {
     fn new() -> Self {
         let now = Duration::from_secs(1_795_000_000);
         let member = |name: &str, number: u8| Member {
+            id: format!("node-{number}"),
             host_name: name.to_owned(),
             address: format!("10.0.0.{number}"),
             is_manager: number == 1,

@@ -42,6 +42,7 @@ pub(crate) fn members(
         let left = node.has_left.then_some(node.updated);
         let silent_since = node.silent_since.or(left);
         Member {
+            id: node.id.clone(),
             host_name: node.host_name.clone(),
             address: node.address.clone(),
             is_manager: node.is_manager,
