@@ -286,9 +286,13 @@ fn fill_slots(world: &mut World, swarm: usize, service: &Service, count: u64, no
             .nodes
             .values()
             .filter(|node| service.wants(node, now) && node.availability == Availability::Active);
-        let node = nodes.min_by_key(|node| load.get(node.id.as_str()).copied().unwrap_or_default());
-        if let Some(node) = node.map(|node| node.id.clone()) {
-            add(world, swarm, service, Some(node), Some(slot), now);
+        // It skips nodes that have not reported to a new leader (seen with Docker 20.10).
+        let (known, unknown): (Vec<_>, Vec<_>) = nodes.partition(|node| now >= node.reports_at);
+        let load_of = |id: &&String| load.get(id.as_str()).copied().unwrap_or_default();
+        if let Some(node) = known.iter().map(|node| &node.id).min_by_key(load_of) {
+            add(world, swarm, service, Some(node.clone()), Some(slot), now);
+        } else if let Some(first) = unknown.iter().map(|node| node.reports_at).min() {
+            at(world, swarm, first);
         }
     }
     let state = world.swarm(swarm);
