@@ -38,6 +38,8 @@ pub struct Fold {
     pub observed: BTreeSet<String>,
     /// Pending retries, by host.
     pub retries: BTreeMap<String, Retry>,
+    /// The hosts whose next step is held back, for example a drain that waits for workloads.
+    pub held: BTreeMap<String, Held>,
     /// Failures in order of occurrence.
     pub failures: Vec<Failure>,
     /// Hosts that were excluded, with the reason.
@@ -167,6 +169,15 @@ pub struct Retry {
     pub since_ms: u64,
 }
 
+/// A wait before a step of a host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Held {
+    /// The latest progress message.
+    pub progress: String,
+    /// Time of the first message, in milliseconds since the start of the run.
+    pub since_ms: u64,
+}
+
 /// The current activity of a host, for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Busy<'a> {
@@ -285,15 +296,14 @@ impl Fold {
                 phase,
                 host,
                 message,
-            } => {
-                if let Some(running) = self.steps.get_mut(&(phase.clone(), host.clone())) {
-                    running.progress = Some(message.clone());
-                }
-            }
+            } => self.take_progress(phase, host, message),
             Event::Warning { .. } => self.counts.warnings += 1,
             Event::Failed { failure } => self.failures.push(failure.clone()),
             Event::Excluded { host, failure } => self.exclude(host, failure),
-            Event::Stopping { reason } => self.stopping = Some(reason.clone()),
+            Event::Stopping { reason } => {
+                self.stopping = Some(reason.clone());
+                self.held.clear();
+            }
             Event::RunFinished {
                 ending,
                 steps_done,
@@ -355,7 +365,7 @@ impl Fold {
     }
 
     /// Returns the current activities, longest-running first: the running steps (or commands, if no
-    /// step is running) and pending retries.
+    /// step is running), held steps and pending retries.
     pub fn busy(&self) -> Vec<Busy<'_>> {
         let mut busy: Vec<Busy<'_>> = if self.steps.is_empty() {
             let asked = self.commands.values().map(Busy::command);
@@ -366,6 +376,7 @@ impl Fold {
                 .map(|step| self.step_activity(step))
                 .collect()
         };
+        busy.extend(self.held.iter().map(|(host, held)| Busy::held(host, held)));
         let hosts: BTreeSet<&str> = busy.iter().map(|busy| busy.host).collect();
         let retries = self.retries.iter();
         let retries = retries.filter(|(host, _)| !hosts.contains(host.as_str()));
@@ -485,7 +496,21 @@ impl Fold {
         }
     }
 
+    fn take_progress(&mut self, phase: &str, host: &str, message: &str) {
+        let steps = self.phase(phase).and_then(|phase| phase.hosts.get(host));
+        let has_next_step = steps.is_some_and(|steps| !steps.failed && steps.done < steps.planned);
+        if let Some(running) = self.steps.get_mut(&(phase.to_owned(), host.to_owned())) {
+            running.progress = Some(message.to_owned());
+        } else if has_next_step && self.stopping.is_none() {
+            let since_ms = self.held.get(host).map_or(self.at_ms, |held| held.since_ms);
+            let progress = message.to_owned();
+            self.held
+                .insert(host.to_owned(), Held { progress, since_ms });
+        }
+    }
+
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
+        self.held.remove(&step.host);
         let phase = self.phase_mut(&step.phase);
         let steps = phase.hosts.entry(step.host.clone()).or_default();
         // A follow-up plan may have more steps than the plan that was displayed.
@@ -527,6 +552,7 @@ impl Fold {
     }
 
     fn exclude(&mut self, host: &str, failure: &Failure) {
+        self.held.remove(host);
         self.retries.remove(host);
         self.excluded.retain(|(other, _)| other != host);
         self.excluded.push((host.to_owned(), failure.clone()));
@@ -573,6 +599,15 @@ impl<'a> Busy<'a> {
             what: &retry.what,
             progress: Some(&retry.progress),
             since_ms: retry.since_ms,
+        }
+    }
+
+    fn held(host: &'a str, held: &'a Held) -> Self {
+        Self {
+            host,
+            what: "wait before the next step",
+            progress: Some(&held.progress),
+            since_ms: held.since_ms,
         }
     }
 
