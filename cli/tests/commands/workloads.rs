@@ -64,6 +64,47 @@ async fn slow_workloads_stay_up_at_any_concurrency() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn no_task_moves_until_all_nodes_have_reported_to_a_new_leader() {
+    let site = Site::installed(THREE, &[]).await;
+    site.on("m1", "docker node update --availability pause w2")
+        .await;
+    serve(&site, "web", "--replicas 2").await;
+    site.on("m1", "docker node update --availability active w2")
+        .await;
+    let later = site.fleet.elapsed() + Duration::from_secs(90);
+    site.fleet.world(|world| {
+        let mut nodes = world.swarm_mut(0).nodes.values_mut();
+        let empty = nodes.find(|node| node.host_name == "w2").unwrap();
+        empty.reports_at = later;
+    });
+
+    let ran = site.expect("roll --yes --reboot --only w1,w3", 0).await;
+
+    assert_eq!(outages(&site), [""; 0]);
+    assert_has(&ran.stderr, "w2 has not reported to the leader");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forced_drain_still_waits_for_the_other_workloads_that_it_moves() {
+    let mut site = Site::installed(THREE, &[]).await;
+    site.edits
+        .push(("cluster:", "update: {drainPolicy: force}\n  cluster:"));
+    run_pods(&site, deployment("shop"), &["w1", "w2"]).await;
+    serve(&site, "web", "--replicas 3").await;
+    let later = site.fleet.elapsed() + Duration::from_hours(1);
+    site.fleet.world(|world| {
+        let mut nodes = world.swarm_mut(0).nodes.values_mut();
+        let silent = nodes.find(|node| node.host_name == "w3").unwrap();
+        silent.reports_at = later;
+    });
+
+    let ran = site.expect("roll --yes --reboot --only w1", 0).await;
+
+    assert_has(&ran.stderr, "has not reported to the leader");
+    assert_has(&ran.stderr, "`default/shop` has 1 of 2 replicas ready");
+}
+
+#[tokio::test(start_paused = true)]
 async fn gathered_pods_are_evicted_one_at_a_time() {
     let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
     run_pods(&site, deployment("shop"), &["w1", "w1", "w1", "w2"]).await;

@@ -1,4 +1,4 @@
-# Prints the replicated services of the swarm, and the tasks that should run.
+# Prints the replicated services of the swarm, the tasks that should run, and the nodes in the state `unknown`.
 #
 # $1 `rules` to print also where each service may run, and when it is restarted
 set -eu
@@ -9,6 +9,8 @@ detail=$1
 # shellcheck disable=SC2046 # one word for each id
 set -- $(printf '%s\n' "$services" | cut -d ' ' -f 2)
 docker service ps --no-resolve --filter desired-state=running --format 'task {{.Name}} {{.Node}} {{.CurrentState}}' "$@"
+nodes=$(docker node ls --format 'node {{.Status}} {{.Hostname}}')
+printf '%s\n' "$nodes" | sed -n '/^node Unknown ./p'
 if [ "$detail" = rules ]; then
   # The rest of a specification can contain secrets.
   docker service inspect --format 'rules {{.ID}} [{{json .Spec.TaskTemplate.Placement}},{{json .Spec.TaskTemplate.RestartPolicy}}]' "$@"

@@ -44,7 +44,7 @@ pub(super) struct Debt {
 pub(super) enum Obstacle {
     /// Another drain must end first.
     Queued(String),
-    /// A workload has yet to recover, and no other drain waits for it.
+    /// A workload or a node has yet to recover, and no other drain waits for it.
     Recovering(String),
     /// The workload with this id was incomplete in the plan, but one of its replicas is starting.
     Starting(String, String),

@@ -18,6 +18,7 @@ use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, Polled, Pollin
 
 use self::census::{Census, Place};
 use self::ledger::{Ledger, Obstacle};
+use self::services::Services;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::{Node, summarise};
 use crate::run::failure::Classify as _;
@@ -65,10 +66,12 @@ pub(crate) async fn admit(
     let last = Mutex::new(None);
     let last = || last.lock().unwrap_or_else(PoisonError::into_inner);
     let polling = Polling::until(cx.run.drain_timeout());
-    let failure = loop {
+    let policy = cx.run.drain_policy();
+    let mut is_forced = false;
+    loop {
         let what = "workloads to be ready on other nodes";
         let admitted = cx.wait_until(host, what, polling, || async {
-            let obstacle = survey.try_admit(&release.0, hosts).await;
+            let obstacle = survey.try_admit(&release.0, hosts, is_forced).await;
             *last() = obstacle.clone().ok().flatten();
             match obstacle {
                 Ok(None) => Ok(Polled::Done(())),
@@ -82,25 +85,28 @@ pub(crate) async fn admit(
         let Err(failure) = admitted.await else {
             return Ok(Box::new(release));
         };
-        match last().take() {
+        let obstacle = last().take();
+        match obstacle {
             // The steps of the other nodes have their own timeouts.
-            Some(Obstacle::Queued(_)) => {}
-            Some(Obstacle::Starting(id, _)) => {
-                cx.warn(Some(host), format!("{failure}; continuing"), None);
-                release.0.ledger().abandon(&id);
-            }
-            _ => break failure,
+            Some(Obstacle::Queued(_)) => continue,
+            Some(Obstacle::Starting(ref id, _)) => release.0.ledger().abandon(id),
+            _ if policy == DrainPolicy::Force => is_forced = true,
+            _ => return Err(refusal(&failure, policy)),
         }
-    };
+        cx.warn(Some(host), format!("{failure}; continuing"), None);
+        if obstacle.is_none() {
+            // The workloads cannot be read, so there is nothing to record.
+            return Ok(Box::new(release));
+        }
+    }
+}
+
+fn refusal(failure: &Failure, policy: DrainPolicy) -> Failure {
     let hint = failure.hint.as_deref().unwrap_or(HINT);
     let refusal = Failure::new(format!("not drained: {failure}")).hint(hint);
-    match cx.run.drain_policy() {
-        DrainPolicy::Stop => Err(refusal.excluding_host().stopping_run()),
-        DrainPolicy::Skip => Err(refusal.excluding_host()),
-        DrainPolicy::Force => {
-            cx.warn(Some(host), format!("{failure}; continuing"), None);
-            Ok(Box::new(release))
-        }
+    match policy {
+        DrainPolicy::Stop => refusal.excluding_host().stopping_run(),
+        DrainPolicy::Skip | DrainPolicy::Force => refusal.excluding_host(),
     }
 }
 
@@ -129,7 +135,7 @@ pub(crate) async fn wait_for_moved(
     let polling = Polling::until(cx.run.drain_timeout());
     let recovered = cx.wait_until(host, "the moved workloads", polling, || async {
         let census = match survey.census(&owed).await {
-            Ok(census) => census,
+            Ok(found) => found.census,
             Err(failure) => return Ok(Polled::failed(failure)),
         };
         let ledger = workloads.ledger();
@@ -237,11 +243,13 @@ impl<'c> Survey<'c> {
         })
     }
 
-    /// Records the node as drained, or returns the obstacle.
+    /// Records the node as drained, or returns the obstacle. If `is_forced` is set, only another
+    /// drain is an obstacle.
     async fn try_admit(
         &self,
         workloads: &Workloads,
         hosts: &Hosts,
+        is_forced: bool,
     ) -> Result<Option<Obstacle>, Failure> {
         let _turn = workloads.turn.lock().await;
         let (place, mut own) = self.own_pods().await.map_err(|error| unreadable(&error))?;
@@ -250,17 +258,16 @@ impl<'c> Survey<'c> {
                 workload.desired = debt.before.desired;
             }
         }
-        let census = self.census(&own).await?;
+        let found = self.census(&own).await?;
         let mut ledger = workloads.ledger();
-        match ledger.obstacle(&place, &census, &hosts.cluster.nodes) {
-            None => {}
-            Some(Obstacle::Final(why)) if self.cx.run.drain_policy() == DrainPolicy::Force => {
-                self.cx
-                    .warn(Some(self.host), format!("{why}; continuing"), None);
-            }
-            obstacle => return Ok(obstacle),
+        let obstacle = ledger.obstacle(&place, &found.census, &hosts.cluster.nodes);
+        let obstacle = obstacle.or_else(|| found.obstacle(&place));
+        if let Some(obstacle) = obstacle
+            && (!is_forced || matches!(obstacle, Obstacle::Queued(_)))
+        {
+            return Ok(Some(obstacle));
         }
-        ledger.admit(self.host, self.cx.run.name(self.host), place, census);
+        ledger.admit(self.host, self.cx.run.name(self.host), place, found.census);
         Ok(None)
     }
 
@@ -284,18 +291,17 @@ impl<'c> Survey<'c> {
     }
 
     /// Returns all services, and the Kubernetes workloads in `known`.
-    async fn census(&self, known: &Census) -> Result<Census, Failure> {
-        let mut census = Census::new();
+    async fn census(&self, known: &Census) -> Result<Services, Failure> {
+        let mut found = Services::default();
         if self.has_services {
-            census = services::read(self.cx, self.node.leader, false)
-                .await?
-                .census;
+            found = services::read(self.cx, self.node.leader, false).await?;
         }
         if let Some(kubernetes) = &self.kubernetes {
             let pods = pods::refresh(kubernetes, known).await;
-            census.extend(pods.map_err(|error| unreadable(&error))?);
+            let pods = pods.map_err(|error| unreadable(&error))?;
+            found.census.extend(pods);
         }
-        Ok(census)
+        Ok(found)
     }
 }
 

@@ -8,7 +8,8 @@ use phase::{Context, Failure, HostId};
 use rig::{Command, Effect};
 use serde::Deserialize;
 
-use super::census::{Census, Kind, Workload};
+use super::census::{Census, Kind, Place, Workload};
+use super::ledger::Obstacle;
 use crate::facts::{Availability, Node, NodeState};
 use crate::run::MkeDomain;
 use crate::run::retry::run_with_retry;
@@ -24,6 +25,9 @@ pub(super) struct Services {
     pub(super) census: Census,
     /// Empty unless requested.
     pub(super) rules: BTreeMap<String, Rules>,
+    /// The names of the nodes that have not reported since the last election. The scheduler skips
+    /// them, and a node that stays silent is down after about 30 seconds.
+    pub(super) unreported: Vec<String>,
 }
 
 /// Where a service may run, and whether its tasks are replaced.
@@ -63,6 +67,17 @@ pub(super) async fn read(
 }
 
 impl Services {
+    /// Objects to a drain of `place` while the scheduler would overlook a node. It would put the
+    /// moved tasks on nodes that already have a replica, and never move them back.
+    pub(super) fn obstacle(&self, place: &Place) -> Option<Obstacle> {
+        let node = self.unreported.first()?;
+        let is_moved =
+            |one: &Workload| one.is_service() && one.desired > 1 && one.ready_on(place) > 0;
+        let reason = format!("{node} has not reported to the leader of the swarm yet");
+        let moves_tasks = self.census.values().any(is_moved);
+        moves_tasks.then_some(Obstacle::Recovering(reason))
+    }
+
     fn add(&mut self, line: &str) -> Option<()> {
         match *Vec::from_iter(line.split(' ')) {
             ["service", _, _, _, "job", ..] => {}
@@ -101,6 +116,7 @@ impl Services {
                 let rules = serde_json::from_str(line.splitn(3, ' ').nth(2)?).ok()?;
                 self.rules.insert(id.get(..SHORT_ID)?.to_owned(), rules);
             }
+            ["node", "Unknown", name, ..] => self.unreported.push(name.to_owned()),
             ["task", ..] | [""] => {}
             _ => return None,
         }
@@ -124,7 +140,9 @@ impl Rules {
             .iter()
             .flat_map(|one| one.constraints.iter().flatten());
         let is_eligible = move |(id, node): &(&String, &Node)| {
-            node.state == NodeState::Ready
+            // A node without a host name has never reported.
+            let is_expected = node.state == NodeState::Unknown && !node.hostname.is_empty();
+            (node.state == NodeState::Ready || is_expected)
                 && chosen_availability(node) == Availability::Active
                 && constraints.clone().all(|one| satisfies(id, node, one))
         };
