@@ -57,6 +57,14 @@ fn a_probe_that_overlaps_with_its_retry_leaves_nothing_behind() {
 }
 
 #[test]
+fn a_lost_connection_leaves_no_container_of_the_installer() {
+    let event = Event::parse("do: restart-sshd");
+    let fault = Fault::At(HostId(0), "ask the MKE installer for install", event);
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+}
+
+#[test]
 fn partial_install_does_not_block_the_next_install() {
     for point in ["stored", "deployed", "finished"] {
         let faults = BTreeMap::from([

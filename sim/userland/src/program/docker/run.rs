@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, said, unknown, usage};
 use fleet::daemon::disk::cannot;
-use fleet::daemon::{container, lifecycle};
-use fleet::engine::container::{Container, Mount, MountKind, Restart, Spec};
+use fleet::daemon::{clock, container, lifecycle};
+use fleet::engine::container::{Mount, MountKind, Restart, Spec, Status};
 use fleet::engine::image::Reference;
 use fleet::engine::names;
+use fleet::{Fleet, HostId};
 
 const RUN: &[Flag] = &[
     Flag::switch("detach").short('d'),
@@ -56,6 +57,33 @@ fn before(failure: Failure) -> Failure {
             Failure::Said(format!("{text}.\nSee 'docker run --help'."), 125)
         }
         other => other,
+    }
+}
+
+/// Postpones `--rm` while the client reads a container. The engine removes it, so this also happens
+/// if the client is killed.
+struct AutoRemove<'a> {
+    fleet: Fleet,
+    host: HostId,
+    id: &'a str,
+}
+
+impl Drop for AutoRemove<'_> {
+    fn drop(&mut self) {
+        clock::enter(&self.fleet, |world, now| {
+            let status = container::change(world, self.host, self.id, |one| {
+                one.spec.removes_itself = true;
+                one.state.status
+            });
+            if status == Some(Status::Exited) {
+                let how = lifecycle::Removal {
+                    is_forced: true,
+                    with_volumes: true,
+                };
+                // This fails only if somebody else is removing it.
+                let _ = lifecycle::remove(world, self.host, self.id, how, now);
+            }
+        });
     }
 }
 
@@ -134,31 +162,14 @@ impl Docker<'_> {
                 Ok(container.is_some_and(|one| std::mem::take(&mut one.spec.removes_itself)))
             })
             .await?;
+        let removal = removes.then(|| AutoRemove {
+            fleet: self.invocation.fleet.clone(),
+            host: self.host(),
+            id,
+        });
         let outcome = self.start_attached(id, is_open).await;
-        if removes && outcome.is_err() {
-            self.engine(|world, host, _| {
-                let change = |one: &mut Container| one.spec.removes_itself = true;
-                container::change(world, host, id, change);
-                Ok(())
-            })
-            .await?;
-        }
-        let outcome = self.or_unstarted(id, outcome).await;
-        if removes && outcome.is_ok() {
-            let how = lifecycle::Removal {
-                is_forced: true,
-                with_volumes: true,
-            };
-            self.engine(
-                |world, host, now| match lifecycle::remove(world, host, id, how, now) {
-                    // Somebody else was faster.
-                    Err(refusal) if refusal.is_missing() => Ok(()),
-                    result => result,
-                },
-            )
-            .await?;
-        }
-        outcome
+        drop(removal);
+        self.or_unstarted(id, outcome).await
     }
 
     /// `docker create`.
