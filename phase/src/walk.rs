@@ -481,7 +481,9 @@ impl<D: Domain> Walker<'_, D> {
             let host = self.cx.roster.name(step.host);
             let described = describe(phase, &self.cx.roster, &step);
             let mut permissions = lock(&self.permissions);
-            let is_optional = step.is_incidental || step.disruption == Disruption::None;
+            let is_optional = step.is_incidental
+                || step.kind == crate::StepKind::Record
+                || step.disruption == Disruption::None;
             let failure = if hosts.get(step.host).is_none() {
                 Failure::new("a step was planned for a host that is not part of this run")
             } else if permissions.take(&described) {

@@ -47,11 +47,24 @@ async fn name_mismatch_warns_until_the_cluster_is_renamed() {
 #[tokio::test(start_paused = true)]
 async fn missing_cluster_name_is_recorded_on_the_next_change() {
     let mut site = Site::installed(&["m1"], &[]).await;
-    let remove = format!("docker node update --label-rm {LABEL} m1");
+    // Releases that record no name record no settings either.
+    let settings = "com.mirantis.launchpad.installed.mke-flags";
+    let remove = format!("docker node update --label-rm {LABEL} --label-rm {settings} m1");
     site.on("m1", &remove).await;
 
     site.expect("plan", 0).await;
     site.hosts.insert("m1", "environment: {SITE: east}");
+    site.expect("apply", 0).await;
+
+    assert_name(&site, "m1", "toy").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_install_that_was_interrupted_before_its_name_is_completed() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let remove = format!("docker node update --label-rm {LABEL} m1");
+    site.on("m1", &remove).await;
+
     site.expect("apply", 0).await;
 
     assert_name(&site, "m1", "toy").await;

@@ -13,9 +13,9 @@ use crate::engine::versions::is_upgraded;
 use crate::facts::Facts;
 use crate::mke::upgrade_mke;
 use crate::run::{ApplyJob, Hosts, Job, MkeDomain, Run};
-use crate::swarm::label_nodes;
 use crate::swarm::node_changes::{LABEL_DRAINED, LABEL_HELD, chosen_availability};
 use crate::swarm::unlisted_nodes::orphans;
+use crate::swarm::{label_nodes, record_cluster_name};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, Tool, UPGRADE_OPERATION};
 
 /// The versions that one hop leads to.
@@ -117,6 +117,7 @@ pub(crate) fn after_hop(hosts: &Hosts, predicted: &Facts) -> Facts {
         facts.engine.version = facts.probed.newest_engine.clone().map(Known::Is);
     }
     label_nodes::predict(hosts, &mut facts.nodes);
+    record_cluster_name::predict(hosts, &mut facts.nodes);
     for node in facts.nodes.values_mut() {
         node.labels.remove(LABEL_HELD);
         if node.labels.contains_key(LABEL_DRAINED) {

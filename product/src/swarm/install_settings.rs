@@ -13,6 +13,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::json;
 
 use crate::check_id::CheckId;
+use crate::facts::Node;
 use crate::run::{Hosts, Run};
 
 /// The label value with which an administrator confirms that the cluster has the configured value.
@@ -188,6 +189,11 @@ pub(crate) fn records(hosts: &Hosts, id: HostId) -> BTreeMap<&'static str, Strin
     let settings = SETTINGS.iter();
     let settings = settings.filter(|setting| setting.role == hosts.run.role(id));
     settings.filter_map(record).collect()
+}
+
+/// Returns whether the node of a manager has the records.
+pub(crate) fn are_recorded(node: &Node) -> bool {
+    node.labels.contains_key(MKE_FLAGS)
 }
 
 /// Returns the labels of a node that an administrator has set to [`ACCEPT`].

@@ -1,5 +1,6 @@
 //! Records the cluster name as a label on the managers, and passes the lineage on to new ones.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
@@ -7,11 +8,11 @@ use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::catalogue::lineage;
-use crate::facts::Facts;
+use crate::facts::{Facts, Node};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::cluster_name::LABEL;
 use crate::swarm::node_changes::Change;
-use crate::swarm::{cluster_name, lineage_label, nodes};
+use crate::swarm::{cluster_name, install_settings, lineage_label, nodes};
 
 pub struct RecordClusterName;
 
@@ -28,6 +29,14 @@ pub struct RecordName {
 impl fmt::Display for RecordName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "record `{}` as the name of the cluster", self.name)
+    }
+}
+
+/// Gives a manager's list of `nodes` the names that they have after this phase.
+pub(crate) fn predict(hosts: &Hosts, nodes: &mut BTreeMap<String, Node>) {
+    for node in nodes.values_mut().filter(|node| node.is_manager()) {
+        let name = node.labels.entry(LABEL.to_owned());
+        name.or_insert_with(|| cluster_name::wanted(hosts).to_owned());
     }
 }
 
@@ -71,6 +80,14 @@ impl Phase<MkeDomain> for RecordClusterName {
             true => "`--rename` asks for it",
             false => "it protects the cluster from the configuration of another one",
         };
+        // The other records are written just before the name, so that run was interrupted.
+        let is_unfinished = managers.iter().any(|&id| {
+            let node = hosts[id].facts.node_id();
+            let node = node.and_then(|node| hosts.cluster.nodes.get(node));
+            node.is_some_and(|node| {
+                install_settings::are_recorded(node) && !node.labels.contains_key(LABEL)
+            })
+        });
         let name = name.to_owned();
         let change = RecordName {
             name,
@@ -78,8 +95,8 @@ impl Phase<MkeDomain> for RecordClusterName {
             managers,
         };
         let mut step = Step::new(leader, change, why, Disruption::Live).for_cluster();
-        // A missing name label is not, by itself, a reason to change the cluster.
-        step.is_incidental = !renames;
+        // Otherwise, a missing name label is not, by itself, a reason to change the cluster.
+        step.is_incidental = !renames && !is_unfinished;
         if !renames {
             step.kind = phase::StepKind::Record;
         }
