@@ -37,8 +37,7 @@ const ACTIONS: &str = "expected one of these actions: --help, --version, --remov
 
 /// Options of sudo-rs that are not simulated, besides those that take part in others.
 const OTHER: &[&str] = &[
-    "-A", "-B", "-b", "-K", "-k", "-p", "-D", "-g", "-U", "-e", "-s", "-h", "--help", "--shell",
-    "--edit",
+    "-A", "-B", "-b", "-K", "-p", "-D", "-g", "-U", "-e", "-s", "-h", "--help", "--shell", "--edit",
 ];
 
 /// What it is asked for.
@@ -116,8 +115,7 @@ fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
             "--" => break,
             "-n" | "--non-interactive" => call.never_asks = true,
             "-E" | "--preserve-env" => call.keeps = Some(word),
-            "-H" | "--set-home" | "-S" | "--stdin" => {}
-            "-k" if maker == Maker::Ws => {}
+            "-H" | "--set-home" | "-S" | "--stdin" | "-k" => {}
             "-i" | "--login" => call.logs_in = true,
             "-v" | "--validate" => call.validates = true,
             "-l" | "--list" => call.lists = true,
