@@ -111,7 +111,17 @@ async fn streams_a_million_lines_intact_and_in_order() {
 static MEMORY: Mutex<()> = Mutex::const_new(());
 
 #[tokio::test(flavor = "multi_thread")]
+async fn streamed_output_does_not_grow_memory() {
+    stream_in_bounded_memory(256 << 20).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes two minutes, and repeats the test with less output"]
 async fn a_gigabyte_of_output_does_not_grow_memory() {
+    stream_in_bounded_memory(1 << 30).await;
+}
+
+async fn stream_in_bounded_memory(size: u64) {
     let _memory = MEMORY.lock().await;
     let server = Server::start();
     let host = server.host();
@@ -120,7 +130,7 @@ async fn a_gigabyte_of_output_does_not_grow_memory() {
     let mut peak = 0;
     let mut seen = 0_u64;
 
-    let flood = script("head -c 1073741824 /dev/zero | tr '\\0' x")
+    let flood = script(&format!("head -c {size} /dev/zero | tr '\\0' x"))
         .timeout(TIMEOUT * 30)
         .sensitive_output();
     let mut count = |line: &str| {
@@ -130,7 +140,7 @@ async fn a_gigabyte_of_output_does_not_grow_memory() {
     let ended = host.stream(flood, &mut count).await.unwrap();
 
     assert!(ended.status.success());
-    assert_eq!(seen, 1 << 30);
+    assert_eq!(seen, size);
     // SSH windows and buffers take a few MiB. The rest is headroom for allocator overhead.
     let grown = peak.saturating_sub(before);
     assert!(grown < 48 << 20, "{} MiB", grown >> 20);
