@@ -11,8 +11,9 @@ use product::run::lock::LocalProcess;
 use rig::connection::Unprepared;
 use rig::redact::Redactor;
 use rig::retry::Backoff;
+use rig::sudo::SudoPasswords;
 use rig::{Confirm, Connector};
-use secrecy::SecretString;
+use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::arguments::{ClusterOptions, on};
 use crate::command_prompt::Confirmer;
@@ -30,6 +31,51 @@ pub(crate) struct Ready {
     redactor: Redactor,
     confirm: Option<Arc<dyn Confirm>>,
     process: Option<Arc<dyn LocalProcess>>,
+    sudo: Sudo,
+}
+
+/// The sudo passwords of this process. A command may connect several times, but must neither ask
+/// again nor retry a rejected password.
+#[derive(Clone, Default)]
+pub struct Sudo {
+    typed: Option<SecretString>,
+    passwords: SudoPasswords,
+}
+
+impl Sudo {
+    /// Prompts for the password, unless the user has typed it before.
+    pub(crate) async fn ask(world: &mut World) -> Result<(), CliError> {
+        if world.sudo.typed.is_some() {
+            return Ok(());
+        }
+        let ask = Arc::clone(&world.ask);
+        let asked = tokio::task::spawn_blocking(move || ask.secret("sudo password: "));
+        let typed = tokio::select! {
+            typed = asked => typed.ok().and_then(Result::ok).flatten(),
+            Some(signal) = next_signal(&mut world.signals) => return Err(CliError::Interrupted(signal)),
+        };
+        let Some(typed) = typed.filter(|typed| !typed.expose_secret().is_empty()) else {
+            let message = "`--ask-sudo-password` has received no password";
+            return Err(CliError::Usage(message.to_owned()).hint(
+                "type it on a terminal. In a pipeline, write `sudoPassword: ${SUDO_PASSWORD}` in \
+                 `spec.hostDefaults.all`, and set that variable",
+            ));
+        };
+        world.sudo.typed = Some(typed);
+        Ok(())
+    }
+
+    /// Adds the passwords to the settings for host handles.
+    pub(crate) fn add_to(&self, connecting: Connecting) -> Connecting {
+        if let Some(typed) = &self.typed {
+            connecting.redactor.add(typed);
+        }
+        Connecting {
+            sudo_password: self.typed.clone(),
+            sudo_passwords: self.passwords.clone(),
+            ..connecting
+        }
+    }
 }
 
 /// Loads the keys for `hosts` and prompts for passphrases, so that no prompt is needed later.
@@ -44,6 +90,9 @@ pub(crate) async fn prepare(
     hosts: &[Endpoint],
 ) -> Result<(Ready, Vec<Unprepared>), CliError> {
     warn_of_low_file_limit(world, hosts.len());
+    if on(options.ask_sudo_password) {
+        Sudo::ask(world).await?;
+    }
     let connections = Arc::clone(&world.connections);
     let connect_options = ConnectOptions {
         ask: Arc::clone(&world.ask),
@@ -63,6 +112,7 @@ pub(crate) async fn prepare(
         confirm: on(options.confirm)
             .then(|| Arc::new(Confirmer::new(Arc::clone(&world.ask))) as Arc<dyn Confirm>),
         process: world.process.clone(),
+        sudo: world.sudo.clone(),
     };
     Ok((ready, opened.unprepared))
 }
@@ -86,14 +136,14 @@ impl Ready {
 
     /// Returns the factory for host handles. Host events are sent to `emitter`.
     pub(crate) fn connecting(self, emitter: Emitter, mode: Mode) -> Connecting {
-        Connecting {
+        self.sudo.add_to(Connecting {
             redactor: self.redactor,
             backoff: backoff(mode),
             dry_run: mode != Mode::Run,
             confirm: self.confirm,
             process: self.process,
             ..Connecting::new(self.connector, emitter)
-        }
+        })
     }
 }
 

@@ -22,6 +22,7 @@ use tokio::sync::watch;
 
 use crate::sys::{Descriptor, StreamFile};
 
+pub use crate::connecting::Sudo;
 pub use crate::reading::UsedFiles;
 pub use crate::run_policy::RunPolicy;
 
@@ -253,6 +254,7 @@ pub struct World {
     pub compatibility: Option<Compatibility>,
     /// The files that the command has used so far.
     pub files: UsedFiles,
+    pub sudo: Sudo,
     /// Additional sinks that receive every event of a run.
     pub listeners: Vec<Arc<dyn phase::Sink>>,
     /// Creates a further sink that needs the configuration and the inputs of the run.

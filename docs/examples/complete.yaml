@@ -60,6 +60,7 @@ spec:
       # imageDir: ./images
       sudodocker: false
       sudooverride: false
+      # sudoPassword: ${SUDO_PASSWORD}
       mcrupgradeskip: false
 
     - role: worker

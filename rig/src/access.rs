@@ -163,7 +163,15 @@ pub async fn ask(host: &Host, places: &[&str]) -> Result<Access, AccessError> {
         .title("check the home directory")
         .timeout(TIMEOUT);
     let output = host.run(command).await?;
-    parse(&output.stdout_text(), &output.greeting)
+    let mut access = parse(&output.stdout_text(), &output.greeting)?;
+    if host.has_sudo_password() {
+        access.privilege = match host.privilege().await {
+            Ok(privilege) => Ok(privilege),
+            Err(CommandError::Privilege { source, .. }) => Err(source),
+            Err(error) => return Err(error.into()),
+        };
+    }
+    Ok(access)
 }
 
 /// Parses the output of the script. Fails if the output is truncated.

@@ -14,7 +14,7 @@ use crate::connection::{Connection, ConnectionError, ExitStatus, Process};
 use crate::error::CommandError;
 use crate::exchange::{Preamble, READ_BUFFER, RemoteProcess, skip_to_mark};
 use crate::observer::printable;
-use crate::privilege::Privilege;
+use crate::privilege::Elevation;
 use crate::redact::Redactor;
 
 /// Maximum amount of standard output to buffer while waiting for the marker on standard error.
@@ -67,7 +67,7 @@ pub(crate) struct Start {
     pub(crate) program: Zeroizing<String>,
     pub(crate) mark: String,
     pub(crate) dialect: Dialect,
-    pub(crate) privilege: Option<Privilege>,
+    pub(crate) elevation: Elevation,
     pub(crate) shown: String,
     pub(crate) redactor: Redactor,
     pub(crate) session: Option<OwnedSemaphorePermit>,
@@ -86,7 +86,7 @@ impl Start {
         } = self.process;
         let exit = exit.shared();
         let mut stderr = BufReader::with_capacity(READ_BUFFER / 2, stderr);
-        let mut remote = RemoteProcess::new(self.connection, self.dialect, self.privilege);
+        let mut remote = RemoteProcess::new(self.connection, self.dialect, self.elevation);
         let program = self.program;
         let has_input = self.has_input;
         let mark = self.mark.as_str();
@@ -208,7 +208,7 @@ mod tests {
             program: Zeroizing::default(),
             mark: "MARK".to_owned(),
             dialect: Dialect::Posix,
-            privilege: None,
+            elevation: Elevation::default(),
             shown: String::new(),
             redactor: Redactor::default(),
             session: None,

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
 };
 use zeroize::Zeroizing;
 
-use crate::command::{Command, Dialect, Effect};
+use crate::command::{Command, Dialect, Effect, Encoded};
 use crate::connection::{Connection, ConnectionError, ExitStatus, Process};
 use crate::error::CommandError;
 use crate::observer::{Observation, Observer, OutputStream, pieces, printable};
-use crate::privilege::Privilege;
+use crate::privilege::Elevation;
 use crate::redact::Redactor;
 
 /// Read buffer size. It is small because commands may run on a thousand hosts concurrently.
@@ -192,7 +192,7 @@ type Announcement = BoxFuture<'static, std::io::Result<(Preamble, Option<u32>, S
 pub(crate) struct RemoteProcess {
     connection: Arc<dyn Connection>,
     dialect: Dialect,
-    privilege: Option<Privilege>,
+    elevation: Elevation,
     /// The process id of the remote shell, once it is known.
     process_id: Option<u32>,
     /// The pending read of the process id. Stored here so that it survives cancellation, because
@@ -206,12 +206,12 @@ impl RemoteProcess {
     pub(crate) fn new(
         connection: Arc<dyn Connection>,
         dialect: Dialect,
-        privilege: Option<Privilege>,
+        elevation: Elevation,
     ) -> Self {
         Self {
             connection,
             dialect,
-            privilege,
+            elevation,
             process_id: None,
             announcement: None,
             is_finished: false,
@@ -257,7 +257,7 @@ impl RemoteProcess {
         self.is_finished = true;
         let (mut process_id, announcement) = (self.process_id, self.announcement.take());
         let connection = Arc::clone(&self.connection);
-        let (dialect, privilege) = (self.dialect, self.privilege);
+        let (dialect, elevation) = (self.dialect, self.elevation.clone());
         async move {
             if let Some(announcement) = announcement
                 && let Ok(Ok((_, late, _))) =
@@ -266,8 +266,8 @@ impl RemoteProcess {
                 process_id = late;
             }
             if let Some(process_id) = process_id {
-                let program = dialect.end_group(process_id, privilege);
-                end_group(connection, dialect, program).await;
+                let encoded = dialect.end_group(process_id, elevation.privilege);
+                end_group(connection, &elevation, encoded).await;
             }
         }
     }
@@ -283,10 +283,15 @@ impl Drop for RemoteProcess {
     }
 }
 
-/// Runs `program`, which terminates a process group on the host.
-async fn end_group(connection: Arc<dyn Connection>, dialect: Dialect, program: Zeroizing<String>) {
+/// Runs a program that terminates a process group on the host.
+async fn end_group(connection: Arc<dyn Connection>, elevation: &Elevation, encoded: Encoded) {
+    let Encoded { line, program } = encoded;
     let end = async {
-        let Ok(mut process) = connection.exec(dialect.line()).await else {
+        let start = connection.exec(&line).map_err(|source| {
+            let command = "kill".to_owned();
+            CommandError::Connection { command, source }
+        });
+        let Ok(mut process) = elevation.start("kill", start).await else {
             return;
         };
         let _ = process.stdin.write_all(program.as_bytes()).await;

@@ -4,6 +4,8 @@
 //! be inlined into every caller's future, and would be type-checked and compiled again in each
 //! crate.
 
+mod escalation;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex as StdMutex, PoisonError};
@@ -25,9 +27,10 @@ use crate::error::CommandError;
 use crate::exchange::{Completion, Exchange, MAX_LINE, RemoteProcess, mark};
 use crate::limits::{MAX_OUTPUT, SESSIONS, SharedLimits};
 use crate::observer::{Observation, Observer, pieces, printable};
-use crate::privilege::{DETECT, NoPrivilege, Privilege};
+use crate::privilege::{Elevation, NoPrivilege, Privilege};
 use crate::redact::Redactor;
 use crate::retry::Backoff;
+use crate::sudo::SudoPassword;
 use crate::windows;
 
 /// Maximum number of attempts for a read-only command that fails with a lost connection.
@@ -73,6 +76,8 @@ pub struct HostOptions {
     pub name: String,
     /// Use `sudo -n` without checking that it works (`sudooverride`).
     pub sudo_override: bool,
+    /// The password for sudo. It is used only if sudo needs one, and it disables `sudo_override`.
+    pub sudo_password: Option<SudoPassword>,
     /// Run the user's docker commands through sudo (`sudodocker`).
     pub sudo_docker: bool,
     /// Environment variables for every command. They override the login environment. Secret values
@@ -125,7 +130,8 @@ impl std::fmt::Debug for Host {
 impl Host {
     /// Creates a handle. The connection is opened on first use.
     pub fn new(connector: Arc<dyn Connector>, endpoint: Endpoint, options: HostOptions) -> Self {
-        let privilege = options.sudo_override.then_some(Ok(Privilege::Sudo));
+        let is_assumed = options.sudo_override && options.sudo_password.is_none();
+        let privilege = is_assumed.then_some(Ok(Privilege::Sudo));
         Self {
             inner: Arc::new(Inner {
                 connector,
@@ -211,16 +217,6 @@ impl Host {
         unset.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Caches a privilege detection result obtained by another script.
-    pub fn adopt_privilege(&self, found: Result<Privilege, NoPrivilege>) {
-        *self.known_privilege() = Some(found);
-    }
-
-    fn known_privilege(&self) -> std::sync::MutexGuard<'_, Option<Result<Privilege, NoPrivilege>>> {
-        let known = self.inner.privilege.lock();
-        known.unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the dialect of the host's login shell, for any protocol. The dialect is inferred
     /// from the server identification or, failing that, from the response to a command.
     pub async fn dialect(&self) -> Result<Dialect, CommandError> {
@@ -270,7 +266,7 @@ impl Host {
             let question = Prepared {
                 shown: self.shown(&command),
                 command,
-                privilege: None,
+                elevation: Elevation::default(),
             };
             let mut take = |_: &[u8]| {};
             let asked = self.dispatch_with(Dialect::PowerShell, "", &question, &mut take);
@@ -290,26 +286,6 @@ impl Host {
             power_shell::KEEP_STATUS
         } else {
             ""
-        })
-    }
-
-    /// Detects the privilege escalation method by trying each candidate. The result is cached.
-    ///
-    /// Fails if no method works or the host is unreachable.
-    pub async fn privilege(&self) -> Result<Privilege, CommandError> {
-        let known = self.known_privilege().clone();
-        let found = match known {
-            Some(found) => found,
-            None => {
-                let output = self.run(detect_privilege()).await?;
-                let found = Privilege::detected(&output.stdout_text());
-                self.adopt_privilege(found.clone());
-                found
-            }
-        };
-        found.map_err(|source| CommandError::Privilege {
-            command: "id -u".to_owned(),
-            source,
         })
     }
 
@@ -456,14 +432,14 @@ impl Host {
         let Encoded { line, program } = prepared.encode(dialect, &mark, with_input)?;
         let line = line + self.line_end(dialect).await?;
         let session = self.session(&prepared.command).await;
-        let (process, connection) = self.open_process(&prepared.shown, &line).await?;
+        let (process, connection) = self.start(prepared, &line).await?;
         let start = Start {
             process: dialect.adapt(process, &mark),
             connection,
             program,
             mark,
             dialect,
-            privilege: prepared.privilege,
+            elevation: prepared.elevation.clone(),
             shown: prepared.shown.clone(),
             redactor: self.inner.options.redactor.clone(),
             session,
@@ -492,10 +468,10 @@ impl Host {
             command_of_user
         };
         let Prepared {
-            shown, privilege, ..
+            shown, elevation, ..
         } = self.prepare(asked).await?;
         let dialect = self.dialect().await?;
-        let line = match dialect.in_terminal(command, privilege) {
+        let line = match dialect.in_terminal(command, elevation.privilege) {
             Some(line) => Some(line + self.line_end(dialect).await?),
             None => None,
         };
@@ -528,6 +504,23 @@ impl Host {
             }
             Some(_) | None => Ok(()),
         }
+    }
+
+    /// Starts the process of a command, and answers the prompt of sudo.
+    async fn start(
+        &self,
+        prepared: &Prepared,
+        line: &str,
+    ) -> Result<(Process, Arc<dyn Connection>), CommandError> {
+        // Connect first: while a password is untested, other hosts wait for this one.
+        let mut connection = self.connection().await.map_err(CommandError::Connect)?;
+        let open = async {
+            let process;
+            (process, connection) = self.open_process(&prepared.shown, line).await?;
+            Ok(process)
+        };
+        let process = prepared.elevation.start(&prepared.shown, open).await?;
+        Ok((process, connection))
     }
 
     pub(crate) async fn open_process(
@@ -585,10 +578,10 @@ impl Host {
         for secret in command.secrets() {
             self.redact(secret);
         }
-        let privilege = if command.needs_root(self.inner.options.sudo_docker) {
-            Some(self.privilege().await?)
+        let elevation = if command.needs_root(self.inner.options.sudo_docker) {
+            self.elevation(self.privilege().await?)
         } else {
-            None
+            Elevation::default()
         };
         if !command.is_at_once() {
             self.confirm(&shown).await?;
@@ -598,7 +591,7 @@ impl Host {
                 .with_defaults(&self.inner.options.environment)
                 .without(&self.unset_variables()),
             shown,
-            privilege,
+            elevation,
         })
     }
 
@@ -646,7 +639,7 @@ impl Host {
         let Prepared {
             command,
             shown,
-            privilege,
+            elevation,
         } = prepared;
         let mark = mark(command);
         let Encoded { line, program } = prepared.encode(dialect, &mark, false)?;
@@ -659,14 +652,14 @@ impl Host {
             reads_only: command.effect() == Effect::Read,
         });
         let started = Instant::now();
-        let (process, connection) = self.open_process(shown, &(line + line_end)).await?;
+        let (process, connection) = self.start(prepared, &(line + line_end)).await?;
         let mut exchange = Exchange {
             observer,
             redactor: &self.inner.options.redactor,
             id,
             shown,
             mark: &mark,
-            remote: RemoteProcess::new(connection, dialect, *privilege),
+            remote: RemoteProcess::new(connection, dialect, elevation.clone()),
             show_output: command.shows_output(),
         };
         let execution = exchange.execute(dialect.adapt(process, &mark), program, take);
@@ -697,14 +690,6 @@ impl Host {
     }
 }
 
-/// Returns the command that detects the privilege escalation method.
-fn detect_privilege() -> Command {
-    Command::script(DETECT, Effect::Read)
-        .on_windows(&windows::DETECT_PRIVILEGE)
-        .title("find out how to become root")
-        .timeout(Duration::from_secs(30))
-}
-
 /// Whether the login shell understood a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ShellResponse {
@@ -732,8 +717,7 @@ struct Prepared {
     command: Command,
     /// The redacted command, for display.
     shown: String,
-    /// The privilege escalation method, if the command requires root.
-    privilege: Option<Privilege>,
+    elevation: Elevation,
 }
 
 impl Prepared {
@@ -744,7 +728,7 @@ impl Prepared {
         mark: &str,
         has_input: bool,
     ) -> Result<Encoded, CommandError> {
-        let encoded = dialect.write(&self.command, mark, self.privilege, has_input);
+        let encoded = dialect.write(&self.command, mark, self.elevation.privilege, has_input);
         encoded.map_err(|source| CommandError::Build {
             command: self.shown.clone(),
             source,

@@ -16,6 +16,7 @@
 //! | `connect_error` | errors in connecting to a host |
 //! | [`protocol`] | SSH, the system's `ssh`, WinRM and the local machine |
 //! | [`privilege`] | privilege escalation |
+//! | [`sudo`] | the password prompt of sudo |
 //! | [`files`] | small files: read, atomic write |
 //! | [`hash`] | content hashes |
 //! | [`tls`] | TLS without certificate verification |
@@ -54,6 +55,7 @@ pub(crate) mod remedy;
 pub mod retry;
 pub mod sessions;
 pub mod shell;
+pub mod sudo;
 mod sys;
 pub mod tls;
 pub mod transfer;

@@ -1,5 +1,9 @@
 //! Detects the privilege escalation method of a host, and explains failures.
 
+use crate::connection::Process;
+use crate::error::CommandError;
+use crate::sudo::SudoPassword;
+
 /// The method for running a command as root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Privilege {
@@ -7,10 +11,36 @@ pub enum Privilege {
     Root,
     /// `sudo -n`.
     Sudo,
+    /// sudo, with the password of the host.
+    SudoWithPassword,
     /// `doas -n`.
     Doas,
     /// The session has Windows administrator rights.
     Administrator,
+}
+
+/// How one command becomes root.
+#[derive(Clone, Default)]
+pub(crate) struct Elevation {
+    /// `None` if the command runs as the login user.
+    pub(crate) privilege: Option<Privilege>,
+    /// Set only for [`Privilege::SudoWithPassword`].
+    pub(crate) password: Option<SudoPassword>,
+}
+
+impl Elevation {
+    /// Starts a process with `start`, and returns it once it can receive a program.
+    pub(crate) async fn start(
+        &self,
+        shown: &str,
+        start: impl Future<Output = Result<Process, CommandError>>,
+    ) -> Result<Process, CommandError> {
+        match &self.password {
+            // Boxed, so that commands without a password do not carry the state of the dialogue.
+            Some(password) => Box::pin(password.authenticate(shown, start)).await,
+            None => start.await,
+        }
+    }
 }
 
 /// No privilege escalation method works. Contains the error message of each method.
@@ -23,10 +53,25 @@ pub struct NoPrivilege {
     pub sudo: Option<String>,
     /// The error message of `doas -n`, or `None` if doas is not installed.
     pub doas: Option<String>,
+    /// Why the password for sudo does not help, if there is one.
+    pub password: Option<PasswordFault>,
+}
+
+/// The reason why a password for sudo is not used.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PasswordFault {
+    /// This host has rejected it.
+    Rejected,
+    /// The host with this name has rejected it.
+    RejectedBy(String),
+    /// It is correct, but the rules of sudo do not allow the command.
+    NotAllowed,
 }
 
 /// The detection script. Tests each method with a real command, because `sudo -l` also succeeds if
 /// the user may only run some commands.
+///
+/// If `$uncached` is `-k`, a password that sudo remembers does not count.
 ///
 /// The first output line names the method that works. If none works, the following lines contain
 /// each program's messages, prefixed with its name. The discovery script uses the same format.
@@ -41,8 +86,19 @@ pub const TRY: &str = include_str!("privilege.sh");
 
 /// The hint for missing root privileges. It asks for all commands, because sudo also prompts for a
 /// password if `NOPASSWD` covers only some of them.
-const ALL_AS_ROOT: &str = "root rights for all commands are needed, without a password: add `USER ALL=(ALL) \
+const ALL_AS_ROOT: &str = "root rights for all commands are needed: add `USER ALL=(ALL) \
                            NOPASSWD: ALL` to a file of /etc/sudoers.d, or log in as root";
+
+/// Like [`ALL_AS_ROOT`], if sudo asks for a password.
+const NEEDS_PASSWORD: &str = "root rights for all commands are needed: set `sudoPassword` of the host, or pass \
+                              `--ask-sudo-password`. For sudo without a password, add `USER ALL=(ALL) NOPASSWD: ALL` \
+                              to a file of /etc/sudoers.d";
+
+const CHECK_PASSWORD: &str = "test the password with `sudo -k true` on the host before you run launchpad again: PAM \
+                              may have counted two failures, and the next run could lock the account";
+
+const ALLOW_ALL: &str = "root rights for all commands are needed: add `USER ALL=(ALL) ALL` to a file of \
+                         /etc/sudoers.d, or log in as root";
 
 /// The hint for missing administrator rights. By default, WinRM sessions of local accounts get a
 /// filtered token.
@@ -50,23 +106,23 @@ const ADMINISTRATOR: &str = "log in as a member of the group Administrators; for
                              `LocalAccountTokenFilterPolicy` to 1 in HKLM\\SOFTWARE\\Microsoft\\Windows\\\
                              CurrentVersion\\Policies\\System";
 
+/// The messages for a user who may not run a command.
+const NOT_ALLOWED: &[&str] = &[
+    "not in the sudoers",
+    "not allowed to",
+    "may not run sudo",
+    // sudo-rs 0.2.13 prints this for every user that it rejects.
+    "afraid I can't do that",
+    "Operation not permitted",
+];
+
 /// Known error messages and their fixes. The first match is used.
 const REMEDIES: &[(&[&str], &str)] = &[
     (
         &["must have a tty", "a tty is required", "no tty present"],
         "take the user out of `requiretty`: `Defaults:USER !requiretty` in a file of /etc/sudoers.d",
     ),
-    (
-        &[
-            "not in the sudoers",
-            "not allowed to",
-            "may not run sudo",
-            // sudo-rs 0.2.13 prints this for every user that it rejects.
-            "afraid I can't do that",
-            "Operation not permitted",
-        ],
-        ALL_AS_ROOT,
-    ),
+    (NOT_ALLOWED, ALL_AS_ROOT),
     (
         &[
             "password is required",
@@ -75,7 +131,7 @@ const REMEDIES: &[(&[&str], &str)] = &[
             "interactive authentication is required",
             "terminal is required to authenticate",
         ],
-        ALL_AS_ROOT,
+        NEEDS_PASSWORD,
     ),
     (
         &["setuid", "no new privileges"],
@@ -112,6 +168,28 @@ impl NoPrivilege {
             is_windows: said_by("windows> ").is_some(),
             sudo: said_by("sudo> "),
             doas: said_by("doas> "),
+            password: None,
+        }
+    }
+
+    /// Takes the error message from the standard error of sudo. After a password, any message that
+    /// is not known counts as its rejection.
+    pub(crate) fn of_sudo(stderr: &str, got_password: bool) -> Self {
+        let mut lines = stderr
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty());
+        let is_rule = |line: &&str| NOT_ALLOWED.iter().any(|mark| line.contains(mark));
+        let (said, fault) = match lines.clone().find(is_rule) {
+            Some(line) => (line, PasswordFault::NotAllowed),
+            None => (
+                lines.next_back().unwrap_or("nothing"),
+                PasswordFault::Rejected,
+            ),
+        };
+        Self {
+            password: got_password.then_some(fault),
+            ..Self::parse(&format!("sudo> {said}"))
         }
     }
 
@@ -124,6 +202,19 @@ impl NoPrivilege {
 
     /// Describes the methods that were tried, and their errors.
     pub fn said(&self) -> String {
+        let said = self.sudo.as_deref().unwrap_or_default();
+        match &self.password {
+            Some(PasswordFault::NotAllowed) => return format!("sudo says `{said}`"),
+            Some(PasswordFault::Rejected) => {
+                return format!("sudo rejects the password: `{said}`");
+            }
+            Some(PasswordFault::RejectedBy(host)) => {
+                return format!(
+                    "the sudo password was not tried, because `{host}` has rejected it"
+                );
+            }
+            None => {}
+        }
         match (&self.sudo, &self.doas) {
             _ if self.is_windows => "has no administrator rights in this session".to_owned(),
             (None, None) => "there is neither sudo nor doas".to_owned(),
@@ -140,8 +231,13 @@ impl NoPrivilege {
         if self.is_windows {
             return ADMINISTRATOR.to_owned();
         }
+        match self.password {
+            Some(PasswordFault::NotAllowed) => return ALLOW_ALL.to_owned(),
+            Some(_) => return CHECK_PASSWORD.to_owned(),
+            None => {}
+        }
         let Some(said) = self.sudo.as_ref().or(self.doas.as_ref()) else {
-            return "install sudo and allow it to this user without a password, or log in as root"
+            return "install sudo and allow this user to run all commands, or log in as root"
                 .to_owned();
         };
         let is_doas = self.sudo.is_none();
@@ -179,11 +275,13 @@ impl Privilege {
         Self::parse(text).ok_or_else(|| NoPrivilege::parse(text))
     }
 
-    /// Returns the command prefix that runs `/bin/sh` as root, if one is needed.
+    /// Returns the command prefix that runs `/bin/sh` as root, if one is needed. With a password,
+    /// this works only in a terminal, where sudo asks the user.
     pub(crate) fn wrapper(self) -> Option<&'static str> {
         match self {
             Self::Root | Self::Administrator => None,
             Self::Sudo => Some("sudo -n --"),
+            Self::SudoWithPassword => Some("sudo --"),
             Self::Doas => Some("doas -n --"),
         }
     }

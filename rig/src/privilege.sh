@@ -15,7 +15,7 @@ $said
 }
 refused=
 if [ "$(id -u)" = 0 ]; then as=root
-elif try_root sudo -n --; then as=sudo
+elif try_root sudo -n ${uncached:-} --; then as=sudo
 elif try_root doas -n; then as=doas
 else as=none
 fi

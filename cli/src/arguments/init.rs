@@ -61,6 +61,9 @@ pub(crate) struct InitArguments {
     /// Evaluate `Match exec` blocks in ssh_config; by default, they never match
     #[arg(long, requires = "from_cluster", help_heading = "Hosts")]
     pub(crate) allow_match_exec: bool,
+    /// Prompt for the sudo password of the hosts
+    #[arg(long, requires = "from_cluster", help_heading = "Hosts")]
+    pub(crate) ask_sudo_password: bool,
     /// File to create [default: launchpad.yaml on a terminal, otherwise standard output]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,

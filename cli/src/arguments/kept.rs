@@ -3,9 +3,10 @@
 use clap::{ArgMatches, Command};
 use config::KeptFlags;
 
-/// The ids of the flags that locate hosts, backups and releases. A configuration knows its own path.
-const KEPT: [&str; 5] = [
+/// The ids of the flags that reach hosts, backups and releases. A configuration knows its own path.
+const KEPT: [&str; 6] = [
     "allow_match_exec",
+    "ask_sudo_password",
     "backup_dir",
     "passphrase_file",
     "bundle",
@@ -33,6 +34,7 @@ fn words(command: &Command, given: &ArgMatches, id: &str) -> Option<Vec<String>>
     let flag = command.get_arguments().find(|flag| flag.get_id() == id)?;
     let name = flag.get_long()?;
     Some(match flag.is_require_equals_set() {
+        true if value == "false" => Vec::new(),
         true => vec![format!("--{name}={value}")],
         false => config::option(name, &value),
     })

@@ -51,6 +51,10 @@ pub(crate) struct ClusterOptions {
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) allow_match_exec: Option<bool>,
+    /// Prompt for the sudo password of hosts without `sudoPassword`
+    #[arg(long, num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
+    pub(crate) ask_sudo_password: Option<bool>,
 }
 
 /// Concurrency, timeouts and failure handling of a run.

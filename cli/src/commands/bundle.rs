@@ -109,6 +109,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
         image_dir: None,
         sudodocker: false,
         sudooverride: false,
+        sudo_password: None,
         mcrupgradeskip: false,
         swarm_address: None,
     })

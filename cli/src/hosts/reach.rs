@@ -34,6 +34,7 @@ impl SelectedHost {
         HostAccess {
             connection: &self.connection,
             sudo_override: self.sudo_override,
+            sudo_password: self.sudo_password.as_ref(),
             sudo_docker: self.sudo_docker,
             environment: None,
         }

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use config::{Config, Endpoint, Host, Role, UnknownRole};
 use phase::{HostId, natural_order};
 use rig::protocol::ssh::matches_pattern;
+use secrecy::SecretString;
 
 use crate::arguments::{HostSelection, on};
 use crate::error::CliError;
@@ -26,6 +27,7 @@ pub(crate) struct SelectedHost {
     pub(crate) connection: Endpoint,
     /// Whether to use sudo without checking that it is required.
     pub(crate) sudo_override: bool,
+    pub(crate) sudo_password: Option<SecretString>,
     /// Whether docker commands are run through sudo.
     pub(crate) sudo_docker: bool,
 }
@@ -39,6 +41,7 @@ impl SelectedHost {
             labels: host.labels.clone(),
             connection: host.connection.clone(),
             sudo_override: host.sudooverride,
+            sudo_password: host.sudo_password.clone(),
             sudo_docker: host.sudodocker,
         }
     }
@@ -52,6 +55,7 @@ impl SelectedHost {
             labels: BTreeMap::new(),
             connection: Endpoint::Local,
             sudo_override: false,
+            sudo_password: None,
             sudo_docker: false,
         }
     }

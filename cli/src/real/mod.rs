@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use cli::World;
-use cli::world::Stream;
+use cli::world::{Stream, Sudo};
 use jiff::Timestamp;
 use nix::unistd::{Uid, User};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -105,6 +105,7 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         listeners: Vec::new(),
         observer: None,
         amend_phases: None,
+        sudo: Sudo::default(),
     })
 }
 

@@ -16,8 +16,8 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use crate::error;
 use crate::world::{
-    Ask, Capture, ConnectOptions, Connections, NoTerminal, Opened, RunPolicy, Stream, UsedFiles,
-    World,
+    Ask, Capture, ConnectOptions, Connections, NoTerminal, Opened, RunPolicy, Stream, Sudo,
+    UsedFiles, World,
 };
 
 const REHEARSED: RunPolicy = RunPolicy {
@@ -93,6 +93,7 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         listeners: Vec::new(),
         observer: None,
         amend_phases: None,
+        sudo: Sudo::default(),
     }
 }
 

@@ -620,3 +620,12 @@ async fn interrupt_writes_no_file() {
 
     assert!(!ran.home.path().join("work/new.yaml").exists());
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_suggested_plan_keeps_the_flags_that_reach_the_hosts() {
+    let site = Site::installed(&["m1"], &[]).await;
+
+    let ran = adopt(&site.fleet, &format!("{INIT} --allow-match-exec")).await;
+
+    assert_has(&ran.stderr, "`launchpad plan --allow-match-exec=true`");
+}

@@ -41,6 +41,7 @@ const NO_EFFECT: &[(&str, &[&str])] = &[
             "host.name",
             "host.sudodocker",
             "host.sudooverride",
+            "host.sudoPassword",
             "host.ssh",
             "host.openSSH",
             "host.winRM",

@@ -209,7 +209,7 @@ impl Worker {
     pub(crate) async fn facts(&self) -> Facts {
         let discovery = Discovery {
             mark: "PART",
-            sudo_override: false,
+            sudo: product::facts::Sudo::Detect,
             controller_port: 443,
             replica_port: 443,
             data_root: "/var/lib/docker",
@@ -238,6 +238,7 @@ pub(crate) fn host(connector: Arc<dyn Connector>, endpoint: Endpoint) -> Host {
     let options = HostOptions {
         name: "worker".to_owned(),
         sudo_override: false,
+        sudo_password: None,
         sudo_docker: false,
         environment: BTreeMap::new(),
         dry_run: false,

@@ -16,6 +16,7 @@ use crate::text::node::{Kind, Node, Scalar};
 const OWN: &[&str] = &[
     "adminPassword",
     "password",
+    "sudoPassword",
     "license",
     "keyData",
     "--admin-password",

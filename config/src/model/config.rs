@@ -147,6 +147,7 @@ impl Config {
         let flags = flags.into_iter().chain(of_msr.into_iter().flatten());
         texts.extend(flags.flat_map(Flags::secrets));
         for host in &self.hosts {
+            texts.extend(host.sudo_password.as_ref().map(|it| it.expose_secret()));
             for (name, value) in &host.environment {
                 match secret::is_secret_host_variable(name) {
                     // Short values, as in `USE_AUTH: yes`, are not secrets.

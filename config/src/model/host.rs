@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use endpoint::Endpoint;
+use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::decoding::decode::Value;
 use crate::diagnostics::code::Code;
@@ -99,6 +100,8 @@ pub struct Host {
     pub sudodocker: bool,
     /// Whether to use sudo without checking that it is needed.
     pub sudooverride: bool,
+    /// The password of the login user, if sudo asks for it.
+    pub sudo_password: Option<SecretString>,
     /// Whether to skip engine upgrades.
     pub mcrupgradeskip: bool,
     /// The address of the host in the swarm.
@@ -194,6 +197,9 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
     let image_dir = fields.take("imageDir").and_then(|value| value.local_path());
     let sudodocker = fields.switch("sudodocker");
     let sudooverride = fields.switch("sudooverride");
+    let sudo_password = fields
+        .take("sudoPassword")
+        .and_then(|value| sudo_password(&value));
     let mcrupgradeskip = fields.switch("mcrupgradeskip");
     fields.finish();
     Some(Host {
@@ -209,9 +215,23 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
         image_dir: image_dir.filter(|path| !path.as_os_str().is_empty()),
         sudodocker,
         sudooverride,
+        sudo_password,
         mcrupgradeskip,
         swarm_address,
     })
+}
+
+fn sudo_password(value: &Value<'_>) -> Option<SecretString> {
+    value.check_plain_secret("SUDO_PASSWORD");
+    let password = value.secret()?;
+    let text = password.expose_secret();
+    if text.contains(['\n', '\r', '\0']) {
+        // sudo would take the rest for another attempt, or leave it as input of the command.
+        let problem = value.wrong(Code::WrongType, "a sudo password must be one line");
+        value.add(problem.hint("remove the line break from the value or its variable"));
+        return None;
+    }
+    (!text.is_empty()).then_some(password)
 }
 
 fn name(value: &Value<'_>) -> Option<String> {

@@ -111,6 +111,12 @@ pub(crate) static HOST: Block = Block {
             "sudooverride",
             "use `sudo -n` without testing it first",
         ),
+        key(
+            "sudoPassword",
+            Kind::Secret,
+            "password of the login user, if sudo asks for it",
+        )
+        .example("\"${SUDO_PASSWORD}\""),
         switch(
             "mcrupgradeskip",
             "never upgrade the engine of this host",

@@ -254,6 +254,8 @@ impl Writer<'_> {
         map.some("imageDir", host.image_dir.as_deref().map(path));
         map.put("sudodocker", switch(host.sudodocker));
         map.put("sudooverride", switch(host.sudooverride));
+        let password = host.sudo_password.as_ref();
+        map.some("sudoPassword", password.map(|it| self.secret(it)));
         map.put("mcrupgradeskip", switch(host.mcrupgradeskip));
         map.done()
     }

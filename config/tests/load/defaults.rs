@@ -1,6 +1,7 @@
 //! Tests for `spec.hostDefaults`, the settings shared by several hosts.
 
 use config::{Endpoint, Reads, Secrets, Source, load_for};
+use secrecy::ExposeSecret as _;
 use serde_json::json;
 
 use crate::fake::{Machine, summaries};
@@ -151,4 +152,20 @@ fn rejects_defaults_that_expand_beyond_the_size_limit() {
         reported[0].contains("the defaults are too large for 401 hosts"),
         "{reported:?}"
     );
+}
+
+#[test]
+fn a_default_sudo_password_is_a_secret_of_one_line() {
+    let text = document(r#"all: {sudoPassword: "${SUDO}"}"#, &[MANAGER]);
+
+    let config = machine().var("SUDO", "hunter2").config(&text);
+    let two_lines = machine().var("SUDO", "hunter2\nhunter3").load(&text);
+
+    let is_password = |secret: &secrecy::SecretString| secret.expose_secret() == "hunter2";
+    assert!(config.hosts[0].sudo_password.iter().any(is_password));
+    assert!(config.secrets().iter().any(is_password));
+    assert!(!config.to_yaml(Secrets::Masked).contains("hunter"));
+    let problems = two_lines.err().unwrap().to_string();
+    assert!(problems.contains("must be one line"), "{problems}");
+    assert!(!problems.contains("hunter"), "{problems}");
 }

@@ -8,7 +8,7 @@ use phase::{Failure, HostId};
 use rig::Host;
 
 use crate::facts::parse::{ParseError, parse};
-use crate::facts::{Discovery, EngineState, Facts, ParseContext, SwarmState};
+use crate::facts::{Discovery, EngineState, Facts, ParseContext, Sudo, SwarmState};
 use crate::host::checks::privilege;
 use crate::ports;
 use crate::run::failure::explain_briefly;
@@ -78,15 +78,15 @@ fn candidates(facts: &Facts, ssh_port: u16) -> Vec<u16> {
 }
 
 async fn gather(host: &Host, address: &str, mark: &str, port: u16) -> Result<Facts, Failure> {
+    let failed = |error| explain_briefly("cannot gather the facts", &error);
     let discovery = Discovery {
         mark,
-        sudo_override: false,
+        sudo: Sudo::of(host, false).await.map_err(failed)?,
         controller_port: port,
         replica_port: HTTPS_PORT,
         data_root: LINUX.data_root,
     };
-    let output = host.run(discovery.command()).await;
-    let output = output.map_err(|error| explain_briefly("cannot gather the facts", &error))?;
+    let output = host.run(discovery.command()).await.map_err(failed)?;
     let question = ParseContext {
         mark,
         variables: &PROXY_VARIABLES.map(str::to_owned),
@@ -96,7 +96,7 @@ async fn gather(host: &Host, address: &str, mark: &str, port: u16) -> Result<Fac
         now: 0.0,
         clock_margin: 0.0,
     };
-    let facts = parse(&output.stdout_text(), &question).map_err(|error| match error {
+    let mut facts = parse(&output.stdout_text(), &question).map_err(|error| match error {
         ParseError::Truncated { .. } | ParseError::NoAnswer { .. } => {
             Failure::new("cannot read the facts").caused_by(&error)
         }
@@ -105,6 +105,7 @@ async fn gather(host: &Host, address: &str, mark: &str, port: u16) -> Result<Fac
             Failure::new("cannot read the facts: they are not valid JSON")
         }
     })?;
+    Sudo::explain(host, &mut facts).await;
     if let Some(finding) = privilege(HostId(0), &facts).pop() {
         let mut failure = Failure::new(finding.message);
         failure.hint = finding.hint;

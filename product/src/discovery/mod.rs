@@ -14,7 +14,7 @@ use rig::{Command, Host};
 use serde_json::json;
 
 use crate::facts::parse::{beginning, parse};
-use crate::facts::{Discovery, Facts, ParseContext, SwarmState};
+use crate::facts::{Discovery, Facts, ParseContext, Sudo, SwarmState};
 use crate::run::failure::explain;
 use crate::run::{Run, lock};
 use crate::tool::{LABEL_OPERATION, MSR};
@@ -55,19 +55,18 @@ async fn run_script(
     let host = run.host(id)?;
     let config = run.host_config(id);
     let mark = mark(run);
+    let failed = |error| explain("cannot gather the facts", &error);
+    let sudo = Sudo::of(host, config.sudooverride).await.map_err(failed)?;
     let discovery = Discovery {
         mark: &mark,
-        sudo_override: config.sudooverride,
+        sudo,
         controller_port: run.config.mke.controller_port(),
         replica_port: run.replica_port(),
         data_root: run.data_root(id),
     };
     let command = command(&discovery);
     let asked_at = run.clock.now();
-    let output = host
-        .run(command)
-        .await
-        .map_err(|error| explain("cannot gather the facts", &error))?;
+    let output = host.run(command).await.map_err(failed)?;
     let answered_at = run.clock.now();
     let wanted = run.environment(id);
     let variables: Vec<String> = wanted.keys().cloned().collect();
@@ -80,7 +79,7 @@ async fn run_script(
         clock_margin: (answered_at - asked_at).abs() / 2.0,
     };
     let output = output.stdout_text().into_owned();
-    let facts = parse(&output, &question).map_err(|error| {
+    let mut facts = parse(&output, &question).map_err(|error| {
         let check = run
             .config
             .command_line(Suggest::CheckSsh { host: run.name(id) });
@@ -88,10 +87,13 @@ async fn run_script(
             .caused_by(&error)
             .hint(format!("run `{check}`: it shows what the login finds"))
     })?;
+    Sudo::explain(host, &mut facts).await;
     let found = Privilege::parse(&facts.system.privilege);
-    host.adopt_privilege(
-        found.ok_or_else(|| facts.system.no_privilege.clone().unwrap_or_default()),
-    );
+    if !host.has_sudo_password() {
+        host.adopt_privilege(
+            found.ok_or_else(|| facts.system.no_privilege.clone().unwrap_or_default()),
+        );
+    }
     if let Ok(platform) = facts.platform() {
         let environment = facts.files.texts.environment.as_deref();
         let outdated = platform.outdated_proxies(environment, &wanted, &facts.files.owned);

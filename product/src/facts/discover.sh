@@ -1,7 +1,7 @@
 # Prints every fact of a host as data; changes nothing on it.
 #
 # $1 mark of this run, first on every header line
-# $2 `detect` or `override` (sudooverride: take sudo without trying it)
+# $2 `detect`, `override` (sudooverride: take sudo without trying it), or `elevated` (sudo has started this script)
 # $3 port of the MKE controller
 # $4 where the engine keeps its data; /var/lib/docker unless told
 # $5 names of the containers of installers; what they install has names that begin with them
@@ -345,9 +345,10 @@ try() {
   return 1
 }
 refused=
-login=$(id -un)
+if [ "$mode" = elevated ]; then login=$SUDO_USER; else login=$(id -un); fi
 printf '%s login 0\n%s\n' "$mark" "$login"
 if [ "$login" = root ]; then ask_as none
+elif [ "$mode" = elevated ]; then ask_as sudo
 elif [ "$mode" = override ]; then ask_as sudo sudo -n --
 else
   exec 3>&1

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use rig::{Command, Effect};
+use rig::privilege::Privilege;
+use rig::{Command, CommandError, Effect, Host};
 
+use super::Facts;
 use crate::tool::TOOLS;
 
 /// The script documents its arguments in its header.
@@ -17,23 +19,62 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 pub struct Discovery<'a> {
     /// The marker that starts each header line of the output.
     pub mark: &'a str,
-    /// Whether sudo is used without testing it first (`sudooverride`).
-    pub sudo_override: bool,
+    pub sudo: Sudo,
     pub controller_port: u16,
     pub replica_port: u16,
     pub data_root: &'a str,
 }
 
+/// How the discovery script becomes root.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sudo {
+    /// It tries sudo and doas.
+    Detect,
+    /// It uses sudo without testing it first (`sudooverride`).
+    Override,
+    /// It is started as root, because sudo needs a password.
+    Elevated,
+}
+
+impl Sudo {
+    /// Returns the method for a host. Only a host with a sudo password is asked.
+    pub async fn of(host: &Host, is_overridden: bool) -> Result<Self, CommandError> {
+        if !host.has_sudo_password() {
+            return Ok(if is_overridden {
+                Self::Override
+            } else {
+                Self::Detect
+            });
+        }
+        match host.privilege().await {
+            Ok(Privilege::SudoWithPassword) => Ok(Self::Elevated),
+            // The facts report a host that has no way to become root.
+            Ok(_) | Err(CommandError::Privilege { .. }) => Ok(Self::Detect),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Adds why the sudo password of a host does not help. The script knows only that sudo asks.
+    pub async fn explain(host: &Host, facts: &mut Facts) {
+        if host.has_sudo_password()
+            && let Some(reason) = &mut facts.system.no_privilege
+            && let Err(CommandError::Privilege { source, .. }) = host.privilege().await
+        {
+            *reason = source;
+        }
+    }
+}
+
 impl Discovery<'_> {
     /// Returns the discovery command. [`parse`](crate::facts::parse::parse) reads its output.
     pub fn command(&self) -> Command {
-        let mode = if self.sudo_override {
-            "override"
-        } else {
-            "detect"
+        let mode = match self.sudo {
+            Sudo::Detect => "detect",
+            Sudo::Override => "override",
+            Sudo::Elevated => "elevated",
         };
         let installers: Vec<&str> = TOOLS.iter().map(|tool| tool.container).collect();
-        Command::script(SCRIPT, Effect::Read)
+        let command = Command::script(SCRIPT, Effect::Read)
             .on_windows(configurer::windows::discovery())
             .args([self.mark, mode])
             .arg(self.controller_port.to_string())
@@ -42,7 +83,11 @@ impl Discovery<'_> {
             .arg(self.replica_port.to_string())
             .title("gather facts")
             .timeout(TIMEOUT)
-            .sensitive_output()
+            .sensitive_output();
+        match self.sudo {
+            Sudo::Elevated => command.elevated(),
+            Sudo::Detect | Sudo::Override => command,
+        }
     }
 
     /// Like [`Discovery::command`], but each query of the engine ends after `limit`, and the

@@ -9,7 +9,9 @@ use rig::limits::SharedLimits;
 use rig::observer::{Observation, Observer, OutputStream};
 use rig::redact::Redactor;
 use rig::retry::Backoff;
+use rig::sudo::SudoPasswords;
 use rig::{Confirm, Connector, Endpoint, Host, HostOptions};
+use secrecy::SecretString;
 
 use crate::run::lock::LocalProcess;
 
@@ -28,6 +30,9 @@ pub struct Connecting {
     pub confirm: Option<Arc<dyn Confirm>>,
     /// The process that connects, if this machine can identify it.
     pub process: Option<Arc<dyn LocalProcess>>,
+    /// The sudo password for hosts that have none of their own (`--ask-sudo-password`).
+    pub sudo_password: Option<SecretString>,
+    pub sudo_passwords: SudoPasswords,
 }
 
 /// The connection settings of one host.
@@ -36,6 +41,7 @@ pub struct HostAccess<'a> {
     pub connection: &'a Endpoint,
     /// Whether sudo is used without checking whether it is needed.
     pub sudo_override: bool,
+    pub sudo_password: Option<&'a SecretString>,
     /// Whether the user's docker commands run through sudo.
     pub sudo_docker: bool,
     /// The configured environment, whose proxy variables are passed to every command. With `None`,
@@ -55,6 +61,8 @@ impl Connecting {
             dry_run: false,
             confirm: None,
             process: None,
+            sudo_password: None,
+            sudo_passwords: SudoPasswords::default(),
         }
     }
 
@@ -68,6 +76,7 @@ impl Connecting {
         let access = HostAccess {
             connection: &config.connection,
             sudo_override: config.sudooverride,
+            sudo_password: config.sudo_password.as_ref(),
             sudo_docker: config.sudodocker,
             environment: Some(&config.environment),
         };
@@ -96,9 +105,11 @@ impl Connecting {
             host: name.to_owned(),
             first_id: (id.0 as u64 + 1) << 32,
         };
+        let password = access.sudo_password.or(self.sudo_password.as_ref());
         let options = HostOptions {
             name: name.to_owned(),
             sudo_override: access.sudo_override,
+            sudo_password: password.map(|password| self.sudo_passwords.for_host(name, password)),
             sudo_docker: access.sudo_docker,
             environment: access
                 .environment

@@ -54,6 +54,10 @@ impl Dialect {
         has_input: bool,
     ) -> Result<Encoded, BuildError> {
         let program = match (self, has_input) {
+            (Self::Posix, _) if privilege == Some(Privilege::SudoWithPassword) => {
+                let (line, program) = command.program_after_password(mark, has_input)?;
+                return Ok(Encoded { line, program });
+            }
             (Self::Posix, true) => {
                 let (line, program) = command.program_before_input(mark, privilege)?;
                 return Ok(Encoded { line, program });
@@ -74,12 +78,14 @@ impl Dialect {
     }
 
     /// Returns a program that terminates a process and its children.
-    pub(crate) fn end_group(
-        self,
-        process_id: u32,
-        privilege: Option<Privilege>,
-    ) -> Zeroizing<String> {
-        match self {
+    pub(crate) fn end_group(self, process_id: u32, privilege: Option<Privilege>) -> Encoded {
+        let program = match self {
+            Self::Posix if privilege == Some(Privilege::SudoWithPassword) => {
+                return Encoded {
+                    line: posix::line_with_password(None),
+                    program: Zeroizing::new(posix::end_group(process_id, None)),
+                };
+            }
             Self::Posix => Zeroizing::new(posix::end_group(process_id, privilege)),
             Self::PowerShell => {
                 let command = Command::change("taskkill").on_windows(&windows::END_PROCESS);
@@ -88,7 +94,9 @@ impl Dialect {
                 let program = command.power_shell_program("end", false);
                 program.unwrap_or_default()
             }
-        }
+        };
+        let line = self.line().to_owned();
+        Encoded { line, program }
     }
 
     /// Returns the command line for an interactive session. If `words` is empty, the session runs

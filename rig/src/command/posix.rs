@@ -15,7 +15,42 @@ use crate::shell;
 /// The command line for the login shell. Valid in any Unix shell.
 pub(crate) const LINE: &str = "exec /bin/sh -s";
 
+/// The prompt with which sudo asks for the password.
+pub(crate) const SUDO_PROMPT: &str = "launchpad-sudo-password:";
+/// The line that the root shell prints to standard error when sudo has started it.
+pub(crate) const SUDO_READY: &str = "launchpad-sudo-ready";
+
+/// Returns the command line that starts a root shell through a sudo that may ask for a password.
+/// The shell reads its program from standard input: `length` bytes, or all of it. `$1` is the id of
+/// the process group.
+///
+/// With `-k`, sudo neither uses nor stores credentials. The empty quotes keep [`SUDO_READY`] out of
+/// error messages that repeat the command.
+pub(crate) fn line_with_password(length: Option<usize>) -> String {
+    let run = match length {
+        Some(length) => format!("eval \"$(dd bs=1 count={length} 2>/dev/null)\""),
+        None => "exec /bin/sh -s \"$1\"".to_owned(),
+    };
+    let ready = SUDO_READY.replacen('-', "\"\"-", 1);
+    format!(
+        "exec /bin/sh -c 'sudo -k -S -p {SUDO_PROMPT} -- /bin/sh -c \"$0\" sh $$; exit $?' \
+         'echo {ready} >&2; {run}'"
+    )
+}
+
 impl Command {
+    /// Returns a [`line_with_password`], and the program to send after the password. The root shell
+    /// prints the marker, so that messages of sudo and PAM do not become part of the output.
+    pub(crate) fn program_after_password(
+        &self,
+        mark: &str,
+        has_input: bool,
+    ) -> Result<(String, Zeroizing<String>), BuildError> {
+        let inner = self.inner_program(if has_input { End::Open } else { End::Closed })?;
+        let text = Zeroizing::new(format!("{}{}", announce(mark, "$1")?, inner.as_str()));
+        Ok((line_with_password(has_input.then_some(text.len())), text))
+    }
+
     /// Returns the program that is sent to `/bin/sh -s`.
     ///
     /// The program first prints a marker on both output streams, followed by its process id on
@@ -26,7 +61,7 @@ impl Command {
         privilege: Option<Privilege>,
     ) -> Result<Zeroizing<String>, BuildError> {
         let inner = self.inner_program(End::Closed)?;
-        let announce = announce(mark)?;
+        let announce = announce(mark, "$$")?;
         let wrapper = privilege.and_then(Privilege::wrapper);
         let text = match wrapper {
             None => format!("{announce}{}", inner.as_str()),
@@ -51,7 +86,7 @@ impl Command {
         privilege: Option<Privilege>,
     ) -> Result<(String, Zeroizing<String>), BuildError> {
         let inner = self.inner_program(End::Open)?;
-        let announce = announce(mark)?;
+        let announce = announce(mark, "$$")?;
         let text = match privilege.and_then(Privilege::wrapper) {
             None => Zeroizing::new(format!("{announce}{}", inner.as_str())),
             Some(wrapper) => {
@@ -134,10 +169,10 @@ enum End {
 
 /// Returns code that prints `<mark> <process id>` to standard output and `<mark>` to standard
 /// error.
-fn announce(mark: &str) -> Result<String, BuildError> {
+fn announce(mark: &str, process_id: &str) -> Result<String, BuildError> {
     let mark = shell::quote(mark).map_err(BuildError::Nul)?;
     Ok(format!(
-        "printf '%s %s\\n' {mark} $$; printf '%s\\n' {mark} >&2\n"
+        "printf '%s %s\\n' {mark} {process_id}; printf '%s\\n' {mark} >&2\n"
     ))
 }
 

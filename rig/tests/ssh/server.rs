@@ -213,6 +213,7 @@ pub(crate) fn host_options(dry_run: DryRun) -> HostOptions {
     HostOptions {
         name: "host".to_owned(),
         sudo_override: false,
+        sudo_password: None,
         sudo_docker: false,
         environment: std::collections::BTreeMap::new(),
         dry_run: dry_run == DryRun::Yes,

@@ -68,7 +68,7 @@ pub(super) fn findings(found: &[(&str, &Finding)]) -> String {
 fn privilege(privilege: Privilege) -> &'static str {
     match privilege {
         Privilege::Root => "root",
-        Privilege::Sudo => "sudo",
+        Privilege::Sudo | Privilege::SudoWithPassword => "sudo",
         Privilege::Doas => "doas",
         Privilege::Administrator => "administrator",
     }

@@ -14,7 +14,7 @@ use rig::Host;
 
 use super::{DEFAULT_ADMINISTRATOR, has_password, usage};
 use crate::arguments::InitArguments;
-use crate::connecting::{OWN_FILES, backoff};
+use crate::connecting::{OWN_FILES, Sudo, backoff};
 use crate::destination;
 use crate::error::CliError;
 use crate::hosts::reach;
@@ -162,6 +162,9 @@ impl<'a> Reader<'a> {
         world: &mut World,
         endpoints: &[Endpoint],
     ) -> Result<Connecting, CliError> {
+        if self.arguments.ask_sudo_password {
+            Sudo::ask(world).await?;
+        }
         let connections = Arc::clone(&world.connections);
         let options = ConnectOptions {
             ask: Arc::clone(&world.ask),
@@ -175,11 +178,11 @@ impl<'a> Reader<'a> {
             }
         }
         let emitter = reach::progress(world, &self.arguments.common, &self.writer);
-        Ok(Connecting {
+        Ok(world.sudo.add_to(Connecting {
             backoff: backoff(Mode::Observe),
             dry_run: true,
             ..Connecting::new(opened.connector, emitter)
-        })
+        }))
     }
 }
 
@@ -211,6 +214,7 @@ async fn open(
     let access = HostAccess {
         connection: endpoint,
         sudo_override: false,
+        sudo_password: None,
         sudo_docker: false,
         environment: None,
     };

@@ -166,6 +166,10 @@ impl config::World for WithSecrets<'_> {
         config::World::read(self.0, path)
     }
 
+    fn kept_flags(&self) -> config::KeptFlags {
+        config::World::kept_flags(self.0)
+    }
+
     fn compatibility(&self) -> &Compatibility {
         config::World::compatibility(self.0)
     }
