@@ -132,7 +132,7 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "secrets",
-        about: "passwords reach those who need them and are seen nowhere else",
+        about: "an install and a reboot with a sudo password; passwords reach those who need them, and nobody else",
         hosts: &["m1", "w1"],
         flavour: Flavour::Bare,
         from: State::Bare,

@@ -7,12 +7,27 @@ use serde_json::{Value, json};
 
 use super::Scene;
 use crate::lab::config::{ADMIN, literal};
+use crate::lab::launchpad::Launchpad;
 use crate::lab::services::{MKE_VERSIONS, PRIVATE_PASSWORD_FILE, PRIVATE_USER};
 use crate::lab::watch::{Place, Secret, Seen, Watch};
 use crate::lab::{Host, cluster};
 
 /// A password that every careless way of quoting breaks.
 pub(crate) const ADMIN_PASSWORD: &str = r#"orca'9 "$x\`pw&*"#;
+
+/// The password of the login user, which sudo asks for.
+const SUDO_PASSWORD: &str = r#"narwhal'7 "$y\`pw;|"#;
+
+/// Planted in arguments and in a file, to prove that the searches find a secret.
+const PLANTED: &str = "planted-beluga-31";
+
+/// Makes sudo ask for the password, with the settings of a hardened site.
+const HARDEN: &str = "printf '%s\\n' 'Defaults use_pty, umask=0077, umask_override, timestamp_timeout=0' \
+    'Defaults logfile=/var/log/sudo.log' 'lab ALL=(ALL) ALL' >/etc/sudoers.d/lab";
+
+/// Makes sudo record the input and output of commands. Scripts carry the other secrets, so this is
+/// enabled only after the install.
+const LOG_INPUT: &str = "echo 'Defaults log_input, log_output, !compress_io' >>/etc/sudoers.d/lab";
 
 /// Where on a host a file may not hold a secret. Left out is the engine's store of layers, which are
 /// public, and the swarm's own encrypted store, where MKE keeps what it was given.
@@ -26,7 +41,14 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let secrets = vec![
         Secret::new("admin password", ADMIN_PASSWORD),
         Secret::new("registry password", &registry),
+        Secret::new("sudo password", SUDO_PASSWORD),
     ];
+    let planted = Secret::new("planted secret", PLANTED);
+    for host in &scene.lab.hosts {
+        let account = format!("lab:{SUDO_PASSWORD}\n");
+        host.exec(["chpasswd"]).input(account).run().await?;
+        host.sh(HARDEN).await?;
+    }
     let config = scene
         .lab
         .config()
@@ -34,25 +56,31 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
             "/spec/mke/adminPassword",
             Value::from(literal(ADMIN_PASSWORD)),
         )
-        .with("/spec/mke/imageRepo", json!("private.lab/mirantis"));
+        .with("/spec/mke/imageRepo", json!("private.lab/mirantis"))
+        .with(
+            "/spec/hostDefaults/all/sudoPassword",
+            json!("${SUDO_PASSWORD}"),
+        );
     let path = scene.save(&config)?;
     let launchpad = scene
         .launchpad()?
         .clone()
         .env("REGISTRY_USERNAME", PRIVATE_USER)
         .env("REGISTRY_PASSWORD", &registry);
+    check_wrong_password(scene, &launchpad, &path).await?;
+    let launchpad = launchpad.env("SUDO_PASSWORD", SUDO_PASSWORD);
 
-    let watch = Watch::start(secrets.clone())?;
-    scene.moment("during-apply").await?;
-    let run = launchpad.run(&["apply", "--debug", "-c", &path]).await;
-    let seen = watch.stop()?;
-    let run = run?.expect(0)?;
+    let watch = Watch::start([&secrets[..], std::slice::from_ref(&planted)].concat())?;
+    let printed = use_cluster(scene, &launchpad, &path).await;
+    let mut seen = watch.stop()?;
+    let printed = printed?;
     scene.moment("after-apply").await?;
 
+    check_searches(scene, &mut seen, &planted).await?;
     check_processes(scene, &seen);
     check_arrived(scene).await?;
     for secret in &secrets {
-        scene.check(!secret.is_in(run.text().as_bytes()), || {
+        scene.check(!secret.is_in(printed.as_bytes()), || {
             format!("the {} is in launchpad's output", secret.name)
         });
         let home = scene.lab.home();
@@ -61,9 +89,95 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
             format!("the {} is in {files:?}", secret.name)
         });
         for host in scene.lab.hosts.clone() {
-            check_host(scene, &host, secret).await?;
+            for problem in search_host(&host, secret).await? {
+                scene.problem(problem);
+            }
         }
     }
+    Ok(())
+}
+
+/// Accounts lock, so a wrong password must reach sudo once on one host.
+async fn check_wrong_password(scene: &mut Scene, launchpad: &Launchpad, path: &str) -> Result<()> {
+    let launchpad = launchpad.clone().env("SUDO_PASSWORD", "not-the-password");
+    let run = launchpad.run(&["apply", "-c", path]).await?.expect(1)?;
+    for text in ["sudo rejects the password", "was not tried", "is not root"] {
+        scene.check(run.text().contains(text), || {
+            format!("`{text}` is not in: {}", run.text())
+        });
+    }
+    let mut attempts = Vec::new();
+    for host in &scene.lab.hosts {
+        let script =
+            "journalctl --sync; journalctl -t sudo | grep -o '[0-9]* incorrect password.' || :";
+        attempts.extend(
+            host.sh(script)
+                .await?
+                .text()
+                .lines()
+                .map(|line| line.trim().to_owned()),
+        );
+    }
+    let once = vec!["1 incorrect password".to_owned()];
+    scene.check_equal("the failures that sudo has logged", attempts, once);
+    Ok(())
+}
+
+/// Installs the cluster, uploads a file and reboots a host. Returns the output of launchpad.
+async fn use_cluster(scene: &mut Scene, launchpad: &Launchpad, path: &str) -> Result<String> {
+    let run = async |words: &[&str]| {
+        let words = [words, &["--debug", "-c", path]].concat();
+        anyhow::Ok(launchpad.run(&words).await?.expect(0)?.text())
+    };
+    let worker = scene.lab.host("w1")?.clone();
+    scene.moment("during-apply").await?;
+    let plant = worker.exec(["sh", "-c", "echo \"$0\" >/root/planted; sleep 2", PLANTED]);
+    let (installed, planted) = tokio::join!(run(&["apply"]), plant.run());
+    let mut printed = installed?;
+    planted?;
+
+    worker.sh(LOG_INPUT).await?;
+    let (file, content) = (scene.lab.dir().join("upload"), "the content of an upload");
+    std::fs::write(&file, content).context("cannot write a file")?;
+    let file = file.display().to_string();
+    printed += &run(&[
+        "upload",
+        "--sudo",
+        "--role",
+        "worker",
+        &file,
+        "/root/uploaded",
+    ])
+    .await?;
+    let uploaded = worker.exec(["cat", "/root/uploaded"]).run().await?;
+    scene.check_equal("the uploaded file", uploaded.text(), content);
+    worker
+        .sh(&format!("grep -rq '{content}' /var/log/sudo-io"))
+        .await
+        .context("sudo has not recorded the input")?;
+
+    let boot = worker.boot_id().await?;
+    printed += &run(&["roll", "--yes", "--reboot", "--only", "worker"]).await?;
+    let is_rebooted = worker.boot_id().await? != boot;
+    scene.check(is_rebooted, || "the worker was not rebooted".to_owned());
+    Ok(printed)
+}
+
+/// Checks that the watch and the search of a host find the planted secret, and removes its sightings.
+async fn check_searches(scene: &mut Scene, seen: &mut Seen, planted: &Secret) -> Result<()> {
+    let mut sightings = seen.sightings.iter();
+    let is_seen = sightings.any(|one| {
+        (one.secret, one.place, one.program.as_str()) == (planted.name, Place::Arguments, "sh")
+    });
+    scene.check(is_seen, || {
+        "the watch has missed the planted secret".to_owned()
+    });
+    seen.sightings.retain(|one| one.secret != planted.name);
+    let found = search_host(scene.lab.host("w1")?, planted).await?;
+    scene.check(
+        found.iter().any(|text| text.contains("/root/planted")),
+        || format!("the search has missed the planted secret: {found:?}"),
+    );
     Ok(())
 }
 
@@ -75,7 +189,8 @@ fn check_processes(scene: &mut Scene, seen: &Seen) {
         // A host is one container; a container in it is a second one in the path.
         let depth = sighting.group.matches("docker").count();
         let is_launchpad = Path::new(&sighting.program).ends_with("launchpad");
-        let is_allowed = sighting.place == Place::Environment && (depth >= 2 || is_launchpad);
+        let is_in_installer = depth >= 2 && sighting.secret != "sudo password";
+        let is_allowed = sighting.place == Place::Environment && (is_in_installer || is_launchpad);
         scene.check(is_allowed, || {
             format!(
                 "the {} was in the {:?} of `{}` ({})",
@@ -106,7 +221,8 @@ async fn check_arrived(scene: &mut Scene) -> Result<()> {
     Ok(())
 }
 
-async fn check_host(scene: &mut Scene, host: &Host, secret: &Secret) -> Result<()> {
+/// Describes each place on a host that has the secret.
+async fn search_host(host: &Host, secret: &Secret) -> Result<Vec<String>> {
     // Patterns and script come on standard input: the search shows no secret, either.
     let patterns: String = secret
         .forms()
@@ -132,18 +248,15 @@ async fn check_host(scene: &mut Scene, host: &Host, secret: &Secret) -> Result<(
             with_patterns("for id in $(docker ps -aq); do docker logs \"$id\" 2>&1; done"),
         ),
     ];
+    let mut places = Vec::new();
     for (what, script) in questions {
         let found = search(script).finish().await?;
-        scene.check(found.text().is_empty(), || {
-            format!(
-                "the {} is in {what} of {}: {}",
-                secret.name,
-                host.name,
-                found.text()
-            )
-        });
+        let (name, text) = (secret.name, found.text());
+        if !text.is_empty() {
+            places.push(format!("the {name} is in {what} of {}: {text}", host.name));
+        }
     }
-    Ok(())
+    Ok(places)
 }
 
 /// Counts the lines of some output that hold a pattern of the standard input; prints nothing if there are none.
