@@ -1,7 +1,9 @@
 //! The user's terminal: prompts, secret input and raw mode.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -9,11 +11,17 @@ use cli::world::{Ask, RawTerminal, UserTerminal};
 use report::terminal::Size;
 use rig::connection::TerminalSize;
 use rustix::fs::OFlags;
-use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
+use rustix::termios::{
+    LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcsetattr, ttyname,
+};
 use secrecy::SecretString;
 use tokio::net::unix::pipe;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
+
+/// `_POSIX_VDISABLE`.
+const DISABLED: u8 = if cfg!(target_os = "linux") { 0 } else { 0xff };
+const CTRL_Z: char = '\u{1a}';
 
 pub(super) fn terminal_size() -> Size {
     match rustix::termios::tcgetwinsize(io::stderr()) {
@@ -75,13 +83,16 @@ impl Ask for Terminal {
         let before = tcgetattr(&terminal)?;
         let mut silent = before.clone();
         silent.local_modes.remove(LocalModes::ECHO);
-        terminal.write_all(question.as_bytes())?;
+        // After Ctrl-Z and `fg`, the shell would have turned the echo on.
+        silent.special_codes[SpecialCodeIndex::VSUSP] = DISABLED;
         *self.settings() = Some(before);
+        // The echo must be off before the user can answer.
         tcsetattr(&terminal, OptionalActions::Now, &silent)?;
-        let line = Self::read_line(&terminal);
+        let asked = terminal.write_all(question.as_bytes());
+        let line = asked.and_then(|()| Self::read_line(&terminal));
         self.restore();
         terminal.write_all(b"\n")?;
-        Ok(line?.map(SecretString::from))
+        Ok(line?.map(|line| line.replace(CTRL_Z, "").into()))
     }
 
     fn line(&self, question: &str) -> io::Result<Option<String>> {
@@ -148,10 +159,14 @@ impl UserTerminal for Terminal {
 
     fn take_over(&self) -> io::Result<RawTerminal> {
         // Reopen the terminal, so that `O_NONBLOCK` does not affect the user's shell.
-        let flags = i32::try_from(OFlags::NONBLOCK.bits()).unwrap_or_default();
+        let flags = i32::try_from((OFlags::NONBLOCK | OFlags::NOCTTY).bits()).unwrap_or_default();
         let mut options = std::fs::OpenOptions::new();
         options.read(true).write(true).custom_flags(flags);
-        let terminal = options.open("/dev/tty")?;
+        // kqueue on macOS refuses `/dev/tty`. After `su`, the device itself belongs to another user.
+        let device = ttyname(io::stdin(), Vec::new()).map_err(io::Error::from);
+        let terminal = device
+            .and_then(|name| options.open(OsStr::from_bytes(name.as_bytes())))
+            .or_else(|_| options.open("/dev/tty"))?;
         let before = tcgetattr(&terminal)?;
         let mut raw = before.clone();
         raw.make_raw();
