@@ -97,6 +97,8 @@ pub enum ConnectError {
         tried: String,
         /// The methods that the server would accept.
         accepted: String,
+        /// A hint about one of the keys, which replaces the general one.
+        remedy: Option<&'static str>,
     },
     /// The server disconnected after too many failed authentication attempts.
     #[error(
@@ -256,6 +258,26 @@ pub enum ConnectError {
         /// The command's output or exit status.
         reason: String,
     },
+    /// The `ProxyCommand` wants to use the terminal when it is not available.
+    #[error(
+        "the ProxyCommand for `{target}` asks for input, which is possible only in the foreground of a terminal, and before a run starts"
+    )]
+    ProxyAsks {
+        /// `address:port`.
+        target: String,
+    },
+    /// A login that involved the user failed, for example after a mistyped code.
+    #[error(transparent)]
+    InteractiveLogin(Box<ConnectError>),
+    /// ssh_config requires a feature that only the system's `ssh` has.
+    #[error(
+        "ssh_config sets `{setting}` for `{target}`, which the built-in client does not support"
+    )]
+    NeedsOpenSsh {
+        /// `address:port`.
+        target: String,
+        setting: &'static str,
+    },
 }
 
 impl ConnectError {
@@ -293,6 +315,9 @@ impl ConnectError {
             | Self::Program { .. }
             | Self::SocketDirectory { .. }
             | Self::Protocol { .. }
+            | Self::ProxyAsks { .. }
+            | Self::InteractiveLogin(_)
+            | Self::NeedsOpenSsh { .. }
             | Self::Unsupported { .. } => false,
         }
     }
@@ -334,17 +359,18 @@ impl ConnectError {
             Self::NotSsh { .. } => "not-ssh",
             Self::NoCommonAlgorithm { .. } => "no-common-algorithm",
             Self::Bastion { source, .. } => source.class(),
+            Self::InteractiveLogin(error) => error.class(),
             Self::WinRm(error) => error.class(),
             Self::ForwardingRefused { .. } => "forwarding-refused",
             Self::UnreachableFromBastion { .. } => "beyond-bastion",
             Self::TooManyJumps { .. } => "too-many-jumps",
-            Self::ProxyCommand { .. } => "proxy-command",
+            Self::ProxyCommand { .. } | Self::ProxyAsks { .. } => "proxy-command",
             Self::File { .. } | Self::SshConfig { .. } | Self::OpenSshOptions { .. } => {
                 "configuration"
             }
             Self::Program { .. } | Self::SocketDirectory { .. } => "this-machine",
             Self::Protocol { .. } => "protocol",
-            Self::Unsupported { .. } => "unsupported",
+            Self::Unsupported { .. } | Self::NeedsOpenSsh { .. } => "unsupported",
         }
     }
 
@@ -376,6 +402,7 @@ impl ConnectError {
                  accept-new` in ssh_config"
                     .into()
             }
+            Self::Auth { remedy: Some(remedy), .. } => (*remedy).into(),
             Self::Auth { .. } | Self::NoCredentials { .. } => {
                 "set `keyPath` of this host to a key that it accepts, or add the key to your agent"
                     .into()
@@ -424,6 +451,13 @@ impl ConnectError {
                 "look for hosts that jump through each other in ssh_config (`ProxyJump`)".into()
             }
             Self::ProxyCommand { .. } => "run the command of ssh_config by hand".into(),
+            Self::ProxyAsks { .. } => {
+                "log in to the proxy first, for example with `ssh` to this host. If only some hosts \
+                 ask, use `openSSH:` instead of `ssh:` for them"
+                    .into()
+            }
+            Self::InteractiveLogin(_) => "run the command again, and answer the prompts for this host".into(),
+            Self::NeedsOpenSsh { .. } => "use `openSSH:` instead of `ssh:` for this host".into(),
             Self::Unsupported { .. } => "use `ssh`, `openSSH` or `localhost` for this host".into(),
             Self::File { .. } | Self::SshConfig { .. } => {
                 "repair the file, or move it away".into()

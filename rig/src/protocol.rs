@@ -1,6 +1,7 @@
 //! The connection protocols: SSH, the system's `ssh`, WinRM and the local machine.
 
 mod closing;
+mod console;
 mod dispatch;
 mod handshakes;
 mod held;

@@ -103,6 +103,7 @@ impl Connections for SshSetup {
         } = options;
         let mut options = SshOptions::for_home(&self.home, Arc::new(std::time::SystemTime::now));
         options.match_exec = allow_match_exec;
+        options.has_terminal = self.has_terminal;
         options.agent.clone_from(&self.agent);
         options.local_user.clone_from(&self.user);
         options.local_uid = rustix::process::getuid().as_raw();

@@ -5,6 +5,7 @@
 
 mod bastion;
 mod check;
+mod logins;
 #[path = "../../../rig/tests/ssh/port.rs"]
 mod port;
 mod server;

@@ -89,6 +89,12 @@ impl Server {
     }
 }
 
+/// Returns the name of the current user.
+pub(crate) fn user() -> String {
+    let user = Command::new("id").arg("-un").output().unwrap().stdout;
+    String::from_utf8(user).unwrap().trim().to_owned()
+}
+
 /// Generates a key pair.
 pub(crate) fn keygen(path: &Path) {
     let made = Command::new("ssh-keygen")
@@ -110,9 +116,7 @@ fn write_settings(home: &Path, port: u16, settings: &str) {
 
 fn write_configuration(home: &Path, port: u16) {
     let path = home.display();
-    let user = Command::new("id").arg("-un").output().unwrap().stdout;
-    let user = String::from_utf8(user).unwrap();
-    let user = user.trim();
+    let user = user();
     let config = format!(
         "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: mke\nmetadata: {{name: toy}}\nspec:\n  \
          hosts:\n  - role: manager\n    ssh: {{address: 127.0.0.1, port: {port}, user: {user}, \

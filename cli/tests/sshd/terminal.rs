@@ -18,7 +18,7 @@ use crate::server::Server;
 type Shown = Arc<(Mutex<String>, Condvar)>;
 
 /// A pseudo-terminal on which launchpad runs.
-struct Terminal {
+pub(crate) struct Terminal {
     keys: File,
     /// The child's side of the pseudo-terminal, kept open to inspect its modes.
     screen: OwnedFd,
@@ -36,11 +36,11 @@ fn size(columns: u16, rows: u16) -> Winsize {
 }
 
 impl Terminal {
-    fn start(home: &Path, arguments: &[&str]) -> Self {
+    pub(crate) fn start(home: &Path, arguments: &[&str]) -> Self {
         Self::start_program(home, env!("CARGO_BIN_EXE_launchpad"), arguments)
     }
 
-    fn start_program(home: &Path, program: &str, arguments: &[&str]) -> Self {
+    pub(crate) fn start_program(home: &Path, program: &str, arguments: &[&str]) -> Self {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let keys = rustix::pty::openpt(flags).unwrap();
         rustix::pty::grantpt(&keys).unwrap();
@@ -83,12 +83,12 @@ impl Terminal {
         }
     }
 
-    fn press(&mut self, keys: &str) {
+    pub(crate) fn press(&mut self, keys: &str) {
         self.keys.write_all(keys.as_bytes()).unwrap();
     }
 
     /// Waits until the terminal output contains `text`.
-    fn wait_for(&self, text: &str) {
+    pub(crate) fn wait_for(&self, text: &str) {
         let (shown, news) = &*self.shown;
         let seen = shown.lock().unwrap();
         let (seen, wait) = news
@@ -97,16 +97,20 @@ impl Terminal {
         assert!(!wait.timed_out(), "no `{text}` in:\n{seen}");
     }
 
+    pub(crate) fn text(&self) -> String {
+        self.shown.0.lock().unwrap().clone()
+    }
+
     fn resize(&self, columns: u16, rows: u16) {
         rustix::termios::tcsetwinsize(&self.keys, size(columns, rows)).unwrap();
     }
 
-    fn echoes(&self) -> bool {
+    pub(crate) fn echoes(&self) -> bool {
         let modes = rustix::termios::tcgetattr(&self.screen).unwrap();
         modes.local_modes.contains(LocalModes::ECHO)
     }
 
-    fn ended(&mut self) -> ExitStatus {
+    pub(crate) fn ended(&mut self) -> ExitStatus {
         let started = Instant::now();
         loop {
             if let Some(status) = self.process.try_wait().unwrap() {
@@ -210,4 +214,27 @@ fn prompts_on_the_terminal_if_output_is_piped() {
     terminal.press("n\r");
 
     assert_eq!(terminal.ended().code(), Some(1), "{}", server.read("log"));
+}
+
+#[test]
+fn asks_for_the_sudo_password_only_on_a_terminal() {
+    let server = Server::start("");
+    let words = ["exec", "--ask-sudo-password", "--first", "echo", "done"];
+    let mut terminal = Terminal::start(server.home.path(), &words);
+
+    terminal.wait_for("sudo password: ");
+    terminal.press("\u{1a}hunter2\r");
+    let mut detached = Command::new("setsid");
+    detached
+        .args(["--wait", env!("CARGO_BIN_EXE_launchpad")])
+        .args(words);
+    let detached = detached.current_dir(server.home.path()).output().unwrap();
+
+    assert!(terminal.ended().success(), "{}", terminal.text());
+    assert!(!terminal.text().contains("hunter2"), "{}", terminal.text());
+    let error = String::from_utf8(detached.stderr).unwrap();
+    assert!(
+        error.contains("`sudoPassword: ${SUDO_PASSWORD}`"),
+        "{error}"
+    );
 }

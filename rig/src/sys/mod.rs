@@ -1,6 +1,7 @@
 //! Code that depends on the operating system of this machine.
 
 pub(crate) mod pty;
+pub(crate) mod terminal;
 
 use std::fs::{DirBuilder, Metadata, OpenOptions};
 use std::io::{self, IoSlice};

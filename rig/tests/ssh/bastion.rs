@@ -361,3 +361,20 @@ async fn reports_the_stderr_of_a_failed_proxy_command() {
     };
     assert_eq!(reason, "no way to far");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn connect_timeout_covers_the_wait_for_a_proxy_command() {
+    let pair = Pair::start();
+    let config =
+        "Host far\n  ConnectTimeout 120\n  ProxyCommand sh -c 'sleep 0.2; echo HTTP/1.1 400'\n";
+    let mut options = pair.options(config);
+    options.timeouts.handshake = std::time::Duration::ZERO;
+    let endpoint = SshEndpoint {
+        address: "far".to_owned(),
+        ..pair.host.endpoint()
+    };
+
+    let error = failure(options, endpoint).await;
+
+    assert!(matches!(error, ConnectError::NotSsh { .. }), "{error:?}");
+}

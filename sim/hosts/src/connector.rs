@@ -122,6 +122,7 @@ async fn connect_ssh(
         Sshd::Rejects => {
             tokio::time::sleep(link.latency * 10).await;
             return Err(ConnectError::Auth {
+                remedy: None,
                 user: ssh.user.clone().unwrap_or_else(|| "root".to_owned()),
                 target,
                 tried: "id_ed25519 (simulated)".to_owned(),

@@ -194,7 +194,9 @@ pub(super) fn master(
     if !settings.has_keep_alive {
         options.push(format!("ServerAliveInterval={KEEP_ALIVE_SECONDS}"));
     }
-    if settings.connect_timeout.is_none() {
+    // The timeout would include the time that the user takes to answer a ProxyCommand.
+    let may_ask = asking == Prompts::Enabled && settings.has_proxy;
+    if settings.connect_timeout.is_none() && !may_ask {
         options.push(format!("ConnectTimeout={CONNECT_SECONDS}"));
     }
     for option in options {

@@ -14,6 +14,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
 use zeroize::Zeroizing;
 
+use crate::protocol::console::Console;
 use crate::sys::{BlockingStream, UnixListener, UnixStream};
 
 /// Environment variable that passes the socket path to the askpass program.
@@ -53,10 +54,15 @@ pub fn answer(socket: &Path, question: &str, output: &mut dyn io::Write) -> io::
 pub(super) struct PromptListener(JoinHandle<()>);
 
 impl PromptListener {
-    pub(super) fn listen(socket: &Path, ask: Arc<dyn AskPrompt>) -> io::Result<Self> {
+    pub(super) fn listen(
+        socket: &Path,
+        ask: Arc<dyn AskPrompt>,
+        console: Console,
+    ) -> io::Result<Self> {
         let listener = UnixListener::bind(socket)?;
         Ok(Self(tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
+                console.begin_prompt();
                 // Handle prompts sequentially, since there is only one terminal. Ignore errors: the
                 // client may have exited.
                 let _ = forward_prompt(stream, &*ask).await;
@@ -105,7 +111,8 @@ mod tests {
     async fn forwards_prompts_to_the_listener() {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("ask");
-        let questions = PromptListener::listen(&socket, Arc::new(FixedAnswers)).unwrap();
+        let questions =
+            PromptListener::listen(&socket, Arc::new(FixedAnswers), Console::default()).unwrap();
         let ask = |question: &'static str| {
             let socket = socket.clone();
             let ask = move || {

@@ -79,7 +79,10 @@ pub(super) fn details(log: &str, settings: &Settings) -> ConnectionDetails {
 pub(super) fn failure(output: &SshOutput, settings: &Settings) -> ConnectError {
     let has_logged_in = output.log.contains("Authenticated to ");
     let target = settings.target();
-    if let Some(error) = option_error(&output.log).or_else(|| option_error(&output.stderr)) {
+    // A shell script as ProxyCommand reports its errors in the form that `ssh` uses for ssh_config.
+    let has_proxy_command = settings.has_proxy && settings.first_jump.is_none();
+    let of_stderr = || option_error(&output.stderr).filter(|_| !has_proxy_command);
+    if let Some(error) = option_error(&output.log).or_else(of_stderr) {
         return error;
     }
     if has_logged_in {
@@ -279,6 +282,7 @@ fn login(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectE
         });
     }
     Some(ConnectError::Auth {
+        remedy: None,
         user,
         target,
         tried,

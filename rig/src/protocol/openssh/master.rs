@@ -16,6 +16,7 @@ use tokio::task::JoinHandle;
 use super::classify::{self, SshOutput};
 use super::directory::Directory;
 use super::mux;
+use crate::protocol::console::{self, Console, NeedsTerminal};
 use crate::retry::Backoff;
 use crate::sys::{self, OwnGroup as _};
 
@@ -37,6 +38,8 @@ pub(super) struct Start {
     pub(super) socket: PathBuf,
     pub(super) log: PathBuf,
     pub(super) limit: Duration,
+    /// The terminal for a ProxyCommand, if it may use one.
+    pub(super) console: Option<Console>,
 }
 
 /// The reason why a master failed to start.
@@ -48,6 +51,8 @@ pub(super) enum StartError {
     Ended(SshOutput),
     /// The control socket was not ready in time.
     TimedOut(SshOutput),
+    /// The ProxyCommand wants the terminal, but cannot have it.
+    NeedsTerminal,
 }
 
 /// A running master. Dropping it terminates the process.
@@ -95,6 +100,9 @@ impl Master {
             biased;
             _ = running.child.wait() => None,
             is_ready = responds(&start.socket, start.limit) => Some(is_ready),
+            NeedsTerminal = console::attend(start.console.as_ref(), running.process) => {
+                return Err(StartError::NeedsTerminal);
+            }
         };
         match is_ready {
             Some(true) => {}
@@ -253,10 +261,13 @@ impl Running {
             directory.keep(process);
         }
         let stderr = Arc::default();
-        let reader = child
-            .stderr
-            .take()
-            .map(|stream| tokio::spawn(capture_stderr(stream, Arc::clone(&stderr))));
+        let reader = child.stderr.take().map(|stream| {
+            tokio::spawn(capture_stderr(
+                stream,
+                Arc::clone(&stderr),
+                start.console.clone(),
+            ))
+        });
         Ok(Self {
             child,
             process,
@@ -338,9 +349,14 @@ impl Drop for Running {
 }
 
 /// Captures the start of stderr and discards the rest.
-async fn capture_stderr(mut stream: ChildStderr, kept: Arc<Mutex<Vec<u8>>>) {
+async fn capture_stderr(
+    mut stream: ChildStderr,
+    kept: Arc<Mutex<Vec<u8>>>,
+    console: Option<Console>,
+) {
     let mut buffer = [0; 1024];
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
+        console.iter().for_each(|it| it.show(&buffer[..length]));
         let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
         let room = (16_usize << 10).saturating_sub(kept.len());
         kept.extend_from_slice(&buffer[..length.min(room)]);

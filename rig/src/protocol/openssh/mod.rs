@@ -43,6 +43,7 @@ use self::connection::OpenSshConnection;
 use self::directory::Directory;
 use self::master::{Master, Start, StartError};
 use super::beside;
+use super::console::{Console, PROMPT_TIMEOUT};
 use super::handshakes::Handshakes;
 use crate::connection::{
     ConnectError, Connection, Connector, Endpoint, OpenSshEndpoint, Unprepared,
@@ -53,8 +54,6 @@ use crate::sys::OwnGroup as _;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Default timeout for the handshake and login, excluding the TCP connection.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
-/// Timeout for a login that prompts the user.
-const PROMPT_TIMEOUT: Duration = Duration::from_secs(600);
 /// Maximum number of hosts to connect to in parallel before a run.
 const PREPARE_CONCURRENCY: usize = 64;
 
@@ -125,6 +124,8 @@ struct Inner {
     resolved_hosts: Mutex<HashMap<OpenSshKey, Arc<ResolvedHost>>>,
     /// Masters that were opened before the run and are not yet in use.
     prepared: Mutex<HashMap<OpenSshKey, Vec<Arc<Master>>>>,
+    /// The errors of the logins before the run, for the first connection to each host.
+    failed: Mutex<HashMap<OpenSshKey, ConnectError>>,
     handshakes: Handshakes,
 }
 
@@ -146,14 +147,15 @@ impl OpenSshConnector {
                 directory: Mutex::default(),
                 resolved_hosts: Mutex::default(),
                 prepared: Mutex::default(),
+                failed: Mutex::default(),
                 handshakes: Handshakes::new(options.handshakes, options.handshakes_per_server),
                 options,
             }),
         }
     }
 
-    /// Connects to all hosts in advance if prompts are enabled. Tries all hosts in parallel without
-    /// prompts, then sequentially retries the hosts whose login requires input.
+    /// Connects to all hosts in advance if prompts are enabled. Lets ProxyCommands ask first, tries
+    /// the other hosts in parallel without prompts, then sequentially retries the hosts whose login requires input.
     ///
     /// Returns the errors of the retried hosts only. Other errors may be transient and are reported
     /// when the run connects to the host.
@@ -161,15 +163,20 @@ impl OpenSshConnector {
         let Some(answering) = &self.inner.options.asking else {
             return Vec::new();
         };
-        let opening: Vec<_> = endpoints.iter().map(|it| self.inner.open(it)).collect();
+        self.inner.prepare_proxies(endpoints, answering).await;
+        let remaining = endpoints.iter().enumerate();
+        let remaining = Vec::from_iter(remaining.filter(|(_, it)| !self.inner.has_failed(it)));
+        let opening = Vec::from_iter(remaining.iter().map(|(_, it)| self.inner.open(it)));
         let opened = futures_util::stream::iter(opening).buffered(PREPARE_CONCURRENCY);
         let opened: Vec<_> = opened.collect().await;
         let mut unprepared = Vec::new();
-        for (index, (endpoint, opened)) in endpoints.iter().zip(opened).enumerate() {
+        for ((index, endpoint), opened) in remaining.into_iter().zip(opened) {
             match opened {
                 Ok((_, master)) => self.inner.keep(endpoint, master),
                 Err(error) if needs_prompt(&error) => {
-                    match self.inner.open_with_prompts(endpoint, answering).await {
+                    let console = Console::default();
+                    let login = self.inner.open_with_prompts(endpoint, answering, &console);
+                    match console.login(login).await {
                         Ok(master) => self.inner.keep(endpoint, master),
                         Err(error) => unprepared.push(Unprepared { index, error }),
                     }
@@ -184,21 +191,59 @@ impl OpenSshConnector {
 /// Returns whether prompting the user might make the login succeed.
 fn needs_prompt(error: &ConnectError) -> bool {
     match error {
-        ConnectError::Auth { .. } | ConnectError::Agent { .. } | ConnectError::KeyFile { .. } => {
-            true
-        }
+        ConnectError::Auth { .. }
+        | ConnectError::Agent { .. }
+        | ConnectError::KeyFile { .. }
+        | ConnectError::ProxyAsks { .. } => true,
         ConnectError::Bastion { source, .. } => needs_prompt(source),
         _ => false,
     }
 }
 
 impl Inner {
+    /// Connects to the hosts behind a proxy, one at a time and with the user's terminal, until one
+    /// does not need the user. A jump host may have a ProxyCommand, too.
+    async fn prepare_proxies(&self, endpoints: &[OpenSshEndpoint], answering: &PromptHandler) {
+        let resolving = Vec::from_iter(endpoints.iter().map(|it| self.reach(it)));
+        let resolved = futures_util::stream::iter(resolving).buffered(PREPARE_CONCURRENCY);
+        let resolved: Vec<_> = resolved.collect().await;
+        let proxied = endpoints
+            .iter()
+            .zip(resolved)
+            .filter_map(|(endpoint, reach)| {
+                let settings = &reach.ok()?.settings;
+                (settings.has_proxy && own_socket(endpoint, settings).is_none()).then_some(endpoint)
+            });
+        for endpoint in Vec::from_iter(proxied) {
+            let console = Console::default();
+            let login = self.open_with_prompts(endpoint, answering, &console);
+            match console.try_login(login).await {
+                Some(Ok(master)) => self.keep(endpoint, master),
+                Some(Err(error)) if console.has_needed_user() => {
+                    lock(&self.failed).insert(arguments::query(endpoint), error);
+                }
+                Some(Err(_)) | None => {}
+            }
+            if !console.has_needed_user() {
+                break;
+            }
+        }
+    }
+
+    fn has_failed(&self, endpoint: &OpenSshEndpoint) -> bool {
+        lock(&self.failed).contains_key(&arguments::query(endpoint))
+    }
+
     /// Opens a master without prompting.
     async fn open(
         &self,
         endpoint: &OpenSshEndpoint,
     ) -> Result<(Arc<ResolvedHost>, Arc<Master>), ConnectError> {
         let reach = self.reach(endpoint).await?;
+        let failed = lock(&self.failed).remove(&arguments::query(endpoint));
+        if let Some(error) = failed {
+            return Err(error);
+        }
         if let Some(master) = self.take_prepared(endpoint).await {
             return Ok((reach, master));
         }
@@ -212,7 +257,7 @@ impl Inner {
         let environment = environment.map(|(name, value)| (name.into(), value.into()));
         let limit = reach.settings.connect_limit() + self.options.login;
         let master = self
-            .start(endpoint, &reach, Prompts::Disabled, &environment, limit)
+            .start(endpoint, &reach, None, &environment, limit)
             .await?;
         Ok((reach, master))
     }
@@ -222,12 +267,14 @@ impl Inner {
         &self,
         endpoint: &OpenSshEndpoint,
         answering: &PromptHandler,
+        console: &Console,
     ) -> Result<Arc<Master>, ConnectError> {
         let reach = self.reach(endpoint).await?;
         let directory = self.directory()?;
         let (socket, _) = directory.next_paths();
         let questions =
-            PromptListener::listen(&socket, Arc::clone(&answering.ask)).map_err(no_directory)?;
+            PromptListener::listen(&socket, Arc::clone(&answering.ask), console.clone())
+                .map_err(no_directory)?;
         let environment = [
             (
                 OsString::from("SSH_ASKPASS"),
@@ -238,7 +285,7 @@ impl Inner {
         ];
         let limit = reach.settings.connect_limit() + PROMPT_TIMEOUT;
         let started = self
-            .start(endpoint, &reach, Prompts::Enabled, &environment, limit)
+            .start(endpoint, &reach, Some(console), &environment, limit)
             .await;
         drop(questions);
         started
@@ -248,7 +295,7 @@ impl Inner {
         &self,
         endpoint: &OpenSshEndpoint,
         reach: &ResolvedHost,
-        asking: Prompts,
+        console: Option<&Console>,
         environment: &[(OsString, OsString)],
         limit: Duration,
     ) -> Result<Arc<Master>, ConnectError> {
@@ -259,6 +306,7 @@ impl Inner {
         let _permit = self.handshakes.with(&settings.first_server()).await;
         let directory = self.directory()?;
         let (socket, log) = directory.next_paths();
+        let asking = console.map_or(Prompts::Disabled, |_| Prompts::Enabled);
         let arguments = arguments::master(endpoint, settings, &socket, &log, asking);
         let start = Start {
             program: reach.program.clone(),
@@ -267,6 +315,7 @@ impl Inner {
             socket,
             log,
             limit,
+            console: console.filter(|_| settings.has_proxy).cloned(),
         };
         let error = match Master::start(start, directory).await {
             Ok(master) => return Ok(master),
@@ -274,6 +323,9 @@ impl Inner {
         };
         Err(match error {
             StartError::Program(source) => no_program(source),
+            StartError::NeedsTerminal => ConnectError::ProxyAsks {
+                target: settings.target(),
+            },
             StartError::Ended(ssh_output) => classify::failure(&ssh_output, settings),
             StartError::TimedOut(ssh_output) => {
                 let stage = if ssh_output

@@ -93,18 +93,30 @@ impl Algorithms {
 
     /// Returns whether a key or certificate of this type is allowed for user authentication.
     pub(super) fn accepts(&self, key: &Algorithm, is_certificate: bool) -> bool {
-        let suffix = if is_certificate { CERTIFICATE } else { "" };
-        let holds = |name: &str| {
-            let name = format!("{}{suffix}", name.trim_end_matches("@openssh.com"));
-            let own = format!("{name}@openssh.com");
-            self.public_keys.iter().any(|it| *it == name || *it == own)
-        };
+        let holds = |name: &str| self.holds(name, is_certificate);
         match key {
             Algorithm::Rsa { .. } => ["rsa-sha2-512", "rsa-sha2-256", RSA_SHA1]
                 .iter()
                 .any(|name| holds(name)),
             other => holds(other.as_str()),
         }
+    }
+
+    /// Returns the hash for RSA signatures: the server's choice, if it is allowed here. Most servers
+    /// advertise all hashes, whichever they accept. `None` stands for SHA-1.
+    pub(super) fn rsa_hash(&self, server: HashAlg, is_certificate: bool) -> Option<HashAlg> {
+        let mut hashes = [server, HashAlg::Sha512, HashAlg::Sha256].into_iter();
+        hashes.find(|hash| {
+            let algorithm = Algorithm::Rsa { hash: Some(*hash) };
+            self.holds(algorithm.as_str(), is_certificate)
+        })
+    }
+
+    fn holds(&self, name: &str, is_certificate: bool) -> bool {
+        let suffix = if is_certificate { CERTIFICATE } else { "" };
+        let name = format!("{}{suffix}", name.trim_end_matches("@openssh.com"));
+        let own = format!("{name}@openssh.com");
+        self.public_keys.iter().any(|it| *it == name || *it == own)
     }
 
     /// Returns whether RSA keys may sign with SHA-1.

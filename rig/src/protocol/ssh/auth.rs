@@ -1,6 +1,7 @@
 //! User authentication: tries each method in turn and records the result of each attempt.
 
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use russh::client::{AuthResult, Handle, KeyboardInteractiveAuthResponse, Prompt};
 use russh::keys::agent::AgentIdentity;
@@ -15,7 +16,7 @@ use super::config::Methods;
 use super::handshake::Client;
 use super::offers::{Credential, Offer, Signer};
 use super::passwords::{AskPassword, PasswordQuestion, Passwords};
-use super::signing::SigningKey;
+use super::signing::{SignError, SigningKey};
 use crate::connection::ConnectError;
 use crate::observer::printable;
 use crate::sys::UnixStream;
@@ -30,6 +31,11 @@ const KNOWN: [MethodKind; 3] = [
 const MAX_ROUNDS: usize = 16;
 /// The message that sshd sends when MaxAuthTries is reached.
 const TOO_MANY: &str = "Too many authentication failures";
+
+const RENEW: &str =
+    "get a new certificate from your certificate authority, and run the command again";
+const CHECK_AGENT: &str = "unlock the agent, or confirm its question. A key that `ssh-add -h` restricts to some \
+                           hosts works only with `openSSH:` instead of `ssh:`";
 
 /// A connection to an agent, and the keys that it holds.
 pub(super) struct Agent {
@@ -79,6 +85,7 @@ pub(super) struct Login<'a> {
     pub(super) methods: &'a Methods,
     pub(super) algorithms: &'a Algorithms,
     pub(super) offer: &'a Offer,
+    pub(super) now: SystemTime,
     /// `None` if password authentication is disabled.
     pub(super) passwords: Option<PasswordSource<'a>>,
 }
@@ -159,6 +166,8 @@ struct Attempt<'a> {
     /// The methods that the server still allows, or `None` until it reports them.
     remaining: Option<MethodSet>,
     rsa: Option<Option<HashAlg>>,
+    /// A hint about one of the offered keys.
+    remedy: Option<&'static str>,
 }
 
 /// Logs in and describes the accepted credential. On failure, the error lists all attempts.
@@ -177,6 +186,7 @@ pub(super) async fn log_in(
         accepted: None,
         remaining: None,
         rsa: None,
+        remedy: None,
     };
     // Another round only starts after a partial success.
     for _ in 0..MAX_ROUNDS {
@@ -279,7 +289,12 @@ impl Attempt<'_> {
         while let Some(credential) = offer.credentials.get(self.offered) {
             self.offered += 1;
             let answer = self.key(credential).await;
-            let next = self.record_result(MethodKind::PublicKey, credential.describe(), answer);
+            let mut what = credential.describe();
+            if !matches!(answer, Answer::Accepted) && credential.has_expired(self.login.now) {
+                what.push_str(", which has expired");
+                self.remedy = Some(RENEW);
+            }
+            let next = self.record_result(MethodKind::PublicKey, what, answer);
             if !matches!(next, Next::Continue) || self.handle.is_closed() {
                 return next;
             }
@@ -291,7 +306,9 @@ impl Attempt<'_> {
         let is_rsa = credential.algorithm().is_rsa();
         let mut hash = None;
         if is_rsa {
-            hash = self.rsa_hash().await;
+            let (algorithms, server) = (self.login.algorithms, self.rsa_hash().await);
+            let is_certificate = credential.certificate.is_some();
+            hash = server.and_then(|server| algorithms.rsa_hash(server, is_certificate));
             if hash.is_none() && !self.login.algorithms.accepts_sha1() {
                 let why = "the server accepts RSA keys with SHA-1 only";
                 return Answer::Skipped(why.to_owned());
@@ -301,6 +318,12 @@ impl Attempt<'_> {
             return Answer::Skipped("the agent is gone".to_owned());
         };
         let user = self.login.user;
+        let explain = |error: SignError| {
+            if matches!(error, SignError::Refused) {
+                self.remedy = Some(CHECK_AGENT);
+            }
+            error.to_string()
+        };
         let result = match (&credential.certificate, &credential.signer) {
             // Sign with a local key right away to save a round trip. An agent or smart card may
             // prompt the user, so for those, first check that the server accepts the key.
@@ -314,14 +337,14 @@ impl Attempt<'_> {
                 self.handle
                     .authenticate_certificate_with(user, certificate, hash, &mut signing_key)
                     .await
-                    .map_err(|error| error.to_string())
+                    .map_err(explain)
             }
             (None, Signer::Agent(_)) => {
                 let key = signing_key.public_key();
                 self.handle
                     .authenticate_publickey_with(user, key, hash, &mut signing_key)
                     .await
-                    .map_err(|error| error.to_string())
+                    .map_err(explain)
             }
         };
         match result {
@@ -520,6 +543,7 @@ impl Attempt<'_> {
                 target,
                 tried,
                 accepted,
+                remedy: self.remedy,
             },
         }
     }

@@ -45,7 +45,7 @@ mod wire;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
@@ -132,6 +132,8 @@ pub struct SshOptions {
     pub match_exec: bool,
     /// The default identity files, offered if no key is configured.
     pub default_identities: Vec<PathBuf>,
+    /// Whether a ProxyCommand may use the terminal in [`SshConnector::prepare`].
+    pub has_terminal: bool,
     /// Prompts for passphrases.
     pub passphrases: Arc<dyn AskPassphrase>,
     /// Provides passwords. If `None`, only keys are used.
@@ -169,6 +171,7 @@ impl SshOptions {
             default_identities: ["id_ed25519", "id_ecdsa", "id_rsa"]
                 .map(|name| own.join(name))
                 .to_vec(),
+            has_terminal: false,
             passphrases: Arc::new(NoPassphrase),
             passwords: None,
             handshakes: 64,
@@ -196,7 +199,11 @@ struct Inner {
     passwords: Passwords,
     handshakes: Handshakes,
     bastions: Bastions,
+    prepared: Mutex<Prepared>,
 }
+
+/// The results of the logins before a run that have not been used yet.
+type Prepared = HashMap<Hop, Result<SshConnection, ConnectError>>;
 
 /// The resolved settings for a host.
 struct Resolved {
@@ -230,28 +237,38 @@ impl SshConnector {
                 passwords: Passwords::default(),
                 handshakes: Handshakes::new(options.handshakes, options.handshakes_per_server),
                 bastions: Bastions::default(),
+                prepared: Mutex::default(),
                 options,
             }),
         }
     }
 
     /// Reads the configuration and keys for all hosts. Prompts once for the passphrase of each
-    /// required key, unless an agent holds that key.
+    /// required key, unless an agent holds that key. Then lets ProxyCommands ask their questions.
     ///
     /// Returns the problems found, reporting each key file only once. Hosts that do not appear in
     /// the result have passed all local checks.
     pub async fn prepare(&self, endpoints: &[SshEndpoint]) -> Vec<Unprepared> {
         let mut agents = Agents::new();
         let mut done: HashSet<PathBuf> = HashSet::new();
-        let mut unprepared = Vec::new();
+        let (mut proxied, mut unprepared) = (Vec::new(), Vec::new());
         for (index, endpoint) in endpoints.iter().enumerate() {
             let prepared = match self.inner.route_to(endpoint) {
+                Ok(route) if route.first().has_proxy_command() => {
+                    // The command may create the keys. If it does not, connecting reports that.
+                    let _ = self.prepare_route(&route, &mut agents, &mut done).await;
+                    proxied.push(route);
+                    Ok(())
+                }
                 Ok(route) => self.prepare_route(&route, &mut agents, &mut done).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = prepared {
                 unprepared.push(Unprepared { index, error });
             }
+        }
+        if self.inner.options.has_terminal {
+            self.inner.prepare_proxies(&proxied).await;
         }
         unprepared
     }
@@ -352,6 +369,10 @@ impl SshConnector {
 }
 
 impl Inner {
+    fn prepared(&self) -> MutexGuard<'_, Prepared> {
+        self.prepared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn record_files(&self, resolved: &Resolved) {
         let (config, options) = (&resolved.config, &self.options);
         let lists = [
@@ -563,14 +584,15 @@ impl Inner {
         reasons.join("; ")
     }
 
-    /// Performs the handshake and logs in over a stream to the server.
+    /// Performs the handshake and logs in over a stream to the server. Without `keys`, reads them
+    /// after the handshake.
     async fn set_up(
         &self,
         stream: Box<dyn ByteStream>,
         resolved: &Resolved,
-        agent: Option<Agent>,
-        offer: &Offer,
+        keys: Option<(Option<Agent>, Offer)>,
         address: Option<IpAddr>,
+        limit: Duration,
     ) -> Result<SshConnection, ConnectError> {
         let timeouts = &self.options.timeouts;
         let (config, target) = (&resolved.config, resolved.target());
@@ -582,7 +604,7 @@ impl Inner {
         let handshake_options = HandshakeOptions {
             target: &target,
             algorithms: &resolved.algorithms,
-            limit: timeouts.handshake,
+            limit,
             keep_alive: Some(interval).filter(|interval| !interval.is_zero()),
             missed,
             // Detect a peer that has stopped reading, even if keep-alives are disabled.
@@ -590,6 +612,10 @@ impl Inner {
             is_proxied,
         };
         let mut session = handshake::greet(stream, check, &handshake_options).await?;
+        let (agent, offer) = match keys {
+            Some(keys) => keys,
+            None => self.offer(resolved).await?,
+        };
         let passwords = self.options.passwords.as_deref();
         let login = Login {
             user: &config.user,
@@ -597,7 +623,8 @@ impl Inner {
             shared: &session.shared,
             methods: &config.methods,
             algorithms: &resolved.algorithms,
-            offer,
+            offer: &offer,
+            now: (self.options.clock)(),
             passwords: passwords.map(|ask| PasswordSource {
                 ask,
                 kept: &self.passwords,

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use russh::keys::agent::AgentIdentity;
 use russh::keys::ssh_key::certificate::CertType;
@@ -66,6 +67,13 @@ impl Credential {
             (None, None) => self.key() == other.key(),
             (Some(_), None) | (None, Some(_)) => false,
         }
+    }
+
+    /// Returns whether this is a certificate that is no longer valid.
+    pub(super) fn has_expired(&self, now: SystemTime) -> bool {
+        let now = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let certificate = self.certificate.as_ref();
+        certificate.is_some_and(|certificate| certificate.valid_before() <= now)
     }
 
     /// Describes the credential without revealing secrets.
@@ -151,12 +159,16 @@ pub(super) fn collect(
 ) -> Result<Offer, ConnectError> {
     let mut offer = Offer::default();
     let mut found = Found::default();
+    let mut listed = sources.certificates.clone();
     for path in &sources.files {
-        if let Some(named) = load(sources, files, path, agent, &mut offer)? {
+        // IdentityFile may name a certificate, and another IdentityFile its key.
+        if sources.named_by == NamedBy::SshConfig && certificate_at(path).is_ok() {
+            listed.push(path.clone());
+        } else if let Some(named) = load(sources, files, path, agent, &mut offer)? {
             found.keys.push(named);
         }
     }
-    certificates(sources, agent, &mut found, &mut offer);
+    certificates(sources, &listed, agent, &mut found, &mut offer);
     let held = agent.iter().map(Credential::of_agent);
     let (named, other): (Vec<_>, Vec<_>) = held.partition(|credential| {
         let mut files = found.files.iter();
@@ -258,8 +270,14 @@ fn load(
 }
 
 /// Finds the certificates for the keys, and adds both keys and certificates to `found`.
-fn certificates(sources: &Sources, agent: &[AgentIdentity], found: &mut Found, offer: &mut Offer) {
-    for path in &sources.certificates {
+fn certificates(
+    sources: &Sources,
+    listed: &[PathBuf],
+    agent: &[AgentIdentity],
+    found: &mut Found,
+    offer: &mut Offer,
+) {
+    for path in listed {
         match user_certificate(path) {
             Ok(certificate) => {
                 let key = certificate.public_key();

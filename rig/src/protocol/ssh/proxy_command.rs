@@ -9,6 +9,7 @@ use tokio::process::{ChildStderr, Command};
 use tokio::sync::watch;
 
 use crate::connection::{ByteStream, ConnectError};
+use crate::protocol::console::Console;
 use crate::protocol::held::Held;
 use crate::sys::OwnGroup as _;
 
@@ -17,6 +18,15 @@ const MAX_STDERR_LEN: usize = 4 << 10;
 
 /// Timeout for reading the remaining stderr output after the transport has closed.
 const STDERR_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Number of trailing stderr lines in an error. A login address is often followed by an explanation.
+const MAX_LINES: usize = 3;
+
+/// A running ProxyCommand.
+pub(super) struct Running {
+    pub(super) process_id: Option<u32>,
+    pub(super) stderr: ProxyStderr,
+}
 
 /// The tail of a proxy command's stderr.
 #[derive(Clone, Default)]
@@ -29,9 +39,9 @@ struct StderrBuffer {
 }
 
 impl ProxyStderr {
-    /// Returns the last non-empty line, if any. Waits for EOF first, because the command can exit
+    /// Returns the last non-empty lines, if any. Waits for EOF first, because the command can exit
     /// before its stderr has been read.
-    pub(super) async fn last_line(&self) -> Option<String> {
+    pub(super) async fn last_lines(&self) -> Option<String> {
         let mut is_complete = self.0.is_complete.subscribe();
         // If the command is still running, assume it prints its error before the timeout.
         let _ = tokio::time::timeout(
@@ -41,8 +51,9 @@ impl ProxyStderr {
         .await;
         let bytes = self.0.text.lock().unwrap_or_else(PoisonError::into_inner);
         let text = String::from_utf8_lossy(&bytes);
-        let last = text.lines().rfind(|line| !line.trim().is_empty());
-        last.map(|line| crate::observer::printable(line.trim()).to_string())
+        let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+        let lines = Vec::from_iter(lines.map(crate::observer::printable));
+        lines.rchunks(MAX_LINES).next().map(|last| last.join("; "))
     }
 
     fn add(&self, bytes: &[u8]) {
@@ -58,7 +69,8 @@ pub(super) fn start(
     command: &str,
     shell: Option<&str>,
     target: &str,
-) -> Result<(Box<dyn ByteStream>, ProxyStderr), ConnectError> {
+    console: Option<&Console>,
+) -> Result<(Box<dyn ByteStream>, Running), ConnectError> {
     let failed = |reason: String| ConnectError::ProxyCommand {
         target: target.to_owned(),
         reason,
@@ -80,17 +92,22 @@ pub(super) fn start(
     let stdout = child.stdout.take().ok_or_else(missing)?;
     let stderr = child.stderr.take().ok_or_else(missing)?;
     let kept = ProxyStderr::default();
-    tokio::spawn(capture_stderr(stderr, kept.clone()));
+    tokio::spawn(capture_stderr(stderr, kept.clone(), console.cloned()));
+    let running = Running {
+        process_id: child.id(),
+        stderr: kept,
+    };
     // Dropping the stream kills the command.
     let stream = Held::new(tokio::io::join(stdout, stdin), child);
-    Ok((Box::new(stream), kept))
+    Ok((Box::new(stream), running))
 }
 
 /// Captures the command's stderr until EOF.
-async fn capture_stderr(mut stderr: ChildStderr, kept: ProxyStderr) {
+async fn capture_stderr(mut stderr: ChildStderr, kept: ProxyStderr, console: Option<Console>) {
     let mut buffer = [0; 1024];
     while let Ok(read @ 1..) = stderr.read(&mut buffer).await {
         kept.add(&buffer[..read]);
+        console.iter().for_each(|it| it.show(&buffer[..read]));
     }
     kept.0.is_complete.send_replace(true);
 }

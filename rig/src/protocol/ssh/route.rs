@@ -11,10 +11,11 @@ use super::bastion::{BastionError, Connect};
 use super::config::Proxy;
 use super::connection::{DialFault, SshConnection};
 use super::hop::Hop;
-use super::proxy_command::{self, ProxyStderr};
+use super::proxy_command::{self, ProxyStderr, Running};
 use super::quick_ack::QuickAck;
 use super::{Inner, Resolved, dial};
-use crate::connection::{ByteStream, ConnectError, SshEndpoint};
+use crate::connection::{ByteStream, ConnectError, Connection as _, SshEndpoint};
+use crate::protocol::console::{self, Console, NeedsTerminal, PROMPT_TIMEOUT};
 use crate::protocol::target;
 
 /// A stream to the server.
@@ -22,8 +23,7 @@ struct Transport {
     stream: Box<dyn ByteStream>,
     /// The server's address, for direct connections only.
     address: Option<IpAddr>,
-    /// The stderr of the ProxyCommand, if any.
-    stderr: Option<ProxyStderr>,
+    proxy: Option<Running>,
 }
 
 /// Maximum number of jump hosts on a route.
@@ -72,24 +72,77 @@ impl Inner {
         route: Arc<Route>,
     ) -> BoxFuture<'static, Result<SshConnection, ConnectError>> {
         async move {
-            let resolved = &route.resolved;
-            let (agent, offer) = self.offer(resolved).await?;
-            if let Some(before) = &route.before {
-                // Do not take a handshake permit until the bastion is connected.
-                self.wait_for(before).await?;
-            }
-            let _permit = self.handshakes.with(&resolved.target()).await;
-            let transport = self.transport(&route).await?;
-            let stderr = transport.stderr;
-            let set_up = self
-                .set_up(transport.stream, resolved, agent, &offer, transport.address)
-                .await;
-            match set_up {
-                Ok(connection) => Ok(connection.with_jump_hosts(route.through())),
-                Err(error) => Err(with_proxy_error(error, stderr.as_ref(), resolved).await),
+            let prepared = self.prepared().remove(&route.hop);
+            match prepared {
+                Some(Ok(connection)) if connection.is_open() => Ok(connection),
+                Some(Err(error)) => Err(error),
+                Some(Ok(_)) | None => self.connect_with(&route, None).await,
             }
         }
         .boxed()
+    }
+
+    /// Connects to the hosts that use a ProxyCommand, one at a time and with the user's terminal,
+    /// until a command does not need the user. [`Inner::connect`] returns the results.
+    pub(super) async fn prepare_proxies(self: &Arc<Self>, routes: &[Arc<Route>]) {
+        for route in routes.iter().map(|route| route.first()) {
+            if !route.has_proxy_command() || self.prepared().contains_key(&route.hop) {
+                continue;
+            }
+            let console = Console::default();
+            let login = self.connect_with(route, Some(&console));
+            let Some(result) = console.try_login(login).await else {
+                return;
+            };
+            self.prepared().insert(route.hop.clone(), result);
+            if !console.has_needed_user() {
+                return;
+            }
+        }
+    }
+
+    async fn connect_with(
+        self: &Arc<Self>,
+        route: &Route,
+        console: Option<&Console>,
+    ) -> Result<SshConnection, ConnectError> {
+        let resolved = &route.resolved;
+        // A ProxyCommand may create the keys, so they are read when it has connected.
+        let keys = match route.first().has_proxy_command() {
+            true => None,
+            false => Some(self.offer(resolved).await?),
+        };
+        if let Some(before) = &route.before {
+            // Do not take a handshake permit until the bastion is connected.
+            self.wait_for(before).await?;
+        }
+        let _permit = self.handshakes.with(&resolved.target()).await;
+        let Transport {
+            stream,
+            address,
+            proxy,
+        } = self.transport(route, console).await?;
+        let limit = console.map_or(self.handshake_limit(resolved), |_| PROMPT_TIMEOUT);
+        let set_up = self.set_up(stream, resolved, keys, address, limit);
+        let result = tokio::select! {
+            result = set_up => result,
+            NeedsTerminal = console::attend(console, proxy.as_ref().and_then(|it| it.process_id)) => {
+                Err(ConnectError::ProxyAsks { target: resolved.target() })
+            }
+        };
+        match (result, proxy) {
+            (Ok(connection), _) => Ok(connection.with_jump_hosts(route.through())),
+            (Err(error), None) => Err(error),
+            (Err(error), Some(proxy)) => {
+                Err(with_proxy_error(error, &proxy.stderr, resolved).await)
+            }
+        }
+    }
+
+    /// Returns the timeout for the handshake. As in `ssh`, ConnectTimeout covers it, too.
+    fn handshake_limit(&self, resolved: &Resolved) -> Duration {
+        let configured = resolved.config.connect_timeout.unwrap_or_default();
+        configured.max(self.options.timeouts.handshake)
     }
 
     /// Waits until a connection to a bastion is available.
@@ -101,7 +154,11 @@ impl Inner {
         there.map_err(|source| route.failed(source))
     }
 
-    async fn transport(self: &Arc<Self>, route: &Route) -> Result<Transport, ConnectError> {
+    async fn transport(
+        self: &Arc<Self>,
+        route: &Route,
+        console: Option<&Console>,
+    ) -> Result<Transport, ConnectError> {
         let config = &route.resolved.config;
         let limit = config
             .connect_timeout
@@ -112,23 +169,28 @@ impl Inner {
             return Ok(Transport {
                 stream,
                 address: None,
-                stderr: None,
+                proxy: None,
             });
         }
         if let Proxy::Command(command) = &config.proxy {
+            let target = route.resolved.target();
+            if config.proxy_uses_fdpass {
+                let setting = "ProxyUseFdpass yes";
+                return Err(ConnectError::NeedsOpenSsh { target, setting });
+            }
             let shell = self.options.environment.get("SHELL").map(String::as_str);
-            let (stream, stderr) = proxy_command::start(command, shell, &route.resolved.target())?;
+            let (stream, proxy) = proxy_command::start(command, shell, &target, console)?;
             return Ok(Transport {
                 stream,
                 address: None,
-                stderr: Some(stderr),
+                proxy: Some(proxy),
             });
         }
         let stream = dial::dial(config, limit).await?;
         Ok(Transport {
             address: stream.peer_addr().ok().map(|address| address.ip()),
             stream: Box::new(QuickAck(stream)),
-            stderr: None,
+            proxy: None,
         })
     }
 
@@ -181,6 +243,15 @@ impl Inner {
 }
 
 impl Route {
+    /// Returns the route to the host that this machine connects to.
+    pub(super) fn first(&self) -> &Self {
+        self.before.as_deref().map_or(self, Self::first)
+    }
+
+    pub(super) fn has_proxy_command(&self) -> bool {
+        self.before.is_none() && matches!(self.resolved.config.proxy, Proxy::Command(_))
+    }
+
     /// Returns the intermediate hops, in connection order.
     fn through(&self) -> Vec<String> {
         let Some(before) = &self.before else {
@@ -203,11 +274,11 @@ impl Route {
     }
 }
 
-/// Replaces a generic connection error with the ProxyCommand's last stderr line, if any. Otherwise
+/// Replaces a generic connection error with the ProxyCommand's last stderr lines, if any. Otherwise
 /// the user would only see that the host did not respond.
 async fn with_proxy_error(
     error: ConnectError,
-    stderr: Option<&ProxyStderr>,
+    stderr: &ProxyStderr,
     resolved: &Resolved,
 ) -> ConnectError {
     let is_silence = matches!(
@@ -216,10 +287,10 @@ async fn with_proxy_error(
             | ConnectError::NoBanner { .. }
             | ConnectError::Protocol { .. }
     );
-    let Some(stderr) = stderr.filter(|_| is_silence) else {
+    if !is_silence {
         return error;
-    };
-    match stderr.last_line().await {
+    }
+    match stderr.last_lines().await {
         Some(reason) => ConnectError::ProxyCommand {
             target: resolved.target(),
             reason,

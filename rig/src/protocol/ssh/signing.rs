@@ -16,9 +16,12 @@ pub(super) enum SignError {
     /// The connection was lost.
     #[error("the connection ended")]
     Send(#[from] russh::SendError),
-    /// The agent failed to sign.
-    #[error("{0}")]
-    Agent(String),
+    #[error(
+        "the agent refuses to sign with it; it may be locked or restricted, or need a confirmation"
+    )]
+    Refused,
+    #[error("the agent does not sign with it: {0}")]
+    Agent(russh::keys::Error),
     /// Signing with the local key failed.
     #[error("it cannot sign: {0}")]
     Key(#[from] ssh_key::Error),
@@ -72,18 +75,12 @@ impl russh::Signer for SigningKey<'_> {
             Self::Key(key) => Ok(sign(key, hash, data)?),
             Self::Agent { identity, client } => {
                 let signed = client.sign_request(identity, hash, data).await;
-                signed.map_err(|error| SignError::Agent(explain(&error)))
+                signed.map_err(|error| match error {
+                    russh::keys::Error::AgentFailure => SignError::Refused,
+                    other => SignError::Agent(other),
+                })
             }
         }
-    }
-}
-
-fn explain(error: &russh::keys::Error) -> String {
-    match error {
-        russh::keys::Error::AgentFailure => {
-            "the agent refuses to sign with it; it may be locked, or need a confirmation".to_owned()
-        }
-        other => format!("the agent does not sign with it: {other}"),
     }
 }
 

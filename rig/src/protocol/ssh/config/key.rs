@@ -35,6 +35,7 @@ pub(super) enum Key {
     PreferredAuthentications,
     ProxyCommand,
     ProxyJump,
+    ProxyUseFdpass,
     PubkeyAcceptedAlgorithms,
     PubkeyAuthentication,
     RevokedHostKeys,
@@ -132,6 +133,7 @@ const KEYS: &[(&str, Key, Form)] = &[
     ),
     ("proxycommand", Key::ProxyCommand, Form::Command),
     ("proxyjump", Key::ProxyJump, Form::Jumps),
+    ("proxyusefdpass", Key::ProxyUseFdpass, FLAG),
     (
         "pubkeyacceptedalgorithms",
         Key::PubkeyAcceptedAlgorithms,

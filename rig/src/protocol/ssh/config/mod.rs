@@ -155,6 +155,8 @@ pub(super) struct HostConfig {
     pub(super) host_key_alias: Option<String>,
     pub(super) check_host_ip: bool,
     pub(super) proxy: Proxy,
+    /// Whether the ProxyCommand returns a socket instead of carrying the connection.
+    pub(super) proxy_uses_fdpass: bool,
     pub(super) connect_timeout: Option<Duration>,
     /// Number of TCP connection attempts.
     pub(super) connection_attempts: u32,
@@ -253,6 +255,7 @@ fn build_config(mut reading: Reading<'_>, host_name: String) -> Result<HostConfi
         host_key_alias: text(Key::HostKeyAlias).map(|alias| alias.to_lowercase()),
         check_host_ip: reading.flag(Key::CheckHostIp, false),
         proxy: proxy(&reading, &host_name)?,
+        proxy_uses_fdpass: reading.flag(Key::ProxyUseFdpass, false),
         connect_timeout: time(&reading, Key::ConnectTimeout).filter(|time| !time.is_zero()),
         connection_attempts: count(Key::ConnectionAttempts).unwrap_or(1).max(1),
         server_alive: ServerAlive {
