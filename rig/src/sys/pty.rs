@@ -8,6 +8,7 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use rustix::fs::{Mode, OFlags};
 use rustix::pty::OpenptFlags;
 use rustix::termios::{OptionalActions, Winsize};
 use tokio::io::{AsyncRead, ReadBuf};
@@ -26,11 +27,12 @@ pub(crate) struct Resize(OwnedFd);
 
 impl Pty {
     pub(crate) fn open(size: TerminalSize) -> io::Result<Self> {
-        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-        let ours = rustix::pty::openpt(flags)?;
+        let ours = open_ours()?;
         rustix::pty::grantpt(&ours)?;
         rustix::pty::unlockpt(&ours)?;
-        let theirs = rustix::pty::ioctl_tiocgptpeer(&ours, flags)?;
+        let name = rustix::pty::ptsname(&ours, Vec::new())?;
+        let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let theirs = rustix::fs::open(name, flags, Mode::empty())?;
         Resize(ours.try_clone()?).to(size)?;
         Ok(Self { ours, theirs })
     }
@@ -51,6 +53,20 @@ impl Pty {
         let output = pipe::Receiver::from_owned_fd_unchecked(self.ours.try_clone()?)?;
         Ok((input, Output(output), Resize(self.ours)))
     }
+}
+
+#[cfg(target_os = "linux")]
+fn open_ours() -> io::Result<OwnedFd> {
+    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+    Ok(rustix::pty::openpt(flags)?)
+}
+
+/// macOS cannot set close-on-exec in the same call.
+#[cfg(not(target_os = "linux"))]
+fn open_ours() -> io::Result<OwnedFd> {
+    let ours = rustix::pty::openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;
+    rustix::io::fcntl_setfd(&ours, rustix::io::FdFlags::CLOEXEC)?;
+    Ok(ours)
 }
 
 impl Resize {
