@@ -18,6 +18,7 @@ spec:
     all:
       environment: {API_TOKEN: "@@", FTP_PROXY: "http://eve:@@@proxy:3128", rsync_proxy: "eve:@@@proxy:3128", SITE: "%%"}
       mcrConfig: {labels: ["api_token=@@", "site=%%"], log-opts: {tag: "%%"}}
+      sudoPassword: "@@"
   hosts:
   - role: manager
     ssh: {address: 10.77.1.1, user: lab}
