@@ -274,6 +274,13 @@ fn fill_slots(world: &mut World, swarm: usize, service: &Service, count: u64, no
             }
             continue;
         }
+        // Only its node can tell a new leader that a task has failed.
+        let failed = newest.filter(|task| task.should_run);
+        let node = failed.and_then(|task| state.nodes.get(task.node.as_ref()?));
+        if let Some(report) = node.map(|node| node.reports_at).filter(|at| now < *at) {
+            at(world, swarm, report);
+            continue;
+        }
         // The scheduler compares the tasks of this service first, and then all tasks.
         let mut load: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for task in state.tasks.values().filter(|task| !task.state.is_over()) {
