@@ -65,6 +65,14 @@ fn a_lost_connection_leaves_no_container_of_the_installer() {
 }
 
 #[test]
+fn an_engine_that_stays_down_ends_the_wait_for_an_upgrade() {
+    let event = Event::parse("do: kill-engine");
+    let fault = Fault::At(HostId(0), "follow", event);
+
+    assert_passes(trial::trial(&OPEN_RC, Work::Release, fault));
+}
+
+#[test]
 fn partial_install_does_not_block_the_next_install() {
     for point in ["stored", "deployed", "finished"] {
         let faults = BTreeMap::from([

@@ -15,7 +15,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use config::Suggest;
-use phase::{Context, Failure, HostId, Polled, Polling, StopReason, wait_until};
+use phase::{Context, Failure, HostId, Persistence, Polled, Polling, StopReason, wait_until};
 use rig::Host;
 use rig::command::{Command, Effect};
 use rig::redact::REDACTED;
@@ -370,6 +370,12 @@ async fn read_status(
         .docker();
     let text = match host.run(command).await {
         Ok(output) => output.stdout_text().trim().to_owned(),
+        // The script fails only if the engine is down, and not every service manager restarts it.
+        Err(error) if error.exited().is_some() && !error.is_persistent() => {
+            let failure = explain("the engine does not respond", &error)
+                .hint("start the engine on this host, then run the same command again");
+            return Ok(Polled::failed(failure.lasting(Persistence::Persistent)));
+        }
         Err(error) => return Ok(error.polled()),
     };
     match text
