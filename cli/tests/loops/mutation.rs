@@ -167,6 +167,10 @@ const REFUSABLE: &[&str] = &[
 
 /// Keys without a mutation, grouped by reason. `BLOCK.*` matches all keys of a block.
 const LEFT_OUT: &[(&str, &[&str])] = &[
+    (
+        "simulated sudo takes no password; the lab case `secrets` uses one",
+        &["host.sudoPassword"],
+    ),
     ("it has only one value", &["document.apiVersion"]),
     (
         "it only holds other keys",

@@ -41,20 +41,17 @@ impl Console {
         &self,
         login: impl Future<Output = Result<T, ConnectError>>,
     ) -> Option<Result<T, ConnectError>> {
-        let silence = async {
-            tokio::time::sleep(SILENCE).await;
-            let is_active = {
-                let state = self.state();
-                state.has_asked || state.first_message.is_some()
-            };
-            if is_active {
-                std::future::pending::<()>().await;
-            }
-        };
-        tokio::select! {
-            result = self.login(login) => Some(result),
-            () = silence => None,
+        let mut login = std::pin::pin!(self.login(login));
+        match tokio::time::timeout(SILENCE, &mut login).await {
+            Ok(result) => Some(result),
+            Err(_elapsed) if self.is_silent() => None,
+            Err(_elapsed) => Some(login.await),
         }
+    }
+
+    fn is_silent(&self) -> bool {
+        let state = self.state();
+        !state.has_asked && state.first_message.is_none()
     }
 
     /// Runs a login. If it has needed the user, its error is final: a retry could not ask again.
