@@ -15,6 +15,10 @@ fn main() {
         let text = String::from_utf8(output.stdout).ok()?;
         output.status.success().then(|| text.trim().to_owned())
     };
+    // A source archive may have been unpacked in another repository.
+    if git(&["rev-parse", "--show-prefix"]).as_deref() != Some("cli/") {
+        return;
+    }
     // The reflog changes with every checkout and commit.
     if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]) {
         println!("cargo:rerun-if-changed={log}");
