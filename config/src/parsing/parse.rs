@@ -216,6 +216,9 @@ fn scan_failure(error: &ScanError) -> Failure {
         ErrorKind::MappingValueNotAllowed => {
             invalid().hint("check the indentation, and quote a text that has `: ` in it")
         }
+        ErrorKind::UnknownQuotedScalarEscape | ErrorKind::InvalidQuotedScalarHexEscape => {
+            invalid().hint("put a text with backslashes, such as a Windows path, in single quotes")
+        }
         kind if kind.to_string().contains(" tab") => tabs_cannot_indent(place),
         _ => invalid(),
     };

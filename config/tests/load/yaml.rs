@@ -242,3 +242,14 @@ fn reports_unrendered_placeholders_at_their_line() {
         assert_eq!(line, Some(13), "{problems}");
     }
 }
+
+#[test]
+fn windows_path_in_double_quotes_gets_a_hint() {
+    for path in [r#""C:\Users\me\key""#, r#""C:\keys""#] {
+        let text = document("", "", &format!("licenseFilePath: {path}"), "");
+
+        let problems = Machine::default().problems(&text).to_string();
+
+        assert!(problems.contains("in single quotes"), "{problems}");
+    }
+}
