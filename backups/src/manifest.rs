@@ -109,8 +109,7 @@ pub(crate) fn file_name(origin: &Origin) -> String {
     let time = Timestamp::from_second(origin.created).unwrap_or_default();
     let time = time.strftime(TIME);
     // Hosts report these fields, and must not choose the directory.
-    format!("{name}-mke-{version}-{time}-{cluster}{EXTENSION}")
-        .replace(|c| std::path::is_separator(c) || char::is_control(c), "_")
+    localfile::valid_name(&format!("{name}-mke-{version}-{time}-{cluster}{EXTENSION}"))
 }
 
 /// Returns the file of MKE, given any file of a backup. The vendor's files may have any name.

@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use localfile::private::{PRIVATE, create_private_dirs, temp_file_beside};
+use localfile::private::{create_private_dirs, temp_file_beside};
 use product::archive::stored_backup::{Details, Origin, Part, SWARM_EXPIRES, UNPROVED};
 use product::backup::store::{BackupStore, BackupWriter, Backups, SavedBackup};
 use secrecy::{ExposeSecret as _, SecretString};
@@ -269,7 +269,7 @@ fn prove(file: &Held, passphrase: &SecretString) -> io::Result<Option<(String, S
 }
 
 fn write_key(path: &Path, key: &SecretString) -> io::Result<()> {
-    let mut file = localfile::create_new(path, PRIVATE)?;
+    let mut file = localfile::create_new(path, std::fs::File::options().write(true))?;
     writeln!(file, "{}", key.expose_secret())?;
     file.sync_all()
 }

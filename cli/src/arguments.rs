@@ -15,7 +15,7 @@ mod check;
 mod client_config;
 mod describe;
 #[cfg(feature = "fleet")]
-mod fleet;
+pub(crate) mod fleet;
 mod help;
 mod hosts;
 mod init;
@@ -49,10 +49,7 @@ pub(crate) use self::check::{
 pub(crate) use self::client_config::ClientConfigArguments;
 pub(crate) use self::describe::{DescribeArguments, Report};
 #[cfg(feature = "fleet")]
-pub(crate) use self::fleet::{
-    FleetCommand, FleetDirectory, FleetExecArguments, FleetInjectArguments, FleetInspectArguments,
-    FleetUpArguments,
-};
+pub(crate) use self::fleet::FleetCommand;
 pub(crate) use self::help::{command, suggest_command};
 pub(crate) use self::hosts::{DownloadArguments, ExecArguments, HostSelection, UploadArguments};
 pub(crate) use self::init::{ClusterKind, InitArguments};

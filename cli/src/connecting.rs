@@ -89,6 +89,7 @@ pub(crate) async fn prepare(
     logins: &[RegistryLogin],
     hosts: &[Endpoint],
 ) -> Result<(Ready, Vec<Unprepared>), CliError> {
+    refuse_unsupported(world, hosts)?;
     warn_of_low_file_limit(world, hosts.len());
     if on(options.ask_sudo_password) {
         Sudo::ask(world).await?;
@@ -115,6 +116,17 @@ pub(crate) async fn prepare(
         sudo: world.sudo.clone(),
     };
     Ok((ready, opened.unprepared))
+}
+
+/// Stops before any connection, so that an unsupported host is never mistaken for a lost one.
+fn refuse_unsupported(world: &World, hosts: &[Endpoint]) -> Result<(), CliError> {
+    for host in hosts {
+        if let Err(error) = world.connections.check_supported(host) {
+            let refusal = CliError::Usage(format!("{}: {error}", host.address()));
+            return Err(refusal.hint(error.hint().unwrap_or_default()));
+        }
+    }
+    Ok(())
 }
 
 impl Ready {

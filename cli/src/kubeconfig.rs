@@ -172,11 +172,11 @@ impl Lock {
 
     fn try_acquire(path: &Path) -> io::Result<Self> {
         if textfile::read_bytes(path, LOCK_OWNER.len()).is_ok_and(|owner| owner == LOCK_OWNER) {
-            private::remove_if_unlocked(path);
+            private::remove_if_unused(path);
         }
         let mut file = File::create_new(path)?;
         // Without the mark, the lock still works; it only cannot be taken over.
-        let _ = file.lock().and_then(|()| file.write_all(LOCK_OWNER));
+        let _ = localfile::mark_in_use(&file).and_then(|()| file.write_all(LOCK_OWNER));
         Ok(Self {
             path: path.to_owned(),
             _file: file,

@@ -92,7 +92,7 @@ pub fn run(world: World, arguments: Vec<OsString>) -> BoxFuture<'static, u8> {
 
 async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
     let words: Option<Vec<&str>> = arguments.iter().map(|word| word.to_str()).collect();
-    world.command_line = words.map(rig::shell::show);
+    world.command_line = words.map(|words| config::LocalShell::OWN.line(words));
     let mut program = arguments::command();
     let matches = program.try_get_matches_from_mut(normalise(arguments));
     if let Ok(matches) = &matches {

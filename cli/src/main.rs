@@ -9,7 +9,7 @@ fn main() -> ExitCode {
     if let Some(status) = real::run_as_askpass() {
         return status;
     }
-    real::save_memory();
+    real::prepare_process();
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

@@ -15,6 +15,7 @@ use report::elapsed::Elapsed;
 use report::errors::one_line;
 use report::printable::printable;
 use report::{FinishReport, Fold};
+use rig::OwnGroup as _;
 
 use crate::error::CliError;
 use crate::signals::interruptible;
@@ -49,9 +50,8 @@ pub(crate) async fn notify(
     environment.retain(|name, _| !SECRETS.contains(&name.as_str()) && !config.is_own_secret(name));
     environment.extend(outcome(finished, status));
     let shell = world.var("SHELL").filter(|shell| shell.starts_with('/'));
-    let mut command = Command::new(shell.unwrap_or("/bin/sh"));
+    let mut command = rig::local_shell(shell, line);
     command
-        .args(["-c", line])
         .current_dir(&world.current_dir)
         .env_clear()
         .envs(environment)
@@ -59,7 +59,7 @@ pub(crate) async fn notify(
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
     // Ctrl-C should reach only launchpad, which then kills the whole process group.
-    sys::in_own_group(&mut command);
+    command.in_own_group();
     let problem = match run(world, command).await {
         Ok(Ended::Exited(status)) if status.success() => return,
         Ok(Ended::Exited(status)) => format!("it ended with {status}"),

@@ -97,8 +97,8 @@ enum FileId {
 
 impl FileId {
     fn of(path: &Path) -> Self {
-        match std::fs::metadata(path) {
-            Ok(found) if path.is_absolute() => Self::Existing(localfile::file_id(&found)),
+        match localfile::file_id(path) {
+            Ok(id) if path.is_absolute() => Self::Existing(id),
             Ok(_) | Err(_) => Self::New(path.components().collect()),
         }
     }

@@ -201,6 +201,11 @@ pub trait Connections: Send + Sync {
     /// Creates a connector for `endpoints`. All prompts happen here, not during the run.
     async fn open(&self, endpoints: &[Endpoint], options: ConnectOptions) -> Opened;
 
+    /// Fails for a kind of connection that this machine cannot open.
+    fn check_supported(&self, _: &Endpoint) -> Result<(), rig::ConnectError> {
+        Ok(())
+    }
+
     /// Returns the settings of ssh_config for an address. Call [`Connections::open`] first.
     fn configured_login(&self, _address: &str) -> ConfiguredLogin {
         ConfiguredLogin::default()
@@ -389,8 +394,7 @@ impl config::World for World {
     fn mode(&self, path: &Path) -> Option<u32> {
         // The loader asks for the mode of SSH keys, which are read later.
         self.files.claim(path);
-        let metadata = std::fs::metadata(path).ok()?;
-        Some(localfile::mode(&metadata))
+        localfile::mode(&std::fs::metadata(path).ok()?)
     }
 
     fn compatibility(&self) -> &Compatibility {

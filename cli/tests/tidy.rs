@@ -15,7 +15,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("configurer", &["config", "rig"]),
     ("phase", &[]),
     ("product", &["config", "rig", "configurer", "phase"]),
-    ("report", &["phase"]),
+    ("report", &["localfile", "phase"]),
     ("localfile", &["textfile"]),
     (
         "backups",
@@ -371,10 +371,18 @@ fn hints_have_no_hand_written_commands() {
 
 #[test]
 fn only_sys_modules_depend_on_the_local_system() {
-    let pattern =
-        r"std::os::|\b(rustix|nix|unix)::|net::\{?Unix|cfg.*(unix|target_os)|process_group";
+    let pattern = r"std::os::|\b(rustix|nix|unix|windows_permissions|winapi_util)::|net::\{?Unix|cfg.*(unix|windows|target_os)|process_group";
+    let except = [
+        "/src/sys",
+        "cli/src/real/unix/",
+        "cli/src/real/windows/",
+        // These declare the modules that only some systems have.
+        "cli/src/real/mod.rs",
+        "cli/src/simulate/mod.rs",
+        "rig/src/protocol.rs",
+    ];
 
-    let found = product_lines(pattern, &["/src/sys", "cli/src/real/"]);
+    let found = product_lines(pattern, &except);
 
     assert!(found.is_empty(), "move it to `sys`: {found:#?}");
 }

@@ -9,6 +9,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `sys` | the syntax of the local shell, for hints |
 //! | `text` | YAML text: sources and positions, the document tree, scalars, variable expressions and quoting |
 //! | `diagnostics` | problems, their codes and rendering, and the detection of the secrets that they must not show |
 //! | `parsing` | parsers: from bytes to the document tree, and from strings to flags |
@@ -30,6 +31,7 @@ mod model;
 mod parsing;
 mod releases;
 mod schema;
+mod sys;
 mod text;
 mod validation;
 mod writing;
@@ -60,6 +62,7 @@ pub use releases::compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath};
 pub use releases::route::Versions;
 pub use releases::version::{Version, VersionError};
 pub use schema::json_schema;
+pub use sys::LocalShell;
 pub use text::command_line::{KeptFlags, Suggest, option};
 pub use text::source::{MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
 pub use validation::reads::Reads;

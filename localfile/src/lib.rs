@@ -4,5 +4,16 @@ pub mod private;
 mod sys;
 mod versioned;
 
-pub use sys::{create_new, file_id, mode, permissions};
+pub use sys::{
+    create_directories, create_directory, create_new, file_id, is_in_use, make_private,
+    mark_in_use, mode, set_mode,
+};
 pub use versioned::versioned;
+
+/// Replaces the characters that a file name cannot contain on this system, and control characters.
+pub fn valid_name(name: &str) -> String {
+    name.replace(
+        |it: char| sys::RESERVED.contains(&it) || it.is_control(),
+        "_",
+    )
+}

@@ -40,22 +40,19 @@ fn cannot<'p>(what: &'static str, path: &'p Path) -> impl FnOnce(io::Error) -> P
     }
 }
 
-/// Creates a directory and any missing parents with mode 0700.
+/// Creates a directory and any missing parents for the owner only.
 pub fn create_private_dirs(path: &Path) -> Result<(), PrivateError> {
-    sys::private_directory()
-        .recursive(true)
-        .create(path)
-        .map_err(cannot("create the directory", path))
+    sys::create_directories(path).map_err(cannot("create the directory", path))
 }
 
 /// File mode that grants read and write access to the owner only.
 pub const PRIVATE: u32 = 0o600;
 
 fn create_file(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
-    let mut file = sys::create_new(path, PRIVATE)?;
+    let mut file = sys::create_new(path, File::options().write(true))?;
     let written = file.write_all(content).and_then(|()| {
         // Set the mode explicitly, so that the umask does not apply.
-        file.set_permissions(sys::permissions(mode))
+        sys::set_mode(&file, mode)
     });
     if written.is_err() {
         // Do not leave a partial file behind.
@@ -82,40 +79,33 @@ fn refuse_special(path: &Path) -> io::Result<()> {
 /// Creates an owner-only temporary file next to `place`, and removes those that killed runs left
 /// in that directory. The file is deleted on drop unless it is persisted.
 ///
-/// Each temporary file is locked while it is open, so an unlocked one has no owner.
+/// Each temporary file is marked as in use while it is open, so any other has no owner.
 pub fn temp_file_beside(place: &Path) -> io::Result<NamedTempFile> {
     refuse_special(place)?;
     let directory = place.parent().unwrap_or_else(|| Path::new("/"));
     for entry in std::fs::read_dir(directory)?.flatten() {
         let is_one = entry.file_name().to_string_lossy().starts_with(TEMPORARY);
         if is_one && entry.file_type().is_ok_and(|kind| kind.is_file()) {
-            remove_if_unlocked(&entry.path());
+            remove_if_unused(&entry.path());
         }
     }
     let create = || {
+        let open = |path: &Path| sys::create_new(path, File::options().read(true).write(true));
         let temporary = tempfile::Builder::new()
             .prefix(TEMPORARY)
-            .tempfile_in(directory)?;
+            .make_in(directory, open)?;
         // If the file system has no locks, other runs cannot lock the file either.
-        let _ = temporary.as_file().lock();
+        let _ = sys::mark_in_use(temporary.as_file());
         io::Result::Ok(temporary)
     };
-    // Another run may remove the file before it is locked.
-    let temporary = create()?;
-    if temporary.path().exists() {
-        Ok(temporary)
-    } else {
-        create()
-    }
+    // Another run may remove the file before it is marked.
+    let first = create().ok().filter(|temporary| temporary.path().exists());
+    first.map_or_else(create, Ok)
 }
 
-/// Removes a file unless a process holds a lock on it.
-pub fn remove_if_unlocked(path: &Path) {
-    let Ok(file) = File::open(path) else { return };
-    // If the opened file is no longer at `path`, the path may belong to a newer one.
-    let is_in_place =
-        || Some(sys::file_id(&file.metadata().ok()?) == sys::file_id(&path.metadata().ok()?));
-    if file.try_lock().is_ok() && is_in_place() == Some(true) {
+/// Removes a file unless a process has marked it as in use.
+pub fn remove_if_unused(path: &Path) {
+    if let Some(_held) = sys::open_unused(path) {
         remove(path);
     }
 }
@@ -146,15 +136,12 @@ impl Staging {
         let parent = target.parent().unwrap_or(target);
         create_private_dirs(parent)?;
         // Older versions created this directory world-readable.
-        std::fs::set_permissions(parent, sys::permissions(0o700))
-            .map_err(cannot("make private", parent))?;
+        sys::make_private(parent).map_err(cannot("make private", parent))?;
         let name = target.file_name().unwrap_or_default().to_string_lossy();
         let prefix = format!(".{name}.new-");
         sweep(parent, &prefix, now);
         let directory = parent.join(format!("{prefix}{id}"));
-        sys::private_directory()
-            .create(&directory)
-            .map_err(cannot("create the directory", &directory))?;
+        sys::create_directory(&directory).map_err(cannot("create the directory", &directory))?;
         let target = target.to_owned();
         Ok(Self { directory, target })
     }
@@ -315,7 +302,7 @@ mod tests {
     use super::*;
 
     fn mode(path: &Path) -> u32 {
-        sys::mode(&path.metadata().unwrap()) & 0o777
+        sys::mode(&path.metadata().unwrap()).unwrap() & 0o777
     }
 
     fn names(directory: &Path) -> Vec<String> {

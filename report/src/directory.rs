@@ -5,14 +5,14 @@
 //! Everything is readable only by the owner.
 
 use std::fmt::Write as _;
-use std::fs::{DirBuilder, File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use secrecy::{ExposeSecret as _, SecretString};
 
-use crate::sys::{private, private_file, symlink};
+use crate::sys::symlink;
 
 /// Maximum number of numeric suffixes to try if a name is taken.
 const TRIES: usize = 100;
@@ -75,13 +75,11 @@ impl RunDirectory {
             let path = path.to_owned();
             DirectoryError::Create { path, source }
         };
-        private(DirBuilder::new().recursive(true))
-            .create(&runs)
-            .map_err(|source| failed(&runs, source))?;
+        localfile::create_directories(&runs).map_err(|source| failed(&runs, source))?;
         let name = format!("{time}-{command}-{run_id}");
         let (name, path) = first_free(&name, |name| {
             let path = runs.join(name);
-            private(&mut DirBuilder::new()).create(&path).map(|()| path)
+            localfile::create_directory(&path).map(|()| path)
         })
         .map_err(|source| failed(&runs.join(&name), source))?;
         Ok(Self {
@@ -122,9 +120,7 @@ impl RunDirectory {
 
     /// Creates a file that only the owner can read. Fails if the file already exists.
     pub fn create_file(&self, path: &Path) -> io::Result<File> {
-        let mut options = OpenOptions::new();
-        options.append(true).create_new(true);
-        private_file(&mut options).open(path)
+        localfile::create_new(path, File::options().append(true))
     }
 
     /// Atomically points the cluster's `apply.log` to the log of this run. On failure, the previous
@@ -223,14 +219,10 @@ fn part_of(name: &str) -> String {
 /// files are never overwritten.
 pub fn save_password(home: &Path, cluster: &str, password: &SecretString) -> io::Result<PathBuf> {
     let directory = cluster_directory(home, cluster);
-    private(DirBuilder::new().recursive(true)).create(&directory)?;
+    localfile::create_directories(&directory)?;
     let (_, (path, mut file)) = first_free("admin-password", |name| {
         let path = directory.join(name);
-        let mut options = OpenOptions::new();
-        options.write(true).create_new(true);
-        private_file(&mut options)
-            .open(&path)
-            .map(|file| (path, file))
+        localfile::create_new(&path, File::options().write(true)).map(|file| (path, file))
     })?;
     writeln!(file, "{}", password.expose_secret())?;
     Ok(path)

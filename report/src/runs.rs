@@ -4,7 +4,7 @@
 //! listed, with incomplete details.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{File, TryLockError};
+use std::fs::File;
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
@@ -176,11 +176,9 @@ pub(crate) fn reads_only(kind: &str) -> bool {
     READING.contains(&kind) || kind.ends_with("-plan") || kind.starts_with("rehearse-")
 }
 
-/// Returns whether a launchpad process holds a lock on the event log at `events`.
+/// Returns whether a launchpad process is writing the event log at `events`.
 pub fn is_in_progress(events: &Path) -> bool {
-    // A missing event log means that the run is not in progress.
-    File::open(events)
-        .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    localfile::is_in_use(events)
 }
 
 /// Returns the runs of all clusters under a home directory, newest first.

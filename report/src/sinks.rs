@@ -151,9 +151,8 @@ fn files(directory: &RunDirectory, shared: &Arc<Shared>, error: &FirstError) -> 
     };
     let events = directory.events();
     if let Some(file) = open(&events) {
-        // The lock signals to other processes that this run is in progress. Locking is best effort,
-        // because some file systems do not support it.
-        let _ = file.try_lock();
+        // This tells other processes that the run is in progress, if the file system supports it.
+        let _ = localfile::mark_in_use(&file);
         let file = Box::new(file);
         sinks.push(Arc::new(JsonLines::new(&events, file, error.clone())));
     }

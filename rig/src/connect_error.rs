@@ -216,6 +216,9 @@ pub enum ConnectError {
         /// The kind of connection, such as `winRM`.
         what: &'static str,
     },
+    /// This kind of connection needs Linux or macOS on the machine that runs launchpad.
+    #[error("launchpad for Windows does not support `{key}:`")]
+    NeedsUnix { key: &'static str },
     /// A WinRM connection or login failed.
     #[error(transparent)]
     WinRm(#[from] WinRmError),
@@ -318,6 +321,7 @@ impl ConnectError {
             | Self::ProxyAsks { .. }
             | Self::InteractiveLogin(_)
             | Self::NeedsOpenSsh { .. }
+            | Self::NeedsUnix { .. }
             | Self::Unsupported { .. } => false,
         }
     }
@@ -370,7 +374,9 @@ impl ConnectError {
             }
             Self::Program { .. } | Self::SocketDirectory { .. } => "this-machine",
             Self::Protocol { .. } => "protocol",
-            Self::Unsupported { .. } | Self::NeedsOpenSsh { .. } => "unsupported",
+            Self::Unsupported { .. } | Self::NeedsOpenSsh { .. } | Self::NeedsUnix { .. } => {
+                "unsupported"
+            }
         }
     }
 
@@ -458,6 +464,7 @@ impl ConnectError {
             }
             Self::InteractiveLogin(_) => "run the command again, and answer the prompts for this host".into(),
             Self::NeedsOpenSsh { .. } => "use `openSSH:` instead of `ssh:` for this host".into(),
+            Self::NeedsUnix { .. } => "use `ssh:` or `winRM:` for this host, or run launchpad in WSL".into(),
             Self::Unsupported { .. } => "use `ssh`, `openSSH` or `localhost` for this host".into(),
             Self::File { .. } | Self::SshConfig { .. } => {
                 "repair the file, or move it away".into()

@@ -67,3 +67,4 @@ pub use connection::{
 };
 pub use error::CommandError;
 pub use host::{Confirm, Host, HostOptions, Output, Streamed};
+pub use sys::{OwnGroup, local_shell, signal_of};

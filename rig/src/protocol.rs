@@ -1,11 +1,16 @@
 //! The connection protocols: SSH, the system's `ssh`, WinRM and the local machine.
 
 mod closing;
+#[cfg_attr(
+    windows,
+    expect(dead_code, reason = "only `openssh` prompts during a login")
+)]
 mod console;
 mod dispatch;
 mod handshakes;
 mod held;
 pub mod local;
+#[cfg(unix)]
 pub mod openssh;
 pub mod ssh;
 pub mod winrm;

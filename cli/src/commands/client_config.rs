@@ -131,7 +131,7 @@ async fn merge_into(
     if merged
         .path
         .metadata()
-        .is_ok_and(|found| localfile::mode(&found) & 0o077 != 0)
+        .is_ok_and(|found| localfile::mode(&found).is_some_and(|mode| mode & 0o077 != 0))
     {
         let chmod = rig::shell::show(["chmod", "600", &merged.path.to_string_lossy()]);
         world.say(&format!("warning: other users can read the key in the kubeconfig; to prevent that, run `{chmod}`"));
@@ -156,7 +156,8 @@ impl Outcome<'_> {
     /// Formats the result as text. Scripts depend on the first two lines: the bundle path, and the
     /// message that the Go Launchpad prints.
     fn text(&self) -> String {
-        let quote = |path: &Path| rig::shell::show([path.to_string_lossy().as_ref()]);
+        let shell = config::LocalShell::OWN;
+        let quote = |path: &Path| shell.quote(&path.to_string_lossy()).into_owned();
         let directory = quote(self.directory);
         let path = self.directory.display();
         let mut text = format!("{path}\nSuccessfully wrote client bundle to {path}\n");
@@ -173,7 +174,7 @@ impl Outcome<'_> {
             match self.merged {
                 Some(merged) => {
                     text.push_str(&format!("  {}\n", describe_merge(merged, access)));
-                    let context = rig::shell::show([access.name.as_str()]);
+                    let context = shell.quote(&access.name);
                     let file = match self.is_default_kubeconfig {
                         true => String::new(),
                         false => format!("--kubeconfig {} ", quote(&merged.path)),
@@ -189,9 +190,14 @@ impl Outcome<'_> {
             }
         }
         text.push_str("docker:\n");
-        text.push_str(&format!(
-            "  cd {directory} && eval \"$(cat env.sh)\" && docker info\n"
-        ));
+        text.push_str(&match shell {
+            config::LocalShell::Posix => {
+                format!("  cd {directory} && eval \"$(cat env.sh)\" && docker info\n")
+            }
+            config::LocalShell::PowerShell => {
+                format!("  cd {directory}; Import-Module .\\env.ps1; docker info\n")
+            }
+        });
         text
     }
 

@@ -48,12 +48,9 @@ pub(crate) async fn run(world: &mut World, arguments: &DownloadArguments) -> Res
         )));
     }
     let full = world.current_dir.join(&arguments.target);
-    let is_directory = full.is_dir()
-        || arguments
-            .target
-            .as_os_str()
-            .as_encoded_bytes()
-            .ends_with(b"/");
+    let given = arguments.target.to_string_lossy();
+    let is_directory = full.is_dir() || given.ends_with(std::path::is_separator);
+    let name = &localfile::valid_name(name);
     if chosen.len() > 1 && full.exists() && !full.is_dir() {
         return Err(CliError::Usage(format!(
             "`{}` is a file, but {} hosts match: pass a directory, which gets one file per host",
@@ -126,7 +123,7 @@ fn file_name(path: &str) -> Option<&str> {
 
 /// Converts a host name to a directory name that cannot escape the target directory.
 fn directory_name(name: &str) -> String {
-    let name = name.replace(['/', ' '], "_");
+    let name = localfile::valid_name(name).replace(' ', "_");
     if name.starts_with('.') {
         format!("_{name}")
     } else {
@@ -183,8 +180,7 @@ impl Job<'_> {
         let unwritten = |error| local(output.error(error));
         file.flush().await.map_err(unwritten)?;
         file.sync_all().await.map_err(unwritten)?;
-        let mode = localfile::permissions(downloaded.mode & 0o777);
-        file.set_permissions(mode).await.map_err(unwritten)?;
+        localfile::set_mode(&file.into_std().await, downloaded.mode & 0o777).map_err(unwritten)?;
         output.commit().await.map_err(local)?;
         Ok(downloaded)
     }

@@ -133,7 +133,7 @@ fn write(
         what: format!("cannot read `{origin}`"),
         source,
     })?;
-    let mode = localfile::mode(&metadata) & 0o777;
+    let mode = localfile::mode(&metadata).map_or(private::PRIVATE, |mode| mode & 0o777);
     let copy = private::keep_copy(&path, mode, bytes)?;
     let replaced = private::replace_file(&path, Some(bytes), migrated.text.as_bytes());
     if !matches!(replaced, Ok(true)) {

@@ -1,24 +1,19 @@
 //! Sets up connectors from the user's environment, and handles SSH prompts.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::io;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use cli::world::{Ask, ConnectOptions, Connections, Opened};
-use rig::Endpoint;
 use rig::connection::Unprepared;
-use rig::observer::printable;
 use rig::protocol::Dispatch;
-use rig::protocol::openssh::{
-    self, ASKPASS_VARIABLE, AskPrompt, OpenSshConnector, OpenSshOptions, PromptHandler,
-};
 use rig::protocol::ssh::{AskPassphrase, ConfiguredLogin, FixedPassword, SshConnector, SshOptions};
 use rig::protocol::winrm::{Network, WinRmConnector, WinRmOptions};
+use rig::{ConnectError, Endpoint};
 use secrecy::SecretString;
+
+use super::system::OpenSsh;
 
 /// SSH settings of the current user.
 pub(super) struct SshSetup {
@@ -26,58 +21,22 @@ pub(super) struct SshSetup {
     pub(super) agent: Option<PathBuf>,
     pub(super) known_hosts: Option<PathBuf>,
     pub(super) user: String,
+    pub(super) uid: u32,
     pub(super) machine: String,
     /// The password for all hosts, if the user has set one.
     pub(super) password: Option<SecretString>,
     pub(super) environment: BTreeMap<String, String>,
-    /// The environment for the system's `ssh` client.
-    pub(super) open_ssh_environment: Vec<(OsString, OsString)>,
     /// Whether a terminal is available for prompts.
     pub(super) has_terminal: bool,
     /// The connector of the first call of `open`. Later calls reuse the keys that it has unlocked.
     pub(super) connector: OnceLock<SshConnector>,
 }
 
-impl SshSetup {
-    /// Returns the options for the system's `ssh`, with this program as its askpass helper.
-    fn open_ssh(&self, ask: Arc<dyn Ask>) -> OpenSshOptions {
-        let mut options = OpenSshOptions::from_environment(self.open_ssh_environment.clone());
-        options.asking = std::env::current_exe()
-            .ok()
-            .filter(|_| self.has_terminal)
-            .map(|program| PromptHandler {
-                program,
-                ask: Arc::new(Prompts(ask)),
-            });
-        options
-    }
-}
-
-/// Handles a prompt if `ssh` started this program as its askpass helper. Otherwise returns `None`.
-pub(crate) fn run_as_askpass() -> Option<ExitCode> {
-    let socket = std::env::var_os(ASKPASS_VARIABLE)?;
-    let question = std::env::args_os().nth(1).unwrap_or_default();
-    let question = question.to_string_lossy();
-    let answered = openssh::answer(Path::new(&socket), &question, &mut io::stdout());
-    // On failure, `ssh` proceeds without an answer, and the parent process reports any error.
-    Some(ExitCode::from(u8::from(answered.is_err())))
-}
-
 /// Prompts for a secret on a blocking thread, because terminal reads block.
-async fn secret(ask: &Arc<dyn Ask>, question: String) -> Option<SecretString> {
+pub(super) async fn secret(ask: &Arc<dyn Ask>, question: String) -> Option<SecretString> {
     let ask = Arc::clone(ask);
     let asked = tokio::task::spawn_blocking(move || ask.secret(&question)).await;
     asked.ok()?.ok()?
-}
-
-struct Prompts(Arc<dyn Ask>);
-
-#[async_trait]
-impl AskPrompt for Prompts {
-    async fn ask(&self, question: &str) -> Option<SecretString> {
-        // The prompt may come from the server, so strip control sequences.
-        secret(&self.0, format!("ssh: {}", printable(question))).await
-    }
 }
 
 /// Environment variable that enables password authentication and holds the password.
@@ -106,7 +65,7 @@ impl Connections for SshSetup {
         options.has_terminal = self.has_terminal;
         options.agent.clone_from(&self.agent);
         options.local_user.clone_from(&self.user);
-        options.local_uid = rustix::process::getuid().as_raw();
+        options.local_uid = self.uid;
         options.local_host.clone_from(&self.machine);
         options.environment.clone_from(&self.environment);
         if let Some(password) = &self.password {
@@ -125,7 +84,7 @@ impl Connections for SshSetup {
             .connector
             .get_or_init(|| SshConnector::new(options))
             .clone();
-        let open_ssh = OpenSshConnector::new(self.open_ssh(ask));
+        let open_ssh = OpenSsh::new(self.has_terminal.then_some(ask));
         let network = Arc::new(Network::new(ssh.clone(), &self.environment));
         let win_rm = WinRmConnector::new(WinRmOptions::new(network, clock));
         let (mut of_ssh, mut of_open_ssh, mut of_win_rm) = (Vec::new(), Vec::new(), Vec::new());
@@ -154,10 +113,14 @@ impl Connections for SshSetup {
         let warnings = ssh.warnings().iter().map(ToString::to_string).collect();
         Opened {
             files: ssh.files(),
-            connector: Arc::new(Dispatch::new(ssh, open_ssh, win_rm)),
+            connector: Arc::new(Dispatch::new(ssh, open_ssh.into_connector(), win_rm)),
             unprepared,
             warnings,
         }
+    }
+
+    fn check_supported(&self, endpoint: &Endpoint) -> Result<(), ConnectError> {
+        Dispatch::check_supported(endpoint)
     }
 
     fn configured_login(&self, address: &str) -> ConfiguredLogin {

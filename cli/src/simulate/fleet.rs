@@ -18,10 +18,11 @@ use serde_json::Value;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::rehearse;
-use crate::arguments::{
-    FleetCommand, FleetDirectory, FleetExecArguments, FleetInjectArguments, FleetInspectArguments,
-    FleetUpArguments, OutputFormat, StartingPoint,
+use crate::arguments::fleet::{
+    FleetDirectory, FleetExecArguments, FleetInjectArguments, FleetInspectArguments,
+    FleetUpArguments,
 };
+use crate::arguments::{FleetCommand, OutputFormat, StartingPoint};
 use crate::commands::exec::input::Input;
 use crate::configuration;
 use crate::error::{self, CliError};
@@ -30,7 +31,7 @@ use crate::signals::next_signal;
 use crate::simulate::listeners::control::{Call, Frame, Request};
 use crate::simulate::listeners::{ControlServer, Files, Identity, write};
 use crate::simulate::{self, Setting};
-use crate::sys::socket::{TOO_MANY_FILES, UnixListener, UnixStream};
+use crate::sys::socket::{self, TOO_MANY_FILES, UnixListener, UnixStream};
 use crate::world::{Stream, World};
 
 /// Default password for WinRM hosts.
@@ -209,9 +210,7 @@ async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     let directory = &files.directory;
     let shown = directory.display();
     localfile::private::create_private_dirs(directory)?;
-    let rights = localfile::permissions(0o700);
-    std::fs::set_permissions(directory, rights)
-        .map_err(local(format!("cannot make `{shown}` private")))?;
+    localfile::make_private(directory).map_err(local(format!("cannot make `{shown}` private")))?;
     let socket = files.socket();
     if UnixStream::connect(&socket).await.is_ok() {
         return Err(CliError::Usage(format!(
@@ -229,7 +228,7 @@ async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     }
     let listener = UnixListener::bind(&socket)
         .map_err(local(format!("cannot listen at `{}`", socket.display())))?;
-    std::fs::set_permissions(&socket, localfile::permissions(0o600))
+    socket::make_private(&socket)
         .map_err(local(format!("cannot make `{}` private", socket.display())))?;
     Ok(listener)
 }

@@ -8,7 +8,9 @@
 //! | `listeners` | client files and the control socket of a fleet |
 
 mod drill;
+#[cfg_attr(windows, path = "../sys/no_fleet.rs")]
 pub(crate) mod fleet;
+#[cfg(unix)]
 mod listeners;
 pub(crate) mod rehearse;
 mod world;

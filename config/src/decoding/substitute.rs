@@ -9,6 +9,7 @@ use crate::decoding::world::World;
 use crate::diagnostics::code::Code;
 use crate::diagnostics::problem::{Problem, Problems};
 use crate::diagnostics::secret;
+use crate::sys::LocalShell;
 use crate::text::expression::{Issue, IssueKind, expand, only_expression};
 use crate::text::node::{Kind, Node, Scalar};
 use crate::text::shown::line;
@@ -50,8 +51,8 @@ fn visit(
                     (_, true) if issue.may_be_text(&scalar.text) => unnamed_variable(place),
                     // The usual hint suggests a default, which would put the secret in the file.
                     (IssueKind::Unset(name), true) => {
-                        let hint =
-                            format!("set it: `export {name}=…`; write `$$` for a dollar sign");
+                        let set = LocalShell::OWN.set(name);
+                        let hint = format!("set it: `{set}`; write `$$` for a dollar sign");
                         issue.problem(span).hint(hint)
                     }
                     _ => issue.problem(span),
@@ -121,7 +122,7 @@ impl Issue {
                     line(reason)
                 );
                 Problem::error(Code::VariableNotSet, span, message)
-                    .hint(format!("set it: `export {name}=…`"))
+                    .hint(format!("set it: `{}`", LocalShell::OWN.set(&name)))
             }
             IssueKind::Unclosed => {
                 let message = "the closing brace of `${` is missing";

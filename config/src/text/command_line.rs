@@ -5,6 +5,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::sys::LocalShell;
+
 /// For each command, such as `backup list`, the flags of this invocation that a hint passes on.
 pub type KeptFlags = BTreeMap<String, Vec<String>>;
 
@@ -160,8 +162,9 @@ fn owned(words: &[&str]) -> Vec<String> {
 /// Unlike `shlex`, leaves `m2,m3` and `name=ucp-` unquoted. zsh expands a leading `=`.
 fn quote(word: &str) -> Cow<'_, str> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=".contains(c);
-    match word.chars().all(is_plain) && word.starts_with(|c| c != '=') {
-        true => word.into(),
-        false => shlex::try_quote(word).unwrap_or_else(|_nul| "''".into()),
+    let is_plain = word.chars().all(is_plain) && word.starts_with(|c| c != '=');
+    match LocalShell::OWN {
+        LocalShell::Posix if is_plain => word.into(),
+        shell => shell.quote(word),
     }
 }

@@ -5,25 +5,41 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use super::local::Local;
-use super::openssh::OpenSshConnector;
 use super::ssh::SshConnector;
 use super::winrm::WinRmConnector;
 use crate::connection::{ConnectError, Connection, Connector, Endpoint};
+use crate::sys;
+
+const NO_OPEN_SSH: ConnectError = ConnectError::NeedsUnix { key: "openSSH" };
 
 /// A connector for all supported protocols.
 #[derive(Clone)]
 pub struct Dispatch {
     ssh: SshConnector,
-    open_ssh: OpenSshConnector,
+    /// `None` on Windows.
+    open_ssh: Option<Arc<dyn Connector>>,
     win_rm: WinRmConnector,
 }
 
 impl Dispatch {
-    pub fn new(ssh: SshConnector, open_ssh: OpenSshConnector, win_rm: WinRmConnector) -> Self {
+    pub fn new(
+        ssh: SshConnector,
+        open_ssh: Option<Arc<dyn Connector>>,
+        win_rm: WinRmConnector,
+    ) -> Self {
         Self {
             ssh,
             open_ssh,
             win_rm,
+        }
+    }
+
+    /// Fails for a kind of connection that this machine cannot open.
+    pub fn check_supported(endpoint: &Endpoint) -> Result<(), ConnectError> {
+        match endpoint {
+            Endpoint::Local if !sys::IS_UNIX => Err(ConnectError::NeedsUnix { key: "localhost" }),
+            Endpoint::OpenSsh(_) if !sys::IS_UNIX => Err(NO_OPEN_SSH),
+            _ => Ok(()),
         }
     }
 }
@@ -31,10 +47,17 @@ impl Dispatch {
 #[async_trait]
 impl Connector for Dispatch {
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, ConnectError> {
+        Self::check_supported(endpoint)?;
         match endpoint {
             Endpoint::Ssh(_) => self.ssh.connect(endpoint).await,
             Endpoint::Local => Ok(Arc::new(Local)),
-            Endpoint::OpenSsh(_) => self.open_ssh.connect(endpoint).await,
+            Endpoint::OpenSsh(_) => {
+                self.open_ssh
+                    .as_ref()
+                    .ok_or(NO_OPEN_SSH)?
+                    .connect(endpoint)
+                    .await
+            }
             Endpoint::WinRm(_) => self.win_rm.connect(endpoint).await,
         }
     }

@@ -153,7 +153,7 @@ async fn run_local_program(
             }
         }
     };
-    Ok(match (status.code(), crate::sys::signal_of(status)) {
+    Ok(match (status.code(), rig::signal_of(status)) {
         (Some(code), _) => ExitStatus::Code(code.unsigned_abs()),
         (None, Some(signal)) => ExitStatus::Signal(signal.to_string()),
         (None, None) => ExitStatus::Code(u32::from(error::FAILED)),

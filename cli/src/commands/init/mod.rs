@@ -223,8 +223,9 @@ fn exports(world: &World, loaded: &Loaded, variables: &[Variable]) -> Option<Str
             "export {names} (the top of the file says where to find each value)"
         ));
     }
+    let set = config::LocalShell::OWN.set(PASSWORD_VARIABLE);
     (loaded.config.mke.admin_password.is_some() && !has_password(world))
-        .then(|| format!("run `export {PASSWORD_VARIABLE}=…` with the password of your choice"))
+        .then(|| format!("run `{set}` with the password of your choice"))
 }
 
 /// Returns the final message: the output path and the next steps.

@@ -5,7 +5,6 @@ use std::time::SystemTime;
 
 use russh::client::{AuthResult, Handle, KeyboardInteractiveAuthResponse, Prompt};
 use russh::keys::agent::AgentIdentity;
-use russh::keys::agent::client::AgentClient;
 use russh::keys::{HashAlg, PrivateKeyWithHashAlg};
 use russh::{MethodKind, MethodSet};
 use secrecy::ExposeSecret as _;
@@ -19,7 +18,7 @@ use super::passwords::{AskPassword, PasswordQuestion, Passwords};
 use super::signing::{SignError, SigningKey};
 use crate::connection::ConnectError;
 use crate::observer::printable;
-use crate::sys::UnixStream;
+use crate::sys;
 
 /// The supported methods, in OpenSSH's order.
 const KNOWN: [MethodKind; 3] = [
@@ -39,14 +38,14 @@ const CHECK_AGENT: &str = "unlock the agent, or confirm its question. A key that
 
 /// A connection to an agent, and the keys that it holds.
 pub(super) struct Agent {
-    pub(super) client: AgentClient<UnixStream>,
+    pub(super) client: sys::Agent,
     pub(super) identities: Vec<AgentIdentity>,
 }
 
 /// Connects to an agent and lists its keys.
 pub(super) async fn connect_agent(socket: &std::path::Path) -> Result<Agent, String> {
     let path = socket.display();
-    let mut client = match AgentClient::connect_uds(socket).await {
+    let mut client = match sys::connect_agent(socket).await {
         Ok(client) => client,
         Err(russh::keys::Error::IO(error)) => {
             return Err(match error.kind() {
@@ -155,7 +154,7 @@ enum Next {
 struct Attempt<'a> {
     login: &'a Login<'a>,
     handle: &'a mut Handle<Client>,
-    agent: Option<AgentClient<UnixStream>>,
+    agent: Option<sys::Agent>,
     /// Number of keys offered so far.
     offered: usize,
     /// Number of passwords sent so far.
@@ -174,7 +173,7 @@ struct Attempt<'a> {
 pub(super) async fn log_in(
     login: &Login<'_>,
     handle: &mut Handle<Client>,
-    agent: Option<AgentClient<UnixStream>>,
+    agent: Option<sys::Agent>,
 ) -> Result<String, ConnectError> {
     let mut attempt = Attempt {
         login,

@@ -156,11 +156,17 @@ impl SshOptions {
     /// prompts. The local user ID is taken from the directory's owner.
     pub fn for_home(home: &Path, clock: WallClock) -> Self {
         let own = home.join(".ssh");
-        let all = Path::new("/etc/ssh");
+        let system = |name: &str| sys::SSH_DIRECTORY.map(|all| Path::new(all).join(name));
         Self {
-            config_files: vec![own.join("config"), all.join("ssh_config")],
+            config_files: [own.join("config")]
+                .into_iter()
+                .chain(system("ssh_config"))
+                .collect(),
             user_known_hosts: vec![own.join("known_hosts"), own.join("known_hosts2")],
-            global_known_hosts: vec![all.join("ssh_known_hosts"), all.join("ssh_known_hosts2")],
+            global_known_hosts: ["ssh_known_hosts", "ssh_known_hosts2"]
+                .into_iter()
+                .filter_map(system)
+                .collect(),
             agent: None,
             home: home.to_owned(),
             local_user: String::new(),

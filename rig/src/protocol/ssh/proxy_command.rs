@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::console::Console;
 use crate::protocol::held::Held;
-use crate::sys::OwnGroup as _;
+use crate::sys::{self, OwnGroup as _};
 
 /// Number of trailing stderr bytes to keep.
 const MAX_STDERR_LEN: usize = 4 << 10;
@@ -76,9 +76,7 @@ pub(super) fn start(
         reason,
     };
     // Like ssh, use the user's shell and `exec` the command.
-    let mut child = Command::new(shell.unwrap_or("/bin/sh"))
-        .arg("-c")
-        .arg(format!("exec {command}"))
+    let mut child = Command::from(sys::local_shell(shell, &format!("{}{command}", sys::EXEC)))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

@@ -1,7 +1,6 @@
 //! Signs authentication requests with a local key or the agent, for plain keys and certificates.
 
 use russh::keys::agent::AgentIdentity;
-use russh::keys::agent::client::AgentClient;
 use russh::keys::signature::Signer as _;
 use russh::keys::ssh_encoding::Encode as _;
 use russh::keys::ssh_key::private::KeypairData;
@@ -9,7 +8,7 @@ use russh::keys::ssh_key::{self, Signature};
 use russh::keys::{HashAlg, PrivateKey, PublicKey};
 
 use super::offers::Signer;
-use crate::sys::UnixStream;
+use crate::sys;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SignError {
@@ -35,16 +34,13 @@ pub(super) enum SigningKey<'a> {
     Key(&'a PrivateKey),
     Agent {
         identity: &'a AgentIdentity,
-        client: &'a mut AgentClient<UnixStream>,
+        client: &'a mut sys::Agent,
     },
 }
 
 impl<'a> SigningKey<'a> {
     /// Returns the signing key for a credential, or `None` if the required agent is unavailable.
-    pub(super) fn new(
-        signer: &'a Signer,
-        agent: Option<&'a mut AgentClient<UnixStream>>,
-    ) -> Option<Self> {
+    pub(super) fn new(signer: &'a Signer, agent: Option<&'a mut sys::Agent>) -> Option<Self> {
         Some(match signer {
             Signer::Key(key) => Self::Key(key),
             Signer::Agent(identity) => Self::Agent {

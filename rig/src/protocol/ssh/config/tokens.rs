@@ -146,7 +146,7 @@ pub(super) fn tilde(text: &str, home: &Path, world: &dyn World) -> Result<String
     let Some(rest) = text.strip_prefix('~') else {
         return Ok(text.to_owned());
     };
-    let (user, rest) = match rest.split_once('/') {
+    let (user, rest) = match rest.split_once(std::path::is_separator) {
         Some((user, rest)) => (user, rest),
         None => (rest, ""),
     };
@@ -156,7 +156,7 @@ pub(super) fn tilde(text: &str, home: &Path, world: &dyn World) -> Result<String
             .home_of(user)
             .ok_or_else(|| format!("there is no user `{user}`"))?,
     };
-    let rest = rest.trim_start_matches('/');
+    let rest = rest.trim_start_matches(std::path::is_separator);
     Ok(if rest.is_empty() {
         base.display().to_string()
     } else {

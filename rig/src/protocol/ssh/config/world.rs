@@ -43,11 +43,9 @@ impl LocalMachine {
     }
 
     fn run(&self, command: &str) -> bool {
-        let usual = || "/bin/sh".to_owned();
-        let shell = self.variable("SHELL").unwrap_or_else(usual);
-        let mut process = tokio::process::Command::new(shell);
+        let shell = crate::local_shell(self.variable("SHELL").as_deref(), command);
+        let mut process = tokio::process::Command::from(shell);
         process
-            .args(["-c", command])
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

@@ -23,7 +23,7 @@ use tokio::sync::watch;
 const DISABLED: u8 = if cfg!(target_os = "linux") { 0 } else { 0xff };
 const CTRL_Z: char = '\u{1a}';
 
-pub(super) fn terminal_size() -> Size {
+pub(crate) fn terminal_size() -> Size {
     match rustix::termios::tcgetwinsize(io::stderr()) {
         Ok(size) if size.ws_col > 0 && size.ws_row > 0 => Size {
             columns: usize::from(size.ws_col),
@@ -56,7 +56,11 @@ impl Terminal {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn open() -> Option<File> {
+    pub(crate) fn exists() -> bool {
+        Self::open().is_some()
+    }
+
+    fn open() -> Option<File> {
         std::fs::OpenOptions::new()
             .read(true)
             .write(true)

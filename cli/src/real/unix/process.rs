@@ -8,7 +8,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, getpid, test_kill_process};
 
 /// Returns this process, or `None` if there is no `/proc` of its PID namespace.
-pub(super) fn identify(machine: &str) -> Option<Arc<dyn LocalProcess>> {
+pub(crate) fn identify(machine: &str) -> Option<Arc<dyn LocalProcess>> {
     Some(Arc::new(Process::own(machine)?))
 }
 
@@ -28,14 +28,14 @@ impl Process {
         let own_ids = format!("NSpid:\t{}", pid.as_raw_nonzero());
         let status = fs::read_to_string("/proc/self/status").ok()?;
         status.lines().find(|line| *line == own_ids)?;
-        let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+        let boot_id = super::boot_id()?;
         let pids = fs::read_link("/proc/self/ns/pid").ok()?;
         let times = match fs::read_link("/proc/self/ns/time") {
             // Linux has time namespaces since 5.6.
             Err(error) if error.kind() == io::ErrorKind::NotFound => "time:none".into(),
             other => other.ok()?,
         };
-        let (boot_id, pids, times) = (boot_id.trim(), pids.display(), times.display());
+        let (pids, times) = (pids.display(), times.display());
         Some(Self {
             scope: format!("{machine} {boot_id} {pids} {times}"),
             pid,

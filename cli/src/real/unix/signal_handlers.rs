@@ -10,7 +10,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 ///
 /// The parent process may have set a signal to be ignored: `nohup` ignores SIGHUP, and a shell
 /// script ignores SIGINT for background jobs. Installing a handler would override that.
-pub(super) fn signals() -> io::Result<UnboundedReceiver<i32>> {
+pub(crate) fn signals() -> io::Result<UnboundedReceiver<i32>> {
     let (sender, receiver) = unbounded_channel();
     let mask = ignored_mask();
     for kind in [

@@ -1,9 +1,7 @@
-//! Code that depends on the operating system of this machine.
+//! Standard streams, process groups and sockets on Unix.
 
 pub(crate) use std::os::fd::AsFd as Descriptor;
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
-use std::process::{Command, ExitStatus};
 
 use rustix::fs::{FileType, Stat, fstat, stat};
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -25,14 +23,6 @@ impl StreamFile {
     }
 }
 
-pub(crate) fn signal_of(status: ExitStatus) -> Option<i32> {
-    status.signal()
-}
-
-pub(crate) fn in_own_group(command: &mut Command) {
-    command.process_group(0);
-}
-
 pub(crate) fn kill_group(leader: u32) {
     if let Some(group) = i32::try_from(leader).ok().and_then(Pid::from_raw) {
         // This fails if the group has already exited.
@@ -47,4 +37,8 @@ pub(crate) mod socket {
     pub(crate) use tokio::net::{UnixListener, UnixStream};
 
     pub(crate) const TOO_MANY_FILES: i32 = rustix::io::Errno::MFILE.raw_os_error();
+
+    pub(crate) fn make_private(socket: &std::path::Path) -> std::io::Result<()> {
+        Ok(rustix::fs::chmod(socket, rustix::fs::Mode::from(0o600))?)
+    }
 }

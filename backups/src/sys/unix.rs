@@ -1,4 +1,4 @@
-//! Code that depends on the operating system of this machine.
+//! The directory and the files of backups on Unix.
 
 use std::fs::File;
 use std::io;
@@ -22,7 +22,7 @@ pub(crate) fn pipe_as_file(pipe: io::PipeWriter) -> File {
     OwnedFd::from(pipe).into()
 }
 
-/// Reads at a position, without moving that of the file.
+/// Reads at a position, regardless of that of the file.
 pub(crate) fn read_at(file: &File, buffer: &mut [u8], position: u64) -> io::Result<usize> {
     file.read_at(buffer, position)
 }

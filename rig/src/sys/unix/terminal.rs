@@ -22,8 +22,9 @@ pub(crate) fn open() -> io::Result<File> {
 pub(crate) async fn stopped(child: Option<u32>) {
     if let (Some(child), Ok(mut changes)) = (child.and_then(pid), signal(SignalKind::child())) {
         let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG;
-        while let Ok(status) = waitid(WaitId::Pid(child), options) {
-            if status.is_some() {
+        // On macOS, the status is not `Send`.
+        while let Ok(has_stopped) = waitid(WaitId::Pid(child), options).map(|it| it.is_some()) {
+            if has_stopped {
                 return;
             }
             if changes.recv().await.is_none() {
