@@ -110,7 +110,8 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     }
     if matches!(version, Version::Older(form) if !form.has_variables) {
         let (migrate, _) = text.migration();
-        let hint = format!("variables came with mke/v1.1: `{migrate}`, then put one here");
+        let hint =
+            format!("variables require mke/v1.1 or newer: run `{migrate}`, then use one here");
         problems.replace_hint(Code::PlainPassword, &hint);
     }
     if let Some(paths) = &paths {

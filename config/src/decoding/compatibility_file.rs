@@ -86,8 +86,12 @@ fn table(value: &Value<'_>) -> Option<Compatibility> {
 
 fn release(value: &Value<'_>) -> Option<((u64, u64), Release)> {
     let mut fields = value.fields(&schema::RELEASE)?;
-    let release = required(&mut fields, "release", "name a minor release, as in `3.9`");
-    let newest = required(&mut fields, "newest", "name a release, as in `3.9.7`");
+    let release = required(
+        &mut fields,
+        "release",
+        "specify a minor release, such as `3.9`",
+    );
+    let newest = required(&mut fields, "newest", "specify a release, such as `3.9.7`");
     let (engine, from) = (version(&mut fields, "engine"), version(&mut fields, "from"));
     let gap = fields.take("gap").and_then(|value| gap(&value));
     let end_of_life = end_of_life(&mut fields);
@@ -113,7 +117,11 @@ fn release(value: &Value<'_>) -> Option<((u64, u64), Release)> {
 
 fn registry(value: &Value<'_>) -> Option<((u64, u64), Registry)> {
     let mut fields = value.fields(&schema::REGISTRY)?;
-    let release = required(&mut fields, "release", "name a minor release, as in `2.10`");
+    let release = required(
+        &mut fields,
+        "release",
+        "specify a minor release, such as `2.10`",
+    );
     let registry = Registry {
         newest: version(&mut fields, "newest"),
         until: version(&mut fields, "until"),
@@ -128,8 +136,8 @@ fn registry(value: &Value<'_>) -> Option<((u64, u64), Registry)> {
 
 fn gap(value: &Value<'_>) -> Option<Gap> {
     let mut fields = value.fields(&schema::GAP)?;
-    let from = required(&mut fields, "from", "name a release, as in `3.4.12`");
-    let to = required(&mut fields, "to", "name a release, as in `3.5.5`");
+    let from = required(&mut fields, "from", "specify a release, such as `3.4.12`");
+    let to = required(&mut fields, "to", "specify a release, such as `3.5.5`");
     fields.finish();
     Some(Gap {
         from: from?,
@@ -139,8 +147,8 @@ fn gap(value: &Value<'_>) -> Option<Gap> {
 
 fn tested(value: &Value<'_>) -> Option<Tested> {
     let mut fields = value.fields(&schema::TESTED)?;
-    let engine = required(&mut fields, "engine", "name a version, as in `29.0.0`");
-    let mke = required(&mut fields, "mke", "name a release, as in `3.8.12`");
+    let engine = required(&mut fields, "engine", "specify a version, such as `29.0.0`");
+    let mke = required(&mut fields, "mke", "specify a release, such as `3.8.12`");
     fields.finish();
     Some(Tested {
         engine: engine?,

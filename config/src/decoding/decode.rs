@@ -178,7 +178,7 @@ impl<'c> Value<'c> {
         }) = self.node.scalar()
             && what != "a mapping"
         {
-            problem = problem.hint("remove the quotes of a number or boolean");
+            problem = problem.hint("remove the quotes around a number or boolean");
         }
         self.add(problem);
         None
@@ -300,7 +300,7 @@ impl<'c> Value<'c> {
             (false, false) => return,
         };
         let shown = self.full_path();
-        let message = format!("the private key {shown} is open to {who} on this machine");
+        let message = format!("the private key {shown} is accessible to {who} on this machine");
         let name = shown.trim_matches('`');
         let is_plain = |c: char| c.is_alphanumeric() || "/._-".contains(c);
         let hint = match name.chars().all(is_plain) {
@@ -354,7 +354,7 @@ impl<'c> Value<'c> {
                 let limit = MAX_FILE_SIZE >> 20;
                 let message = format!("{} is larger than {limit} MiB", self.full_path());
                 let problem = self.wrong(Code::FileTooLarge, message);
-                self.add(problem.hint("name another file"));
+                self.add(problem.hint("choose another file"));
                 None
             }
             Ok(content) => Some((path, content)),
@@ -383,7 +383,7 @@ impl<'c> Value<'c> {
             Err(NotText { fault, line, .. }) => {
                 let message = format!("{} {fault} in line {line}", self.full_path());
                 let problem = self.wrong(Code::FileNotText, message);
-                self.add(problem.hint("name a file in UTF-8, as PEM and TOML are"));
+                self.add(problem.hint("use a UTF-8 text file, such as PEM or TOML"));
                 None
             }
         }
@@ -631,7 +631,7 @@ impl<'c> Fields<'c> {
             self.cx.problems.add_with(code.severity(), || {
                 let mut message = unknown("key", &entry.key);
                 if self.cx.ignores_unknown {
-                    message += ": it is ignored, as it always was";
+                    message += ": it is ignored, as in earlier versions";
                 }
                 let hint = if is_newer {
                     Some(format!(
@@ -639,7 +639,7 @@ impl<'c> Fields<'c> {
                         crate::text::CURRENT
                     ))
                 } else if is_own {
-                    Some("each host has its own: set it in `spec.hosts`".to_owned())
+                    Some("this is a per-host setting: set it in `spec.hosts`".to_owned())
                 } else {
                     suggest::hint(self.block, &self.path, &entry.key)
                 };

@@ -34,7 +34,7 @@ pub(crate) fn spread(root: &mut Node) -> Result<(), Box<Problem>> {
     let (values, bytes) = size(&defaults.value);
     if values * hosts.len() > MAX_VALUES || bytes * hosts.len() > MAX_BYTES {
         let message = format!(
-            "the defaults are too large for {} hosts: they hold {values} values",
+            "the defaults are too large for {} hosts: they expand to {values} values",
             hosts.len()
         );
         let problem = Problem::error(Code::TooManyValues, defaults.key_span, message);

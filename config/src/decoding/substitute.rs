@@ -110,11 +110,11 @@ impl Issue {
                 format!("the environment variable `{name}` is not set"),
             )
             .hint(format!(
-                "set it, write `${{{name}:-default}}`, or `$${name}` for the text"
+                "set it, write `${{{name}:-default}}`, or `$${name}` for literal text"
             )),
             IssueKind::Required(name, reason) => {
                 let reason = match reason.trim() {
-                    "" => "it has to be set",
+                    "" => "it is required",
                     reason => reason,
                 };
                 let message = format!(
@@ -127,10 +127,10 @@ impl Issue {
             IssueKind::Unclosed => {
                 let message = "the closing brace of `${` is missing";
                 Problem::error(Code::UnclosedBrace, span, message)
-                    .hint("close it, or write `$${` for the text")
+                    .hint("close it, or write `$${` for literal text")
             }
             IssueKind::Nested => {
-                let message = "a default is a text or one variable, not both";
+                let message = "a default must be either text or one variable, not both";
                 Problem::warning(Code::NestedDefault, span, message).hint("write `${A:-$B}`")
             }
             IssueKind::Operator(name) => {
@@ -138,7 +138,7 @@ impl Issue {
                     "the part after `{name}` is not supported: the whole value of `{name}` is used"
                 );
                 Problem::warning(Code::UnknownOperator, span, message).hint(format!(
-                    "write `${{{name}}}`, and put the value that you need into a variable of its own"
+                    "write `${{{name}}}`, and put the value that you need into a separate variable"
                 ))
             }
         }

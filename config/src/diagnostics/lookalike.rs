@@ -42,7 +42,10 @@ fn is_space(c: char) -> bool {
 pub(crate) fn hint(text: &str) -> Option<String> {
     let (c, kind) = text.chars().find_map(|c| Some((c, kind_of(c)?)))?;
     Some(match kind.meant {
-        ' ' => format!("there is {} in it: type a space, or remove it", kind.name),
+        ' ' => format!(
+            "it contains {}: replace it with a plain space, or remove it",
+            kind.name
+        ),
         meant => format!("`{c}` is {}: type `{meant}`", kind.name),
     })
 }
@@ -58,8 +61,8 @@ pub(crate) fn problem(text: &Text, at: usize) -> Option<Problem> {
     let message = format!("found {} where YAML needs {meant}", kind.name);
     let end = at + c.len_utf8();
     let problem = Problem::error(Code::Lookalike, Span { start: at, end }, message);
-    let hint = "text that is copied from a web page or a chat has such characters: replace all of them \
-                in your editor";
+    let hint = "text copied from a web page or a chat often contains such characters: replace all \
+                of them in your editor";
     Some(problem.hint(hint).in_syntax())
 }
 
@@ -124,11 +127,11 @@ pub(crate) fn has_lookalike_prefix(key: &str) -> bool {
 pub(crate) fn around(value: &str) -> Option<&'static str> {
     let (first, last) = (value.chars().next()?, value.chars().next_back()?);
     if is_space(first) || is_space(last) {
-        return Some("a space that YAML takes for a letter");
+        return Some("a special space, which YAML treats as text");
     }
     let is_quote = |c| kind_of(c).is_some_and(|kind| matches!(kind.meant, '"' | '\''));
     (value.chars().count() > 1 && is_quote(first) && is_quote(last))
-        .then_some("typographic quotes, which YAML takes for letters")
+        .then_some("typographic quotes, which YAML treats as text")
 }
 
 #[cfg(test)]
@@ -143,7 +146,7 @@ mod tests {
         );
         assert_eq!(
             hint("3.8.8\u{a0}").unwrap(),
-            "there is a non-breaking space in it: type a space, or remove it"
+            "it contains a non-breaking space: replace it with a plain space, or remove it"
         );
         assert_eq!(hint("Köln-1 \"x\""), None);
     }

@@ -9,30 +9,30 @@ type Cause = (&'static str, &'static str);
 
 const FENCE: Cause = (
     "a code fence is not a part of the configuration",
-    "keep only what stands between the fences",
+    "keep only the text between the fences",
 );
 const OUTPUT: Cause = (
-    "this is how `terraform output` prints a text, with marks around it",
-    "`terraform output -raw NAME` prints the text alone",
+    "this is `terraform output` text with its delimiters still around it",
+    "`terraform output -raw NAME` prints only the text",
 );
 const VALUE: Cause = (
-    "this is how `terraform output` prints a value",
+    "this is a value in the display format of `terraform output`",
     "`terraform output -json NAME` prints it as JSON, which launchpad reads",
 );
 const MESSAGE: Cause = (
-    "this is a message of Terraform in place of its output",
-    "run `terraform output` by itself, and see what it says",
+    "this is a Terraform message, not a Terraform output",
+    "run `terraform output` by itself, and read the message",
 );
 const TERRAFORM: Cause = (
-    "this is a template of Terraform that was not rendered",
+    "this is an unrendered Terraform template",
     "render it with `templatefile` first",
 );
 const JINJA: Cause = (
-    "this is a template of Jinja that was not rendered",
-    "render it first, as Ansible's `template` does",
+    "this is an unrendered Jinja template",
+    "render it first, for example with Ansible's `template`",
 );
 const TEMPLATE: Cause = (
-    "this is a template that was not rendered",
+    "this is an unrendered template",
     "render it first, with the program that it was written for",
 );
 

@@ -104,7 +104,7 @@ fn text(root: &Node, key: &str, hint: &str, problems: &Problems) -> Option<(Stri
     };
     let scalar = entry.value.scalar().filter(|_| !entry.value.is_null());
     let Some(scalar) = scalar else {
-        let message = format!("`{key}` has to be a text, not {}", entry.value.describe());
+        let message = format!("`{key}` must be a string, not {}", entry.value.describe());
         let code = if entry.value.is_null() {
             Code::EmptyKey
         } else {

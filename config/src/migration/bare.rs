@@ -4,7 +4,7 @@ use super::draft::{Draft, syntactic};
 
 /// Migrates to `v1beta1`.
 pub(super) fn step(draft: &mut Draft) {
-    let why = "the parts of a cluster stand below `spec`";
+    let why = "the cluster's settings belong under `spec`";
     for (from, to) in [
         ("hosts", "spec.hosts"),
         ("engine", "spec.engine"),
@@ -12,7 +12,7 @@ pub(super) fn step(draft: &mut Draft) {
     ] {
         draft.move_value(from, to, false, syntactic(why));
     }
-    let why = "the name of a cluster stands below `metadata`";
+    let why = "the cluster name belongs under `metadata`";
     draft.move_value("name", "metadata.name", false, syntactic(why));
     draft.version("launchpad.mirantis.com/v1beta1");
     draft.kind("UCP");

@@ -202,7 +202,7 @@ impl Draft {
 
     /// Removes a key that the old releases ignored.
     pub(super) fn drop_unread(&mut self, path: &str) {
-        let why = "this version of the API does not know the key; it was ignored";
+        let why = "this key does not exist in this API version; it was ignored";
         self.drop(path, semantic(why, "remove it"));
     }
 
@@ -273,7 +273,7 @@ impl Draft {
     /// Sets `kind`.
     pub(super) fn kind(&mut self, name: &'static str) {
         let span = self.value_span("kind");
-        self.set("kind", name, span, syntactic("it has another name now"));
+        self.set("kind", name, span, syntactic("it was renamed"));
     }
 }
 

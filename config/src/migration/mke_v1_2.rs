@@ -17,13 +17,13 @@ fn connection(draft: &mut Draft, host: &str) {
         draft.drop_null(&at(key));
     }
     if draft.is_unexpanded(&localhost) {
-        let why = "whether this is the local machine is known only when the variable is put in";
+        let why = "cannot tell whether this is the local machine until the variable is expanded";
         let hint = "write `localhost: {enabled: true}`, or a block with an address";
         return draft.leave(&localhost, semantic(why, hint));
     }
     match draft.boolean(&localhost) {
         Some(true) => {
-            let why = "the host is the local machine: nothing else of its connection was read";
+            let why = "the host is the local machine: its other connection settings were ignored";
             for key in ["address", "ssh", "winRM"] {
                 draft.drop(&at(key), syntactic(why));
             }
@@ -36,7 +36,7 @@ fn connection(draft: &mut Draft, host: &str) {
         }
         Some(false) => draft.drop(
             &localhost,
-            syntactic("it says that this is no local machine"),
+            syntactic("it says that the host is not the local machine"),
         ),
         None => {}
     }
@@ -45,6 +45,6 @@ fn connection(draft: &mut Draft, host: &str) {
     } else {
         at("ssh.address")
     };
-    let why = "the address belongs to the block of the connection";
+    let why = "the address belongs in the connection block";
     draft.move_value(&address, &to, true, syntactic(why));
 }

@@ -31,7 +31,7 @@ fn default(draft: &mut Draft, block: &str, version: &'static str, product: &str)
     if draft.non_empty_text(&path).is_some() {
         return;
     }
-    let why = format!("no version of {product} is set: it was {version} in Launchpad 1.2");
+    let why = format!("no version of {product} is set: the default was {version} in Launchpad 1.2");
     let hint = format!("set `{path}` to the version that you want");
     let span = draft.value_span(&path);
     draft.set(&path, version, span, semantic(why, hint));

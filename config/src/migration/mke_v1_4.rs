@@ -8,7 +8,7 @@ pub(super) fn step(draft: &mut Draft) {
     for key in ["swarmInstallFlags", "swarmUpdateCommands"] {
         let from = format!("spec.mke.{key}");
         draft.drop_null(&from);
-        let why = "the swarm is made by the engine";
+        let why = "the engine creates the swarm";
         draft.move_value(&from, &format!("spec.mcr.{key}"), false, syntactic(why));
     }
     draft.version("launchpad.mirantis.com/mke/v1.5");

@@ -37,14 +37,14 @@ fn connection(draft: &mut Draft, host: &str) {
         given.retain(|key| *key != "localhost");
         draft.drop(
             &at("localhost"),
-            syntactic("it says that this is no local machine"),
+            syntactic("it says that the host is not the local machine"),
         );
     }
     let Some((first, others)) = given.split_first() else {
         return;
     };
     for other in others {
-        let why = format!("the host has a block `{first}`, too, and that one is used");
+        let why = format!("the host also has a `{first}` block, which is used instead");
         draft.drop(&at(other), semantic(why, format!("remove `{other}`")));
     }
 }
@@ -54,7 +54,7 @@ fn script(draft: &mut Draft) {
     for key in ["installURL", "installURLLinux"] {
         let path = format!("spec.mcr.{key}");
         draft.drop_null(&path);
-        let why = "no script is run any more: the packages of the engine come from \
+        let why = "install scripts are no longer run: the engine packages come from \
                    `spec.mcr.repoURL` (https://repos.mirantis.com by default)";
         let hint = "in an air-gapped network set `spec.mcr.repoURL` to your mirror";
         draft.drop(&path, semantic(why, hint));
@@ -76,8 +76,8 @@ fn channel(draft: &mut Draft) {
         (None, None) => {
             let engine = draft.form.engine;
             let why = format!(
-                "no version of MCR is set: it was {engine} in the releases that read this form; the \
-                 channel is `stable` now, and an engine that is installed stays as it is"
+                "no MCR version is set: the default for this format was {engine}; the channel is \
+                 now `stable`, and installed engines are not changed"
             );
             draft.keeps_engine = true;
             let span = draft.value_span("spec.mcr");
@@ -91,8 +91,8 @@ fn channel(draft: &mut Draft) {
                 draft.keeps_engine = true;
                 let engine = draft.form.engine;
                 let why = format!(
-                    "no version of MCR is set: it was {engine} in the releases that read this \
-                     form; an engine that is installed stays as it is"
+                    "no MCR version is set: the default for this format was {engine}; installed \
+                     engines are not changed"
                 );
                 let hint = format!("set `spec.mcr.channel`, as in `{channel}-25.0`");
                 draft.note(CHANNEL, semantic(why, hint));
@@ -101,15 +101,15 @@ fn channel(draft: &mut Draft) {
         (Some(version), channel) => {
             let channel = channel.as_deref();
             let Some(merged) = merged(draft, &version, channel.unwrap_or("stable")) else {
-                let why = "the version belongs to the channel now, and what the variables hold \
-                           decides how";
+                let why = "the version is now part of the channel, and cannot be converted because \
+                           it depends on variables";
                 let hint = "write the channel with its version, as in `stable-25.0.9`, and remove \
                             `version`";
                 return draft.leave(VERSION, semantic(why, hint));
             };
             let shown = merged.clone();
             let why = format!("the version of MCR is part of the channel now: `{shown}`");
-            let reason = semantic(why, "packages of this version have to be in the repository");
+            let reason = semantic(why, "the repository must have packages of this version");
             let span = draft.value_span(VERSION);
             if channel.is_some() {
                 draft.drop(VERSION, syntactic("it is part of the channel now"));

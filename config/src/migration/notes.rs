@@ -92,7 +92,7 @@ pub(crate) fn warnings(
     );
     let look = text.command_line(Suggest::MigrateDiff, &KeptFlags::new());
     let (migrate, does) = text.migration();
-    let hint = format!("`{look}` shows what that changes, `{migrate}` {does}");
+    let hint = format!("`{look}` shows the differences; `{migrate}` {does}");
     let mut found = vec![Problem::warning(Code::LegacyVersion, version, message).hint(hint)];
     for (change, others) in grouped(changes) {
         if change.impact == Impact::Syntactic {

@@ -100,7 +100,7 @@ fn find_pasted_text(node: &Node, text: &Text, found: &Problems) {
             if let Some(what) = around.filter(|_| scalar.style == Style::Plain) {
                 let message = format!("the value begins or ends with {what}");
                 let problem = Problem::warning(Code::TypographicDelimiter, node.span, message);
-                found.add(problem.hint("type it again; quote the value if it is meant so"));
+                found.add(problem.hint("retype it, or quote the value if this is intended"));
             }
         }
     }

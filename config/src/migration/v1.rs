@@ -49,7 +49,7 @@ fn interface(draft: &mut Draft) {
     let Some(host) = draft.hosts().into_iter().find(missing) else {
         return;
     };
-    let why = "`privateInterface` was `eth0` where it was not set; it is found on the host now";
+    let why = "`privateInterface` used to default to `eth0`; it is now detected on the host";
     draft.note(&host, syntactic(why));
 }
 
@@ -59,7 +59,7 @@ fn escape(draft: &mut Draft) {
         if draft.text(&path).is_some_and(|text| text.contains('$')) {
             draft.escape(
                 &path,
-                syntactic("a `$` begins a variable now; `$$` is the text"),
+                syntactic("`$` now starts a variable; write `$$` for a dollar sign"),
             );
         }
     }
@@ -78,7 +78,7 @@ fn credentials(draft: &mut Draft) {
         };
         let span = draft.value_span(&last);
         for (path, _) in found.iter().rev() {
-            draft.drop(path, syntactic("it is a key of its own now"));
+            draft.drop(path, syntactic("it is now a separate key"));
         }
         draft.set(key, value, span, syntactic("it was a flag"));
     }
@@ -107,7 +107,7 @@ fn registry(draft: &mut Draft) {
                     let why = format!("`{name}` is not the administrator of MKE");
                     draft.leave(
                         &path,
-                        semantic(why, "the flag is kept; check that it is meant"),
+                        semantic(why, "the flag is kept; check that it is intended"),
                     );
                 }
                 None => {
@@ -122,7 +122,7 @@ fn registry(draft: &mut Draft) {
     draft.rename(
         "spec.dtr.replicaConfig",
         "replicaIDs",
-        syntactic("it has another name now"),
+        syntactic("it was renamed"),
     );
     draft.rename(
         "spec.dtr",
@@ -148,6 +148,6 @@ fn flags(draft: &Draft, list: &str, name: &str) -> Vec<(String, String)> {
 fn drop_if_empty(draft: &mut Draft, list: &str) {
     let is_empty = matches!(draft.value(list).map(|list| &list.kind), Some(Kind::List(items)) if items.is_empty());
     if is_empty {
-        draft.drop(list, syntactic("nothing is left of it"));
+        draft.drop(list, syntactic("it is now empty"));
     }
 }

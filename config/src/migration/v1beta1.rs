@@ -7,7 +7,7 @@ pub(super) fn step(draft: &mut Draft) {
     for host in draft.hosts() {
         let at = |key: &str| format!("{host}.{key}");
         draft.drop_unread(&at("ssh"));
-        let why = "how a host is reached has a block of its own";
+        let why = "connection settings now have their own block";
         for (from, to) in [
             ("user", "ssh.user"),
             ("sshPort", "ssh.port"),
@@ -20,7 +20,7 @@ pub(super) fn step(draft: &mut Draft) {
         draft.drop(&at("extraArgs"), semantic(why, "remove it"));
     }
     // Old releases accepted two spellings of this key, because the code and the docs disagreed.
-    let why = "the key is spelt like others";
+    let why = "the key now follows the usual spelling";
     draft.rename("spec.engine.repoUrl", "repoURL", syntactic(why));
     draft.version("launchpad.mirantis.com/v1beta2");
 }

@@ -7,9 +7,9 @@ pub(super) fn step(draft: &mut Draft) {
     draft.drop_null("spec.engine.installURL");
     let path = "spec.engine.installURL";
     if draft.given("spec.engine.installURLLinux").is_some() {
-        draft.drop(path, syntactic("`installURLLinux` is there, too"));
+        draft.drop(path, syntactic("`installURLLinux` is also set"));
     } else {
-        let why = "the scripts of Linux and Windows have keys of their own";
+        let why = "the Linux and Windows scripts now have separate keys";
         draft.rename(path, "installURLLinux", syntactic(why));
     }
     draft.version("launchpad.mirantis.com/v1beta3");

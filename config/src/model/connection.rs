@@ -74,8 +74,7 @@ fn has_connection<'v>(
     if blocks.is_empty() {
         match off {
             Some(local) => {
-                let message =
-                    "`localhost` is not enabled, so that the host has no connection block";
+                let message = "`localhost` is not enabled, so the host has no connection block";
                 local.add(local.wrong(Code::NoConnection, message).hint(HINT));
             }
             None => {
@@ -118,7 +117,7 @@ fn host_address(fields: &mut Fields<'_>) -> Option<String> {
     let text = value.text()?;
     if let Err(error) = address::check(&text) {
         let hint = match error {
-            address::AddressError::Port => "set `port` beside it",
+            address::AddressError::Port => "set `port` as a separate key",
             address::AddressError::Brackets => "remove the brackets",
             address::AddressError::Empty | address::AddressError::Other => {
                 "use a host name (letters, digits, `-` and `.`) or an IP address"
@@ -139,7 +138,7 @@ fn user(fields: &mut Fields<'_>) -> Option<String> {
     let value = fields.take("user")?;
     let text = value.text().filter(|text| !text.is_empty())?;
     if text.starts_with('-') || text.contains(|c: char| c.is_whitespace() || c.is_control()) {
-        let message = format!("{} is not the name of a user", value.shown());
+        let message = format!("{} is not a valid user name", value.shown());
         value.error(Code::UserName, message);
         return None;
     }
@@ -203,7 +202,7 @@ fn decode_open_ssh(block: &Value<'_>) -> Option<OpenSshEndpoint> {
             && !text.starts_with('-')
             && !text.contains(|c: char| c.is_whitespace() || c.is_control());
         if !is_alias {
-            let message = format!("{} is not the name of a host", value.shown());
+            let message = format!("{} is not a valid host name", value.shown());
             value.error(Code::Address, message);
         }
         is_alias.then_some(text)
@@ -254,7 +253,7 @@ fn decode_win_rm(block: &Value<'_>) -> Option<WinRmEndpoint> {
     let user = fields.take("user").and_then(|value| {
         let text = value.text().filter(|text| !text.is_empty())?;
         if text.chars().count() <= 2 {
-            let message = "the name of the user is too short: it has at least three characters";
+            let message = "the user name must have at least three characters";
             value.error(Code::UserName, message);
         }
         Some(text)

@@ -26,7 +26,7 @@ pub(crate) fn take(
     let place = item.unwrap_or(list);
     for written in flags.written(flag) {
         if evaluates(written) {
-            let message = format!("the value of `{flag}` is a command of the shell");
+            let message = format!("the value of `{flag}` is a shell command");
             let problem = place.wrong(Code::AdminIsCommand, message);
             place.add(problem.hint(format!("set `spec.mke.{name}` to the value itself")));
         }

@@ -352,7 +352,7 @@ fn text(value: &Value<'_>) -> Option<Json> {
 fn word(value: &Value<'_>, words: &[&str]) -> Option<Json> {
     let text = value.text()?;
     if !text.is_empty() && !words.contains(&text.to_lowercase().as_str()) {
-        let message = format!("{} is not a value that the engine knows", value.shown());
+        let message = format!("the engine does not accept the value {}", value.shown());
         let problem = value.wrong(Code::NotAChoice, message);
         value.add(problem.hint(format!("use {}", one_of(words))));
         return None;
@@ -389,7 +389,9 @@ pub(crate) fn misnamed(
     major: Option<u64>,
 ) -> Option<(Code, String, String)> {
     if let Some((_, meant)) = FLAGS.iter().find(|(flag, _)| *flag == key) {
-        let message = format!("the engine ignores `{key}` in its file: it is the name of a flag");
+        let message = format!(
+            "the engine ignores `{key}` in daemon.json: that is the name of a command-line flag"
+        );
         return Some((Code::WithoutEffect, message, format!("use `{meant}`")));
     }
     let is_known = |name: &str| {
@@ -411,10 +413,10 @@ pub(crate) fn misnamed(
         let message = format!("the engine of {} does not know `{key}`", quoted(channel));
         let hint = match major {
             Some(major) if major < known.2 => {
-                format!("remove it: it came with version {}", known.2)
+                format!("remove it: it was added in version {}", known.2)
             }
             _ if key == "graph" => "use `data-root`".to_owned(),
-            _ => format!("remove it: its last version was {}", known.3),
+            _ => format!("remove it: it was last supported in version {}", known.3),
         };
         return Some((Code::UnknownKey, message, hint));
     }
@@ -426,10 +428,10 @@ pub(crate) fn misnamed(
         return Some((Code::UnknownKey, message, hint));
     }
     let message = format!(
-        "{}: if the engine does not know it either, it will not start",
+        "{}: the engine will not start if the setting is invalid",
         unknown("setting of the engine", key)
     );
-    let hint = near.unwrap_or_else(|| "see whether this version of the engine has it".to_owned());
+    let hint = near.unwrap_or_else(|| "check that this engine version supports it".to_owned());
     Some((Code::EngineKey, message, hint))
 }
 

@@ -180,7 +180,7 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
     let private_interface = fields.take("privateInterface").and_then(|value| {
         let text = value.text().filter(|text| !text.is_empty())?;
         if text.chars().count() <= 2 {
-            let message = "the name of an interface has at least three characters";
+            let message = "an interface name must have at least three characters";
             value.error(Code::InterfaceName, message);
         }
         Some(text)
@@ -237,7 +237,7 @@ fn sudo_password(value: &Value<'_>) -> Option<SecretString> {
 fn name(value: &Value<'_>) -> Option<String> {
     let text = value.text().filter(|text| !text.is_empty())?;
     if let Some(why) = invalid_name_reason(&text) {
-        let message = format!("{} cannot name a host: {why}", value.shown());
+        let message = format!("{} is not a valid host name: {why}", value.shown());
         let hint = "use letters, digits, `-`, `_` and `.`, as in `db1`";
         value.add(value.wrong(Code::HostName, message).hint(hint));
         return None;
@@ -252,8 +252,8 @@ pub(crate) fn invalid_name_reason(name: &str) -> Option<&'static str> {
     let is_end = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
     let is_number = |c: char| c.is_ascii_digit() || c == '.';
     match name {
-        "localhost" => Some("it stands for the machine that runs launchpad"),
-        _ if !name.chars().all(is_inner) => Some("it has other characters than names may have"),
+        "localhost" => Some("it is reserved for the machine that runs launchpad"),
+        _ if !name.chars().all(is_inner) => Some("it contains invalid characters"),
         _ if name.contains('.') && name.chars().all(is_number) => Some("it looks like an address"),
         _ if !is_end(name.chars().next()) || !is_end(name.chars().next_back()) => {
             Some("it does not begin and end with a letter or digit")
@@ -267,7 +267,7 @@ fn swarm_address(value: &Value<'_>) -> Option<String> {
     let text = value.text().filter(|text| !text.is_empty())?;
     if let Err(error) = address::check(&text) {
         let hint = match error {
-            AddressError::Port => "remove the port: 2377 is used",
+            AddressError::Port => "remove the port: it is always 2377",
             AddressError::Brackets => "remove the brackets",
             AddressError::Empty | AddressError::Other => "use the host's address in the swarm",
         };
@@ -284,7 +284,7 @@ fn environment(value: &Value<'_>) -> BTreeMap<String, String> {
         let is_name =
             !name.is_empty() && !name.contains(['=', '\0']) && !name.contains(char::is_whitespace);
         if !is_name {
-            let message = "this cannot be the name of a variable";
+            let message = "invalid variable name";
             value.add(value.wrong_key(Code::EnvironmentVariable, message));
             continue;
         }
@@ -298,12 +298,12 @@ fn environment(value: &Value<'_>) -> BTreeMap<String, String> {
             value.check_plain_secret(&name);
         }
         if text.contains(['\n', '\r', '\0']) {
-            let message = "the value of a variable is one line";
+            let message = "the value of a variable must be one line";
             value.error(Code::EnvironmentVariable, message);
             continue;
         }
         if text.contains('#') {
-            let message = "a `#` ends the value in /etc/environment, also between quotes";
+            let message = "a `#` ends the value in /etc/environment, even inside quotes";
             let hint = "write `%23` in its place if the value is a URL";
             value.add(value.wrong(Code::EnvironmentVariable, message).hint(hint));
             continue;

@@ -181,11 +181,12 @@ fn channel_text(value: &Value<'_>) -> Option<String> {
     }
     if !text.contains(|c: char| c.is_ascii_digit()) {
         let message = format!(
-            "the channel {} names no version: hosts that come later get another engine",
+            "the channel {} does not specify a version: hosts added later may get a different \
+             engine version",
             value.shown()
         );
         let warning = value.warning(Code::ChannelWithoutVersion, message);
-        value.add(warning.hint("name the version, as in `stable-25.0`"));
+        value.add(warning.hint("specify the version, as in `stable-25.0`"));
     }
     Some(text)
 }
@@ -196,7 +197,7 @@ fn fingerprint(value: &Value<'_>) -> Option<String> {
     let plain: String = text.split_whitespace().collect();
     let is_one = matches!(plain.len(), 40 | 64) && plain.bytes().all(|c| c.is_ascii_hexdigit());
     if !is_one {
-        let message = format!("{} is not the fingerprint of a key", value.shown());
+        let message = format!("{} is not a key fingerprint", value.shown());
         let hint = "use all 40 digits that `gpg --show-keys` prints";
         value.add(value.wrong(Code::Fingerprint, message).hint(hint));
         return None;
@@ -207,7 +208,7 @@ fn fingerprint(value: &Value<'_>) -> Option<String> {
 fn sha256(value: &Value<'_>) -> Option<String> {
     let text = value.text().filter(|text| !text.is_empty())?;
     if text.len() != 64 || !text.bytes().all(|c| c.is_ascii_hexdigit()) {
-        let message = format!("{} is not a SHA-256", value.shown());
+        let message = format!("{} is not a SHA-256 checksum", value.shown());
         let hint = "use all 64 digits that `sha256sum` prints";
         value.add(value.wrong(Code::Sha256, message).hint(hint));
         return None;

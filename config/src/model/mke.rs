@@ -114,7 +114,7 @@ pub(crate) fn version(fields: &mut Fields<'_>, hint: &str) -> Option<Version> {
         }
         Some(version) if !version.is_release() => {
             let message = format!(
-                "{} names no release: those have three numbers",
+                "{} is not a full version: it needs three numbers",
                 value.shown()
             );
             value.add(value.warning(Code::ShortVersion, message).hint(hint));
@@ -190,9 +190,9 @@ fn check_license(license: Option<&SecretString>, fields: &mut Fields<'_>) {
     {
         let problem = value.warning(
             Code::NoLicense,
-            "this file is not a license of MKE, which is a JSON object",
+            "this file is not an MKE license: expected a JSON object",
         );
-        value.add(problem.hint("name the `.lic` file from the vendor"));
+        value.add(problem.hint("use the `.lic` file from the vendor"));
     }
 }
 
@@ -201,7 +201,7 @@ fn check_certificates(parts: &CertificateParts, fields: &Fields<'_>) {
     let missing = parts.missing();
     if !missing.is_empty() {
         let message = format!(
-            "of the certificates, `{}` is missing",
+            "incomplete certificate settings: missing `{}`",
             missing.join("` and `")
         );
         fields.error(

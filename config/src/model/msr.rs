@@ -115,14 +115,14 @@ fn check_certificates(parts: &CertificateParts, block: &Value<'_>, fields: &Fiel
     match parts.missing().as_slice() {
         [] | ["certPath", "keyPath"] => {}
         ["caCertPath"] => {
-            let message = "the server certificate of MSR comes without that of its CA: MSR generates one, \
-                           which did not sign it";
+            let message = "the MSR server certificate has no CA certificate: MSR generates its own \
+                           CA, which does not match";
             let hint = "set `caCertPath`, unless all clients know the CA";
             block.add(block.warning_key(Code::NoCa, message).hint(hint));
         }
         missing => {
             let message = format!(
-                "of the certificates, `{}` is missing",
+                "incomplete certificate settings: missing `{}`",
                 missing.join("` and `")
             );
             let hint = "set `caCertPath`, `certPath` and `keyPath`, or none of them";
@@ -141,7 +141,7 @@ fn replica_ids(value: &Value<'_>) -> Option<ReplicaIds> {
         _ => {}
     }
     let message = format!(
-        "{} is not a way to number replicas: `random` is used",
+        "{} is not a valid `replicaIDs` value: `random` is used",
         value.shown()
     );
     let problem = value.warning(Code::ReplicaIds, message);

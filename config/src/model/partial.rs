@@ -55,7 +55,7 @@ fn metadata(value: &Value<'_>) -> Option<String> {
     let name = name?;
     let text = name.text()?;
     if let Some(why) = unsafe_name(&text) {
-        let message = format!("{} cannot name a cluster: {why}", name.shown());
+        let message = format!("{} is not a valid cluster name: {why}", name.shown());
         let problem = name.wrong(Code::ClusterName, message);
         name.add(problem.hint("use letters, digits, `-`, `_` and `.`"));
         return None;
@@ -68,11 +68,13 @@ fn unsafe_name(name: &str) -> Option<&'static str> {
     let is_bad = |c: char| c.is_control() || "/\\:*?\"<>|".contains(c);
     match name {
         "" => Some("it is empty"),
-        "." | ".." => Some("it is a directory of its own"),
+        "." | ".." => Some("it is a reserved directory name"),
         _ if name.contains(['/', '\\']) => Some("it is a path"),
-        _ if name.contains(is_bad) => Some("it has characters that file names cannot have"),
+        _ if name.contains(is_bad) => Some("it contains characters that are invalid in file names"),
         _ if name.len() > 128 => Some("it is longer than 128 bytes"),
-        _ if name.trim() != name || name.ends_with('.') => Some("of its first or last character"),
+        _ if name.trim() != name || name.ends_with('.') => {
+            Some("it begins or ends with a space, or ends with a dot")
+        }
         _ => None,
     }
 }

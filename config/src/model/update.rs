@@ -93,14 +93,14 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
     let max_failures = fields.take("maxFailures");
     let max_failures = max_failures.and_then(|value| value.number(0, u32::MAX));
     let drain = fields.take("drain");
-    let drain = drain.and_then(|value| value.one_of("a choice of drains", &DRAINS));
+    let drain = drain.and_then(|value| value.one_of("a drain mode", &DRAINS));
     let drain_timeout = fields.take("drainTimeout");
     let drain_timeout = drain_timeout
-        .and_then(|value| value.parsed("a time such as `10m`, not 0", nonzero_duration));
+        .and_then(|value| value.parsed("a nonzero duration such as `10m`", nonzero_duration));
     let drain_policy = fields.take("drainPolicy");
     let drain_policy = drain_policy.and_then(|value| value.one_of("a policy", &POLICIES));
     let mcr = fields.take("mcr");
-    let mcr = mcr.and_then(|value| value.one_of("a choice of engines", &ENGINES));
+    let mcr = mcr.and_then(|value| value.one_of("an engine upgrade mode", &ENGINES));
     fields.finish();
     Some(Update {
         max_unavailable,

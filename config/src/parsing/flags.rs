@@ -34,7 +34,7 @@ pub(crate) enum FlagError {
     #[error("a quote is not closed")]
     OpenQuote,
     /// An unquoted PEM block, which the shell would split into lines.
-    #[error("a certificate or key of several lines has to be in quotes")]
+    #[error("a multi-line certificate or key must be quoted")]
     BarePem,
 }
 

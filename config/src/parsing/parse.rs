@@ -107,7 +107,7 @@ fn explained(mut problem: Failure, text: &Text) -> Failure {
     }
     // In a flow mapping, an unquoted value that contains `${` ends at the brace.
     if problem.hint.is_none() && text.line(line).0.contains("${") {
-        problem.hint = Some("quote a text with `${…}` in it".to_owned());
+        problem.hint = Some("quote values that contain `${…}`".to_owned());
     }
     problem
 }
@@ -134,7 +134,12 @@ fn failed_line(text: &str) -> Option<usize> {
 }
 
 fn tabs_cannot_indent(place: Span) -> Problem {
-    Problem::error(Code::TabIndent, place, "tabs cannot indent").hint("use spaces")
+    Problem::error(
+        Code::TabIndent,
+        place,
+        "tabs are not allowed for indentation",
+    )
+    .hint("use spaces")
 }
 
 /// Returns the span of the first tab in a line's indentation.
@@ -203,21 +208,21 @@ fn scan_failure(error: &ScanError) -> Failure {
     };
     let problem = match error.kind() {
         ErrorKind::UnknownAnchor => {
-            let message = "there is no anchor of this name before the alias";
+            let message = "the alias refers to an undefined anchor";
             Problem::error(Code::UnknownAnchor, place, message)
-                .hint("quote a text that starts with `*`")
+                .hint("quote a value that starts with `*`")
         }
         ErrorKind::RecursionLimitExceeded => too_deep(place),
         // Do not name the character, which may be the start of a secret.
         ErrorKind::UnexpectedCharacter { .. } => {
             Problem::error(Code::Syntax, place, "not valid YAML: unexpected character")
-                .hint("quote a text that starts with a special character")
+                .hint("quote a value that starts with a special character")
         }
         ErrorKind::MappingValueNotAllowed => {
-            invalid().hint("check the indentation, and quote a text that has `: ` in it")
+            invalid().hint("check the indentation, and quote values that contain `: `")
         }
         ErrorKind::UnknownQuotedScalarEscape | ErrorKind::InvalidQuotedScalarHexEscape => {
-            invalid().hint("put a text with backslashes, such as a Windows path, in single quotes")
+            invalid().hint("put a value with backslashes, such as a Windows path, in single quotes")
         }
         kind if kind.to_string().contains(" tab") => tabs_cannot_indent(place),
         _ => invalid(),
@@ -240,7 +245,7 @@ fn todo(comment: &str, place: Span) -> Option<Problem> {
     let is_word = rest.starts_with(|c: char| c.is_alphanumeric() || c == '_');
     let what = rest.trim_start_matches([':', ' ', '\t']).trim_end();
     let message = if what.is_empty() || crate::diagnostics::secret::is_secret_text(comment) {
-        "there is a TODO left here".to_owned()
+        "a TODO comment remains here".to_owned()
     } else {
         format!("to do: {}", crate::text::shown::line(what))
     };
@@ -288,8 +293,9 @@ impl<'t> Builder<'t> {
     fn count(&mut self, nodes: usize, place: Span) -> Result<(), Failure> {
         self.nodes += nodes;
         if self.nodes > MAX_NODES {
-            let message =
-                format!("the configuration has more than {MAX_NODES} values, aliases expanded");
+            let message = format!(
+                "the configuration has more than {MAX_NODES} values after expanding aliases"
+            );
             let hint =
                 format!("the limit is {MAX_HOSTS} hosts, and fewer if each has many settings");
             return Err(Box::new(
@@ -411,9 +417,9 @@ impl<'t> Builder<'t> {
             let Kind::Scalar(scalar) = &key.kind else {
                 crate::diagnostics::secret::hide(&key, &mut self.dropped);
                 crate::diagnostics::secret::hide(&value, &mut self.dropped);
-                let message = "a key is a text, not a list or mapping";
+                let message = "a key must be a string, not a list or mapping";
                 let problem = Problem::error(Code::KeyNotText, key.span, message);
-                let hint = "quote a text that starts with `{` or `[`";
+                let hint = "quote a value that starts with `{` or `[`";
                 self.problems.push(problem.hint(hint));
                 continue;
             };
@@ -434,7 +440,7 @@ impl<'t> Builder<'t> {
             };
             if last_counts {
                 if let Some(first) = entries.replace(entry) {
-                    let message = format!("{} is set twice: the last one counts", quoted(&name));
+                    let message = format!("{} is set twice: the last one is used", quoted(&name));
                     let problem = Problem::warning(Code::LegacyDuplicateKey, key.span, message);
                     self.problems
                         .push(problem.also(first, "it is already set in line"));
@@ -512,7 +518,7 @@ impl<'t> Builder<'t> {
         if !known.contains(&short) {
             let message = "tags like `!name` are not supported here";
             let problem = Problem::error(Code::Tag, place, message);
-            let hint = "remove the tag, or quote a text that starts with `!`";
+            let hint = "remove the tag, or quote a value that starts with `!`";
             self.problems.push(problem.hint(hint));
         }
         Scalar {

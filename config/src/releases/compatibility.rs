@@ -105,7 +105,8 @@ pub enum NoPath {
     Older { from: Version, to: Version },
     /// The target has a different major version, which is effectively a different product.
     #[error(
-        "MKE {to} is not an upgrade of MKE {from}, but a migration with a tool of its own, `mkectl`"
+        "moving to MKE {to} from MKE {from} is a migration, which requires the separate tool \
+         `mkectl`"
     )]
     OtherMajor { from: Version, to: Version },
     /// The target ships older components than the installed release.

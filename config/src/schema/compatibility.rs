@@ -6,7 +6,7 @@ use super::{Block, Kind, key};
 pub(crate) static COMPATIBILITY: Block = Block {
     name: "compatibility",
     title: "Compatibility",
-    about: "Which releases can follow each other, and which fit each other.",
+    about: "Supported upgrade paths and compatible releases.",
     keys: &[
         key("mke", Kind::Many(&RELEASE), "minor releases of MKE"),
         key(
@@ -18,7 +18,7 @@ pub(crate) static COMPATIBILITY: Block = Block {
         key(
             "channels",
             Kind::Texts,
-            "versions in the names of channels that have packages",
+            "channel versions that have packages",
         ),
     ],
     former: &[],
@@ -31,12 +31,12 @@ pub(crate) static RELEASE: Block = Block {
     about: "What an upgrade to this release needs.",
     keys: &[
         key("release", Kind::Version, "the release").required(),
-        key("newest", Kind::Version, "its newest patch that is known").required(),
+        key("newest", Kind::Version, "its newest known patch").required(),
         key("engine", Kind::Version, "the oldest engine that it runs on"),
         key(
             "from",
             Kind::Version,
-            "the oldest patch of the release before it that can be upgraded",
+            "the oldest patch of the previous release that can be upgraded to it",
         ),
         key("endOfLife", Kind::Text, "the day on which its support ends"),
         key(
@@ -55,7 +55,7 @@ pub(crate) static REGISTRY: Block = Block {
     about: "What this release runs on.",
     keys: &[
         key("release", Kind::Version, "the release").required(),
-        key("newest", Kind::Version, "its newest patch that is known"),
+        key("newest", Kind::Version, "its newest known patch"),
         key(
             "until",
             Kind::Version,
@@ -72,10 +72,20 @@ pub(crate) static REGISTRY: Block = Block {
 pub(crate) static GAP: Block = Block {
     name: "gap",
     title: "Patches between which there is no upgrade",
-    about: "Patches of the release before it that are newer inside than patches of this one.",
+    about: "Patches of the previous release that have newer components than patches of this one.",
     keys: &[
-        key("from", Kind::Version, "the oldest of the one").required(),
-        key("to", Kind::Version, "the newest of the other").required(),
+        key(
+            "from",
+            Kind::Version,
+            "the oldest affected patch of the previous release",
+        )
+        .required(),
+        key(
+            "to",
+            Kind::Version,
+            "the newest affected patch of this release",
+        )
+        .required(),
     ],
     former: &[],
 };
@@ -84,7 +94,7 @@ pub(crate) static GAP: Block = Block {
 pub(crate) static TESTED: Block = Block {
     name: "tested-engine",
     title: "An engine that was tested late",
-    about: "From which release of MKE on an engine was tested.",
+    about: "The first MKE release that was tested with an engine.",
     keys: &[
         key("engine", Kind::Version, "the first version of the engine").required(),
         key(

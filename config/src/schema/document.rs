@@ -37,7 +37,7 @@ pub(crate) static DOCUMENT: Block = Block {
         .required(),
     ],
     former: &[
-        ("hosts", "it belongs into `spec`: `spec.hosts`"),
+        ("hosts", "it belongs under `spec`: `spec.hosts`"),
         (
             "status",
             "remove it: launchpad keeps no state in the document",
@@ -61,7 +61,7 @@ pub(crate) static METADATA: Block = Block {
         ("cluster_name", "it is called `name`"),
         ("labels", "remove it: a cluster has no labels"),
         ("annotations", "remove it: a cluster has no annotations"),
-        ("namespace", "remove it: a cluster is in no namespace"),
+        ("namespace", "remove it: a cluster has no namespace"),
     ],
 };
 

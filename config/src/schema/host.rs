@@ -179,8 +179,8 @@ pub(crate) static HOST_DEFAULTS: Block = Block {
         .example("{imageDir: ./images}"),
     ],
     former: &[
-        ("managers", "it is called `manager`, as the role"),
-        ("workers", "it is called `worker`, as the role"),
+        ("managers", "it is called `manager`, like the role"),
+        ("workers", "it is called `worker`, like the role"),
         ("hosts", "it is called `all`"),
     ],
 };
@@ -202,8 +202,8 @@ pub(crate) static HOOKS: Block = Block {
             .example("{after: [df -h /var]}"),
     ],
     former: &[
-        ("before", "say of what: `apply: {before: [...]}`"),
-        ("after", "say of what: `apply: {after: [...]}`"),
+        ("before", "specify the operation: `apply: {before: [...]}`"),
+        ("after", "specify the operation: `apply: {after: [...]}`"),
     ],
 };
 

@@ -100,15 +100,15 @@ pub(crate) static MCR: Block = Block {
         ("installURL", "remove it: packages come from `repoURL`"),
         (
             "metrics",
-            "remove it: settings of the engine belong into `mcrConfig` of a host",
+            "remove it: engine settings belong in a host's `mcrConfig`",
         ),
         (
             "config",
-            "settings of the engine belong into `mcrConfig` of a host",
+            "engine settings belong in a host's `mcrConfig`",
         ),
         (
             "daemonConfig",
-            "settings of the engine belong into `mcrConfig` of a host",
+            "engine settings belong in a host's `mcrConfig`",
         ),
     ],
 };
@@ -284,8 +284,5 @@ pub(crate) static MSR: Block = Block {
         key("certData", Kind::Secret, CERT).example("\"${MSR_CERT}\""),
         key("keyData", Kind::Secret, KEY).example("\"${MSR_KEY}\""),
     ],
-    former: &[(
-        "replicas",
-        "give as many hosts as you want replicas the role `msr`",
-    )],
+    former: &[("replicas", "set `role: msr` on one host for each replica")],
 };

@@ -148,7 +148,7 @@ pub(crate) fn hint(block: &Block, path: &str, written: &str) -> Option<String> {
     }
     let is_few = (1..=MAX_LISTED_KEYS).contains(&names.len());
     is_few.then(|| match path {
-        "" => format!("the document has the keys {}", listed(&names)),
+        "" => format!("valid top-level keys are {}", listed(&names)),
         _ => format!("`{path}` has the keys {}", listed(&names)),
     })
 }
@@ -371,7 +371,7 @@ mod tests {
         assert_eq!(hint(&HOST, "spec.hosts[0]", "zzz"), None);
         assert_eq!(
             hints(&DOCUMENT, "", "zzz"),
-            "the document has the keys `apiVersion`, `kind`, `metadata` and `spec`"
+            "valid top-level keys are `apiVersion`, `kind`, `metadata` and `spec`"
         );
     }
 

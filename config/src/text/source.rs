@@ -72,7 +72,7 @@ impl Text {
     /// Returns the command line that migrates this document, and a description of its effect.
     pub(crate) fn migration(&self) -> (String, &'static str) {
         let (command, effect) = match self.name.as_str() {
-            STDIN => (Suggest::Migrate, "prints it in the newest form"),
+            STDIN => (Suggest::Migrate, "prints it in the newest format"),
             _ => (Suggest::MigrateWrite, "changes the file"),
         };
         (self.command_line(command, &KeptFlags::new()), effect)

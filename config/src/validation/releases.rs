@@ -40,7 +40,8 @@ pub(crate) fn incompatibility(
     match compatibility.fits(version, &engine) {
         Fit::Refused { least } if !mke.install_flags.has(FORCE) => Some(Incompatibility {
             message: format!(
-                "MKE {version} needs MCR {least} or newer, and the channel `{channel}` has an older one"
+                "MKE {version} needs MCR {least} or newer, but the channel `{channel}` has an \
+                 older one"
             ),
             hint: format!(
                 "set `spec.mcr.channel: stable-{}.{}`",
@@ -83,7 +84,8 @@ pub(crate) fn misfit_of_msr(
         ),
         MsrFit::OldEngine(least) => (
             format!(
-                "MSR {version} needs MCR {least} or newer, and the channel `{channel}` has an older one"
+                "MSR {version} needs MCR {least} or newer, but the channel `{channel}` has an \
+                 older one"
             ),
             format!(
                 "set `spec.mcr.channel: stable-{}.{}`",

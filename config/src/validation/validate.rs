@@ -106,7 +106,8 @@ impl Check<'_> {
             most => format!("only {most} failures"),
         };
         let message = format!(
-            "{managers} managers tolerate {tolerated}, the same as {}: more than half of them have to work",
+            "{managers} managers tolerate {tolerated}, the same as {}: more than half of them must \
+             be available",
             managers - 1
         );
         let span = self.span("spec.hosts");
@@ -124,10 +125,10 @@ impl Check<'_> {
                 (Endpoint::WinRm(_), Role::Msr) => "msr",
                 _ => continue,
             };
-            let message = format!("a host with Windows cannot have the role `{role}`");
+            let message = format!("a Windows host cannot have the role `{role}`");
             let path = format!("{}.role", host.path());
             let problem = self.error(Code::WindowsRole, &path, message);
-            let hint = "use a host with Linux, or set `role: worker`";
+            let hint = "use a Linux host, or set `role: worker`";
             self.problems.add(problem.hint(hint));
         }
     }
@@ -179,7 +180,7 @@ impl Check<'_> {
                 continue;
             };
             let message = format!(
-                "host {} of the list, {}, is the same as host {}: equal address, port and bastion",
+                "host {} of the list, {}, is the same as host {}: same address, port and bastion",
                 host.index + 1,
                 quoted(host.address()),
                 first.index + 1
@@ -206,7 +207,7 @@ impl Check<'_> {
             }
             let path = node::key_path(&host.path(), "name");
             let number = other.index + 1;
-            let message = format!("{} also means host {number} of the list", quoted(name));
+            let message = format!("{} also matches host {number} of the list", quoted(name));
             let problem = self.error(Code::NameTaken, &path, message);
             self.problems
                 .add(problem.also(self.span(&other.path()), "that host is in line"));
@@ -222,7 +223,7 @@ impl Check<'_> {
         let problem = self.error(
             Code::MsrWithoutSpec,
             &path,
-            "the host has the role `msr`, and there is no `spec.msr`",
+            "the host has the role `msr`, but `spec.msr` is missing",
         );
         self.problems
             .add(problem.hint("add `spec.msr` with a `version`"));
@@ -250,7 +251,7 @@ impl Check<'_> {
             ),
             (true, "mke") => (
                 "kind",
-                "`mke` does not exclude MSR: hosts with the role `msr` get it",
+                "`mke` does not exclude MSR: hosts with the role `msr` still get MSR",
                 "write `kind: mke+msr`",
             ),
             _ => return,
@@ -285,13 +286,13 @@ impl Check<'_> {
             let is_nothing = ["null", "none", "undefined"].contains(&name.to_lowercase().as_str());
             let why = match address::check(name) {
                 Ok(()) if !is_nothing => continue,
-                Ok(()) => "is what a script prints that has found no name".to_owned(),
+                Ok(()) => "looks like an empty value from a script".to_owned(),
                 Err(error) => error.to_string(),
             };
             let path = self.flag_path("spec.mke.installFlags", flag, given);
             let message = format!("{} {why}", self.shown(&path, flag, given));
             let problem = Problem::warning(Code::San, self.span(&path), message).path(&path);
-            let hint = "name the host or the address that people use for the cluster, as in \
+            let hint = "specify the host name or address that clients use for the cluster, as in \
                         `--san=mke.example.com`";
             self.problems.add(problem.hint(hint));
         }
@@ -399,8 +400,8 @@ impl Check<'_> {
             };
             let message = format!("{} overlaps with {whose}", self.shown(&path, POD_FLAG, pod));
             let hint = format!(
-                "set another `{POOL_FLAG}` in `spec.mcr.swarmInstallFlags`; a swarm that exists keeps \
-                 its pool"
+                "set another `{POOL_FLAG}` in `spec.mcr.swarmInstallFlags`; an existing swarm \
+                 keeps its pool"
             );
             let span = self.span(&path);
             let problem = Problem::warning(Code::NetworkOverlap, span, message).path(&path);

@@ -90,7 +90,7 @@ fn hint_identifies_the_lookalike_character_in_a_value() {
         (
             "3.8.10",
             "3.8.10\u{a0}",
-            "there is a non-breaking space in it: type a space, or remove it",
+            "it contains a non-breaking space: replace it with a plain space, or remove it",
         ),
     ] {
         let found = errors(&good().replace(from, to));
@@ -149,7 +149,7 @@ fn detects_code_fences_and_terraform_output() {
         (
             "╷\n│ Warning: No outputs found\n╵\n".to_owned(),
             2,
-            "a message of Terraform",
+            "a Terraform message",
         ),
     ] {
         let found = errors(&text);
@@ -169,23 +169,35 @@ fn detects_unrendered_templates() {
     let address = |by: &str| good.replace("10.0.0.1", by);
     let hosts = |line: &str| good.replace("  hosts:\n", &format!("  hosts:\n{line}\n"));
     for (text, line, reported) in [
-        (hosts("%{ for a in b ~}"), 7, "a template of Terraform"),
-        (hosts("{% for a in b %}"), 7, "a template of Jinja"),
-        (address("{{ address }}"), 8, "a template"),
-        (address("\"{{ address }}\""), 8, "a template"),
-        (address("{% address %}"), 8, "a template of Jinja"),
-        (address("{{ .Values.address }}"), 8, "a template"),
-        (address("${{ secrets.X }}"), 8, "a template"),
+        (
+            hosts("%{ for a in b ~}"),
+            7,
+            "an unrendered Terraform template",
+        ),
+        (hosts("{% for a in b %}"), 7, "an unrendered Jinja template"),
+        (address("{{ address }}"), 8, "an unrendered template"),
+        (address("\"{{ address }}\""), 8, "an unrendered template"),
+        (address("{% address %}"), 8, "an unrendered Jinja template"),
+        (
+            address("{{ .Values.address }}"),
+            8,
+            "an unrendered template",
+        ),
+        (address("${{ secrets.X }}"), 8, "an unrendered template"),
         (
             good.replace("'correct horse'", "'{{ pw }}'"),
             14,
-            "a template",
+            "an unrendered template",
         ),
-        (good.replace("3.8.10", "{{ version }}"), 12, "a template"),
+        (
+            good.replace("3.8.10", "{{ version }}"),
+            12,
+            "an unrendered template",
+        ),
         (
             good.replace("apiVersion", "{{ head }}\napiVersion"),
             1,
-            "a template",
+            "an unrendered template",
         ),
     ] {
         let found = errors(&text);
@@ -231,7 +243,7 @@ fn a_variable_in_a_flow_mapping_needs_quotes() {
     );
 
     assert!(
-        errors(&text)[0].ends_with("| quote a text with `${…}` in it"),
+        errors(&text)[0].ends_with("| quote values that contain `${…}`"),
         "{:?}",
         errors(&text)
     );

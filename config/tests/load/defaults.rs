@@ -97,7 +97,7 @@ fn rejects_host_specific_keys_in_defaults() {
 
     let problems = machine().problems(document(defaults, &[MANAGER]));
 
-    let hint = "each host has its own: set it in `spec.hosts`";
+    let hint = "this is a per-host setting: set it in `spec.hosts`";
     assert_eq!(
         summaries(&problems),
         [

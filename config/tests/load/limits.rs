@@ -70,7 +70,7 @@ fn rejects_excessive_alias_expansion() {
 
     assert_eq!(
         message(&text),
-        "the configuration has more than 70000 values, aliases expanded"
+        "the configuration has more than 70000 values after expanding aliases"
     );
     assert_eq!(
         message(&large),

@@ -29,13 +29,13 @@ fn rejects_a_name_that_matches_another_host() {
         (
             "name: db1",
             format!("name: DB1, {ssh}"),
-            "10: `DB1` also means host 1 of the list | spec.hosts[1].name",
+            "10: `DB1` also matches host 1 of the list | spec.hosts[1].name",
             "that host is in line 7",
         ),
         (
             "name: db2.EXAMPLE.com",
             ssh.to_owned(),
-            "9: `db2.EXAMPLE.com` also means host 2 of the list | spec.hosts[0].name",
+            "9: `db2.EXAMPLE.com` also matches host 2 of the list | spec.hosts[0].name",
             "that host is in line 10",
         ),
     ] {
@@ -58,9 +58,12 @@ fn accepts_a_name_equal_to_the_address_of_the_same_host() {
 fn rejects_invalid_and_reserved_names() {
     for (name, why) in [
         ("10.0.0.9", "it looks like an address"),
-        ("localhost", "it stands for the machine that runs launchpad"),
-        ("a,b", "it has other characters than names may have"),
-        ("../x", "it has other characters than names may have"),
+        (
+            "localhost",
+            "it is reserved for the machine that runs launchpad",
+        ),
+        ("a,b", "it contains invalid characters"),
+        ("../x", "it contains invalid characters"),
         ("-x", "it does not begin and end with a letter or digit"),
     ] {
         let text = document(&format!("name: '{name}'"), "", "", "");
@@ -68,8 +71,8 @@ fn rejects_invalid_and_reserved_names() {
         assert_eq!(
             summaries(&Machine::default().problems(&text)),
             [format!(
-                "9: `{name}` cannot name a host: {why} | spec.hosts[0].name | use letters, digits, `-`, `_` \
-                 and `.`, as in `db1`"
+                "9: `{name}` is not a valid host name: {why} | spec.hosts[0].name | use letters, \
+                 digits, `-`, `_` and `.`, as in `db1`"
             )]
         );
     }

@@ -24,14 +24,14 @@ fn reports_all_problems_at_once() {
         [
             "9: unknown key `rol` | spec.hosts[0].rol | did you mean `role`?",
             "10: `10.0.0.1:2377` must not contain a port | spec.hosts[0].swarmAddress | \
-             remove the port: 2377 is used",
+             remove the port: it is always 2377",
             "11: expected `true` or `false`, found `maybe` | spec.hosts[0].sudodocker | -",
-            "12: the name of an interface has at least three characters | \
+            "12: an interface name must have at least three characters | \
              spec.hosts[0].privateInterface | -",
             "15: unknown key `version` | spec.mcr.version | \
              the version is part of `channel` now, as in `stable-25.0.9`",
             "16: expected `true` or `false`, found `yes` | spec.mcr.prune | \
-             remove the quotes of a number or boolean",
+             remove the quotes around a number or boolean",
             "19: unknown key `adminPasword` | spec.mke.adminPasword | \
              did you mean `adminPassword`?",
             "21: the value of `--controller-port` is not a port | spec.mke.installFlags[0] | \
@@ -101,7 +101,7 @@ fn rejects_unknown_api_versions() {
     assert_eq!(messages(&with("${V}")), ["unknown `apiVersion` `${V}`"]);
     assert_eq!(
         messages(&with("[a]")),
-        ["`apiVersion` has to be a text, not a list"]
+        ["`apiVersion` must be a string, not a list"]
     );
     let without = document("", "", "", "").replace("apiVersion", "apiversion");
     assert_eq!(
@@ -148,7 +148,7 @@ fn rejects_unknown_kinds() {
     );
     assert_eq!(
         messages(&with("kind:")),
-        ["`kind` has to be a text, not nothing"]
+        ["`kind` must be a string, not nothing"]
     );
     assert_eq!(messages(&with("kinds: 1")).len(), 2);
 }
@@ -199,17 +199,14 @@ fn rejects_wrong_types() {
         ),
         ("mcrConfig: x", "expected a mapping, found `x`"),
         ("environment: {A: [b]}", "expected a text, found a list"),
-        (
-            "environment: {A B: c}",
-            "this cannot be the name of a variable",
-        ),
+        ("environment: {A B: c}", "invalid variable name"),
         (
             "environment: {A: \"b\\nc\"}",
-            "the value of a variable is one line",
+            "the value of a variable must be one line",
         ),
         (
             "environment: {HTTPS_PROXY: \"http://u:p#w@proxy:3128\"}",
-            "a `#` ends the value in /etc/environment, also between quotes",
+            "a `#` ends the value in /etc/environment, even inside quotes",
         ),
         (
             "mcrConfig: {live-restore: true}",
@@ -256,7 +253,7 @@ fn rejects_two_connection_blocks() {
 #[test]
 fn rejects_a_host_without_a_connection_block() {
     let none = "the host has no connection block";
-    let off = "`localhost` is not enabled, so that the host has no connection block";
+    let off = "`localhost` is not enabled, so the host has no connection block";
 
     assert_eq!(connection("sudodocker: true"), [none]);
     assert_eq!(connection("ssh:"), [none]);
@@ -305,7 +302,7 @@ fn rejects_invalid_addresses_and_ports() {
         ),
         (
             "ssh: {address: a, user: -x}",
-            "`-x` is not the name of a user",
+            "`-x` is not a valid user name",
         ),
         (
             "ssh: {address: a, port: 0}",
@@ -325,11 +322,11 @@ fn rejects_invalid_addresses_and_ports() {
         ),
         (
             "openSSH: {address: -oProxyCommand=x}",
-            "`-oProxyCommand=x` is not the name of a host",
+            "`-oProxyCommand=x` is not a valid host name",
         ),
         (
             "winRM: {address: a, user: ab}",
-            "the name of the user is too short: it has at least three characters",
+            "the user name must have at least three characters",
         ),
         (
             "winRM: {address: a, caCertPath: ~/ca}",
@@ -406,7 +403,7 @@ fn rejects_duplicate_hosts() {
             assert_eq!(
                 summaries(&problems),
                 [
-                    "9: host 2 of the list, `10.0.0.1`, is the same as host 1: equal address, port \
+                    "9: host 2 of the list, `10.0.0.1`, is the same as host 1: same address, port \
                      and bastion | spec.hosts[1] | remove one of them; the other one is in line 7"
                 ]
             );
@@ -438,7 +435,7 @@ fn rejects_msr_hosts_without_an_msr_block() {
 
     assert_eq!(
         messages(&text),
-        ["the host has the role `msr`, and there is no `spec.msr`"]
+        ["the host has the role `msr`, but `spec.msr` is missing"]
     );
     let msr = |block: &str| messages(&format!("{text}  msr: {block}\n"));
     assert_eq!(msr("{}"), ["`spec.msr.version` is missing"]);
@@ -461,7 +458,7 @@ fn rejects_cluster_names_that_are_unsafe_as_directory_names() {
         let text = document("", "", "", "").replace("name: test", &format!("name: {name}"));
         let found = messages(&text);
         assert!(
-            found[0].contains("cannot name a cluster"),
+            found[0].contains("is not a valid cluster name"),
             "{name} {found:?}"
         );
     }
@@ -488,7 +485,7 @@ fn settings(channel: &str, lines: &str) -> Vec<String> {
 /// `cannot unmarshal string into Go struct field Config.debug of type bool`.
 #[test]
 fn rejects_engine_settings_of_the_wrong_type() {
-    let quotes = "remove the quotes of a number or boolean";
+    let quotes = "remove the quotes around a number or boolean";
     for (lines, reported) in [
         (
             "debug: \"true\"",
@@ -513,7 +510,7 @@ fn rejects_engine_settings_of_the_wrong_type() {
         ),
         (
             "log-level: loud",
-            "Error 28: `loud` is not a value that the engine knows | use `debug`, `info`, `warn`, \
+            "Error 28: the engine does not accept the value `loud` | use `debug`, `info`, `warn`, \
              `error`, `fatal`, `panic`, `trace` or `warning`"
                 .to_owned(),
         ),
@@ -538,8 +535,8 @@ fn reports_unknown_engine_settings() {
             "log-opt: {}, debugg: hunter2",
             &[
                 "Error 30: unknown setting of the engine `debugg` | did you mean `debug`?",
-                "Warning 17: the engine ignores `log-opt` in its file: it is the name of a flag | \
-                 use `log-opts`",
+                "Warning 17: the engine ignores `log-opt` in daemon.json: that is the name of a \
+                 command-line flag | use `log-opts`",
             ][..],
         ),
         (
@@ -547,7 +544,7 @@ fn reports_unknown_engine_settings() {
             "min-api-version: 1.24",
             &[
                 "Error 17: the engine of `stable-25.0` does not know `min-api-version` | remove \
-                 it: it came with version 29",
+                 it: it was added in version 29",
             ],
         ),
         (
@@ -559,8 +556,8 @@ fn reports_unknown_engine_settings() {
             "stable-29.2",
             "brand-new: 1",
             &[
-                "Warning 17: unknown setting of the engine `brand-new`: if the engine does not \
-                 know it either, it will not start | see whether this version of the engine has it",
+                "Warning 17: unknown setting of the engine `brand-new`: the engine will not start \
+                 if the setting is invalid | check that this engine version supports it",
             ],
         ),
         ("stable-20.10", "graph: /data", &[]),
@@ -648,7 +645,7 @@ fn rejects_unusable_file_references() {
         (
             "licenseFilePath: bin",
             "13: `/work/bin` is not valid UTF-8 in line 1 | spec.mke.licenseFilePath | \
-             name a file in UTF-8, as PEM and TOML are",
+             use a UTF-8 text file, such as PEM or TOML",
         ),
         (
             "licenseFilePath: ~x/y",
@@ -671,7 +668,7 @@ fn rejects_unusable_file_references() {
         ),
         (
             "certPath: x",
-            "11: of the certificates, `caCertPath` and `keyPath` is missing | spec.mke | \
+            "11: incomplete certificate settings: missing `caCertPath` and `keyPath` | spec.mke | \
              set `caCertPath`, `certPath` and `keyPath`, or none of them",
         ),
     ] {
@@ -741,7 +738,7 @@ fn rejects_unquoted_pem_data_in_a_flag() {
 
     assert_eq!(problems.items[0].code, Code::Flag);
     assert!(
-        problems.items[0].message.contains("in quotes"),
+        problems.items[0].message.contains("must be quoted"),
         "{problems}"
     );
     assert!(!problems.to_string().contains("hunter2"), "{problems}");

@@ -83,7 +83,8 @@ fn missing_input_produces_todo_warnings() {
         warnings(&unknown),
         [
             "to do: set the channel that fits MKE 4.0.1, for example `stable-25.0`",
-            "the channel `stable` names no version: hosts that come later get another engine",
+            "the channel `stable` does not specify a version: hosts added later may get a \
+             different engine version",
             ADMIN,
         ]
     );
@@ -198,8 +199,8 @@ fn todo_comments_produce_warnings_with_line_numbers() {
         summaries(&loaded.warnings.into()),
         [
             "9: to do: the address | - | do it, and remove the comment",
-            "14: there is a TODO left here | - | do it, and remove the comment",
-            "18: there is a TODO left here | - | do it, and remove the comment",
+            "14: a TODO comment remains here | - | do it, and remove the comment",
+            "18: a TODO comment remains here | - | do it, and remove the comment",
         ]
     );
     let block = document("", "", "configData: |\n  # TODO: no comment", "");

@@ -214,7 +214,10 @@ error[LP-C0025]: the environment variable `UNSET` is not set
     let unclosed = document("", "", "adminUsername: \"${NO\"", "");
     assert_eq!(
         summaries(&Machine::default().problems(&unclosed)),
-        ["13: the closing brace of `${` is missing | - | close it, or write `$${` for the text"]
+        [
+            "13: the closing brace of `${` is missing | - | close it, or write `$${` for literal \
+             text"
+        ]
     );
 }
 
@@ -233,7 +236,7 @@ fn warns_about_nested_variable_defaults() {
     assert_eq!(loaded.config.mke.admin_username.as_deref(), Some("x}"));
     assert_eq!(
         loaded.warnings[0].message,
-        "a default is a text or one variable, not both"
+        "a default must be either text or one variable, not both"
     );
 }
 
@@ -308,7 +311,7 @@ fn rejects_conflicting_or_invalid_admin_flags() {
         ),
         (
             "installFlags: [--admin-password=$(cat /pw)]",
-            "13: the value of `--admin-password` is a command of the shell | \
+            "13: the value of `--admin-password` is a shell command | \
              spec.mke.installFlags[0] | set `spec.mke.adminPassword` to the value itself",
         ),
     ] {

@@ -41,8 +41,8 @@ fn warns_about_an_even_number_of_managers() {
     assert_eq!(
         found(4),
         [
-            "6: 4 managers tolerate only 1 failure, the same as 3: more than half of them have to work | \
-             spec.hosts | add a manager, or set `role: worker` for one of them"
+            "6: 4 managers tolerate only 1 failure, the same as 3: more than half of them must be \
+             available | spec.hosts | add a manager, or set `role: worker` for one of them"
         ]
     );
     assert_eq!(found(2).len(), 1);
@@ -67,7 +67,7 @@ fn warns_if_kind_or_msr_block_contradicts_host_roles() {
     assert_eq!(
         found("mke", host, msr),
         [
-            "2: `mke` does not exclude MSR: hosts with the role `msr` get it | kind | \
+            "2: `mke` does not exclude MSR: hosts with the role `msr` still get MSR | kind | \
              write `kind: mke+msr`"
         ]
     );
@@ -106,14 +106,14 @@ fn warns_about_a_private_key_readable_by_others() {
     assert_eq!(
         key(0o100_644, "./keys/a"),
         [
-            "8: the private key `/work/keys/a` is open to everybody on this machine | \
+            "8: the private key `/work/keys/a` is accessible to everybody on this machine | \
              spec.hosts[0].ssh.keyPath | chmod 600 /work/keys/a"
         ]
     );
     assert_eq!(
         key(0o100_640, "~/k"),
         [
-            "8: the private key `/home/me/k` is open to its group on this machine | \
+            "8: the private key `/home/me/k` is accessible to its group on this machine | \
              spec.hosts[0].ssh.keyPath | chmod 600 /home/me/k"
         ]
     );
@@ -226,7 +226,7 @@ fn warns_about_a_version_without_a_patch_number() {
     assert_eq!(
         warnings(&Machine::default(), &text),
         [
-            "12: `3.8` names no release: those have three numbers | spec.mke.version | \
+            "12: `3.8` is not a full version: it needs three numbers | spec.mke.version | \
              set the version, as in `3.8.10`"
         ]
     );
@@ -239,8 +239,8 @@ fn warns_about_a_channel_without_a_version() {
     assert_eq!(
         warnings(&Machine::default(), &text),
         [
-            "10: the channel `stable` names no version: hosts that come later get another engine | \
-             spec.mcr.channel | name the version, as in `stable-25.0`"
+            "10: the channel `stable` does not specify a version: hosts added later may get a \
+             different engine version | spec.mcr.channel | specify the version, as in `stable-25.0`"
         ]
     );
 }
@@ -261,7 +261,7 @@ fn warns_about_todo_comments() {
         found,
         [
             format!("9: to do: the user | - | {hint}"),
-            format!("13: there is a TODO left here | - | {hint}")
+            format!("13: a TODO comment remains here | - | {hint}")
         ]
     );
 }
@@ -309,10 +309,7 @@ fn warns_about_invalid_sans() {
 
     for (flag, why) in [
         ("--san=", "must not be empty"),
-        (
-            "--san=null",
-            "is what a script prints that has found no name",
-        ),
+        ("--san=null", "looks like an empty value from a script"),
         ("--san=mke.example.com:443", "must not contain a port"),
         (
             "--san=https://mke.example.com/",
@@ -387,8 +384,8 @@ fn unknown_replica_ids_values_fall_back_to_random() {
         assert_eq!(
             summaries(&loaded.warnings.into()),
             [format!(
-                "14: `{shown}` is not a way to number replicas: `random` is used | spec.msr.replicaIDs | \
-                 {hint}"
+                "14: `{shown}` is not a valid `replicaIDs` value: `random` is used | \
+                 spec.msr.replicaIDs | {hint}"
             )]
         );
     }

@@ -190,7 +190,7 @@ fn rejects_tab_indentation() {
     ] {
         assert_eq!(
             error(text),
-            format!("LP-C0011 {at} tabs cannot indent"),
+            format!("LP-C0011 {at} tabs are not allowed for indentation"),
             "{text:?}"
         );
     }

@@ -33,7 +33,7 @@ pub(super) fn document(adopted: &Adopted, variables: &[Variable]) -> String {
     if adopted.name.is_none() {
         lines.todo(
             2,
-            "name the cluster; the first change records the name on its managers",
+            "choose a cluster name; the first change records the name on its managers",
         );
     }
     lines.value(2, "name", adopted.name.as_deref().unwrap_or("my-cluster"));

@@ -39,7 +39,7 @@ pub fn parse_hosts(text: &str) -> Result<Vec<ListedHost>, StarterError> {
     for (index, host) in found.iter().enumerate() {
         let is_same = |other: &ListedHost| other.address == host.address && other.port == host.port;
         if found[..index].iter().any(is_same) {
-            return Err(invalid_host(&host.address, "it is in the list twice"));
+            return Err(invalid_host(&host.address, "it is listed twice"));
         }
     }
     Ok(found)
@@ -88,10 +88,7 @@ fn hosts(word: &str) -> Result<Vec<ListedHost>, StarterError> {
 pub(super) fn host(word: &str) -> Result<ListedHost, StarterError> {
     match <[ListedHost; 1]>::try_from(expanded(word)?) {
         Ok([host]) => checked(host),
-        Err(_several) => Err(invalid_host(
-            word,
-            "this is a range, and one address is needed here",
-        )),
+        Err(_several) => Err(invalid_host(word, "expected one address, not a range")),
     }
 }
 
@@ -110,10 +107,10 @@ pub(super) fn expanded(word: &str) -> Result<Vec<ListedHost>, StarterError> {
     if user.is_some_and(|user| user.is_empty() || user.contains([':', '@'])) {
         return Err(invalid_host(
             word,
-            "a user stands before the `@`, without a password",
+            "expected a user name without a password before the `@`",
         ));
     }
-    let (names, port) = port(rest).ok_or_else(|| invalid_host(word, "the port is no number"))?;
+    let (names, port) = port(rest).ok_or_else(|| invalid_host(word, "the port is not a number"))?;
     let host = |address| ListedHost {
         address,
         user: user.map(str::to_owned),
@@ -149,7 +146,7 @@ fn addresses(text: &str) -> Result<Vec<String>, StarterError> {
             .ok_or_else(|| invalid_host(text, "a bracket is not closed"))?;
         let mut found = Vec::new();
         for number in
-            numbers(range).ok_or_else(|| invalid_host(text, "a range is like `[01-05]`"))?
+            numbers(range).ok_or_else(|| invalid_host(text, "write a range like `[01-05]`"))?
         {
             found.extend(addresses(&format!("{before}{number}{after}"))?);
             check_count(found.len())?;
@@ -161,8 +158,9 @@ fn addresses(text: &str) -> Result<Vec<String>, StarterError> {
         Some((first, last))
     });
     match ends {
-        Some((first, last)) => between(first, last)
-            .ok_or_else(|| invalid_host(text, "a range goes from an address to a higher one"))?,
+        Some((first, last)) => between(first, last).ok_or_else(|| {
+            invalid_host(text, "a range must go from a lower address to a higher one")
+        })?,
         None => Ok(vec![text.to_owned()]),
     }
 }
@@ -291,15 +289,15 @@ mod tests {
         for (text, why) in [
             ("10.0.0.300", "is neither a host name nor an IP address"),
             ("a_b", "is neither a host name nor an IP address"),
-            ("10.0.0.9-10.0.0.1", "from an address to a higher one"),
-            ("10.0.0.9-x", "from an address to a higher one"),
-            ("n[3-1]", "a range is like"),
-            ("n[a-C]", "a range is like"),
-            ("n[1:9:0]", "a range is like"),
+            ("10.0.0.9-10.0.0.1", "from a lower address to a higher one"),
+            ("10.0.0.9-x", "from a lower address to a higher one"),
+            ("n[3-1]", "write a range like"),
+            ("n[a-C]", "write a range like"),
+            ("n[1:9:0]", "write a range like"),
             ("n[1", "a bracket is not closed"),
-            ("a:x", "the port is no number"),
-            ("a:0", "the port is no number"),
-            ("a,b,a", "it is in the list twice"),
+            ("a:x", "the port is not a number"),
+            ("a:0", "the port is not a number"),
+            ("a,b,a", "it is listed twice"),
             ("me:pw@a", "without a password"),
             ("10.0.0.0-10.255.0.0", "more than 5000 hosts"),
             ("n[0-99]-[0-99]-[0-99]", "more than 5000 hosts"),

@@ -40,7 +40,7 @@ pub(super) fn read(text: &str) -> Result<Groups, StarterError> {
             Section::Children(group) => groups.add_child(group, line),
             Section::Variables(group) => {
                 let (name, value) = assignment(line)
-                    .ok_or_else(|| place("a variable is `name=value`".to_owned()))?;
+                    .ok_or_else(|| place("write a variable as `name=value`".to_owned()))?;
                 groups.add_group(group).insert(name, value);
             }
         }
@@ -63,7 +63,7 @@ fn named(name: &str) -> Result<Section, String> {
         "vars" => Ok(Section::Variables(group)),
         "children" => Ok(Section::Children(group)),
         _ => Err(format!(
-            "`{}` is not a section: behind the colon stands `children` or `vars`",
+            "`{}` is not a section: expected `children` or `vars` after the colon",
             crate::text::shown::short(name)
         )),
     }

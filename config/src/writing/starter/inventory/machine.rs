@@ -54,8 +54,7 @@ pub(super) fn machines(groups: &Groups) -> Result<Inventory, StarterError> {
     }
     if !has_roles && groups.hosts().iter().any(|named| !named.groups.is_empty()) {
         notes.other(
-            "took the hosts of all groups: none is called `managers` or `workers`, which would say what \
-             its hosts are for"
+            "using the hosts of all groups, because no group is named `managers` or `workers`"
                 .to_owned(),
         );
     }

@@ -99,7 +99,7 @@ fn imports_all_hosts_with_a_note_if_no_group_implies_a_role() {
     assert_eq!(machines(text), ["a", "b"]);
     let reported = notes(text);
     assert!(
-        reported[0].starts_with("took the hosts of all groups"),
+        reported[0].starts_with("using the hosts of all groups"),
         "{reported:?}"
     );
 }
@@ -313,7 +313,7 @@ fn parse_errors_include_the_line_number() {
         ("{\"all\": {\"hosts\": [\"a_b\"]}}", "`a_b` is not a host"),
         (
             "plugin: aws_ec2\n",
-            "line 1 of the inventory: this file lets a plugin",
+            "line 1 of the inventory: this file configures an Ansible",
         ),
         (
             "apiVersion: x\n",

@@ -95,8 +95,8 @@ impl Reader<'_> {
             Kind::Scalar(_) => return Err(self.inventory_error(root.span, "there is no group")),
         };
         if let Some(plugin) = root.field("plugin") {
-            let why = "this file lets a plugin of Ansible look for hosts: run `ansible-inventory -i FILE \
-                       --list > hosts.json`, and use that file";
+            let why = "this file configures an Ansible inventory plugin: run `ansible-inventory -i \
+                       FILE --list > hosts.json`, and use that file";
             return Err(self.inventory_error(plugin.key_span, why));
         }
         if let Some(version) = root.field("apiVersion") {
@@ -133,7 +133,8 @@ impl Reader<'_> {
                 "vars" => self.groups.add_group(name).extend(variables(&part.value)),
                 other => {
                     let why = format!(
-                        "{} does not belong into the group {}: expected `hosts`, `children` or `vars`",
+                        "{} does not belong in the group {}: expected `hosts`, `children` or \
+                         `vars`",
                         quoted(other),
                         quoted(name)
                     );
@@ -169,7 +170,10 @@ impl Reader<'_> {
             Kind::List(items) => {
                 for item in items {
                     let name = item.scalar().ok_or_else(|| {
-                        self.inventory_error(item.span, "a host of a list is a name or an address")
+                        self.inventory_error(
+                            item.span,
+                            "each host in a list must be a name or an address",
+                        )
                     })?;
                     let line = (self.line)(item.span);
                     self.groups
