@@ -157,8 +157,8 @@ const EL_NEW_RELEASES: &[NewRelease] = &[NewRelease {
     release: "10",
     hint: "set `spec.mcr.channel` to `stable-29.2` or newer: older ones have no packages for EL 10",
     warning: Some(
-        "the engine does not start without the kernel modules of iptables (`xt_*`), and \
-         `kernel-modules-extra` is installed for them",
+        "the engine needs the iptables kernel modules (`xt_*`), so `kernel-modules-extra` will be \
+         installed",
     ),
     before_start: Some(KERNEL_MODULES),
 }];
@@ -282,7 +282,7 @@ pub enum Unsupported {
     #[error("Windows on the architecture `{architecture}` is not supported")]
     WindowsArchitecture { architecture: String },
     /// The host uses apt, but does not report a release codename.
-    #[error("os-release of the host names no VERSION_CODENAME")]
+    #[error("the host's os-release has no VERSION_CODENAME")]
     NoCodename,
 }
 
@@ -293,7 +293,8 @@ impl Unsupported {
             Self::System { .. } | Self::NoCodename => {
                 let names = names.join(", ");
                 format!(
-                    "use a host with one of these systems: {names}; workers may have Windows Server"
+                    "use a host with one of these systems: {names}; workers can also run Windows \
+                     Server"
                 )
             }
             Self::Windows { .. } => "use Windows Server 2019, 2022 or 2025".to_owned(),
@@ -344,7 +345,7 @@ pub(crate) fn select(os_release: &str, architecture: &str) -> Result<Selection, 
         Some(format!("{}: {warning}", release.pretty_name))
     } else if is_derived {
         Some(format!(
-            "{} is treated as {}, which it names in ID_LIKE",
+            "{} is treated as {}, according to its ID_LIKE",
             release.pretty_name, row.id
         ))
     } else if is_known {

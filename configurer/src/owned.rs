@@ -26,7 +26,7 @@ pub enum Unreadable {
     #[error("it is damaged")]
     Damaged(#[source] serde_json::Error),
     /// A newer version of launchpad wrote the record.
-    #[error("it has format {0}, and this version of launchpad knows format {FORMAT}")]
+    #[error("it has format {0}, but this version of launchpad supports format {FORMAT}")]
     Newer(Value),
 }
 

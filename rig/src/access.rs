@@ -89,7 +89,7 @@ impl Place {
         } else if self.is_full() {
             let left = match self.free_kib {
                 Some(kib) if self.free_inodes != Some(0) => format!("{kib} KiB are free"),
-                _ => "it has no inode for another file".to_owned(),
+                _ => "it has no free inodes".to_owned(),
             };
             ("full", format!("`{mount}` is full: {left}"), FULL)
         } else {
@@ -107,7 +107,8 @@ impl Place {
     }
 }
 
-const READ_ONLY: &str = "find out why (`findmnt -T`, `dmesg`) and `mount -o remount,rw` it";
+const READ_ONLY: &str =
+    "find the cause (`findmnt -T`, `dmesg`), then remount it with `mount -o remount,rw`";
 const FULL: &str = "free disk space: `df -h` and `df -i` show which file system is full";
 
 /// A problem that prevents writing to a file system.
@@ -145,7 +146,7 @@ pub fn troubles<'p>(places: impl IntoIterator<Item = &'p Place>) -> Vec<Trouble>
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
     /// The output of the script is incomplete.
-    #[error("the answer of the host ends early: {last}")]
+    #[error("the host's response is incomplete: {last}")]
     Truncated {
         /// The last line of the output.
         last: String,

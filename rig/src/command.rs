@@ -87,7 +87,7 @@ pub enum BuildError {
     #[error("the command cannot be quoted for a shell")]
     Nul(#[source] NulByte),
     /// An environment variable has an invalid name.
-    #[error("`{0}` is not the name of an environment variable")]
+    #[error("`{0}` is not a valid environment variable name")]
     VariableName(String),
     /// The input is not valid UTF-8. Binary data must be uploaded instead.
     #[error("the input of the command is not text")]
@@ -96,7 +96,7 @@ pub enum BuildError {
     #[error("launchpad cannot do this on Windows hosts yet")]
     NotForWindows,
     /// The script has no POSIX version.
-    #[error("this is done on Windows hosts only")]
+    #[error("this is only supported on Windows hosts")]
     NotForPosix,
 }
 

@@ -165,7 +165,7 @@ pub enum ConnectError {
         limit: Duration,
     },
     /// The service on the port is not an SSH server.
-    #[error("`{target}` does not speak SSH: it says `{said}`")]
+    #[error("`{target}` is not an SSH server: it sent `{said}`")]
     NotSsh {
         /// `address:port`.
         target: String,
@@ -191,7 +191,7 @@ pub enum ConnectError {
     #[error("`ssh` rejects the `options` of this host: {reason}")]
     OpenSshOptions { reason: String },
     /// The directory for the control sockets of `ssh` cannot be created.
-    #[error("cannot make a private directory for the sockets of `ssh`")]
+    #[error("cannot create a private directory for the sockets of `ssh`")]
     SocketDirectory {
         #[source]
         source: std::io::Error,
@@ -239,7 +239,7 @@ pub enum ConnectError {
         reason: String,
     },
     /// The bastion cannot connect to the host.
-    #[error("the bastion host `{bastion}` does not reach `{target}`: {reason}")]
+    #[error("the bastion host `{bastion}` cannot reach `{target}`: {reason}")]
     UnreachableFromBastion {
         bastion: String,
         /// `address:port`.
@@ -247,7 +247,7 @@ pub enum ConnectError {
         reason: String,
     },
     /// The chain of jump hosts is too long, usually because of a cycle in ssh_config.
-    #[error("the way to `{target}` goes through more than {most} hosts")]
+    #[error("the route to `{target}` goes through more than {most} hosts")]
     TooManyJumps {
         target: String,
         /// Maximum number of jump hosts.
@@ -400,7 +400,7 @@ impl ConnectError {
                  reinstalled, remove its old key with `ssh-keygen -R '{target}'`"
             ),
             Self::HostKeyRevoked { .. } => {
-                "create a new host key: this one may be known to others".into()
+                "create a new host key: this one may be compromised".into()
             }
             Self::HostKeyNotPinned { .. } => "check `hostKey` of this host".into(),
             Self::HostKeyUnknown { .. } => {
@@ -430,7 +430,7 @@ impl ConnectError {
                 "check whether the host is frozen or overloaded, and what listens on `port`".into()
             }
             Self::NotSsh { .. } => {
-                "check `port` of this host: something else than sshd listens there".into()
+                "check `port` of this host: the service on that port is not sshd".into()
             }
             Self::NoCommonAlgorithm { what, .. } => {
                 let keyword = match *what {
@@ -456,7 +456,7 @@ impl ConnectError {
             Self::TooManyJumps { .. } => {
                 "look for hosts that jump through each other in ssh_config (`ProxyJump`)".into()
             }
-            Self::ProxyCommand { .. } => "run the command of ssh_config by hand".into(),
+            Self::ProxyCommand { .. } => "run the ProxyCommand from ssh_config by hand".into(),
             Self::ProxyAsks { .. } => {
                 "log in to the proxy first, for example with `ssh` to this host. If only some hosts \
                  ask, use `openSSH:` instead of `ssh:` for them"
@@ -478,8 +478,7 @@ impl ConnectError {
                     .into()
             }
             Self::SocketDirectory { .. } => {
-                "set XDG_RUNTIME_DIR or TMPDIR to a directory that you may write to, with a short \
-                 name"
+                "set XDG_RUNTIME_DIR or TMPDIR to a writable directory with a short path"
                     .into()
             }
             Self::Protocol { .. } => {
@@ -494,6 +493,9 @@ fn offers(ours: &[String], theirs: &[String]) -> String {
     let theirs = theirs.join(", ");
     match ours {
         [] => format!("the host offers {theirs}"),
-        ours => format!("this side offers {}, the host {theirs}", ours.join(", ")),
+        ours => format!(
+            "the client offers {}; the host offers {theirs}",
+            ours.join(", ")
+        ),
     }
 }

@@ -108,7 +108,7 @@ pub enum ConnectionError {
         reason: String,
     },
     /// The server forbids port forwarding.
-    #[error("the server forwards no connection to `{target}`: {reason}")]
+    #[error("the server does not forward connections to `{target}`: {reason}")]
     DialForbidden {
         /// The requested address, as `host:port`.
         target: String,
@@ -124,7 +124,7 @@ pub enum ConnectionError {
     #[error("the host does not allow more concurrent commands: {reason}")]
     Quota { reason: String },
     /// The command line exceeds the host's length limit.
-    #[error("the command line has {length} characters, and Windows takes {most}")]
+    #[error("the command line has {length} characters, but Windows allows only {most}")]
     LineTooLong {
         length: usize,
         /// The maximum length.
@@ -159,8 +159,8 @@ impl ConnectionError {
                     .into()
             }
             Self::Lost { .. } | Self::Io(_) => {
-                "see whether the host is up and the network reaches it, then run again; if it breaks at \
-                 the same place, look into the log of sshd or WinRM on the host"
+                "check that the host is up and reachable, then run again; if it fails at the same \
+                 point, check the sshd or WinRM log on the host"
                     .into()
             }
             Self::Quota { .. } => {

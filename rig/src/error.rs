@@ -30,7 +30,7 @@ pub enum CommandError {
     #[error("cannot connect to the host")]
     Connect(#[source] Arc<ConnectError>),
     /// The connection failed while starting or running the command.
-    #[error("`{command}` could not be run to its end")]
+    #[error("`{command}` did not run to completion")]
     Connection {
         command: String,
         #[source]
@@ -45,7 +45,7 @@ pub enum CommandError {
         stderr: String,
     },
     /// The command timed out and was terminated.
-    #[error("`{command}` did not end within {} s", limit.as_secs())]
+    #[error("`{command}` did not finish within {} s", limit.as_secs())]
     TimedOut { command: String, limit: Duration },
     /// Standard output exceeded the size limit.
     #[error("`{command}` printed more than {} MiB", MAX_OUTPUT >> 20)]

@@ -26,7 +26,7 @@ const APT_INSTALL: &str = include_str!("scripts/apt_install.sh");
 const APT_REMOVE: &str = include_str!("scripts/apt_remove.sh");
 
 const DNF: &str = "tool=$(command -v dnf || command -v yum) || { echo 'neither dnf nor yum is \
-                   there' >&2; exit 1; }\n";
+                   installed' >&2; exit 1; }\n";
 
 /// Redirects standard output, where dnf prints scriptlet failures, to standard error.
 const DNF_INSTALL: &str = "exec \"$tool\" install -y -q \"$@\" >&2\n";

@@ -86,19 +86,20 @@ pub const TRY: &str = include_str!("privilege.sh");
 
 /// The hint for missing root privileges. It asks for all commands, because sudo also prompts for a
 /// password if `NOPASSWD` covers only some of them.
-const ALL_AS_ROOT: &str = "root rights for all commands are needed: add `USER ALL=(ALL) \
+const ALL_AS_ROOT: &str = "launchpad needs root access for all commands: add `USER ALL=(ALL) \
                            NOPASSWD: ALL` to a file of /etc/sudoers.d, or log in as root";
 
 /// Like [`ALL_AS_ROOT`], if sudo asks for a password.
-const NEEDS_PASSWORD: &str = "root rights for all commands are needed: set `sudoPassword` of the host, or pass \
-                              `--ask-sudo-password`. For sudo without a password, add `USER ALL=(ALL) NOPASSWD: ALL` \
-                              to a file of /etc/sudoers.d";
+const NEEDS_PASSWORD: &str = "launchpad needs root access for all commands: set `sudoPassword` of \
+                              the host, or pass `--ask-sudo-password`. For sudo without a \
+                              password, add `USER ALL=(ALL) NOPASSWD: ALL` to a file of \
+                              /etc/sudoers.d";
 
 const CHECK_PASSWORD: &str = "test the password with `sudo -k true` on the host before you run launchpad again: PAM \
                               may have counted two failures, and the next run could lock the account";
 
-const ALLOW_ALL: &str = "root rights for all commands are needed: add `USER ALL=(ALL) ALL` to a file of \
-                         /etc/sudoers.d, or log in as root";
+const ALLOW_ALL: &str = "launchpad needs root access for all commands: add `USER ALL=(ALL) ALL` to \
+                         a file of /etc/sudoers.d, or log in as root";
 
 /// The hint for missing administrator rights. By default, WinRM sessions of local accounts get a
 /// filtered token.
@@ -120,7 +121,8 @@ const NOT_ALLOWED: &[&str] = &[
 const REMEDIES: &[(&[&str], &str)] = &[
     (
         &["must have a tty", "a tty is required", "no tty present"],
-        "take the user out of `requiretty`: `Defaults:USER !requiretty` in a file of /etc/sudoers.d",
+        "exempt the user from `requiretty`: `Defaults:USER !requiretty` in a file of \
+         /etc/sudoers.d",
     ),
     (NOT_ALLOWED, ALL_AS_ROOT),
     (
@@ -217,7 +219,7 @@ impl NoPrivilege {
         }
         match (&self.sudo, &self.doas) {
             _ if self.is_windows => "has no administrator rights in this session".to_owned(),
-            (None, None) => "there is neither sudo nor doas".to_owned(),
+            (None, None) => "neither sudo nor doas is installed".to_owned(),
             (Some(sudo), None) => format!("`sudo -n` says `{sudo}`"),
             (None, Some(doas)) => format!("`doas -n` says `{doas}`"),
             (Some(sudo), Some(doas)) => {
@@ -244,8 +246,8 @@ impl NoPrivilege {
         let fits = |marks: &&[&str]| marks.iter().any(|mark| said.contains(mark));
         match REMEDIES.iter().find(|(marks, _)| fits(marks)) {
             Some(_) if is_doas => {
-                "root rights for all commands are needed: add `permit nopass USER` to /etc/doas.conf, or log \
-                 in as root"
+                "launchpad needs root access for all commands: add `permit nopass USER` to \
+                 /etc/doas.conf, or log in as root"
                     .to_owned()
             }
             Some((_, remedy)) => (*remedy).to_owned(),
@@ -354,7 +356,7 @@ mod tests {
     #[test]
     fn does_not_suggest_fixing_sudo_if_it_is_not_installed() {
         let (message, hint) = refused("none\n");
-        assert!(message.ends_with("there is neither sudo nor doas"));
+        assert!(message.ends_with("neither sudo nor doas is installed"));
         assert!(hint.starts_with("install sudo"), "{hint}");
 
         let (message, hint) = refused("none\ndoas> doas: Authentication required\n");

@@ -82,8 +82,9 @@ pub(crate) fn of_shell(dialect: Dialect, printed: &str) -> &'static str {
     if printed.contains("/bin/sh") && printed.contains("not found") {
         return "repair `/bin/sh` on the host";
     }
-    "run `ssh USER@HOST 'exec /bin/sh -c id'` and fix what keeps it from printing an id: the login \
-     shell (`getent passwd USER`), its start files (an `exit`), or `ForceCommand` of sshd_config"
+    "run `ssh USER@HOST 'exec /bin/sh -c id'` and fix whatever prevents it from printing an id: \
+     check the login shell (`getent passwd USER`), its start files (an `exit`), or `ForceCommand` \
+     of sshd_config"
 }
 
 /// Describes the output of a shell, for use at the end of a sentence.

@@ -62,7 +62,7 @@ pub enum TransferError {
         source: CommandError,
     },
     /// Reading or writing the local file failed.
-    #[error("cannot read or write the local side of `{path}`")]
+    #[error("cannot read or write the local file for `{path}`")]
     Local {
         /// The remote path, or the local path if the file is the input of a command.
         path: String,
@@ -70,7 +70,7 @@ pub enum TransferError {
         source: io::Error,
     },
     /// The checksum of the received data does not match.
-    #[error("`{path}` is incomplete on the other side: sent {sent}, arrived {arrived}")]
+    #[error("`{path}` is incomplete at the destination: sent {sent}, arrived {arrived}")]
     Checksum {
         /// The remote path.
         path: String,
@@ -88,7 +88,7 @@ impl TransferError {
             Self::Command { source, .. } => source.hint(),
             Self::Local { .. } => None,
             Self::Checksum { .. } => {
-                Some("something has changed it in the meantime: try again".to_owned())
+                Some("the file changed during the transfer: try again".to_owned())
             }
         }
     }

@@ -5,7 +5,7 @@ export DEBIAN_FRONTEND=noninteractive LC_ALL=C
 dir=$1 key=$2 text=$3 base=$4 keys=$5
 shift 5
 for tool in curl gpg; do
-  command -v $tool >/dev/null || { echo "there is no $tool on this host: install it first" >&2; exit 1; }
+  command -v $tool >/dev/null || { echo "$tool is missing on this host: install it first" >&2; exit 1; }
 done
 trap 'rm -rf -- "$dir"' EXIT
 trap 'exit 1' HUP INT TERM

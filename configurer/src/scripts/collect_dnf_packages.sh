@@ -4,7 +4,7 @@ umask 022
 export LC_ALL=C
 dir=$1 key=$2 text=$3 base=$4 keys=$5 release=$6
 shift 6
-tool=$(command -v dnf || command -v yum) || { echo 'neither dnf nor yum is there' >&2; exit 1; }
+tool=$(command -v dnf || command -v yum) || { echo 'neither dnf nor yum is installed' >&2; exit 1; }
 trap 'rm -rf -- "$dir"' EXIT
 trap 'exit 1' HUP INT TERM
 mkdir -p "$dir/repos" "$dir/root"

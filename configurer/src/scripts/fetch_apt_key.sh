@@ -10,8 +10,8 @@ chmod 700 "$temp"
 show() { GNUPGHOME=$temp gpg --batch --quiet --no-tty "$1" "$temp/key" > "$temp/keys" 2> "$temp/said"; }
 # Ubuntu 18.04 has gpg 2.2.4, which does not know the option.
 show --show-keys || { grep -q 'nvalid option' "$temp/said" && show --with-fingerprint; } ||
-  { echo "what $1 answers is no public key:" >&2; cat "$temp/said" >&2; exit 1; }
-grep -q '^pub' "$temp/keys" || { echo "what $1 answers holds no public key" >&2; exit 1; }
+  { echo "the response from $1 is not a public key:" >&2; cat "$temp/said" >&2; exit 1; }
+grep -q '^pub' "$temp/keys" || { echo "the response from $1 contains no public key" >&2; exit 1; }
 (
 set -- "$temp/key" "${3-}"
 #check

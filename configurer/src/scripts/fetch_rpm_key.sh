@@ -6,7 +6,7 @@ trap 'rm -f -- "$temp"' EXIT
 trap 'exit 1' HUP INT TERM
 # The address may hold a password, and argument lists are for everybody to read.
 printf 'url = %s\n' "$1" | curl -K - -fsSL --retry 3 --connect-timeout 20 --max-time 120 -o "$temp"
-grep -q -e '-----BEGIN PGP PUBLIC KEY BLOCK-----' "$temp" || { echo "what $1 answers holds no public key" >&2; exit 1; }
+grep -q -e '-----BEGIN PGP PUBLIC KEY BLOCK-----' "$temp" || { echo "the response from $1 contains no public key" >&2; exit 1; }
 (
 set -- "$temp" "${3-}"
 #check

@@ -19,7 +19,7 @@ until timeout 10 docker version --format '{{.Server.Version}}' >/dev/null 2>&1; 
   left=$((left - 1))
   if [ $left -le 0 ]; then
     [ -d /run/systemd/system ] || tail -n 20 /var/log/docker.log >&2
-    echo 'the engine was started and does not answer' >&2
+    echo 'the engine was started, but does not answer' >&2
     exit 1
   fi
   sleep 1

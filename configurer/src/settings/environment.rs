@@ -32,7 +32,7 @@ impl fmt::Debug for Edit {
 pub enum EnvironmentError {
     #[error("`{name}` is not a valid name of an environment variable")]
     Name { name: String },
-    #[error("the value of the environment variable `{name}` has more than one line")]
+    #[error("the value of the environment variable `{name}` must be one line")]
     Lines { name: String },
     /// `pam_env` treats `#` as the start of a comment, even inside quotes.
     #[error(

@@ -26,11 +26,11 @@ dir=$(dirname -- "$path")
 place=$dir
 while [ ! -e "$place" ]; do place=$(dirname -- "$place"); done
 if [ ! -w "$place" ] && [ "$(id -u)" != 0 ]; then
-  echo "$(id -un) may not write into $place: try --sudo" >&2
+  echo "$(id -un) cannot write to $place: try --sudo" >&2
   exit 1
 fi
 # Some programs do not say what they cannot make.
-mkdir -p -- "$dir" || { echo "cannot make $dir" >&2; exit 1; }
+mkdir -p -- "$dir" || { echo "cannot create $dir" >&2; exit 1; }
 umask 077
 temp=$dir/.$(basename -- "$path").launchpad-$$
 # Signals go to all processes: the removal must not be ended by them.
@@ -40,7 +40,7 @@ trap 'tidy; exit 1' HUP INT TERM
 : > "$temp"
 cat > "$temp"
 if [ "$(wc -c < "$temp")" -ne $((size + 65)) ]; then
-  echo 'the file did not arrive whole' >&2
+  echo 'the file arrived incomplete' >&2
   exit 1
 fi
 sent=$(tail -c 65 "$temp")

@@ -15,7 +15,7 @@ temp=$dir/.$(basename -- "$path").launchpad-$$
 trap 'rm -f -- "$temp"' EXIT
 trap 'exit 1' HUP INT TERM
 cat > "$temp"
-[ "$(sha256sum < "$temp" | cut -d' ' -f1)" = "$sum" ] || { echo 'the content did not arrive whole' >&2; exit 1; }
+[ "$(sha256sum < "$temp" | cut -d' ' -f1)" = "$sum" ] || { echo 'the content arrived incomplete' >&2; exit 1; }
 chmod "$mode" "$temp"
 chown "$owner" "$temp"
 mv -f -- "$temp" "$path" 2>/dev/null || { cat "$temp" > "$path"; chmod "$mode" "$path"; chown "$owner" "$path"; }

@@ -171,7 +171,7 @@ async fn a_lost_connection_does_not_count_as_a_rejection() {
     let lost = site.run(&[("a", Sudo::LosesConnection)]).await;
     let later = site.run(&[("a", RIGHT)]).await;
 
-    assert_eq!(lost, ["`id` could not be run to its end"]);
+    assert_eq!(lost, ["`id` did not run to completion"]);
     assert_eq!(later, [""; 0]);
 }
 

@@ -33,7 +33,9 @@ pub(crate) fn bind_device(socket: &TcpSocket, name: &str) -> io::Result<()> {
 
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 pub(crate) fn bind_device(_: &TcpSocket, _: &str) -> io::Result<()> {
-    Err(io::Error::other("this system has no way to do that"))
+    Err(io::Error::other(
+        "this operation is not supported on this system",
+    ))
 }
 
 /// Sends any pending ACK and enables quick ACKs. Linux reverts to delayed ACKs automatically

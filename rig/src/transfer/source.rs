@@ -92,5 +92,5 @@ async fn sum(mut file: File, size: u64) -> io::Result<String> {
 
 /// Returns the error for a file whose size has changed.
 pub(super) fn changed() -> io::Error {
-    io::Error::other("its size has changed in the meantime")
+    io::Error::other("its size changed during the transfer")
 }

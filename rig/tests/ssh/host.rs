@@ -523,7 +523,7 @@ async fn downloading_a_missing_file_or_a_directory_fails() {
     let server = Server::start();
     let host = server.host();
 
-    for (path, word) in [("/no/such/file", "there is no"), ("/etc", "is no file")] {
+    for (path, word) in [("/no/such/file", "there is no"), ("/etc", "is not a file")] {
         let mut nothing = Vec::new();
         let refused = host.files().download(path, &mut nothing, false).await;
         let Err(TransferError::Command { source, .. }) = refused else {

@@ -168,10 +168,10 @@ fn own_failure(output: &SshOutput, settings: &Settings) -> ConnectError {
 fn host_key(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectError> {
     let target = settings.known_as();
     let shown = match after(&output.log, "debug1: Server host key: ") {
-        Some(key) => format!("it shows {key}"),
-        None => "it shows another one".to_owned(),
+        Some(key) => format!("the host offers {key}"),
+        None => "the host offers a different key".to_owned(),
     };
-    let place = after(text, "Offending ").map(|known| format!("; known is the {known}"));
+    let place = after(text, "Offending ").map(|known| format!("; the known key is the {known}"));
     let reason = shown + &place.unwrap_or_default();
     if text.contains("REVOKED HOST KEY") || text.contains("is marked as revoked") {
         return Some(ConnectError::HostKeyRevoked { target, reason });
@@ -192,9 +192,9 @@ fn key_file(text: &str) -> Option<ConnectError> {
     if text.contains("UNPROTECTED PRIVATE KEY FILE") {
         let path = after(text, "Permissions ").and_then(quoted)?;
         return Some(ConnectError::KeyFile {
-            hint: format!("keep it from others: `chmod 600 '{path}'`"),
+            hint: format!("restrict its permissions: `chmod 600 '{path}'`"),
             path: PathBuf::from(path),
-            reason: "others may read it, so `ssh` does not use it".to_owned(),
+            reason: "other users can read it, so `ssh` ignores it".to_owned(),
         });
     }
     let rest = after(text, "Load key ")?;
@@ -204,7 +204,7 @@ fn key_file(text: &str) -> Option<ConnectError> {
     let hint = if reason.contains("passphrase") {
         format!("add it to your agent: `ssh-add '{path}'`")
     } else {
-        "name another file in `keyPath` of this host".to_owned()
+        "set another file in `keyPath` of this host".to_owned()
     };
     Some(ConnectError::KeyFile {
         path: PathBuf::from(path),
@@ -246,7 +246,8 @@ fn quoted(text: &str) -> Option<&str> {
 
 fn login(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectError> {
     let accepted = if text.contains("Too many authentication failures") {
-        "no more tries: too many keys were offered (`IdentitiesOnly yes` offers fewer)".to_owned()
+        "no attempts left: too many keys were offered (`IdentitiesOnly yes` offers fewer)"
+            .to_owned()
     } else if let Some(methods) = after(text, "Permission denied (") {
         methods.trim_end_matches(['.', ')']).replace(',', ", ")
     } else if text.contains("No supported authentication methods available") {

@@ -198,8 +198,8 @@ fn changed_key_error_shows_the_new_key_and_the_old_entry() {
 
     assert_eq!(
         error.to_string(),
-        "the host key of `[10.0.0.7]:2222` does not match the known one: it shows ssh-ed25519 \
-         SHA256:new; known is the ED25519 key in /home/u/.ssh/known_hosts:3"
+        "the host key of `[10.0.0.7]:2222` does not match the known one: the host offers \
+         ssh-ed25519 SHA256:new; the known key is the ED25519 key in /home/u/.ssh/known_hosts:3"
     );
     assert!(
         error
@@ -285,12 +285,12 @@ fn attributes_jump_host_errors_to_the_jump_host() {
         ),
         (
             "channel 0: open failed: connect failed: Connection refused\nstdio forwarding failed",
-            "the bastion host `gate:2200` does not reach `10.0.0.7:22`: Connection refused",
+            "the bastion host `gate:2200` cannot reach `10.0.0.7:22`: Connection refused",
             "",
         ),
         (
             "channel 0: open failed: connect failed: No route to host\nstdio forwarding failed",
-            "the bastion host `gate:2200` does not reach `10.0.0.7:22`: No route to host",
+            "the bastion host `gate:2200` cannot reach `10.0.0.7:22`: No route to host",
             "",
         ),
     ];

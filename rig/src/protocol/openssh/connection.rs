@@ -79,7 +79,7 @@ impl OpenSshConnection {
     async fn master(&self) -> Result<MasterGuard, ConnectionError> {
         if self.is_closed.load(Ordering::Acquire) {
             return Err(ConnectionError::Lost {
-                reason: "it was closed here".to_owned(),
+                reason: "it was closed locally".to_owned(),
             });
         }
         let (inner, endpoint, first) = match &self.masters {
@@ -274,7 +274,7 @@ async fn ended(
         return Ok(ExitStatus::Signal("unknown".to_owned()));
     }
     Err(ConnectionError::Lost {
-        reason: "the host closed the channel and did not say how the process ended".to_owned(),
+        reason: "the host closed the channel without reporting an exit status".to_owned(),
     })
 }
 

@@ -45,7 +45,7 @@ pub(super) struct Directory {
 impl Directory {
     /// Creates the directory under the first usable entry of `places`.
     pub(super) fn create(places: &[PathBuf]) -> io::Result<Self> {
-        let mut last = io::Error::other("there is no place with a name that is short enough");
+        let mut last = io::Error::other("no directory has a short enough path");
         for place in places {
             let path = place.join(format!("launchpad-{:08x}", rand::random::<u32>()));
             if path.as_os_str().len() > MAX_PATH_LEN {

@@ -292,7 +292,7 @@ impl Running {
         };
         let reason = if ended_here {
             self.end().await;
-            "it was closed here".to_owned()
+            "it was closed locally".to_owned()
         } else {
             classify::last_message(&self.ssh_output().await)
         };

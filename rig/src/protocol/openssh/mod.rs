@@ -359,7 +359,7 @@ impl Inner {
         }
         let program = find("ssh", &self.options.search_path).ok_or_else(|| {
             let path = self.options.search_path.to_string_lossy();
-            no_program(io::Error::other(format!("it is in none of {path}")))
+            no_program(io::Error::other(format!("not found in {path}")))
         })?;
         let mut settings = self.ask(&program, endpoint, &query).await?;
         if settings.asks_about_keys {
@@ -477,7 +477,7 @@ fn check_key(path: &Path) -> Result<(), ConnectError> {
     }
     Err(ConnectError::KeyFile {
         path: path.to_owned(),
-        reason: "it is not there".to_owned(),
+        reason: "it does not exist".to_owned(),
         hint: "check `keyPath` of this host".to_owned(),
     })
 }

@@ -37,16 +37,16 @@ const NEW_STDIO_FORWARD: u32 = 0x1000_0008;
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MuxError {
     /// The master is not running, or exited during the request.
-    #[error("the master of `ssh` is gone")]
+    #[error("the `ssh` master process has exited")]
     Gone(#[source] io::Error),
     /// The master or the host refused the request.
     #[error("{0}")]
     Refused(String),
     /// The master uses a different protocol version.
-    #[error("the master of `ssh` speaks version {0} of its protocol")]
+    #[error("the `ssh` master process uses protocol version {0}")]
     Version(u32),
     /// The pipes for a process could not be created.
-    #[error("cannot make pipes")]
+    #[error("cannot create pipes")]
     Pipes(#[source] io::Error),
 }
 
@@ -163,7 +163,7 @@ impl ControlConnection {
         let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
         let read = self.stream.read_exact(&mut bytes).await;
         read.map_err(MuxError::Gone)?;
-        parse(&bytes).ok_or_else(|| MuxError::Gone(io::Error::other("its answer is cut off")))
+        parse(&bytes).ok_or_else(|| MuxError::Gone(io::Error::other("its response is truncated")))
     }
 
     /// Waits for the reply to a request to open a session or stream.

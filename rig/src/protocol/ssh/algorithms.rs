@@ -263,7 +263,7 @@ fn list(
     let chosen = assemble(text, &usual, &all);
     if chosen.is_empty() {
         return Err(format!(
-            "`{keyword} {text}` of ssh_config leaves nothing that is known here ({})",
+            "`{keyword} {text}` in ssh_config leaves no supported algorithm ({})",
             all.join(", ")
         ));
     }

@@ -33,8 +33,8 @@ const TOO_MANY: &str = "Too many authentication failures";
 
 const RENEW: &str =
     "get a new certificate from your certificate authority, and run the command again";
-const CHECK_AGENT: &str = "unlock the agent, or confirm its question. A key that `ssh-add -h` restricts to some \
-                           hosts works only with `openSSH:` instead of `ssh:`";
+const CHECK_AGENT: &str = "unlock the agent, or confirm its prompt. A key that `ssh-add -h` \
+                           restricts to some hosts works only with `openSSH:` instead of `ssh:`";
 
 /// A connection to an agent, and the keys that it holds.
 pub(super) struct Agent {
@@ -54,7 +54,7 @@ pub(super) async fn connect_agent(socket: &std::path::Path) -> Result<Agent, Str
                     format!("the agent at {path} is gone, only its socket is left")
                 }
                 std::io::ErrorKind::PermissionDenied => {
-                    format!("the agent at {path} is another user's")
+                    format!("the agent at {path} belongs to another user")
                 }
                 _ => format!("the agent at {path} cannot be reached: {error}"),
             });
@@ -455,7 +455,7 @@ impl Attempt<'_> {
                 return Answer::Skipped(format!("no answer to `{prompt}`"));
             }
         }
-        Answer::Skipped("the host did not stop asking".to_owned())
+        Answer::Skipped("the host sent too many prompts".to_owned())
     }
 
     async fn answer(&mut self, prompt: &Prompt) -> Option<String> {
@@ -514,7 +514,7 @@ impl Attempt<'_> {
         }
         let methods: Vec<String> = match &self.remaining {
             Some(methods) => methods.iter().map(name_of).collect(),
-            None => vec!["nothing that is known here".to_owned()],
+            None => vec!["no supported method".to_owned()],
         };
         let mut accepted = methods.join(", ");
         if let Some(reason) = ended {

@@ -126,8 +126,7 @@ pub(super) fn process(
             None => return,
             Some(End::Exited(status)) => Ok(status),
             Some(End::Closed) => Err(ConnectionError::Lost {
-                reason: "the host closed the channel and did not say how the process ended"
-                    .to_owned(),
+                reason: "the host closed the channel without reporting an exit status".to_owned(),
             }),
             Some(End::Refused) => Err(ConnectionError::ChannelRefused {
                 reason: "it does not start commands".to_owned(),
@@ -186,7 +185,7 @@ pub(super) fn stream(channel: Channel<Msg>, resources: ChannelResources) -> Box<
 
 fn stalled() -> ConnectionError {
     ConnectionError::Lost {
-        reason: "its output was not read, which held up everything else on this connection"
+        reason: "its output was not read, which blocked everything else on this connection"
             .to_owned(),
     }
 }

@@ -208,7 +208,7 @@ impl Connection for SshConnection {
     }
 
     async fn close(&self) {
-        self.shared.ended("it was closed here".to_owned());
+        self.shared.ended("it was closed locally".to_owned());
         let disconnect = self.handle.disconnect(Disconnect::ByApplication, "", "");
         // Ignore errors: the stream is closed anyway when the last channel is dropped.
         let _ = tokio::time::timeout(DISCONNECT_TIMEOUT, disconnect).await;
@@ -219,7 +219,9 @@ fn describe(failure: &ChannelOpenFailure) -> String {
     match failure {
         ChannelOpenFailure::AdministrativelyProhibited => "it is not allowed".to_owned(),
         ChannelOpenFailure::ConnectFailed => "connecting failed".to_owned(),
-        ChannelOpenFailure::UnknownChannelType => "it does not know such channels".to_owned(),
+        ChannelOpenFailure::UnknownChannelType => {
+            "it does not support this channel type".to_owned()
+        }
         ChannelOpenFailure::ResourceShortage => "it is out of resources".to_owned(),
         ChannelOpenFailure::Other { code, reason } => format!("{reason} (code {code})"),
     }

@@ -78,10 +78,10 @@ fn no_address(config: &HostConfig) -> ConnectError {
     let what = match config.address_family {
         AddressFamily::Any => "the name has no address",
         AddressFamily::V4 => {
-            "the name has no IPv4 address, as AddressFamily of ssh_config requires"
+            "the name has no IPv4 address, which AddressFamily in ssh_config requires"
         }
         AddressFamily::V6 => {
-            "the name has no IPv6 address, as AddressFamily of ssh_config requires"
+            "the name has no IPv6 address, which AddressFamily in ssh_config requires"
         }
     };
     ConnectError::Dns {

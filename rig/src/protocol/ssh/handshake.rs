@@ -271,7 +271,7 @@ fn explain(error: &russh::Error) -> String {
         russh::Error::Disconnect | russh::Error::HUP => {
             "it closed the connection without a message".to_owned()
         }
-        russh::Error::KeepaliveTimeout => "the host did not answer any more".to_owned(),
+        russh::Error::KeepaliveTimeout => "the host stopped responding".to_owned(),
         other => other.to_string(),
     }
 }

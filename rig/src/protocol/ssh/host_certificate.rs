@@ -11,7 +11,7 @@ use super::pattern;
 /// check that the CA is trusted.
 pub(super) fn fault(certificate: &Certificate, name: &str, now: SystemTime) -> Option<String> {
     if certificate.cert_type() != CertType::Host {
-        return Some("it is the certificate of a user".to_owned());
+        return Some("it is a user certificate".to_owned());
     }
     // A time before 1970 means that the clock is broken.
     let seconds = now
@@ -42,7 +42,7 @@ pub(super) fn fault(certificate: &Certificate, name: &str, now: SystemTime) -> O
     certificate
         .validate_at(seconds, [&authority])
         .err()
-        .map(|error| format!("its signature is not good: {error}"))
+        .map(|error| format!("its signature is invalid: {error}"))
 }
 
 #[cfg(test)]

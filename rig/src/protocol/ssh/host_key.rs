@@ -174,7 +174,7 @@ impl HostKeyCheck {
         Err(ConnectError::HostKeyNotPinned {
             target: self.options.name(),
             reason: format!(
-                "the host offers {}, expected is {}",
+                "the host offers {}, but the expected key is {}",
                 show(key),
                 show(pinned)
             ),
@@ -298,7 +298,7 @@ impl HostKeyCheck {
         ConnectError::HostKeyChanged {
             target: name.to_owned(),
             reason: format!(
-                "the host offers {offered}, recorded is {} {} ({}:{})",
+                "the host offers {offered}, but the recorded key is {} {} ({}:{})",
                 by.kind,
                 fingerprint(&by.key),
                 by.path.display(),

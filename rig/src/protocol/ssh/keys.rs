@@ -229,7 +229,7 @@ fn read(path: &Path) -> Result<Zeroizing<String>, KeyFault> {
 fn not_a_key(reason: &str) -> KeyFault {
     KeyFault::Bad {
         reason: reason.to_owned(),
-        hint: "name the file of a private key in the OpenSSH or the PEM format".to_owned(),
+        hint: "use a private key file in OpenSSH or PEM format".to_owned(),
     }
 }
 
@@ -263,7 +263,7 @@ fn parse(text: &Zeroizing<String>, path: &Path) -> Result<KeyFile, KeyFault> {
         return Err(KeyFault::Bad {
             reason,
             hint: format!(
-                "bring it into the OpenSSH format with `ssh-keygen -p -f {}`",
+                "convert it to the OpenSSH format with `ssh-keygen -p -f {}`",
                 path.display()
             ),
         });

@@ -580,11 +580,11 @@ impl Inner {
                 .iter()
                 .map(|path| path.display().to_string())
                 .collect();
-            reasons.push(format!("none of {} is there", files.join(", ")));
+            reasons.push(format!("none of {} exists", files.join(", ")));
         }
         match (&resolved.agent_socket, has_agent) {
             (None, _) => reasons.push("there is no agent".to_owned()),
-            (Some(_), true) => reasons.push("the agent holds none that may be used".to_owned()),
+            (Some(_), true) => reasons.push("the agent holds no usable key".to_owned()),
             (Some(_), false) => {}
         }
         reasons.join("; ")

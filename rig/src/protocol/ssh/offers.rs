@@ -247,7 +247,7 @@ fn load(
             let public = public.map(|public| public.key_data().clone());
             let signer = public.as_ref().and_then(|public| of_agent(agent, public));
             if signer.is_none() {
-                skip("encrypted, its passphrase is not known");
+                skip("encrypted, passphrase unknown");
                 offer.locked.push((path.to_owned(), text));
             }
             let Some(public) = public else {
@@ -290,7 +290,7 @@ fn certificates(
                         signer,
                     }),
                     None => offer.skipped.push(format!(
-                        "{} (a certificate whose key is not there)",
+                        "{} (a certificate whose key is missing)",
                         path.display()
                     )),
                 }
@@ -330,7 +330,7 @@ fn user_certificate(path: &Path) -> Result<Certificate, String> {
     let certificate = certificate_at(path)?;
     match certificate.cert_type() {
         CertType::User => Ok(certificate),
-        CertType::Host => Err("the certificate of a host".to_owned()),
+        CertType::Host => Err("a host certificate".to_owned()),
     }
 }
 

@@ -221,7 +221,7 @@ impl<'b> Reader<'b> {
         self.string()?;
         match self.byte()? {
             0 => Ok(false),
-            _ => Err(invalid("it has an extension that has to be understood")),
+            _ => Err(invalid("it has an unsupported critical extension")),
         }
     }
 }

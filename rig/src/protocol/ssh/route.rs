@@ -226,7 +226,7 @@ impl Inner {
             DialFault::Full => ConnectError::UnreachableFromBastion {
                 bastion,
                 target,
-                reason: "it has no room for one more channel".to_owned(),
+                reason: "it cannot open another channel".to_owned(),
             },
             DialFault::Lost(reason) => route.failed(Arc::new(ConnectError::ResetBeforeAuth {
                 target: bastion,

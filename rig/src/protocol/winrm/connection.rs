@@ -130,7 +130,7 @@ impl Connection for WinRmConnection {
     async fn dial(&self, host: &str, port: u16) -> Result<Box<dyn ByteStream>, ConnectionError> {
         Err(ConnectionError::DialRefused {
             target: target(host, port),
-            reason: "Windows Remote Management forwards no connections".to_owned(),
+            reason: "Windows Remote Management cannot forward connections".to_owned(),
         })
     }
 

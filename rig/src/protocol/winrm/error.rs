@@ -264,7 +264,8 @@ impl WinRmError {
                     .into()
             }
             Self::NoPassword { .. } => {
-                "set `password: \"${WINRM_PASSWORD}\"` for this host, and the variable".into()
+                "set `password: \"${WINRM_PASSWORD}\"` for this host, and export the \
+                 variable".into()
             }
             Self::AccessDenied { user, .. } => format!(
                 "run `net localgroup Administrators {} /add` on the host; if the user is an administrator, run \
@@ -287,8 +288,8 @@ impl WinRmError {
                     .into()
             }
             Self::CertificateUnknown { .. } => {
-                "set `caCertPath` of this host to the certificate that signed its own; `winrm enumerate \
-                 winrm/config/Listener` on the host shows which certificate it uses"
+                "set `caCertPath` of this host to the CA that signed its certificate; `winrm \
+                 enumerate winrm/config/Listener` on the host shows which certificate it uses"
                     .into()
             }
             Self::CertificateName { .. } => {

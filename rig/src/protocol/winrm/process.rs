@@ -58,7 +58,7 @@ pub(super) fn spawn(shell: Arc<Shell>, command: String, interrupts: mpsc::Receiv
     let exit = async move {
         receiver.await.unwrap_or_else(|_gone| {
             Err(ConnectionError::Lost {
-                reason: "it was closed here".to_owned(),
+                reason: "it was closed locally".to_owned(),
             })
         })
     };

@@ -195,7 +195,7 @@ pub(super) async fn encrypt(
     let wanted = wanted.unwrap_or(expected.address);
     let name = ServerName::try_from(wanted.to_owned()).map_err(|error| WinRmError::Tls {
         target: expected.target.to_owned(),
-        reason: format!("`{wanted}` cannot be the name of a certificate: {error}"),
+        reason: format!("`{wanted}` is not a valid TLS server name: {error}"),
     })?;
     let mut client = settings.client.clone();
     let identity = settings.identity.as_ref();

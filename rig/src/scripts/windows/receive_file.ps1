@@ -28,7 +28,7 @@ try {
       $piece = $next
     }
   } finally { $file.Dispose() }
-  if ($null -eq $piece -or (New-Object IO.FileInfo $temp).Length -ne [long]$size) { throw 'the file did not arrive whole' }
+  if ($null -eq $piece -or (New-Object IO.FileInfo $temp).Length -ne [long]$size) { throw 'the file arrived incomplete' }
   $arrived = Get-Sum $temp
   if ($arrived -ne [Text.Encoding]::ASCII.GetString($piece).Trim()) { Say $arrived; exit 45 }
   Move-IntoPlace $temp $path $false

@@ -2,7 +2,7 @@
 param($path)
 if ($path -match '^~[\\/]') { $path = $HOME + $path.Substring(1) }
 $path = [IO.Path]::Combine((Get-Location).ProviderPath, $path)
-if ([IO.Directory]::Exists($path)) { Complain "$path is no file"; exit 44 }
+if ([IO.Directory]::Exists($path)) { Complain "$path is not a file"; exit 44 }
 if (-not [IO.File]::Exists($path)) { Complain "there is no $path"; exit 44 }
 Say "$(Get-Sum $path) 644"
 $file = New-Object IO.FileStream $path, 'Open', 'Read', 'ReadWrite, Delete'

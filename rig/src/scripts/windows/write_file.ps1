@@ -10,7 +10,7 @@ try {
     if ($private) { Set-Private $temp }
     while ($null -ne ($piece = Read-Bytes)) { $file.Write($piece, 0, $piece.Length) }
   } finally { $file.Dispose() }
-  if ((Get-Sum $temp) -ne $sum) { throw 'the content did not arrive whole' }
+  if ((Get-Sum $temp) -ne $sum) { throw 'the content arrived incomplete' }
   Move-IntoPlace $temp $path $private
 } finally { [IO.File]::Delete($temp) }
 Say 'written'

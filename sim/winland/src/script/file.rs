@@ -59,7 +59,7 @@ fn write(call: &mut Call) -> BoxFuture<'_, Outcome> {
         }
         let content = call.rest().await;
         if sum(&content) != wanted {
-            return Err("the content did not arrive whole".to_owned());
+            return Err("the content arrived incomplete".to_owned());
         }
         call.write(path, content)?;
         call.say("written").await;
@@ -155,7 +155,7 @@ fn receive(call: &mut Call) -> BoxFuture<'_, Outcome> {
             content.extend(std::mem::replace(&mut last, piece));
         }
         if content.len() as u64 != size {
-            return Err("the file did not arrive whole".to_owned());
+            return Err("the file arrived incomplete".to_owned());
         }
         let arrived = sum(&content);
         if arrived.as_bytes() != last.trim_ascii_end() {
@@ -175,7 +175,7 @@ fn send(call: &mut Call) -> BoxFuture<'_, Outcome> {
             let place = call.place(path);
             let path = fleet::windows::path_of(&place);
             let said = match call.on_host(|host| host.files.exists(&place)) {
-                true => format!("{path} is no file"),
+                true => format!("{path} is not a file"),
                 false => format!("there is no {path}"),
             };
             call.complain(said).await;

@@ -242,7 +242,7 @@ impl Reader<'_> {
         position: &Position<'_>,
     ) -> Result<Item, ConnectError> {
         if position.depth >= DEPTH {
-            return Err(place.error(format!("Include goes deeper than {DEPTH} files")));
+            return Err(place.error(format!("Include is nested more than {DEPTH} levels deep")));
         }
         let inner = Position {
             base: position.base,
@@ -283,7 +283,7 @@ impl Reader<'_> {
         position: &Position<'_>,
     ) -> Result<Vec<Document>, ConnectError> {
         if word.starts_with('~') && position.base == Path::new(SYSTEM) {
-            let reason = "`~` has no meaning in the files of the machine".to_owned();
+            let reason = "`~` is not allowed in system-wide files".to_owned();
             return Err(place.error(reason));
         }
         let path =
@@ -325,7 +325,7 @@ fn criteria(words: Vec<String>, place: &Place) -> Result<Vec<Criterion>, Connect
             "all" => {
                 if criteria.len() > 1 || words.len() > 0 {
                     let reason =
-                        "`all` stands alone, or last after `canonical` or `final`".to_owned();
+                        "`all` must appear alone, or last after `canonical` or `final`".to_owned();
                     return Err(place.error(reason));
                 }
                 String::new()

@@ -181,7 +181,10 @@ impl Form {
             return Some("the value is missing".to_owned());
         };
         if self != Self::Words && words.len() > 1 {
-            return Some(format!("`{}` is too much for `{keyword}`", words[1]));
+            return Some(format!(
+                "unexpected extra argument `{}` for `{keyword}`",
+                words[1]
+            ));
         }
         match self {
             Self::Word | Self::Command => None,
@@ -195,7 +198,7 @@ impl Form {
             }
             Self::OneOf(known) => {
                 let is_known = known.iter().any(|word| first.eq_ignore_ascii_case(word));
-                (!is_known).then(|| format!("`{first}` is none of {}", known.join(", ")))
+                (!is_known).then(|| format!("`{first}` is not one of {}", known.join(", ")))
             }
             Self::Time => {
                 let is_time = first.eq_ignore_ascii_case("none") || seconds(first).is_some();

@@ -378,7 +378,7 @@ fn proxy(reading: &Reading<'_>, host_name: &str) -> Result<Proxy, ConnectError> 
         .or_else(|| Some(reading.user()).filter(|user| !proxy::is_user_safe(user)));
     if let Some(bad) = bad {
         return Err(setting.place.error(format!(
-            "`{bad}` has characters that must not go into a ProxyCommand"
+            "`{bad}` has characters that are not allowed in a ProxyCommand"
         )));
     }
     Ok(Proxy::Command(expand(word)?))

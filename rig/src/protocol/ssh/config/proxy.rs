@@ -28,7 +28,7 @@ pub(super) fn jumps(text: &str) -> Result<Vec<JumpSpec>, String> {
         return Ok(Vec::new());
     }
     text.split(',')
-        .map(|part| jump(part).ok_or_else(|| format!("`{part}` is not a host to jump through")))
+        .map(|part| jump(part).ok_or_else(|| format!("`{part}` is not a valid jump host")))
         .collect()
 }
 

@@ -186,12 +186,12 @@ impl<'a> Reading<'a> {
                     None => {
                         return Ok(self.skip(
                             criterion,
-                            "runs a command, which takes `--allow-match-exec`",
+                            "runs a command, which requires `--allow-match-exec`",
                         ));
                     }
                 }
             }
-            _ => return Ok(self.skip(criterion, "is not known here")),
+            _ => return Ok(self.skip(criterion, "is not supported")),
         };
         Ok(is_met != criterion.is_negated)
     }
@@ -242,7 +242,7 @@ impl<'a> Reading<'a> {
         let expanded = self.tokens(host_name).expand_all(written, tokens::USER);
         let user = expanded.map_err(|reason| setting.place.error(reason))?;
         if user != written && (user.is_empty() || !is_user_safe(&user)) {
-            let reason = format!("`{written}` stands for `{user}`, which is not a user name");
+            let reason = format!("`{written}` expands to `{user}`, which is not a user name");
             return Err(setting.place.error(reason));
         }
         self.user = Some(user);

@@ -102,9 +102,9 @@ pub(super) fn percents(
             Some('%') => expanded.push('%'),
             Some(name) => match value(name) {
                 Some(value) => expanded.push_str(&value),
-                None => return Err(format!("`%{name}` has no meaning here")),
+                None => return Err(format!("`%{name}` is not supported here")),
             },
-            None => return Err("a `%` stands alone".to_owned()),
+            None => return Err("incomplete `%` token".to_owned()),
         }
     }
     Ok(expanded)
