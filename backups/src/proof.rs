@@ -21,7 +21,7 @@ pub(crate) type Stream = Box<dyn Read + Send>;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Flaw {
-    #[error("the passphrase does not open it")]
+    #[error("the passphrase does not decrypt it")]
     WrongPassphrase,
     /// The message uses something that our reader lacks.
     #[error("cannot decrypt it: {0}")]
@@ -89,10 +89,10 @@ fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<Option<i64>> {
     }
     let mut rest = archive.into_inner();
     if !has_content {
-        return Err(io::Error::other("the archive in it is empty"));
+        return Err(io::Error::other("the decrypted archive is empty"));
     }
     if needs_end && rest.is_at_end {
-        return Err(io::Error::other("the archive in it is incomplete"));
+        return Err(io::Error::other("the decrypted archive is incomplete"));
     }
     // The checksum of gzip follows the archive.
     io::copy(&mut rest, &mut io::sink())?;
@@ -164,8 +164,8 @@ mod tests {
         for (content, expected) in [
             (&good[..], ""),
             (&zipped, ""),
-            (&archive(b""), "the archive in it is empty"),
-            (&[0; 2048], "the archive in it is empty"),
+            (&archive(b""), "the decrypted archive is empty"),
+            (&[0; 2048], "the decrypted archive is empty"),
             (&good[..700], "it is not a complete tar archive"),
             (&[b's'; 2048], "it is not a complete tar archive"),
         ] {
@@ -173,13 +173,13 @@ mod tests {
             assert_eq!(flaw(content, Some("right"), Some("right")), expected);
         }
         let cut = flaw(&good[..1536], None, None);
-        assert_eq!(cut, "the archive in it is incomplete");
+        assert_eq!(cut, "the decrypted archive is incomplete");
     }
 
     #[test]
     fn recognises_a_wrong_passphrase() {
         let wrong = flaw(&archive(b"x"), Some("right"), Some("wrong"));
 
-        assert_eq!(wrong, "the passphrase does not open it");
+        assert_eq!(wrong, "the passphrase does not decrypt it");
     }
 }

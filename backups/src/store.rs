@@ -51,7 +51,7 @@ pub fn open(directories: &[PathBuf], given: Option<&SecretString>, now: Timestam
 /// Returns an error message if the directory cannot store a backup.
 fn obstacle(directory: &Path) -> Option<String> {
     if directory.as_os_str().is_empty() {
-        return Some("no home directory, where backups of MKE are stored".to_owned());
+        return Some("cannot find the home directory, which holds the MKE backups".to_owned());
     }
     // Missing directories are created later, so check the nearest existing ancestor.
     let above = directory
@@ -60,11 +60,11 @@ fn obstacle(directory: &Path) -> Option<String> {
     let shown = above.display();
     if !above.is_dir() {
         return Some(format!(
-            "`{shown}` is not a directory: no backup can be kept there"
+            "`{shown}` is not a directory, so it cannot hold backups"
         ));
     }
     if let Err(error) = sys::check_writable(above) {
-        return Some(format!("no backup can be written to `{shown}`: {error}"));
+        return Some(format!("cannot write a backup to `{shown}`: {error}"));
     }
     // Skip the check if the file system does not report its free space.
     let free = sys::free_space(above)?;

@@ -74,7 +74,7 @@ impl<'a, D: Domain> Course<'a, D> {
         };
         if let Some(first) = self.first() {
             steps.retain(|step| first.hosts.contains(&step.host));
-            return Plan::steps_or_skip(steps, "left to the second plan");
+            return Plan::steps_or_skip(steps, "deferred to the second plan");
         }
         if !phase.is_repeatable() {
             let has_run = |step: &AnyStep| self.executed.contains(&(phase.id().into(), step.host));

@@ -108,7 +108,7 @@ impl<D: Domain, P: Phase<D>> AnyPhase<D> for P {
                 let had_steps = !steps.is_empty();
                 let steps: Vec<_> = steps.into_iter().filter(is_allowed).collect();
                 if had_steps && steps.is_empty() {
-                    return Plan::skip("only hosts that this run leaves alone would be changed");
+                    return Plan::skip("it only affects hosts that are excluded from this run");
                 }
                 let erase = |step| erased(self, step, hosts);
                 Plan::Steps(steps.into_iter().map(erase).collect())

@@ -170,7 +170,7 @@ fn skipped(steps: &[PlannedStep], reasons: Vec<(&str, Option<String>)>) -> Vec<S
     let reasons = reasons.into_iter().filter(|(id, _)| listed.insert(id));
     let skipped = reasons.map(|(id, reason)| SkippedPhase {
         phase: id.to_owned(),
-        reason: reason.unwrap_or_else(|| "no host is concerned".to_owned()),
+        reason: reason.unwrap_or_else(|| "no host is affected".to_owned()),
     });
     skipped.collect()
 }

@@ -241,8 +241,8 @@ async fn renew(
                         "run the same command again",
                     ),
                     false => (
-                        "the run lock is gone: another run has taken it over",
-                        "wait until no other run is under way, then run again",
+                        "the run lock was lost: another run took it over",
+                        "wait until no other run is in progress, then run again",
                     ),
                 };
                 return Err(Failure::new(message).on_host(&host).hint(hint));

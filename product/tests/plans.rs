@@ -262,7 +262,7 @@ fn plans_a_full_installation_in_order_on_bare_hosts() {
     assert_eq!(worst, Some(Disruption::Live));
     // The lab's engines are too old for this version of MKE.
     let told =
-        "MKE 3.8.8 needs MCR 23.0.1 or newer, and the channel `stable-20.10` has an older one";
+        "MKE 3.8.8 needs MCR 23.0.1 or newer, but the channel `stable-20.10` has an older one";
     assert_eq!(Case::bare().errors(), [told]);
 }
 
@@ -503,7 +503,7 @@ fn suggests_checking_the_address_if_a_worker_is_a_manager_of_another_swarm() {
         .collect();
     assert_eq!(told.len(), 1, "{told:?}");
     assert_eq!(told[0].host, Some(HostId(2)), "{told:?}");
-    assert!(told[0].message.contains("of another swarm"), "{told:?}");
+    assert!(told[0].message.contains("in a different swarm"), "{told:?}");
     let hint = told[0].hint.as_deref().unwrap_or_default();
     assert!(hint.starts_with("check the address"), "{told:?}");
     let (_, consequence) = hint.split_once("docker swarm leave --force").unwrap();

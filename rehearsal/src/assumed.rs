@@ -28,7 +28,7 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
     }
     if config.msr.is_some() {
         let names = balanced_names(config).into_iter();
-        all.extend(names.map(|name| format!("`{name}` leads to the managers")));
+        all.extend(names.map(|name| format!("`{name}` points to the managers")));
     }
     if config.hosts.iter().any(|host| host.image_dir.is_some()) {
         all.push("the archives in `imageDir` hold the images of MKE".to_owned());
@@ -40,7 +40,7 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
         ));
     }
     if config.mcr.has_custom_installer() {
-        all.push("the installer in `installURLWindows` works as the vendor's".to_owned());
+        all.push("the installer in `installURLWindows` works like the vendor's".to_owned());
     }
     let names = config.hosts.iter().flat_map(|host| host.environment.keys());
     let is_proxy = |name: &String| {

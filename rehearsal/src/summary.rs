@@ -235,7 +235,9 @@ impl Summary {
                 let verdict = "It would finish without the hosts below";
                 style.paint(Tone::Warn, verdict)
             }
-            Some(Ending::Interrupted) => style.paint(Tone::Warn, "It was stopped before its end"),
+            Some(Ending::Interrupted) => {
+                style.paint(Tone::Warn, "It was stopped before it finished")
+            }
             Some(Ending::Failed | Ending::Panicked) | None => {
                 style.paint(Tone::Bad, "It would fail")
             }
@@ -402,8 +404,8 @@ impl Summary {
             };
             let away = match self.quorum.most_managers_down {
                 0 => String::new(),
-                1 => "; never more than 1 manager away at a time".to_owned(),
-                most => format!("; up to {most} managers away at a time"),
+                1 => "; never more than 1 manager down at a time".to_owned(),
+                most => format!("; up to {most} managers down at a time"),
             };
             let _ = writeln!(text, "  quorum   {lost}{away}");
         }
@@ -430,7 +432,10 @@ impl Summary {
         }
         match open.first() {
             Some(outage) if self.command == "reset" => {
-                parts.push(format!("gone for good after {}", elapsed(outage.started)));
+                parts.push(format!(
+                    "permanently down after {}",
+                    elapsed(outage.started)
+                ));
             }
             Some(outage) => {
                 let since = elapsed(outage.started);
@@ -464,7 +469,7 @@ impl Summary {
                 .hosts
                 .get(host.0)
                 .map_or("?", |one| one.address.as_str());
-            let end = if is_back { "" } else { ", and is still away" };
+            let end = if is_back { "" } else { ", and is still down" };
             format!("{name} did not answer for {}{end}", elapsed(lasted))
         };
         managers.into_iter().map(line).collect()
@@ -472,8 +477,14 @@ impl Summary {
 
     fn add_events(&self, text: &mut String, style: Style) {
         let parts = [
-            ("Drawn by chance (a scenario that repeats it)", &self.drawn),
-            ("Never happened: the run ended before", &self.missed),
+            (
+                "Random events (add them to a scenario to repeat this run)",
+                &self.drawn,
+            ),
+            (
+                "Events that did not occur before the run ended",
+                &self.missed,
+            ),
         ];
         for (title, events) in parts {
             if events.is_empty() {

@@ -239,7 +239,7 @@ fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
         }
         Event::Excluded { host, failure } => {
             let text = format!(
-                "{host}: excluded, the others go on: {}",
+                "{host}: excluded, continuing with the others: {}",
                 without_host(failure)
             );
             vec![Line::new(Level::Warn, printable(&text))]

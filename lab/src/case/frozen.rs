@@ -45,7 +45,7 @@ async fn freeze(scene: &mut Scene, path: &str) -> Result<()> {
     let address = format!("{}: ", host.ip);
     for words in [
         address.as_str(),
-        "the host did not answer any more",
+        "the host stopped responding",
         "then run again",
     ] {
         scene.check(text.contains(words), || {

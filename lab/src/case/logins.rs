@@ -190,7 +190,7 @@ async fn no_privilege(scene: &mut Scene, path: &str) -> Result<()> {
         when: "without a way to become root",
         within: FIRST_LOOK,
         says: &says,
-        never_says: &["listens on ports"],
+        never_says: &["MKE needs are already in use"],
     };
     refused(scene, &["apply", "-c", path], &refusal).await?;
     scene.moment("after-refusal").await?;

@@ -184,7 +184,11 @@ async fn stranger(scene: &mut Scene) -> Result<()> {
     let refusal = Refusal {
         when,
         within: FIRST_LOOK,
-        says: &[&address, "of another swarm", "`docker swarm leave --force`"],
+        says: &[
+            &address,
+            "in a different swarm",
+            "`docker swarm leave --force`",
+        ],
         never_says: &["different swarms"],
     };
     refused(scene, &["apply", "-c", &path], &refusal).await?;

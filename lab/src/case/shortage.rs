@@ -72,7 +72,7 @@ async fn no_repository(scene: &mut Scene, path: &str) -> Result<()> {
         when,
         within: PROBED,
         says: &[
-            "2 hosts: the host does not reach",
+            "2 hosts: the host cannot reach",
             "repos.mirantis.com",
             "spec.mcr.repoURL",
         ],
@@ -203,7 +203,7 @@ async fn own_authority(scene: &mut Scene, launchpad: &Launchpad) -> Result<()> {
         within: PROBED,
         says: &[
             &address,
-            "the host does not reach `private.lab`",
+            "the host cannot reach `private.lab`",
             "SSL certificate problem",
             "`/etc/docker/certs.d/private.lab/ca.crt`",
         ],

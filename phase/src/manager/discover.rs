@@ -240,7 +240,7 @@ impl<D: Domain> Manager<D> {
             let name = cx.roster.name(host);
             if D::is_optional(&cx.run, host) {
                 let cause = failure.causes.last().unwrap_or(&failure.message);
-                cx.warn(Some(host), format!("the host is left out: {cause}"), None);
+                cx.warn(Some(host), format!("the host is skipped: {cause}"), None);
                 outcome.left_out.insert(host);
             } else if budget > 0 && D::may_be_excluded(&cx.run, host) {
                 budget -= 1;

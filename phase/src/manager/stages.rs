@@ -120,7 +120,8 @@ impl<D: Domain> Manager<D> {
         if outcome.report.plan.has_changes() {
             let waiting = |by: &LockRecord| {
                 let message = format!(
-                    "`{}` runs `launchpad {}` on this cluster since {}: waiting for its next heartbeat",
+                    "`{}` has been running `launchpad {}` on this cluster since {}: waiting for \
+                     its next heartbeat",
                     by.owner, by.command, by.started_at
                 );
                 cx.warn(None, message, None);

@@ -257,7 +257,7 @@ fn check_postconditions<D: Domain>(
         return Ok(());
     }
     let mut failure =
-        Failure::new("the step ended without an error, but the host is not as planned");
+        Failure::new("the step reported no error, but the host is not in the planned state");
     for (fact, expected, found) in unmet {
         failure
             .causes

@@ -76,7 +76,7 @@ fn is_other(facts: &Facts, id: &str) -> bool {
 fn unlisted(id: &str, node: &Node, address: Option<&str>) -> String {
     let why = address.map_or_else(
         || "the swarm has no address for it".to_owned(),
-        |address| format!("the host at {address} does not run it"),
+        |address| format!("the host at {address} is not this node"),
     );
     format!(
         "the node {} ({id}, {}) is not listed: {why}",

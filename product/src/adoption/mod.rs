@@ -87,7 +87,8 @@ pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adop
 
 fn to_do(failure: &Failure) -> String {
     format!(
-        "this host was not read ({}), so its settings are unknown: correct its connection, remove `mcrupgradeskip`, then check its plan",
+        "this host could not be read ({}), so its settings are unknown: correct its connection, \
+         remove `mcrupgradeskip`, then check its plan",
         failure.message
     )
 }
@@ -136,7 +137,8 @@ fn add_facts(host: &mut AdoptedHost, facts: &Facts, channel: &str) {
     host.environment = settings::environment(facts, &mut host.notes);
     host.notes.extend(settings::pending_restart(facts));
     if facts.engine.has_edited_settings {
-        let note = "daemon.json was edited after the engine started, so `mcrConfig` may have settings that it has never used";
+        let note = "daemon.json was edited after the engine started, so `mcrConfig` may have \
+             settings that are not in effect yet";
         host.notes.push(note.to_owned());
     }
     if host.role == Role::Manager && facts.has_replica() {

@@ -135,8 +135,8 @@ fn installed_mke(facts: &Facts) -> Result<String, Failure> {
         return refuse("the swarm of this node is locked", &hint);
     }
     if facts.is_without_leader() {
-        let hint = "run again in a minute. If the error stays, start the other managers: more than \
-                    half of them have to work";
+        let hint = "run again in a minute. If the error persists, start the other managers: more \
+                    than half of them must be available";
         return refuse(
             "the swarm has no leader, so its nodes cannot be listed",
             hint,

@@ -136,8 +136,8 @@ pub(super) fn mke_flags(
 ) -> Vec<String> {
     let names = sans(members);
     if names.is_empty() {
-        let note = "the managers share no name in their certificates, so `apply` adds their addresses, \
-                    and MKE renews the certificates";
+        let note = "the managers' certificates have no name in common, so `apply` adds their \
+                    addresses, and MKE renews the certificates";
         notes.push(note.to_owned());
     }
     let mut flags = Vec::from_iter(names.iter().map(|name| format!("--san={name}")));
@@ -206,7 +206,7 @@ pub(super) fn msr(members: &[Member<'_>], notes: &mut Vec<String>) -> Option<Ado
     let Some(version) = versions.filter_map(|text| Version::parse(text).ok()).max() else {
         let is_labelled = |member: &Member<'_>| member.node.labels.contains_key(LABEL_MSR);
         if workers.count() > 0 || members.iter().any(is_labelled) {
-            let note = "no replica of MSR shows its version, so its hosts are listed as workers";
+            let note = "no MSR replica reports its version, so the MSR hosts are listed as workers";
             notes.push(note.to_owned());
         }
         return None;

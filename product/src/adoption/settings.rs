@@ -30,7 +30,7 @@ pub(super) fn engine(facts: &Facts, channel: &str, notes: &mut Vec<String>) -> S
                 false => "it stays on the host",
             };
             notes.push(format!(
-                "`mcrConfig` cannot have `{key}` as it is in {path}; {outcome}"
+                "`mcrConfig` cannot represent the value of `{key}` in {path}; {outcome}"
             ));
         }
         is_listed
@@ -115,7 +115,9 @@ fn listed(
         .map(|(key, text)| (key, Value::from(text)));
     let (valid, invalid): (BTreeMap<_, _>, BTreeMap<_, _>) =
         values.partition(|(key, value)| is_configurable(section, key, value, ""));
-    let note = |key| format!("the configuration cannot have the {noun} `{key}`; it stays as it is");
+    let note = |key| {
+        format!("the configuration cannot represent the {noun} `{key}`; it is left unchanged")
+    };
     notes.extend(invalid.into_keys().map(note));
     Settings::Known(valid)
 }

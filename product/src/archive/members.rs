@@ -83,7 +83,7 @@ fn each<R: Read>(
             || target.is_some_and(|to| descend(depth, &to).is_none())
         {
             return Err(refusal(format!(
-                "its member `{:.100}` leaves the archive's folder",
+                "its member `{:.100}` points outside the archive's directory",
                 name.escape_debug().to_string()
             )));
         }

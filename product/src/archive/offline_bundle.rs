@@ -251,7 +251,8 @@ pub enum BundleError {
     #[error("the bundle `{}` was written by a newer launchpad", .0.display())]
     Newer(PathBuf),
     /// The format version is invalid, or the manifest has too many entries.
-    #[error("the bundle `{}` has a format that this version of launchpad does not know", .0.display())]
+    #[error("the bundle `{}` has a format that this version of launchpad does not \
+         support", .0.display())]
     Format(PathBuf),
     /// An archive does not match its manifest entry.
     #[error("the bundle `{}` is damaged: `{file}` in it has changed", path.display())]

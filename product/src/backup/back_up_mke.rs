@@ -100,8 +100,9 @@ fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
     if let Some(found) = usable(backups, hosts) {
         let file = &found.file;
         let unproved = found.unproved().map_or("", |_| "unproved ");
-        let message =
-            format!("the upgrade relies on the {unproved}backup `{file}`, and makes no new one");
+        let message = format!(
+            "the upgrade relies on the {unproved}backup `{file}` instead of creating a new one"
+        );
         let backup = hosts.run.config.command_line(Suggest::Backup);
         let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
         return vec![CheckId::BackupReused.warning(None, message, hint)];
@@ -118,7 +119,8 @@ fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
 /// Warns if launchpad could not read the part that it has just stored.
 pub(crate) fn warn_if_unproved(cx: &Context<MkeDomain>, backup: &StoredBackup, part: Part) {
     if let Some(reason) = backup.detail(part, UNPROVED) {
-        let message = format!("the backup of {part} is kept, but unproved: {reason}");
+        let message =
+            format!("the backup of {part} was saved, but could not be verified: {reason}");
         let hint = "check that `gpg --decrypt FILE | tar --list` reads it. A restore needs `--allow-unproved`";
         cx.warn(None, message, Some(hint));
     }
@@ -128,8 +130,8 @@ pub(crate) fn warn_if_unproved(cx: &Context<MkeDomain>, backup: &StoredBackup, p
 pub(crate) fn unwaived(failure: Failure, product: &str) -> Failure {
     let advice = failure.hint.as_deref().unwrap_or("run again");
     let hint = format!(
-        "{product} may work, so it is left as it is: {advice}. To replace it without a backup, run the same \
-         command with `--no-backup`"
+        "{product} may still be working, so it was not changed: {advice}. To replace it without a \
+         backup, run the same command with `--no-backup`"
     );
     failure.hint(hint)
 }
@@ -161,7 +163,7 @@ impl BackUpMke {
             Reason::Upgrade => ", or pass `--no-backup`",
             Reason::Requested | Reason::Replaced | Reason::Salvaged => "",
         };
-        let hint = format!("name another directory with `--backup-dir`{or_skip}");
+        let hint = format!("choose another directory with `--backup-dir`{or_skip}");
         Some(CheckId::BackupDirectory.error(None, backups.obstacle.as_ref()?, hint))
     }
 
@@ -174,7 +176,7 @@ impl BackUpMke {
         version: &str,
     ) -> Result<(), Failure> {
         let backups = self.backups.as_ref();
-        let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
+        let backups = backups.ok_or_else(|| Failure::new("backups are disabled"))?;
         let (manager, image) = image::provide(cx, hosts, chosen, version).await?;
         let selinux = hosts[manager].facts.system.selinux_enforcing;
         let origin = origin(hosts, version, self.reason);
@@ -215,11 +217,13 @@ impl Phase<MkeDomain> for BackUpMke {
             image: format!("{}/ucp:{version}", run.config.mke.image_repo),
         };
         let why = match self.reason {
-            Reason::Requested | Reason::Replaced | Reason::Salvaged => "you asked for it",
-            Reason::Upgrade if cluster.outdated_mke(run).is_none() => {
-                "MSR will be upgraded, and there is no fresh backup"
+            Reason::Requested | Reason::Replaced | Reason::Salvaged => {
+                "requested on the command line"
             }
-            Reason::Upgrade => "MKE will be upgraded, and there is no fresh backup",
+            Reason::Upgrade if cluster.outdated_mke(run).is_none() => {
+                "MSR will be upgraded, and there is no recent backup"
+            }
+            Reason::Upgrade => "MKE will be upgraded, and there is no recent backup",
         };
         let step = Step::new(manager, change, why, Disruption::Live).doing([Effect::BacksUp]);
         step.for_cluster().of_kind(StepKind::Backup).into()

@@ -64,7 +64,7 @@ pub(crate) async fn take(
 pub(crate) fn cannot_write(error: io::Error) -> Failure {
     let failure = Failure::new("cannot write the backup on this machine")
         .caused_by(&error)
-        .hint("name another directory with `--backup-dir`");
+        .hint("choose another directory with `--backup-dir`");
     Failure {
         stops_run: true,
         ..failure

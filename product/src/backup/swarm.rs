@@ -63,7 +63,12 @@ impl Phase<MkeDomain> for BackUpSwarm {
             (may_not_return, facts.restart_order())
         });
         let steps = chosen.map(|(id, _)| {
-            let step = Step::new(id, CopyState, "you asked for it", Disruption::Restart);
+            let step = Step::new(
+                id,
+                CopyState,
+                "requested on the command line",
+                Disruption::Restart,
+            );
             step.on_failure(Cleanup::Restore("start the engine"))
         });
         Plan::steps_or_skip(Vec::from_iter(steps), "no manager is in a swarm")

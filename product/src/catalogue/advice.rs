@@ -105,7 +105,8 @@ impl Catalogue<'_> {
             None => ("MSR", self.before_msr_install()?, self.msr_command()?),
         };
         let message = format!(
-            "the backup `{}` has the name of this cluster, but is of another installation of {product}",
+            "the backup `{}` has the name of this cluster, but comes from another installation of \
+             {product}",
             backup.name()
         );
         let hint = format!(

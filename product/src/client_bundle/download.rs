@@ -238,7 +238,7 @@ impl Downloader<'_> {
     /// Unpacks an archive, and renames the entries in its `kube.yml` to match the cluster name.
     fn read(&self, id: HostId, swarm: &str, archive: &[u8]) -> Result<ClientBundle, Failure> {
         let odd = |error: &(dyn std::error::Error + '_)| {
-            Failure::new("the client bundle of MKE cannot be used; nothing of it is kept")
+            Failure::new("the client bundle from MKE is unusable and was discarded")
                 .caused_by(error)
                 .hint("check the proxy, if there is one; otherwise report this message as a bug")
         };
@@ -273,7 +273,7 @@ fn installed<'f>(facts: &'f Facts, config: &Config) -> Result<&'f str, Failure> 
         return Ok(version);
     }
     if let EngineState::Silent(said) = &facts.engine.state {
-        let mut failure = Failure::new("the engine does not answer, so MKE cannot either").hint(
+        let mut failure = Failure::new("the engine does not answer, so MKE is unavailable").hint(
             format!("see `{}` on that manager", facts.engine_command("status")),
         );
         failure.causes.push(said.clone());
@@ -319,10 +319,10 @@ fn refused(error: &LoginError) -> Failure {
 
 fn api_failure(error: &ApiError) -> Failure {
     if error.is_untrusted() {
-        return Failure::new("MKE shows a certificate that cannot be trusted")
+        return Failure::new("MKE presents an untrusted certificate")
             .caused_by(error)
             .hint(
-                "if MKE has a server certificate of your own, set `spec.mke.caCertData` to its CA, \
+                "if MKE uses your own server certificate, set `spec.mke.caCertData` to its CA, \
                  with `certData` and `keyData`",
             );
     }

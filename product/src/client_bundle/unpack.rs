@@ -58,7 +58,7 @@ impl File {
 
 #[derive(Debug, thiserror::Error)]
 pub enum BundleError {
-    #[error("the bundle is no zip archive")]
+    #[error("the bundle is not a zip archive")]
     NotAnArchive(#[source] ZipError),
     #[error("the bundle has no files")]
     Empty,
@@ -69,7 +69,7 @@ pub enum BundleError {
     },
     #[error("the bundle unpacks to more than {} MiB", MAX_BUNDLE_SIZE >> 20)]
     TooLarge,
-    #[error("the bundle has two entries of one name")]
+    #[error("the bundle contains duplicate entries")]
     Twice,
     #[error("the bundle has an entry `{name}` that {refusal}")]
     Entry {
@@ -89,7 +89,7 @@ pub enum Refusal {
     EmptyPart,
     #[error("has an absolute path")]
     Absolute,
-    #[error("leads out of its directory")]
+    #[error("points outside its directory")]
     Outside,
     /// The name contains a control character, or a character that separates paths, drives or
     /// streams on other systems.
@@ -103,20 +103,20 @@ pub enum Refusal {
     #[error("is deeper than {MAX_DEPTH} levels")]
     TooDeep,
     /// Another entry has the same name, ignoring case.
-    #[error("is there twice")]
+    #[error("appears twice")]
     Twice,
     /// The same path is a file in one entry and a directory in another.
-    #[error("is a file and a directory")]
+    #[error("is both a file and a directory")]
     FileAndDirectory,
     #[error("is a symbolic link")]
     Link,
     /// The entry is a device, a pipe or a socket.
-    #[error("is no plain file")]
+    #[error("is not a regular file")]
     NotPlain,
     #[error("is encrypted")]
     Encrypted,
     /// The compression method is unsupported.
-    #[error("is packed by method {0}")]
+    #[error("uses the unsupported compression method {0}")]
     Method(String),
     #[error("is larger than {} MiB", MAX_FILE_SIZE >> 20)]
     TooLarge,

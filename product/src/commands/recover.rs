@@ -140,7 +140,7 @@ impl NextStage<MkeDomain> for RecoverMke {
         let mut run = hosts.run.of_hosts(&members, inputs);
         if self.backups.is_some() && unfinished_restore(hosts).is_none() {
             let message =
-                "the swarm is recovered, but MKE stays unhealthy: trying to back it up as it is";
+                "the swarm is recovered, but MKE is still unhealthy: trying to back it up anyway";
             let hint = "the vendor warns that such a backup may lack data. To restore an earlier one, pass `--backup`";
             cx.warn(None, message, self.sources.chosen.is_none().then_some(hint));
             let back_up = BackUpCurrentMke::new(self.backups.clone(), Reason::Salvaged);
@@ -194,7 +194,7 @@ impl RecoverMke {
         for StoredBackup { file, .. } in Vec::from_iter(unfinished.into_iter().chain(current)) {
             let cause = match self.sources.finder.verify(file).await {
                 Ok(backup) => match backup.unproved.get(&Part::Mke) {
-                    Some(reason) => format!("it is unproved: {reason}"),
+                    Some(reason) => format!("it could not be verified: {reason}"),
                     None => return Ok(backup),
                 },
                 Err(error) => chain(&*error),
@@ -216,8 +216,8 @@ fn no_backup(hosts: &Hosts, release: &str) -> Failure {
     let config = &hosts.run.config;
     let list = config.command_line(Suggest::ListBackups);
     Failure::new(format!(
-        "there is no usable backup of MKE {release}, so MKE is left as it is. Swarm services, configs and \
-         secrets work; MKE's API, its users and Kubernetes do not"
+        "there is no usable backup of MKE {release}, so MKE was not changed. Swarm services, \
+         configs and secrets work; MKE's API, its users and Kubernetes do not"
     ))
     .hint(format!(
         "to restore a backup of another release (`{list}`), or one from elsewhere, run the same command with \

@@ -63,8 +63,8 @@ fn left(prune: bool, host: &HostState) -> Vec<String> {
     let notes = &host.notes;
     if notes.has_leftover_objects {
         left.push(
-            "containers and volumes of MKE and MSR, as the engine did not run (another `reset` with \
-             `spec.mcr.prune: true` removes them with all other data of the engine)"
+            "containers and volumes of MKE and MSR, because the engine was not running (another \
+             `reset` with `spec.mcr.prune: true` removes them with all other data of the engine)"
                 .to_owned(),
         );
     }
@@ -72,7 +72,7 @@ fn left(prune: bool, host: &HostState) -> Vec<String> {
         notes
             .foreign_data
             .iter()
-            .map(|path| format!("{}, which no engine has made", quoted(path))),
+            .map(|path| format!("{}, which was not created by the engine", quoted(path))),
     );
     left
 }
@@ -93,8 +93,8 @@ pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
         several => format!("{} hosts", several.len()),
     };
     Some(format!(
-        "the data and the settings of the engine stay on {count} (images, volumes, daemon.json): they go \
-         with `spec.mcr.prune: true`"
+        "engine data and settings remain on {count} (images, volumes, daemon.json): set \
+         `spec.mcr.prune: true` to remove them"
     ))
 }
 
@@ -169,7 +169,6 @@ impl Phase<MkeDomain> for ReportLeftovers {
                 names => format!("left on {}: {what}", names.join(", ")),
             });
         }
-        Err(failure
-            .hint("check what it holds, and remove it by hand only if you no longer need it"))
+        Err(failure.hint("check its contents, and remove it by hand only if you no longer need it"))
     }
 }

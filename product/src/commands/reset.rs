@@ -76,7 +76,7 @@ impl Check<MkeDomain> for ValidateReset {
         found.extend(unknown_nodes(hosts));
         found.extend(swarm::unlisted_nodes::warnings(
             hosts,
-            "it loses its cluster and is not cleaned up",
+            "its cluster is destroyed, but the node is not cleaned up",
             "add the host to the configuration, or clean it up by hand",
         ));
         found

@@ -299,7 +299,7 @@ fn obstacles(hosts: &Hosts, stops: &[Stop]) -> Vec<Finding> {
     if wanted_engine(&run.config).is_none() {
         found.push(CheckId::MultiHop.error(
             None,
-            "`--multi-hop` requires a version of the engines, and the configuration names none",
+            "`--multi-hop` requires an engine version, but the configuration specifies none",
             "set `spec.mcr.channel` to a channel with a version, such as `stable-25.0`",
         ));
     }
@@ -352,7 +352,8 @@ fn membership(hosts: &Hosts) -> Vec<Finding> {
         CheckId::MultiHop.error(
             None,
             format!(
-                "`--multi-hop` has to upgrade every node, and the configuration has no host for `{}`",
+                "`--multi-hop` has to upgrade every node, but the configuration has no host for \
+                 `{}`",
                 node.hostname
             ),
             "add its host to the configuration, or remove the node before the upgrade",

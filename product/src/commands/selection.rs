@@ -15,24 +15,24 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     }
     let whole = run.config.command_line(Suggest::Apply);
     if cluster.install_under_way.is_some() || cluster.has_upgrade_under_way {
-        let message = "an earlier run has not finished its work on MKE, which concerns every host";
+        let message = "an earlier run has not finished its work on MKE, which affects every host";
         let hint = format!("let it finish first: `{whole}`");
         return vec![CheckId::OnlyHosts.error(None, message, hint)];
     }
     let (message, hint) = match &cluster.mke {
         Mke::Absent | Mke::Partial => (
-            "MKE is not installed, and `--only` changes hosts of an installed cluster".to_owned(),
+            "MKE is not installed, and `--only` requires an installed cluster".to_owned(),
             format!("install it first: `{whole}`"),
         ),
         Mke::Unknown => (
-            "no manager can say whether MKE is installed".to_owned(),
+            "cannot determine whether MKE is installed: no manager reports it".to_owned(),
             format!("bring the managers back first: `{whole}`"),
         ),
         Mke::Installed(_) => match cluster.outdated_mke(run) {
             None => return Vec::new(),
             Some(from) => (
                 format!(
-                    "MKE {from} is to become {}, which `--only` cannot do: it changes every host",
+                    "`--only` cannot upgrade MKE {from} to {}: the upgrade changes every host",
                     run.config.mke.version
                 ),
                 format!("upgrade first (`{whole}`), or set `spec.mke.version` to {from}"),

@@ -47,8 +47,8 @@ fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
         Role::Msr => "msr",
         Role::Worker => return None,
     };
-    let message = format!("the host has Windows, and the role `{role}` is for hosts with Linux");
-    let hint = "use a host with Linux, or set `role: worker`";
+    let message = format!("the host runs Windows, but the role `{role}` requires Linux");
+    let hint = "use a Linux host, or set `role: worker`";
     Some(CheckId::WindowsRole.error(id, message, hint))
 }
 

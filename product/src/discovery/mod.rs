@@ -85,7 +85,7 @@ async fn run_script(
             .command_line(Suggest::CheckSsh { host: run.name(id) });
         Failure::new("cannot read the facts")
             .caused_by(&error)
-            .hint(format!("run `{check}`: it shows what the login finds"))
+            .hint(format!("run `{check}` to diagnose the login"))
     })?;
     Sudo::explain(host, &mut facts).await;
     let found = Privilege::parse(&facts.system.privilege);

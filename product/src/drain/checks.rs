@@ -31,8 +31,8 @@ pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
     (is_needed && Credentials::of(&run.config.mke).is_err()).then(|| {
         CheckId::PodEviction.warning(
             None,
-            "workers are upgraded without moving their pods, which are restarted there: moving \
-             them needs a login to MKE",
+            "pods are restarted in place during the worker upgrade: moving them needs a login to \
+             MKE",
             "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
         )
     })
@@ -72,7 +72,7 @@ pub(crate) fn inactive(hosts: &Hosts) -> Vec<Finding> {
         (is_upgraded && !run.is_manager(id) && availability != Availability::Active).then(|| {
             let message = format!(
                 "the node `{}` has the availability `{availability}`: it is drained for the engine \
-                 upgrade, and has that availability again afterwards",
+                 upgrade, and returns to that availability afterwards",
                 node.hostname
             );
             CheckId::NodeInactive.warning(
@@ -93,7 +93,7 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
         let (why, hint) = if node.state != NodeState::Ready {
             (format!(" while it is {}", node.state), RETURN_HINT)
         } else if !hosts.cluster.is_selected(id) {
-            let why = ", because `--only` excludes it; its workloads have one node less";
+            let why = ", because `--only` excludes it; workloads have one node fewer to run on";
             let hint = "check the host; an `apply` or `roll` that selects it returns it to service";
             (why.to_owned(), hint)
         } else {

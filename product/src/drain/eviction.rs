@@ -12,7 +12,7 @@ use crate::drain::workloads::Pace;
 use crate::drain::{DrainScope, Node};
 use crate::run::MkeDomain;
 
-const ENDING: &str = "is ending";
+const ENDING: &str = "is terminating";
 const WAITS: &str = "stays until another pod of its workload has moved and is ready";
 
 /// The Kubernetes part of one drain.
@@ -85,7 +85,7 @@ impl<'a> Eviction<'a> {
         }
         if !left.is_empty() && !node.is_ready() {
             let cause =
-                "the node is not ready in Kubernetes, and pods cannot end without a kubelet";
+                "the node is not ready in Kubernetes, and pods cannot terminate without a kubelet";
             left.insert(0, cause.to_owned());
         }
         Ok(left)

@@ -38,7 +38,7 @@ pub(crate) enum KubernetesError {
     /// The response is not a JSON object of the expected form, such as a proxy's error page.
     #[error("Kubernetes sent an unexpected answer")]
     Unreadable(#[from] serde_json::Error),
-    #[error("Kubernetes refuses with status {status}: {said}")]
+    #[error("Kubernetes rejected the request with status {status}: {said}")]
     Refused {
         /// The status code in the body, or else the HTTP status.
         status: u16,
@@ -366,7 +366,7 @@ mod tests {
 
         assert_eq!(
             refused,
-            "Kubernetes refuses with status 500: more than one budget"
+            "Kubernetes rejected the request with status 500: more than one budget"
         );
     }
 }

@@ -189,18 +189,21 @@ impl Node {
         };
         match cx.run.drain_policy() {
             DrainPolicy::Force => {
-                let message = format!("{failure}; continuing, and stopping what is left there");
+                let message =
+                    format!("{failure}; continuing, and stopping the remaining workloads");
                 cx.warn(Some(host), message, None);
                 Ok(())
             }
             DrainPolicy::Skip => Err(failure
                 .or_hint(
-                    "free resources on other nodes, or relax what keeps it there, then run again",
+                    "free resources on other nodes, or relax the workload's constraints, then run \
+                     again",
                 )
                 .excluding_host()),
             DrainPolicy::Stop => Err(failure.or_hint(
-                "free resources on other nodes, or relax what keeps it there; `--drain-timeout` \
-                 gives it more time, and `--force-drain` stops what is left",
+                "free resources on other nodes, or relax the workload's constraints; \
+                 `--drain-timeout` gives it more time, and `--force-drain` stops the remaining \
+                 workloads",
             )),
         }
     }

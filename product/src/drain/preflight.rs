@@ -39,7 +39,7 @@ pub(crate) async fn check(
             "removing nodes would destroy pods that no controller recreates: {}",
             pods.join(", ")
         ))
-        .hint("move or delete these pods, or pass `--force-drain` to give them up"),
+        .hint("move or delete these pods, or pass `--force-drain` to discard them"),
         Err(failure) => failure.or_hint(
             "compare `kubectl get nodes -o wide` with the hosts, and see `docker logs ucp-kubelet` \
              on a host that is missing; `--force-drain` continues without moving its pods",

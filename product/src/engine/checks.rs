@@ -69,11 +69,11 @@ fn too_new(hosts: &Hosts) -> Option<Finding> {
             CheckId::EngineOrder.error(
                 None,
                 format!(
-                    "MCR {} is for MKE {since} and newer, and {installed} is installed: MKE has to be upgraded \
-                     before the engines",
+                    "MCR {} requires MKE {since} or newer, but {installed} is installed: upgrade \
+                     MKE before the engines",
                     engine.major()
                 ),
-                "pass `--multi-hop`, or leave `spec.mcr.channel` as it was until MKE is upgraded",
+                "pass `--multi-hop`, or leave `spec.mcr.channel` unchanged until MKE is upgraded",
             )
         })
     })
@@ -94,7 +94,8 @@ fn unknown_offer(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::EngineOffer.error(
         id,
         format!("the host finds no engine in the channel `{channel}`"),
-        "see whether the host reaches `spec.mcr.repoURL` with `curl`, or upgrade without `--multi-hop`",
+        "check that the host can reach `spec.mcr.repoURL` with `curl`, or upgrade without \
+         `--multi-hop`",
     ))
 }
 
@@ -111,10 +112,10 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
             CheckId::EngineOffer.warning(
                 None,
                 format!(
-                    "no host can read which engines the channel `{channel}` has: installed engines \
-                     stay"
+                    "cannot list the versions in the channel `{channel}` from any host: installed \
+                     engines are not upgraded"
                 ),
-                "see whether the hosts reach `spec.mcr.repoURL` with `curl`",
+                "check that the hosts can reach `spec.mcr.repoURL` with `curl`",
             )
         });
     }
@@ -133,7 +134,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
         CheckId::EngineOutdated.warning(
             None,
             format!("the channel `{channel}` has MCR {newest}, and {hosts}"),
-            "`--force-upgrade` upgrades all of them, and so does `spec.update.mcr: newest`",
+            "to upgrade all of them, pass `--force-upgrade` or set `spec.update.mcr: newest`",
         )
     })
 }
@@ -165,22 +166,26 @@ fn version(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
         Ordering::Greater if !has_own_newer_channel(run, facts) => {
             Some(CheckId::EngineDowngrade.warning(
                 id,
-                format!("MCR {installed} stays, although it is newer than the channel `{channel}`"),
+                format!(
+                    "MCR {installed} is kept, although it is newer than the channel `{channel}`"
+                ),
                 "set `spec.mcr.channel` to the channel that it came from",
             ))
         }
         Ordering::Greater => Some(CheckId::EngineDowngrade.error(
             id,
             format!(
-                "MCR {installed} is installed, and the channel `{channel}` has older ones: engines \
-                 cannot be downgraded"
+                "MCR {installed} is installed, but the channel `{channel}` has only older \
+                 versions: engines cannot be downgraded"
             ),
             "set `spec.mcr.channel` to the channel that it came from",
         )),
         Ordering::Less if run.host_config(id).mcrupgradeskip => {
             Some(CheckId::EngineOutdated.warning(
                 id,
-                format!("MCR {installed} stays, although the channel `{channel}` has newer ones"),
+                format!(
+                    "MCR {installed} is kept, although the channel `{channel}` has newer versions"
+                ),
                 "remove `mcrupgradeskip` from this host to upgrade it, too",
             ))
         }
@@ -207,8 +212,7 @@ fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
         CheckId::StorageDriver.error(
             id,
             format!(
-                "the engine keeps its images with the storage driver `{driver}`, and MCR {major} does \
-                 not start on it"
+                "the engine uses the storage driver `{driver}`, which MCR {major} does not support"
             ),
             format!(
                 "to move to `overlay2`, {}",
@@ -244,7 +248,7 @@ pub(crate) fn installer(run: &Run) -> Option<Finding> {
         CheckId::InsecureInstaller.error(
             None,
             format!("Windows hosts would fetch their installer without encryption, from `{url}`"),
-            "set `spec.mcr.installURLWindows` to an address with `https://`, or to a file of this machine",
+            "set `spec.mcr.installURLWindows` to an `https://` URL or a local file",
         )
     })
 }
@@ -270,7 +274,7 @@ pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
                 .find(|name| facts.packages.installed.contains_key(**name))?;
             Some(CheckId::ForeignEngine.error(
                 id,
-                format!("the container engine is that of the package `{package}`, not MCR"),
+                format!("the container engine comes from the package `{package}`, not MCR"),
                 format!(
                     "check the address of this host in the configuration. If it is correct, move its \
                      workloads away and remove the package `{package}`: this stops all its containers"
@@ -320,9 +324,9 @@ pub(crate) fn without_repositories(hosts: &Hosts) -> Vec<Finding> {
         .filter_map(|(id, facts)| {
             let platform = facts.platform().ok()?;
             let hint = platform.support().registration;
-            let hint = hint.unwrap_or("enable the repositories of the system, then run again");
+            let hint = hint.unwrap_or("enable the OS repositories, then run again");
             let message =
-                "no package repository of the system is enabled, and the engine needs its packages";
+                "no OS package repository is enabled, but the engine needs packages from one";
             Some(CheckId::SystemRepositories.error(id, message, hint))
         })
         .collect()
@@ -359,7 +363,7 @@ pub(crate) fn sources(id: HostId, facts: &Facts) -> Vec<Finding> {
         .map(|(source, error)| {
             CheckId::UnreachableSource.error(
                 id,
-                format!("the host does not reach `{source}`: {error}"),
+                format!("the host cannot reach `{source}`: {error}"),
                 unreachable_hint(source, error),
             )
         })
@@ -372,7 +376,7 @@ fn unreachable_hint(source: &str, error: &str) -> String {
     // curl exits with 60 if a certificate is not signed by a trusted CA.
     let is_distrusted = error.starts_with("curl: (60)");
     match (is_distrusted, source.contains("://")) {
-        (true, true) => "add its CA to the trusted ones of the host (`update-ca-certificates`, \
+        (true, true) => "add its CA to the host's trust store (`update-ca-certificates`, \
                          `update-ca-trust`), then run again"
             .to_owned(),
         (true, false) => format!(
@@ -397,7 +401,7 @@ pub(crate) fn hanging(hosts: &Hosts) -> Vec<Finding> {
         CheckId::EngineDown.warning(
             id,
             "the engine accepts queries, but does not answer them",
-            "`apply` restarts it if a majority remains",
+            "`apply` restarts it if the managers keep their quorum",
         )
     };
     hanging.map(warning).collect()

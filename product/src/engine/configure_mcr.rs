@@ -92,7 +92,8 @@ pub(crate) fn is_deferred(run: &Run, id: HostId, facts: &Facts) -> bool {
 /// Returns a message and a hint if `daemon.json` needs editing but cannot be parsed, or if the
 /// resulting file would contain an unusable setting.
 pub fn problem(run: &Run, id: HostId, facts: &Facts) -> Option<(String, &'static str)> {
-    const FIX_HINT: &str = "correct the file. Do not delete it: without a `data-root` that it may set, the engine does not find its data";
+    const FIX_HINT: &str = "correct the file. Do not delete it: it may set `data-root`, which the \
+         engine needs to find its data";
     let error = match plan_edit(run, id, facts) {
         Ok(change) => {
             let text = change.map(|change| change.text);
@@ -123,7 +124,7 @@ fn swarm_conflict_hint(facts: &Facts, text: &str) -> Option<String> {
         settings.find(|(key, value)| config::swarm_conflict_hint(key, value).is_some())?;
     (!facts.swarm.is_member()).then(|| {
         format!(
-            "{} has `{key}`, and an engine with it cannot join a swarm",
+            "{} sets `{key}`, which prevents the engine from joining a swarm",
             facts.paths().daemon_json
         )
     })
@@ -140,7 +141,8 @@ fn service_flag_conflict(facts: &Facts, text: &str) -> Option<(String, &'static 
     let mut flags = ["hosts", "containerd"].into_iter();
     let key = flags.find(|key| settings.contains_key(*key))?;
     let message = format!(
-        "the engine would not start: `{key}` would be in {}, and docker.service has it as a flag",
+        "the engine would not start: `{key}` would be set both in {} and as a flag in \
+         docker.service",
         LINUX.daemon_json
     );
     let hint = "remove it, or first give docker.service a drop-in whose `ExecStart` lacks the flag";
@@ -166,7 +168,7 @@ async fn check(
             stderr,
         );
         explain_or(
-            "the engine refuses its new settings, and keeps the old ones",
+            "the engine rejected its new settings; the old ones remain in effect",
             &error,
             hint,
         )
@@ -196,7 +198,7 @@ impl Phase<MkeDomain> for ConfigureMcr {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WriteDaemonJson> {
-        let reason = "daemon.json says what it should on every host";
+        let reason = "daemon.json is up to date on every host";
         Plan::for_each(hosts, reason, |id, host| {
             let change = change(&hosts.run, id, &host.facts)?;
             let why = "`mcrConfig` of the host differs";

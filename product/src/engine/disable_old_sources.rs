@@ -55,7 +55,7 @@ impl Phase<MkeDomain> for DisableOldSources {
                 steps.push(Step::new(id, change, why, Disruption::Live));
             }
         }
-        Plan::steps_or_skip(steps, "no old package source is in the way")
+        Plan::steps_or_skip(steps, "no old package source conflicts")
     }
 
     fn predict(&self, _: &Step<&DisableSource>, _: &mut Hosts) {}

@@ -29,7 +29,7 @@ pub(crate) fn image_store(run: &Run, id: HostId, facts: &Facts) -> Option<Findin
         return None;
     }
     let message = format!(
-        "the engine will store its images in {STORE}, on `{}` with {} free, and not below {}",
+        "the engine will store its images in {STORE}, on `{}` with {} free, instead of under {}",
         store.mount,
         gigabytes(free),
         run.data_root(id)

@@ -18,7 +18,8 @@ use crate::host::upload::{Input, UploadProgress, upload};
 use crate::installer::stderr_contains;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
-const MODULE_HINT: &str = "a module of the distribution may be in the way: run `dnf -y module disable container-tools` as root on the host, or in a `before` hook, then run again";
+const MODULE_HINT: &str = "a dnf module may conflict: run `dnf -y module disable container-tools` \
+     as root on the host, or in a `before` hook, then run again";
 
 pub struct InstallMcr;
 
@@ -56,7 +57,7 @@ impl fmt::Display for InstallEngine {
 fn why_install(facts: &Facts) -> Option<String> {
     if !facts.packages.broken.is_empty() {
         return Some(format!(
-            "the installation of {} was cut off",
+            "the installation of {} was interrupted",
             facts.packages.broken.join(", ")
         ));
     }

@@ -47,7 +47,7 @@ impl Phase<MkeDomain> for InstallMcrLicense {
 
     fn plan(&self, hosts: &Hosts) -> Plan<WriteLicense> {
         if hosts.run.config.mcr.license.is_none() {
-            return Plan::skip("no license of the engine is configured");
+            return Plan::skip("no engine license is configured");
         }
         Plan::for_each(hosts, "every engine has its license", |id, host| {
             let file = wanted(&hosts.run, &host.facts)?;

@@ -65,8 +65,8 @@ fn failed_start(run: &Run, facts: &Facts, text: Option<&str>) -> Option<Hazard> 
     Some(Hazard::new(
         format!("the engine would not start again: {path} {defect}"),
         format!(
-            "correct {path} on the host, or `mcrConfig` if it has the setting. Do not delete the file: \
-             without a `data-root` that it may set, the engine does not find its data"
+            "correct {path} on the host, or `mcrConfig` if it has the setting. Do not delete the \
+             file: it may set `data-root`, which the engine needs to find its data"
         ),
     ))
 }
@@ -82,7 +82,8 @@ fn untested_edit(facts: &Facts, text: &str) -> Option<Hazard> {
     let path = facts.paths().daemon_json;
     Some(Hazard::new(
         format!(
-            "the engine may not start again: {path} was edited after its start, and it cannot validate `{key}`"
+            "the engine may not start again: {path} was edited after the engine started, and the \
+             engine cannot validate `{key}`"
         ),
         "move the setting to `mcrConfig`, where it is tested on one host first, or restart the engine \
          by hand and check that it starts",

@@ -84,7 +84,7 @@ fn conflict(id: HostId, conflict: &Conflict) -> Finding {
     let path = &conflict.path;
     let message = match &conflict.reason {
         Reason::Keyring => format!(
-            "{path} has the repository of the engine with other signing options; apt would reject \
+            "{path} lists the engine repository with different signing options; apt would reject \
              all sources after launchpad adds its own"
         ),
         Reason::Id => {
@@ -128,7 +128,8 @@ fn refresh(id: HostId, problems: &Problems, missing: &[&str]) -> Option<Finding>
     let failed = problems.system.as_ref()?;
     if !missing.is_empty() && !failed.has_answer {
         let (names, error) = (missing.join(", "), &failed.error);
-        let message = format!("apt reaches no repository that could provide {names}: {error}");
+        let message =
+            format!("apt cannot reach any repository that could provide {names}: {error}");
         return Some(CheckId::PackageRefresh.error(id, message, UNREACHABLE_HINT));
     }
     let message = format!("apt cannot read a repository of the host: {}", failed.error);

@@ -24,7 +24,7 @@ pub(crate) fn hint_for(
         Some(key) => format!(
             "change `{key}` in {path} on the host, or set it in `mcrConfig`, then run again"
         ),
-        None => "check `mcrConfig` of this host against what the engine says above".to_owned(),
+        None => "check `mcrConfig` of this host against the engine's error above".to_owned(),
     }
 }
 

@@ -69,7 +69,8 @@ pub(crate) async fn restart_if_outdated(
             mcr.channel
         );
         let failure = Failure::new(message).hint(
-            "see which repositories of the host have the package `docker-ee`, and whether it is held back",
+            "check which of the host's repositories provide the package `docker-ee`, and whether \
+             it is held back",
         );
         cx.enforce(id, CheckId::EngineVersion.failure(failure))?;
     }
@@ -127,7 +128,7 @@ async fn versions(
     let text = output.stdout_text();
     let mut lines = text.lines().map(str::to_owned);
     let installed = lines.next();
-    let installed =
-        installed.ok_or_else(|| Failure::new("the installed engine does not tell its version"))?;
+    let installed = installed
+        .ok_or_else(|| Failure::new("the installed engine does not report its version"))?;
     Ok((installed, lines.next()))
 }

@@ -68,7 +68,7 @@ pub enum MsrProblem {
     /// The replica reports that it is unavailable, for example after losing its quorum.
     #[error("{0}")]
     CannotServe(String),
-    #[error("it does not accept the name and the password of MKE's administrator")]
+    #[error("it does not accept the MKE admin credentials")]
     Login,
     /// The replica does not respond, or the response is not from MSR.
     #[error("{0}")]

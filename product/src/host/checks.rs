@@ -57,11 +57,11 @@ pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding>
     vec![CheckId::PortInUse.error(
         id,
         format!(
-            "something listens on ports that MKE needs: {}",
+            "ports that MKE needs are already in use: {}",
             in_use.join(", ")
         ),
         format!(
-            "see `{}` on the host, and stop what listens there",
+            "run `{}` on the host, and stop the programs that use these ports",
             facts.capabilities().listeners_command
         ),
     )]
@@ -93,7 +93,7 @@ const MIN_DISK: (u64, u64) = (10_000_000_000, 500_000_000);
 pub(crate) fn system(id: HostId, facts: &Facts) -> Option<Finding> {
     match facts.platform() {
         Ok(platform) => platform.support().warning.map(|warning| {
-            let hint = "tell us whether it works, so that we can list it";
+            let hint = "please report whether it works, so that it can be listed as supported";
             CheckId::UnsupportedSystem.warning(id, warning, hint)
         }),
         Err(failure) => Some(CheckId::UnsupportedSystem.error(
@@ -129,7 +129,7 @@ pub(crate) fn proxies(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     (is_wanted && facts.system.init == Init::OpenRc).then(|| {
         CheckId::Environment.error(
             id,
-            "the host has OpenRC, and launchpad sets the proxies of an engine only with systemd",
+            "the host uses OpenRC, but launchpad can set engine proxies only with systemd",
             "take the `*_PROXY` variables out of `environment` of this host, and export them in \
              /etc/default/docker and /etc/environment yourself",
         )
@@ -169,7 +169,7 @@ pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
     let why = if name == "localhost" || name.starts_with("localhost.") {
         "all hosts have this name"
     } else if name.len() > 253 || !name.split('.').all(config::is_label) {
-        "Kubernetes takes letters, digits, `-` and `.`"
+        "Kubernetes allows only letters, digits, `-` and `.`"
     } else {
         return None;
     };
@@ -199,10 +199,10 @@ pub(crate) fn kubernetes_network(run: &Run, id: HostId, facts: &Facts) -> Option
     let address = &facts.network.internal_address;
     Some(CheckId::PodNetwork.warning(
         id,
-        format!("the address `{address}` lies in `{network}`, the network of {whose}"),
+        format!("the address `{address}` is inside `{network}`, the network of {whose}"),
         format!(
-            "set `{flag}` in `spec.mke.installFlags` to a network that no host is in: it cannot be \
-             changed after the install"
+            "set `{flag}` in `spec.mke.installFlags` to a network that contains no host: it cannot \
+             be changed after the install"
         ),
     ))
 }
@@ -245,7 +245,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         found.push(CheckId::Memory.warning(
             id,
             format!(
-                "a {role} needs {} of memory, and the host has {}",
+                "a {role} needs {} of memory, but the host has {}",
                 gigabytes(min_memory),
                 gigabytes(memory)
             ),
@@ -267,7 +267,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         found.push(CheckId::DiskSpace.error(
             id,
             format!(
-                "a {role} needs {} of free disk under {}, and the host has {}",
+                "a {role} needs {} of free disk under {}, but the host has {}",
                 gigabytes(min_disk),
                 data_root,
                 gigabytes(disk)
@@ -284,7 +284,7 @@ pub(crate) fn firewall(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> 
     let check = run.config.command_line(Suggest::CheckPorts);
     Some(CheckId::Firewall.warning(
         id,
-        format!("{firewall} runs on the host, and may close ports that MKE needs"),
+        format!("{firewall} runs on the host, and may block ports that MKE needs"),
         format!("`{check}` shows which ones are closed, and the commands that open them"),
     ))
 }
@@ -313,7 +313,7 @@ pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         CheckId::Environment.error(
             id,
             format!(
-                "the variable `{name}` belongs to the operating system, which would lose its value"
+                "the variable `{name}` is set by the operating system, and would be overwritten"
             ),
             "remove it from `environment` of this host; to extend it, use a hook",
         )
@@ -327,8 +327,8 @@ pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         found.push(CheckId::Environment.warning(
             id,
             format!(
-                "the line of `{name}` in /etc/environment has {length} bytes, and logins on this host \
-                 read only {read} of them"
+                "the line of `{name}` in /etc/environment has {length} bytes, but logins on this \
+                 host read only {read} of them"
             ),
             "shorten the value, for example with a network in place of its addresses",
         ));

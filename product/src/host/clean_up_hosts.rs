@@ -107,15 +107,19 @@ impl Phase<MkeDomain> for CleanUpHosts {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<CleanUp> {
-        Plan::for_each(hosts, "nothing of launchpad is on the hosts", |id, host| {
-            let change = decide(&host.facts);
-            let is_clean = change.unset.is_empty()
-                && change.files.is_empty()
-                && change.owned == host.facts.files.owned;
-            let why = "the cluster is reset";
-            (!is_clean)
-                .then(|| Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Remove))
-        })
+        Plan::for_each(
+            hosts,
+            "launchpad has left nothing on the hosts",
+            |id, host| {
+                let change = decide(&host.facts);
+                let is_clean = change.unset.is_empty()
+                    && change.files.is_empty()
+                    && change.owned == host.facts.files.owned;
+                let why = "the cluster is reset";
+                (!is_clean)
+                    .then(|| Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Remove))
+            },
+        )
     }
 
     /// Returns no values, because the list of files to remove legitimately shrinks when the engine

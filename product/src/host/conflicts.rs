@@ -17,13 +17,14 @@ pub(crate) fn duplicates(hosts: &Hosts) -> Vec<Finding> {
     for (what, hint, value) in [
         (
             "host name",
-            "give every host a name of its own (`hostnamectl set-hostname`, on Windows `Rename-Computer`)",
+            "give every host a unique name (`hostnamectl set-hostname`, on Windows \
+             `Rename-Computer`)",
             // Kubernetes treats `Node1` and `node1` as the same name.
             (|facts: &Facts| facts.system.hostname.to_lowercase()) as fn(&Facts) -> String,
         ),
         (
             "internal address",
-            "set `privateInterface` so that every host has an address of its own",
+            "set `privateInterface` so that every host has a unique address",
             |facts: &Facts| facts.network.internal_address.clone(),
         ),
     ] {

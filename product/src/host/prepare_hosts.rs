@@ -137,7 +137,7 @@ impl Phase<MkeDomain> for PrepareHosts {
         Plan::for_each(hosts, "every host is prepared", |id, host| {
             let change = decide(&hosts.run, id, &host.facts);
             let why = if !change.packages.is_empty() {
-                "the repository of the engine is set up with them"
+                "these packages are needed to set up the engine repository"
             } else if change.proxies || !change.set.is_empty() || !change.unset.is_empty() {
                 "`environment` of the host differs"
             } else if !change.leftovers.is_empty() {

@@ -23,7 +23,7 @@ pub(crate) async fn reboot(
     has_begun: bool,
 ) -> Result<(), Failure> {
     if matches!(cx.run.host_config(id).connection, Endpoint::Local) {
-        let failure = Failure::new("the host needs a reboot, and it runs launchpad");
+        let failure = Failure::new("the host needs a reboot, but launchpad is running on it");
         return Err(failure.hint("reboot it, then run the same command again"));
     }
     let host = cx.run.host(id)?;
@@ -49,7 +49,7 @@ pub(crate) async fn reboot(
             host.close().await;
             Ok(Polled::NotYet("it has not gone down yet".to_owned()))
         });
-        let hint = "see the console of the host";
+        let hint = "check the host's console";
         back.await.map_err(|failure| failure.or_hint(hint))
     })
     .await

@@ -178,7 +178,7 @@ async fn may_use_engine(host: &Host) -> Result<bool, Failure> {
         Ok(_) => Ok(true),
         Err(error) if error.exited().is_some() => Ok(false),
         Err(error) => Err(explain(
-            "cannot ask for the rights of the login user",
+            "cannot check the permissions of the login user",
             &error,
         )),
     }

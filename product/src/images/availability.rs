@@ -48,7 +48,7 @@ pub(crate) fn findings(id: HostId, facts: &Facts) -> Option<Finding> {
 /// Reports an image that `user` needs.
 pub(crate) fn finding(id: HostId, image: &UnavailableImage, user: &str, hint: &str) -> Finding {
     let (name, error) = (&image.image, &image.error);
-    let message = |verb| format!("{user} needs `{name}`, and the host {verb} pull it: {error}");
+    let message = |verb| format!("{user} needs `{name}`, but the host {verb} pull it: {error}");
     match image.is_certain {
         true => CheckId::ImageAvailability.error(id, message("cannot"), hint),
         false => CheckId::ImageAvailability.warning(id, message("may be unable to"), hint),

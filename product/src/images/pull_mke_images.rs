@@ -112,9 +112,12 @@ impl Phase<MkeDomain> for PullMkeImages {
         if custom {
             let listed = listed.iter().map(|image| vendor_name(image));
             let names: Vec<(String, String)> = images.into_iter().zip(listed).collect();
-            host.run(platform.tag(&names))
-                .await
-                .map_err(|error| explain("cannot name the images as MKE knows them", &error))?;
+            host.run(platform.tag(&names)).await.map_err(|error| {
+                explain(
+                    "cannot tag the images with the names that MKE expects",
+                    &error,
+                )
+            })?;
         }
         Ok(())
     }

@@ -20,8 +20,7 @@ use crate::images::{needs_msr_images, needs_new_images};
 use crate::run::failure::explain;
 use crate::run::{Hosts, MkeDomain, Run};
 
-const DIRECTORY_HINT: &str =
-    "put archives there that `docker save` has written, or remove `imageDir`";
+const DIRECTORY_HINT: &str = "add archives created by `docker save`, or remove `imageDir`";
 
 pub struct ReadImages;
 

@@ -83,7 +83,10 @@ pub async fn run(
         }
     }
     match found {
-        Found::Same => cx.progress(host_id, format!("joining the running `{}`", operation.name)),
+        Found::Same => cx.progress(
+            host_id,
+            format!("attaching to the running `{}`", operation.name),
+        ),
         Found::Nothing => {}
         Found::EndedOther => {
             remove(cx, host_id, operation.tool).await?;

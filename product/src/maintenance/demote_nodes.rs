@@ -77,7 +77,7 @@ impl Phase<MkeDomain> for DemoteNodes {
             let step = step.for_node(node).doing([Effect::Demotes]);
             Some(step.losing(LossKind::ManagerRole, loss))
         });
-        Plan::steps_or_skip(steps.collect(), "no node is to be demoted")
+        Plan::steps_or_skip(steps.collect(), "no node needs to be demoted")
     }
 
     fn predict(&self, step: &Step<&Demote>, hosts: &mut Hosts) {

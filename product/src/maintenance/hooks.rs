@@ -178,7 +178,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 
 fn hint(run: &Run) -> String {
     let apply = run.config.command_line(Suggest::Apply);
-    format!("once the host works, `{apply}` runs them; so does a `roll` of this host")
+    format!("when the host is healthy, run `{apply}` or `roll` this host to complete them")
 }
 
 /// Warns about the hosts whose `after` hooks this run has not completed, however it has ended.

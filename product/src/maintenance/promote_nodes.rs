@@ -49,7 +49,7 @@ impl Phase<MkeDomain> for PromoteNodes {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Promote> {
-        Plan::for_each(hosts, "no node is to be promoted", |id, host| {
+        Plan::for_each(hosts, "no node needs to be promoted", |id, host| {
             let node = host.facts.node_id()?.to_owned();
             hosts.run.changes_role(id, &host.facts).then(|| {
                 let why = "the host is configured as a manager";
@@ -92,8 +92,8 @@ impl Phase<MkeDomain> for PromoteNodes {
             .await?;
         health::gate(cx, id, hosts).await.map_err(|failure| {
             failure.or_hint(
-                "check that the managers and this host reach each other on the ports of managers, and \
-                 see `docker ps -a` on it; then run the same command again",
+                "check that the managers and this host can reach each other on the manager ports, \
+                 and check `docker ps -a` on it; then run the same command again",
             )
         })?;
         readiness::wait_for_node(cx, id, hosts, None).await

@@ -139,7 +139,7 @@ impl Phase<MkeDomain> for RemoveNodes {
                     .on_failure(drain::RETURN),
             }
         });
-        Plan::steps_or_skip(steps.collect(), "no node is to be removed")
+        Plan::steps_or_skip(steps.collect(), "no node needs to be removed")
     }
 
     fn values(&self, step: &Step<&RemoveNode>, _: &Hosts) -> Value {

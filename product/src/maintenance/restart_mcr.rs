@@ -80,7 +80,7 @@ impl Upgrade for RestartMcr {
             .flatten()
             .collect();
         steps.sort_by_key(|step| hosts[step.host].facts.restart_order());
-        Plan::steps_or_skip(steps, "every engine runs with its configuration")
+        Plan::steps_or_skip(steps, "every engine already uses its current configuration")
     }
 
     /// A saved plan permits fewer steps than it lists, so the restart itself pins its drain.
@@ -175,18 +175,17 @@ async fn does_not_start(
     let Some(former) = former.filter(|_| said.is_some()) else {
         return explain_or("the engine does not start", error, hint);
     };
-    cx.progress(id, "restoring the former settings of the engine");
+    cx.progress(id, "restoring the previous engine settings");
     let what = match configure_mcr::restore_settings(cx, id, platform, former).await {
         Ok(()) => match cx.run.host(id) {
             Ok(host) if host.run(platform.restart_engine()).await.is_ok() => {
-                "the engine does not start with its new settings; it runs with the former ones again"
+                "the engine does not start with its new settings; it is running with the previous \
+                 ones again"
             }
-            _ => {
-                "the engine does not start, neither with its new settings nor with the former ones"
-            }
+            _ => "the engine does not start with either its new or its previous settings",
         },
         Err(failure) => {
-            let message = format!("cannot restore the former settings of the engine: {failure}");
+            let message = format!("cannot restore the previous engine settings: {failure}");
             cx.warn(Some(id), message, None);
             "the engine does not start with its new settings"
         }

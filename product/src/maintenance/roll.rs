@@ -1,4 +1,4 @@
-//! The steps of `roll`: runs a command on hosts and reboots them, without an outage.
+//! The steps of `roll`: runs a command on hosts and reboots them, draining each first.
 //!
 //! The command and the reboot are separate steps, so that the safety check runs again after a long
 //! command. Hosts keep no trace of either, so only this run knows which hosts [`remain`](Remaining).

@@ -57,7 +57,7 @@ impl Shutdowns {
             return cx.enforce(id, CheckId::ScheduledShutdown.failure(failure));
         }
         if let Some(earlier) = self.0.first() {
-            let message = "a shutdown was already scheduled, and does not wait for other hosts";
+            let message = "a shutdown was already scheduled, and it will not wait for other hosts";
             cx.warn(Some(id), message, Some(&remedy(earlier)));
         }
         Ok(())

@@ -48,7 +48,7 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     let is_marked = node.is_some_and(|node| node.labels.contains_key(LABEL_DRAINED));
     let back = |why| NodeStep::returning(id, why);
     let Some(from) = outdated(run, id, facts) else {
-        let back = is_marked.then(|| back("an upgrade was cut off"));
+        let back = is_marked.then(|| back("an upgrade was interrupted"));
         return back.into_iter().collect();
     };
     let why = "the channel has newer engines";
@@ -86,7 +86,7 @@ impl Upgrade for UpgradeMcr {
             .flat_map(|(id, facts)| steps(hosts, id, facts))
             .collect();
         steps.sort_by_key(|step| hosts[step.host].facts.restart_order());
-        Plan::steps_or_skip(steps, "no engine is to be upgraded")
+        Plan::steps_or_skip(steps, "no engine needs an upgrade")
     }
 
     fn values(change: &ReplaceEngine, hosts: &Hosts) -> Value {

@@ -147,7 +147,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
     fn plan(hosts: &Hosts) -> Plan<NodeStep<ReleaseWorker>> {
         let mke = &hosts.run.config.mke;
         if !upgrade_mke::releases_workers(&hosts.run) {
-            return Plan::skip("`upgradeFlags` leave the workers to you");
+            return Plan::skip("`upgradeFlags` specifies a manual worker upgrade");
         }
         let steps = |(id, facts): (HostId, &Facts)| {
             let change = ReleaseWorker {
@@ -160,7 +160,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
         let behind = hosts.facts().filter(|(_, facts)| is_behind(hosts, facts));
         let due = behind.filter(|(_, facts)| inactive_node(hosts, facts).is_none());
         let steps = due.flat_map(steps).collect();
-        Plan::steps_or_skip(steps, "no worker waits for an upgrade of MKE")
+        Plan::steps_or_skip(steps, "no worker needs an MKE upgrade")
     }
 
     fn values(change: &ReleaseWorker, _: &Hosts) -> Value {

@@ -52,7 +52,7 @@ impl Phase<MkeDomain> for ValidateClusterHealth {
         let Some(leader) = leader.filter(|_| hosts.run.apply_options().requires_health) else {
             return Plan::skip("no new hop begins");
         };
-        let why = "a hop begins only on a healthy cluster";
+        let why = "each hop requires a healthy cluster";
         let step = Step::new(leader, WaitForCluster {}, why, Disruption::None);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }

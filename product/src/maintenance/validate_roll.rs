@@ -96,7 +96,7 @@ fn pods(hosts: &Hosts) -> Option<Finding> {
     (has_workers && Kubernetes::is_installed(hosts) && !Kubernetes::is_used(hosts)).then(|| {
         CheckId::PodEviction.warning(
             None,
-            "pods stay on the workers while these are rolled: moving them needs a login to MKE",
+            "pods stay on the workers during the roll: moving them needs a login to MKE",
             "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
         )
     })
@@ -143,7 +143,7 @@ fn reboot(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
         let hint = format!("run from another machine, or leave the host out with `{exclude}`");
         return Some(CheckId::Reboot.error(
             id,
-            "the host runs launchpad, so it cannot be rebooted",
+            "launchpad is running on this host, so the host cannot be rebooted",
             hint,
         ));
     }

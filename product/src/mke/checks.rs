@@ -28,8 +28,8 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
     match &cluster.mke {
         Mke::Partial if !under_way => vec![CheckId::MkeState.error(
             cluster.leader,
-            "MKE is partly installed on the managers, but does not run: an interrupted install, or \
-             an unhealthy cluster",
+            "MKE is partly installed on the managers, but is not running: the install was \
+             interrupted, or the cluster is unhealthy",
             format!(
                 "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
                  stopped. If it has worked before, {}. Only if this is a failed first install, run `{}`: it \
@@ -117,7 +117,7 @@ fn engine_errors(hosts: &Hosts) -> String {
         .map(
             |id| match hosts.facts_of(id).map(|facts| &facts.engine.state) {
                 Some(EngineState::Silent(said)) => format!("{}: {said}", run.name(id)),
-                _ => format!("{}: nothing is known of it", run.name(id)),
+                _ => format!("{}: state unknown", run.name(id)),
             },
         )
         .collect();
@@ -134,7 +134,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
     let Ok(installed) = Version::parse(text) else {
         return vec![CheckId::MkeVersion.error(
             cluster.leader,
-            format!("the installed version of MKE, `{text}`, is not a version"),
+            format!("cannot parse the installed MKE version `{text}`"),
             "see the image of the container `ucp-proxy` on the managers",
         )];
     };
@@ -154,7 +154,8 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
             vec![CheckId::MkeUpgradePath.error(
                 None,
                 format!(
-                    "MKE {installed} cannot be upgraded to {wanted} in one step; the way is {}",
+                    "MKE {installed} cannot be upgraded to {wanted} in one step; the upgrade path \
+                     is {}",
                     way.join(", then ")
                 ),
                 format!(
@@ -216,7 +217,7 @@ fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
     let newest = newest.and_then(|text| Version::parse(text).ok());
     match newest.filter(|newest| newest >= least) {
         Some(newest) => {
-            format!("`--force-upgrade` brings the engine to {newest}, which the channel has")
+            format!("`--force-upgrade` upgrades the engine to {newest} from the channel")
         }
         None => format!("set `spec.mcr.channel` to one with {least} or newer"),
     }
@@ -309,7 +310,7 @@ pub(crate) fn default_sans(run: &Run) -> Vec<Finding> {
             CheckId::MkeNames.warning(
                 id,
                 format!("no `--san` is given: `--san={address}` is used for this manager"),
-                "add the names by which the cluster is reached to `spec.mke.installFlags`",
+                "add the names that clients use for the cluster to `spec.mke.installFlags`",
             )
         })
         .collect()

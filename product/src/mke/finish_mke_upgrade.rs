@@ -44,14 +44,14 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
         let Some(host) = unfinished_upgrade(hosts) else {
-            return Plan::skip("no upgrade of MKE is under way");
+            return Plan::skip("no upgrade of MKE is in progress");
         };
         let installed = hosts
             .cluster
             .mke_version()
             .unwrap_or(hosts.run.config.mke.version.as_str());
         let change = upgrade_mke::change(hosts, installed);
-        let why = "the upgrade that an earlier run has started is not finished";
+        let why = "an earlier run started the upgrade, but did not finish it";
         let step = Step::new(host, change, why, Disruption::Restart).doing([Effect::UpgradesMke]);
         step.for_cluster()
             .of_kind(StepKind::Recovery)

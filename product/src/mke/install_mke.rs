@@ -181,7 +181,7 @@ impl Phase<MkeDomain> for InstallMke {
         };
         let why = match (earlier_attempt, is_under_way) {
             (Some(_), _) => "the installer of an earlier run did not finish",
-            (None, true) => "the installer of an earlier run is there",
+            (None, true) => "the installer from an earlier run is still present",
             (None, false) => "MKE is not installed",
         };
         let step = Step::new(leader, change, why, Disruption::Live)

@@ -104,7 +104,7 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
             })
             .collect();
         steps.sort_by_key(|step| Some(step.host) == hosts.cluster.leader);
-        Plan::steps_or_skip(steps, "the server certificate is in its place")
+        Plan::steps_or_skip(steps, "the server certificate is already installed")
     }
 
     fn values(&self, _: &Step<&WriteCertificates>, hosts: &Hosts) -> Value {

@@ -32,7 +32,7 @@ pub(crate) async fn create(manager: &LinuxHost, data: SecretString) -> Result<()
         "keep its text (`docker config inspect --pretty {NAME}`) and remove it (`docker config rm {NAME}`), then \
          run again"
     );
-    created.map_err(|error| explain_or("cannot hand the configuration to MKE", &error, hint))
+    created.map_err(|error| explain_or("cannot pass the configuration to MKE", &error, hint))
 }
 
 /// Removes the config, because it may contain secrets.

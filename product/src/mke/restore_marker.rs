@@ -51,8 +51,9 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
             None,
             format!("the restore of {product} from the backup `{backup}` has not finished"),
             format!(
-                "{repeat}.{} Only to give the restore up, run `docker node update --label-rm {label} {node}` on a \
-                 manager: `apply` then installs an empty {product} if there is none",
+                "{repeat}.{} To abandon the restore instead, run `docker node update --label-rm \
+                 {label} {node}` on a manager: `apply` then installs an empty {product} if there \
+                 is none",
                 undo.unwrap_or_default()
             ),
         ))

@@ -54,10 +54,10 @@ fn problem(certificates: &str, key: &str) -> Option<(Part, &'static str)> {
     let chain = CertificateDer::pem_slice_iter(certificates.as_bytes());
     let chain: Result<Vec<_>, _> = chain.collect();
     let Some(chain) = chain.ok().filter(|chain| !chain.is_empty()) else {
-        return Some((Part::Certificate, "there is no certificate in it (PEM)"));
+        return Some((Part::Certificate, "it contains no PEM certificate"));
     };
     let Ok(key) = PrivateKeyDer::from_pem_slice(key.as_bytes()) else {
-        let why = "there is no private key in it (PEM), or an encrypted one";
+        let why = "it contains no unencrypted PEM private key";
         return Some((Part::Key, why));
     };
     let provider = rustls::crypto::aws_lc_rs::default_provider();

@@ -160,7 +160,7 @@ pub(crate) async fn run_uninstaller(
         Err(failure) if is_running(facts) => return Err(failure),
         Err(failure) => cx.warn(
             Some(step.host),
-            format!("{failure}; MKE is removed by hand instead"),
+            format!("{failure}; removing MKE without its uninstaller"),
             None,
         ),
     }

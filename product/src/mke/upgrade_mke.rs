@@ -286,7 +286,7 @@ async fn release_unlisted_workers(
     let is_unlisted = |id: &str| unlisted(hosts).iter().any(|(other, _)| *other == id);
     for (id, node) in nodes.iter().filter(|(id, _)| is_unlisted(id)) {
         if node.labels.contains_key(LABEL_HELD) {
-            let message = format!("{}: MKE upgrades it at once", about(node));
+            let message = format!("{}: MKE upgrades it immediately", about(node));
             cx.warn(None, message, None);
             nodes::change(cx, leader, id, &manager, &Change::Release).await?;
         }
@@ -426,7 +426,7 @@ async fn explain_failure(
     let outcome = match (all_run(hosts, &seen, from), has_changed) {
         (true, _) if from == to => "failed after the managers were upgraded".to_owned(),
         (true, true) => format!("failed, and the vendor's tool has rolled back to {from}"),
-        (true, false) => format!("did not begin: MKE {from} runs as before"),
+        (true, false) => format!("did not start: MKE {from} is still running"),
         (false, _) => format!(
             "failed, and was not rolled back within {} s",
             SETTLE_TIMEOUT.as_secs()
@@ -477,8 +477,8 @@ pub(crate) fn held_back(hosts: &Hosts) -> Option<(String, String)> {
     let held = held(hosts);
     let first = held.first()?;
     let count = match held.len() {
-        1 => "1 worker keeps its release of MKE until you release it".to_owned(),
-        many => format!("{many} workers keep their release of MKE until you release them"),
+        1 => "1 worker stays on its current MKE version until you release it".to_owned(),
+        many => format!("{many} workers stay on their current MKE version until you release them"),
     };
     Some((
         format!("{count} (`{MANUAL}`): {}", held.join(", ")),

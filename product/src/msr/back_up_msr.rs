@@ -86,7 +86,7 @@ impl Phase<MkeDomain> for BackUpMsr {
         let Some((_, id, change)) = replicas.min_by_key(|(is_unhealthy, ..)| *is_unhealthy) else {
             return Plan::skip("no host of this run has a replica of MSR");
         };
-        let step = Step::new(id, change, "it belongs to the backup", Disruption::Live)
+        let step = Step::new(id, change, "MSR is part of the backup", Disruption::Live)
             .doing([Effect::BacksUp]);
         step.for_cluster().of_kind(StepKind::Backup).into()
     }
@@ -137,7 +137,7 @@ impl BackUpMsr {
         hosts: &Hosts,
     ) -> Result<(), Failure> {
         let backups = self.0.backups.as_ref();
-        let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
+        let backups = backups.ok_or_else(|| Failure::new("backups are disabled"))?;
         // A restore cannot back up an MKE that is broken or already removed, but MSR needs a backup to
         // be a part of.
         let mke = hosts.cluster.leader.zip(hosts.cluster.mke_version());
@@ -176,7 +176,7 @@ impl BackUpMsr {
         let ended = receive(cx, id, command, &transfer, &mut archive).await?;
         if !ended.status.success() || archive.is_empty {
             let describe = cx.run.config.command_line(Suggest::DescribeMsr);
-            let failure = Failure::new("the vendor's tool has printed no complete archive").hint(
+            let failure = Failure::new("the vendor's tool produced an incomplete archive").hint(
                 format!("check the replicas with `{describe}`, then make a new backup"),
             );
             return Err(failure.command(ended.as_failed(format!("docker run {image} backup"))));

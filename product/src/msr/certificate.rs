@@ -52,7 +52,8 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
         return Some(CheckId::Certificate.warning(
             None,
             format!(
-                "MSR serves a newer certificate ({served}) than the configuration has: it stays"
+                "MSR serves a newer certificate ({served}) than the configured one, so it is not \
+                 replaced"
             ),
             "put the newer certificate and its key into `spec.msr`",
         ));

@@ -75,11 +75,12 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
         CheckId::MsrCompatibility.error(
             None,
             format!(
-                "MSR {installed} does not run on MCR {}, which the hosts would get first",
+                "MSR {installed} does not run on MCR {}, which would be installed first",
                 engine.major()
             ),
             format!(
-                "pass `--multi-hop`, or upgrade MSR to {} first: keep `spec.mcr.channel` as it was, apply, then change the channel",
+                "pass `--multi-hop`, or upgrade MSR to {} first: keep `spec.mcr.channel` \
+                 unchanged, apply, then change the channel",
                 msr.version
             ),
         )
@@ -113,7 +114,7 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
         let Ok(installed) = Version::parse(text) else {
             return Some(CheckId::MsrVersion.error(
                 id,
-                format!("the installed version of MSR, `{text}`, is not a version"),
+                format!("cannot parse the installed MSR version `{text}`"),
                 "see the containers of MSR on the host: `docker ps -a`",
             ));
         };
@@ -192,16 +193,17 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
                  remaining replica, and deletes the data of all others"
             }
             MsrProblem::CannotServe(_) if is_without_quorum => {
-                "most replicas are not lost: their hosts or containers are still there, so \
-                 `--repair-msr` does not apply. On each MSR host, start the engine and the containers \
-                 that `docker ps -a --filter name=dtr-` lists, and check the network between the hosts"
+                "`--repair-msr` does not apply, because the hosts or containers of most replicas \
+                 still exist. On each MSR host, start the engine and the containers that `docker \
+                 ps -a --filter name=dtr-` lists, and check the network between the hosts"
             }
             MsrProblem::Login if hosts.run.config.mke.certificates.is_some() => {
                 "check `spec.mke.adminUsername` and `spec.mke.adminPassword`. If they are correct, MSR may not know the \
                  CA of MKE's certificate: run the vendor's `reconfigure` with `--ucp-ca`"
             }
             MsrProblem::Login => {
-                "set `spec.mke.adminUsername` and `spec.mke.adminPassword` to those that MKE has now"
+                "set `spec.mke.adminUsername` and `spec.mke.adminPassword` to the current MKE \
+                 credentials"
             }
             MsrProblem::CannotServe(_) | MsrProblem::Silent(_) => {
                 "see `docker ps -a --filter name=dtr-` on the host, and start the stopped \
@@ -326,8 +328,9 @@ fn ports(hosts: &Hosts) -> Vec<Finding> {
         let port = msr?.port.filter(|port| *port != wanted)?;
         Some(CheckId::MsrSettings.warning(
             id,
-            format!("the replica of MSR on this host has the port {port}, and not {wanted}"),
-            "`installFlags` are read only by the install. Use the vendor's `reconfigure` to change the port",
+            format!("the MSR replica on this host uses port {port}, not {wanted}"),
+            "`installFlags` apply only during installation. Use the vendor's `reconfigure` to \
+             change the port",
         ))
     };
     msr::hosts_of_msr(hosts).filter_map(warning).collect()
@@ -341,8 +344,10 @@ fn unmanaged(hosts: &Hosts) -> Vec<Finding> {
     let warning = |id: &phase::HostId| {
         CheckId::MsrReplicas.warning(
             *id,
-            "there is a replica of MSR on this host, and no host of the configuration has the role `msr`: it stays",
-            "set `role: msr` for the hosts of MSR, and `spec.msr.version`, to have it upgraded and its replicas watched",
+            "this host has an MSR replica, but no configured host has the role `msr`: the replica \
+             is left unchanged",
+            "set `role: msr` for the hosts of MSR, and `spec.msr.version`, so that launchpad \
+             upgrades MSR and checks its replicas",
         )
     };
     hosts
@@ -388,10 +393,10 @@ fn only_on_unlisted_nodes(hosts: &Hosts) -> Option<Finding> {
         CheckId::MsrReplicas.error(
             None,
             format!(
-                "the replicas of MSR are on nodes that the configuration has no host for, `{}` among them",
+                "the MSR replicas are on nodes that are not in the configuration, including `{}`",
                 node.hostname
             ),
-            "add one of these hosts to the configuration: new replicas need one that exists",
+            "add one of these hosts to the configuration: new replicas must join an existing one",
         )
     })
 }

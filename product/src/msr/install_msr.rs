@@ -102,7 +102,7 @@ impl Phase<MkeDomain> for InstallMsr {
             is_under_way,
         };
         let why = match is_under_way {
-            true => "the installer of an earlier run is there",
+            true => "the installer from an earlier run is still present",
             false => "MSR is not installed",
         };
         let step = Step::new(first, change, why, Disruption::Live)

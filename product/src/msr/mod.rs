@@ -449,7 +449,7 @@ pub(crate) async fn wait(
 /// Describes the problem if a member list is empty or contains an unhealthy replica.
 pub(crate) fn trouble(members: &BTreeMap<String, bool>) -> Option<String> {
     if members.is_empty() {
-        return Some("it names no replica".to_owned());
+        return Some("it lists no replicas".to_owned());
     }
     let lost = members.iter().find(|(_, is_healthy)| !**is_healthy);
     lost.map(|(id, _)| format!("the replica {id} does not answer"))

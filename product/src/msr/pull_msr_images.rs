@@ -105,7 +105,7 @@ impl Phase<MkeDomain> for PullMsrImages {
         );
         let names = parse_listing(&listed.await?.unwrap_or_default());
         if names.is_empty() {
-            return Err(Failure::new("the MSR installer names no images"));
+            return Err(Failure::new("the MSR installer listed no images"));
         }
         let sources = names.iter().map(|name| in_repository(repository, name));
         let sources: Vec<String> = sources.collect();
@@ -119,7 +119,12 @@ impl Phase<MkeDomain> for PullMsrImages {
         }
         let tag = facts.platform()?.tag(&renamed);
         let tagged = host.run(tag).await.map(drop);
-        tagged.map_err(|error| explain("cannot name the images as MSR knows them", &error))
+        tagged.map_err(|error| {
+            explain(
+                "cannot tag the images with the names that MSR expects",
+                &error,
+            )
+        })
     }
 }
 

@@ -69,7 +69,7 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     (is_left_behind && msr::existing(hosts).is_some()).then(|| {
         CheckId::MsrSettings.warning(
             None,
-            "the certificate of MKE gets another CA, and MSR keeps the one in `--ucp-ca`",
+            "the MKE certificate gets a new CA, but MSR still trusts the one in `--ucp-ca`",
             "remove `--ucp-ca` from `spec.msr.installFlags`: MSR then gets the CA of the cluster",
         )
     })
@@ -104,7 +104,7 @@ impl Phase<MkeDomain> for ReconfigureMsr {
         let renewal = certificate::renewal(hosts);
         let why = match &renewal {
             Some((_, served)) => format!("MSR serves the certificate {served}"),
-            None => "MSR verifies the certificate of MKE, which gets another CA".to_owned(),
+            None => "MSR verifies the certificate of MKE, which gets a new CA".to_owned(),
         };
         let version = hosts[leader]
             .facts

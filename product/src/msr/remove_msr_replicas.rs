@@ -55,7 +55,9 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         .into_iter()
         .filter(|(_, answers)| *answers);
     let warning = |(id, _): (&str, bool)| {
-        let message = format!("no host with the role `msr` has the replica {id} of MSR: it stays");
+        let message = format!(
+            "the MSR replica {id} is not on a host with the role `msr`: it is left unchanged"
+        );
         let has_it = |facts: &Facts| facts.replica_id().is_some_and(|replica| replica == id);
         let host = hosts.facts().find(|(_, facts)| has_it(facts));
         let hint = match host {
@@ -102,13 +104,13 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
                 version: version.clone(),
                 is_lost: !answers,
             };
-            let why = "no host of the configuration has it";
+            let why = "it is not on any configured host";
             let step = Step::new(leader, change, why, Disruption::Destroy)
                 .needing([Need::MsrLogin])
                 .for_node(id);
             step.losing(LossKind::MsrReplica, format!("the MSR replica {id}"))
         });
-        Plan::steps_or_skip(steps.collect(), "no replica is to be removed")
+        Plan::steps_or_skip(steps.collect(), "no replica needs to be removed")
     }
 
     fn values(&self, _: &Step<&RemoveReplica>, _: &Hosts) -> Value {

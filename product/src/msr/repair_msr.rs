@@ -61,7 +61,7 @@ impl Phase<MkeDomain> for RepairMsr {
             replica: replica.clone(),
             version: msr.version.clone().unwrap_or_default(),
         };
-        let why = "most replicas are lost, and `--repair-msr` asks for it";
+        let why = "most replicas are lost, and `--repair-msr` was given";
         let loss = format!("all MSR replicas except {replica}, and the data that only they have");
         let step = Step::new(id, change, why, Disruption::Destroy)
             .needing([Need::MsrLogin])

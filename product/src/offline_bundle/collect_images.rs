@@ -89,7 +89,7 @@ impl Phase<MkeDomain> for CollectImages {
             // MSR runs on Linux only.
             let msr = config.msr.iter().filter(|_| !hosts[id].facts.is_windows());
             products.extend(msr.map(|msr| format!("MSR {}", msr.version)));
-            let why = "hosts without internet load them";
+            let why = "offline hosts need them";
             Step::new(id, Collect { products }, why, Disruption::None)
         };
         let steps = collectors(hosts).into_iter().map(step).collect();
@@ -253,7 +253,7 @@ async fn take(
     let renamed: Vec<(String, String)> = renamed.cloned().collect();
     if !renamed.is_empty() {
         let named = host.run(platform.tag(&renamed)).await;
-        named.map_err(|error| explain("cannot name the images", &error))?;
+        named.map_err(|error| explain("cannot tag the images", &error))?;
     }
     let all = pairs.into_iter().flat_map(|(image, name)| [image, name]);
     let all: BTreeSet<String> = all.collect();
@@ -281,7 +281,7 @@ impl Check<MkeDomain> for CollectImages {
         if collectors.is_empty() {
             return vec![CheckId::BundleSource.error(
                 None,
-                "no host of `--from` with Linux has a running engine that could pull the images",
+                "no Linux host in `--from` has a running engine to pull the images",
                 "install Docker or MCR on one of them, or add a host that has it with another `--from`",
             )];
         }
@@ -289,9 +289,10 @@ impl Check<MkeDomain> for CollectImages {
         let pulled: BTreeSet<Option<String>> = pulled.collect();
         let without = hosts.facts().filter_map(|(id, facts)| {
             let machine = machine(facts).filter(|_| facts.is_windows())?;
-            let message = format!("no running engine: the bundle will have no images for {machine}");
-            let hint = "install MCR on the host and run the command again, unless the workers get their images from a \
-                        registry of the site";
+            let message =
+                format!("no running engine: the bundle will have no images for {machine}");
+            let hint = "install MCR on the host and run the command again, unless the workers get \
+                        their images from a local registry";
             let is_missing = !pulled.contains(&Some(machine));
             is_missing.then(|| CheckId::BundleSource.warning(id, message, hint))
         });

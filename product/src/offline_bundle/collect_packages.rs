@@ -61,7 +61,7 @@ impl Phase<MkeDomain> for CollectPackages {
                 channel: hosts.run.config.mcr.channel.clone(),
                 system: host.facts.system.os.name.clone(),
             };
-            let why = "hosts without internet install them";
+            let why = "offline hosts need them";
             let step = Step::new(id, change, why, Disruption::None);
             Some(step.on_failure(Cleanup::Remove("remove the downloaded packages")))
         })

@@ -39,7 +39,7 @@ pub(crate) async fn add(
         if let Some(part) = checked.map_err(|error| Failure::new(&failed).caused_by(&error))? {
             let message = format!("{failed}: the archive of `docker save` lacks `{part}`");
             let hint =
-                "name a host with `--from` whose engine does not use the containerd image store";
+                "specify a host with `--from` whose engine does not use the containerd image store";
             return Err(Failure::new(message).hint(hint));
         }
     }
@@ -50,7 +50,7 @@ pub(crate) async fn add(
 fn cannot_write(error: std::io::Error) -> Failure {
     Failure::new("cannot write the bundle on this machine")
         .caused_by(&error)
-        .hint("name a file on a larger disk with `--out`")
+        .hint("specify a file on a larger disk with `--out`")
 }
 
 /// An archive being written to the bundle. The writer is locked only when the first chunk arrives,

@@ -40,7 +40,7 @@ fn lacks(run: &Run, id: HostId, bundle: &OfflineBundle, what: &str, from: &str) 
     let supplies: Vec<String> = bundle.supplies().map(ToString::to_string).collect();
     let message = format!("the bundle has no {what}; it has {}", supplies.join(", "));
     let hint = format!(
-        "make a new one with `{}`, where HOST is a connected host with {from}",
+        "create a new one with `{}`, where HOST is an online host with {from}",
         run.config.command_line(Suggest::Bundle)
     );
     CheckId::BundleContents.error(id, message, hint)

@@ -87,7 +87,7 @@ impl Phase<MkeDomain> for CheckPorts {
             tested: new.len(),
             hosts: new,
         };
-        let why = "nodes that do not reach each other make no cluster";
+        let why = "all nodes must be able to reach each other";
         Plan::cluster_step(first, change, why, Disruption::None)
     }
 

@@ -158,9 +158,9 @@ fn firewall_hint(firewall: Option<Firewall>, ports: &[Port]) -> String {
             "{firewall} runs on the host; open the ports there, as root: {}",
             allow(firewall, ports)
         ),
-        None => "allow the ports between the hosts: in their security group, in a firewall on the way, or in \
-                 the rules of the host (`nft list ruleset`). If the hosts have several networks, set \
-                 `privateInterface`"
+        None => "allow the ports between the hosts: in their security group, in any firewall \
+                 between them, or in the rules of the host (`nft list ruleset`). If the hosts have \
+                 several networks, set `privateInterface`"
             .to_owned(),
     }
 }

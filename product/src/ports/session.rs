@@ -243,7 +243,7 @@ impl Session {
                     }
                 }
                 Some(ListenerEvent::CannotListen) => {
-                    let why = "`systemd-socket-activate` is not there";
+                    let why = "`systemd-socket-activate` is not installed";
                     let refused = left.iter().map(|number| (port(*number), why.to_owned()));
                     self.report.refused.extend(refused);
                     return;

@@ -38,8 +38,8 @@ pub(crate) fn running_managers(hosts: &Hosts) -> Vec<Finding> {
             phase::fold::some(&witnesses)
         );
         let hint = format!(
-            "fix the login to that manager and its network connection to the others, then run `{}`. Only if \
-             you want to give it up, switch it off and run again",
+            "fix the login to that manager and its network connection to the others, then run \
+             `{}`. To abandon that manager instead, power it off and run again",
             hosts.run.config.command_line(Suggest::Status)
         );
         Some(CheckId::LostManagers.error(None, message, hint))

@@ -152,7 +152,7 @@ fn finish(hosts: &Hosts) -> Option<Step<Force>> {
         advertise: None,
         removed,
     };
-    let why = "the swarm was forced, and still lists its old managers";
+    let why = "a new swarm was forced, but it still lists the old managers";
     let step = Step::new(hosts.cluster.leader?, change, why, Disruption::Destroy);
     Some(step.for_node(first))
 }

@@ -41,7 +41,7 @@ impl Check<MkeDomain> for ValidateRecovery {
             && Catalogue::of(hosts).is_of_another(origin)
         {
             let message = format!(
-                "the backup is of another cluster: `{}`, with the swarm {}",
+                "the backup belongs to another cluster: `{}`, with the swarm {}",
                 origin.current_name(),
                 origin.cluster
             );
@@ -107,7 +107,7 @@ pub(super) fn select<'h>(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Sel
     if let Some(id) = hosts.ids().find(is_foreign) {
         return Err(CheckId::OtherSwarm.error(
             id,
-            "the host is a manager of another swarm than the other hosts",
+            "the host is a manager of a different swarm than the other hosts",
             "check the addresses in `spec.hosts`",
         ));
     }
@@ -117,7 +117,7 @@ pub(super) fn select<'h>(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Sel
     let candidates: Vec<HostId> = candidates.map(|(_, id)| *id).collect();
     for &id in &candidates {
         let facts = &hosts[id].facts;
-        let or_give_up = format!("To give up its state, add `{}` to `--lost`", run.name(id));
+        let or_give_up = format!("To discard its state, add `{}` to `--lost`", run.name(id));
         let (problem, remedy) = if facts.swarm.state == SwarmState::Locked {
             ("is locked", "run `docker swarm unlock` on it".to_owned())
         } else if !facts.swarm.is_manager {
@@ -276,7 +276,8 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
             return Some(CheckId::EngineDown.error(
                 id,
                 "the engine accepts queries, but does not answer them",
-                "engines hang for a while after the swarm has lost its majority: run the same command again in a minute. If it still hangs, restart the engine",
+                "engines hang for a while after the swarm loses quorum: run the same command again \
+                 in a minute. If it still hangs, restart the engine",
             ));
         }
         let hint = format!(
@@ -331,7 +332,7 @@ fn unrelated_failure(hosts: &Hosts) -> Option<Finding> {
         || cluster.is_marked(RESTORING)
         || cluster.nodes.values().any(|node| node.is_expelled());
     (is_unhealthy(hosts) && !is_under_way).then(|| {
-        let message = "MKE is not healthy, but the recovery is not the cause: it is left as it is";
+        let message = "MKE is not healthy, but the recovery is not the cause: MKE was not changed";
         let hint = format!("see `{}`", hosts.run.config.command_line(Suggest::Status));
         CheckId::MkeHealth.warning(None, message, hint)
     })

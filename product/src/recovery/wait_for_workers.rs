@@ -68,9 +68,9 @@ impl Phase<MkeDomain> for WaitForWorkers {
     fn plan(&self, hosts: &Hosts) -> Plan<Wait> {
         let is_due = !searching(hosts).is_empty();
         let Some(leader) = hosts.cluster.leader.filter(|_| is_due) else {
-            return Plan::skip("no worker knows a removed manager");
+            return Plan::skip("no worker refers to a removed manager");
         };
-        let why = "they also try the managers that are gone";
+        let why = "workers may still be trying to reach the removed managers";
         let step = Step::new(leader, Wait, why, Disruption::Live);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }

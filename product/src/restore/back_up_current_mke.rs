@@ -49,7 +49,7 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
         }
         // A backup of MSR is a part of one of MKE.
         if !hosts.run.replaces_mke() && hosts.cluster.steady_msr.is_none() {
-            return Plan::skip("neither MKE nor a working MSR is replaced");
+            return Plan::skip("the restore replaces neither MKE nor a working MSR");
         }
         let Plan::Steps(mut steps) = self.0.plan(hosts) else {
             return Plan::skip("there is nothing to back up");

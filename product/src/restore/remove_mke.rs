@@ -49,7 +49,7 @@ impl Phase<MkeDomain> for RemoveMke {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Uninstall> {
         if is_under_way(hosts, &self.0) {
-            return Plan::skip("the restore of an earlier run is under way");
+            return Plan::skip("an earlier run has started the restore");
         }
         let mut step = match removal(hosts, parts::exist) {
             Ok(step) => step,

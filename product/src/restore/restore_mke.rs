@@ -126,8 +126,8 @@ impl Phase<MkeDomain> for RestoreMke {
             flags,
         };
         let why = match earlier {
-            Some(_) => "the restore of an earlier run is under way",
-            None => "you asked for it",
+            Some(_) => "an earlier run has started the restore",
+            None => "requested on the command line",
         };
         let step = Step::new(manager, change, why, Disruption::Live).doing([Effect::RestoresMke]);
         step.for_cluster().into()

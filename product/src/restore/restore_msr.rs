@@ -91,9 +91,14 @@ impl Phase<MkeDomain> for RestoreMsr {
             replica: replica.to_owned(),
             backup: self.0.file_name().to_owned(),
         };
-        Step::new(host, change, "you asked for it", Disruption::Live)
-            .doing([Effect::RestoresMsr])
-            .into()
+        Step::new(
+            host,
+            change,
+            "requested on the command line",
+            Disruption::Live,
+        )
+        .doing([Effect::RestoresMsr])
+        .into()
     }
 
     fn values(&self, step: &Step<&Restore>, hosts: &Hosts) -> Value {

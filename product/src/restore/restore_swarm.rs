@@ -56,7 +56,8 @@ pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, F
     };
     if let Some(days) = expiry(hosts, backup) {
         let message = format!(
-            "the certificate in the backup of the swarm expired {days} days ago, so no engine loads it"
+            "the certificate in the backup of the swarm expired {days} days ago, so the engine \
+             cannot load it"
         );
         return Err(CheckId::BackupExpiry.error(None, message, without));
     }
@@ -66,7 +67,7 @@ pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, F
     let (id, facts) = found.ok_or_else(|| {
         CheckId::RestoreTarget.error(
             None,
-            format!("the swarm was backed up on {address}, and no manager has this address"),
+            format!("the swarm was backed up on {address}, but no manager has this address"),
             format!("give one of the new managers this address; or, {without}"),
         )
     })?;
@@ -90,7 +91,8 @@ fn other_engine(backup: &VerifiedBackup, version: Option<&str>) -> Option<(Strin
     let release = |text| config::Version::parse(text).ok().map(|one| one.release());
     (release(wanted) != release(version)).then(|| {
         (
-            format!("the swarm was backed up with the engine {wanted}, and this host has {version}"),
+            format!("the swarm was backed up with the engine {wanted}, but this host has \
+                 {version}"),
             format!("start with a host that has no engine, and set `spec.mcr.channel` to the channel of exactly {wanted}"),
         )
     })
@@ -125,7 +127,7 @@ impl Phase<MkeDomain> for RestoreSwarm {
                 [Resource::FormerManagers],
             )
         });
-        Plan::steps_or_skip(Vec::from_iter(steps), "no manager fits the backup")
+        Plan::steps_or_skip(Vec::from_iter(steps), "no manager matches the backup")
     }
 
     fn predict(&self, step: &Step<&Restore>, hosts: &mut Hosts) {

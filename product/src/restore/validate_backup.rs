@@ -51,14 +51,14 @@ pub(super) fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding>
             None,
             "the MKE release of the backup is unknown, and only the same release can restore it",
             format!(
-                "state it with `--mke-version`. If the backup is of MKE {wanted}, run `{restore}`"
+                "specify it with `--mke-version`. If the backup is of MKE {wanted}, run `{restore}`"
             ),
         ));
     };
     (version != wanted).then(|| {
         CheckId::OtherMkeRelease.error(
             None,
-            format!("{subject} MKE {version}, and `spec.mke.version` is {wanted}"),
+            format!("{subject} MKE {version}, but `spec.mke.version` is {wanted}"),
             format!("set `spec.mke.version` to {version}, then run the same command again"),
         )
     })
@@ -71,8 +71,9 @@ pub(super) fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> 
         return Some(CheckId::ClusterName.error(None, message, hint));
     }
     let Some(origin) = &backup.origin else {
-        let message = "launchpad has not made this backup, and cannot tell which cluster it is of";
-        let hint = "check that it is a backup of MKE, and of this cluster";
+        let message =
+            "launchpad did not create this backup, so it cannot tell which cluster it belongs to";
+        let hint = "check that it is an MKE backup of this cluster";
         return Some(CheckId::ForeignBackup.warning(None, message, hint));
     };
     let here = cluster.swarm_id.as_ref().and_then(Known::get);
@@ -80,12 +81,12 @@ pub(super) fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> 
     let message = match here.filter(|_| !is_empty) {
         _ if Catalogue::of(hosts).is_own(origin) => return None,
         _ if origin.current_name() != config.name => format!(
-            "the backup is of the cluster `{}`, and the configuration is for `{}`",
+            "the backup belongs to the cluster `{}`, but the configuration is for `{}`",
             origin.current_name(),
             config.name
         ),
         Some(here) => format!(
-            "the backup is of the swarm {}, and the hosts are in the swarm {here}",
+            "the backup belongs to the swarm {}, but the hosts are in the swarm {here}",
             origin.cluster
         ),
         None => return None,

@@ -53,7 +53,7 @@ impl Check<MkeDomain> for ValidateMsrRestore {
 fn left_out(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     backup.detail(Part::Msr, MSR_VERSION).zip(hosts.run.msr())?;
     let message = match hosts.cluster.is_marked(RESTORING_MSR) {
-        true => "the restore of MSR has not finished, and this run does not finish it",
+        true => "the restore of MSR has not finished, and this run will not finish it",
         false => "MSR is not restored, and the next `apply` installs an empty one",
     };
     let warning =
@@ -81,7 +81,7 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     if wanted != version {
         return Some(CheckId::MsrVersion.error(
             None,
-            format!("the backup is of MSR {version}, and `spec.msr.version` is {wanted}"),
+            format!("the backup is of MSR {version}, but `spec.msr.version` is {wanted}"),
             format!("only the same release can restore it: set `spec.msr.version` to {version}"),
         ));
     }
@@ -154,7 +154,8 @@ fn other_host(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     original_host(hosts, backup).is_none().then(|| {
         CheckId::MsrStorage.warning(
             None,
-            format!("the backup has no images, and `{name}`, where it was made, is not a host of MSR"),
+            format!("the backup contains no images, and its source host `{name}` is not an MSR \
+                 host"),
             format!("unless MSR uses shared storage, copy the volume `dtr-registry-{replica}` to the first host of MSR"),
         )
     })

@@ -169,7 +169,7 @@ fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         if is_other || is_in_use && !cluster.is_marked(RESTORED_FROM) {
             CheckId::RestoreTarget.error(
                 None,
-                "the hosts are in a swarm, and `--swarm` never replaces one",
+                "the hosts are already in a swarm, and `--swarm` never replaces an existing one",
                 format!(
                     "restore on hosts without a cluster. To restore only MKE, run `{}`",
                     repeated(hosts, backup, &[], &["--swarm"])

@@ -252,7 +252,7 @@ pub(crate) async fn across_reboot(
             Err(failure) => Polled::failed(failure),
         })
     });
-    let hint = "wait until no other run is under way";
+    let hint = "wait until no other run is in progress";
     retaken.await.map_err(|failure| failure.or_hint(hint))?;
     reboots.hosts.lock().await.remove(host.name());
     Ok(())

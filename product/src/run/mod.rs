@@ -166,7 +166,7 @@ impl Run {
     pub fn msr_host(&self, id: HostId) -> Result<LinuxHost, Failure> {
         let host = LinuxHost::of(self.host(id)?, self.role(id));
         host.filter(|_| self.role(id) == Role::Msr)
-            .ok_or_else(|| Failure::new("the host is not a host of MSR"))
+            .ok_or_else(|| Failure::new("the host is not an MSR host"))
     }
 
     pub fn connected_hosts(&self) -> BTreeMap<HostId, &Host> {

@@ -96,7 +96,7 @@ async fn copy(
         let read = tokio::select! {
             read = tokio::time::timeout(*silence, source.read(&mut buffer)) => read,
             () = cx.stop.interrupted() => {
-                let message = format!("the {name} was interrupted: nothing of it is kept");
+                let message = format!("the {name} was interrupted: the partial data was discarded");
                 return Err(Failure::new(message));
             }
         };
@@ -117,7 +117,7 @@ async fn copy(
         total += length as u64;
         if total >= next_report {
             next_report += PROGRESS_BYTES;
-            cx.progress(id, format!("{} MB of the {name} are here", total >> 20));
+            cx.progress(id, format!("{} MB of the {name} received", total >> 20));
         }
     }
 }

@@ -161,7 +161,7 @@ impl Run {
                     "cannot read the installer for Windows hosts, `{path}`"
                 ))
                 .caused_by(&error)
-                .hint("set `spec.mcr.installURLWindows` to a URL, or to a file that is there")
+                .hint("set `spec.mcr.installURLWindows` to a URL, or to an existing file")
             })?;
             installer.content = content.into();
         }

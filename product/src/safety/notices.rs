@@ -121,7 +121,7 @@ fn unlisted_workers(start: &Hosts) -> Option<String> {
     let names: Vec<&str> = workers.map(|node| node.hostname.as_str()).collect();
     (!names.is_empty() && releases_workers(&start.run)).then(|| {
         let names = phase::fold::some(&names);
-        format!("No drain: MKE upgrades {names} at once (not in the configuration).")
+        format!("No drain: MKE upgrades {names} immediately (not in the configuration).")
     })
 }
 
@@ -132,7 +132,10 @@ fn other_survivors(start: &Hosts, forced: &str) -> Option<String> {
     let names: Vec<&str> = names.filter(|name| *name != forced).collect();
     (!names.is_empty()).then(|| {
         let names = names.join(", ");
-        format!("Survivors: the state of {names} is discarded for a new join once MKE works.")
+        format!(
+            "Survivors: once MKE is healthy, the swarm state of {names} is discarded, followed \
+             by a rejoin."
+        )
     })
 }
 

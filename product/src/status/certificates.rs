@@ -125,10 +125,10 @@ fn not_configured(survey: &Survey, problems: &mut Problems<'_>) {
     for (id, served) in survey.served.iter().filter(|(id, _)| run.is_manager(**id)) {
         if served.as_ref().is_ok_and(|served| *served != wanted) {
             let hint = format!(
-                "{}. If it has nothing to do, upload the certificate in the web interface of MKE",
+                "{}. If that changes nothing, upload the certificate in the web interface of MKE",
                 run_hint(run, Suggest::Plan)
             );
-            let message = "MKE serves another certificate than the configuration has";
+            let message = "MKE serves a different certificate than the configured one";
             problems.push(CheckId::Certificate.warning(*id, message, &hint));
         }
     }

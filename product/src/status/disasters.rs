@@ -42,7 +42,10 @@ fn lost_managers(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
         return Some(CheckId::NoSwarm.error(
             None,
             "no manager has the state of the swarm",
-            format!("to get the cluster back, {way_back}. Only for an empty one, see `{plan}`"),
+            format!(
+                "to get the cluster back, {way_back}. To install an empty one instead, see \
+                 `{plan}`"
+            ),
         ));
     }
     let address = best
@@ -85,7 +88,7 @@ fn broken_mke(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
     }
     let cause = match hosts.cluster.is_marked(RECOVERING) {
         true => "MKE has not come back since the swarm was recovered",
-        false => "MKE serves on no manager",
+        false => "MKE is not serving on any manager",
     };
     let hint = format!(
         "MKE may be starting: check again in a few minutes. If it stays down, {}",

@@ -68,7 +68,7 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
 /// Reports a failed login, and why MKE has not listed its nodes.
 pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
     const NOT_ASKED: &str =
-        "MKE was not asked about its nodes, so only their containers were checked";
+        "MKE was not queried for node status, so only the containers were checked";
     let (hosts, run) = (&survey.hosts, &survey.hosts.run);
     let mut answering = hosts
         .facts()
@@ -157,7 +157,8 @@ fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>
         Some(problem) => format!("the MSR replica does not serve: {problem}"),
         None if !facts.msr_health().is_healthy() => "the MSR replica does not serve".to_owned(),
         None if members.is_empty() => {
-            let message = "the MSR replica was only pinged, and not asked about the others";
+            let message =
+                "the MSR replica was only pinged; its view of the other replicas was not checked";
             let hint = match run.role(id) {
                 Role::Msr => "set `spec.mke.adminPassword`",
                 Role::Manager | Role::Worker => {

@@ -201,7 +201,7 @@ impl Asking<'_> {
         let silent = |reason| Some(MsrProblem::Silent(reason));
         match self.in_time(msr::health::query(self.run, id, port)).await {
             Ok(Answer::Known(members)) if members.is_empty() => {
-                facts.msr_problem = silent("it names no replica".to_owned());
+                facts.msr_problem = silent("it lists no replicas".to_owned());
             }
             Ok(Answer::Known(members)) => facts.probed.msr_members = members,
             Ok(Answer::Trouble(problem)) => facts.msr_problem = Some(problem),

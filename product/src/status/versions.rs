@@ -46,12 +46,13 @@ pub(super) fn check(
             continue;
         };
         for (id, version) in found.filter(|(_, version)| *version != newest) {
-            let message = format!("{name} is {version}, and {newest} on other hosts");
+            let message = format!("{name} is {version} on this host, but {newest} on other hosts");
             problems.push(CheckId::VersionSkew.warning(id, &message, &hint));
         }
         let running = Version::parse(newest).ok();
         if let Some(wanted) = wanted.filter(|wanted| running.as_ref() != Some(wanted)) {
-            let message = format!("{name} is {newest}, and {wanted} in the configuration");
+            let message =
+                format!("{name} {newest} is running; the configuration specifies {wanted}");
             problems.push(CheckId::VersionSkew.warning(None, &message, &hint));
         }
         all.insert(key, versions.into_iter().map(str::to_owned).collect());

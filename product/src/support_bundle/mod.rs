@@ -124,7 +124,7 @@ impl State {
     fn list(&mut self) -> String {
         self.contents.sort();
         self.missing.sort();
-        let mut list = "What is in this support bundle, with sizes in bytes\n\n".to_owned();
+        let mut list = "Contents of this support bundle, with sizes in bytes\n\n".to_owned();
         // Writing to a string cannot fail.
         for (name, size) in &self.contents {
             let _ = writeln!(list, "{size:>10}  {name}");

@@ -95,7 +95,8 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
              that it runs for that cluster"
         };
         if cluster.has_swarm() {
-            let message = format!("the host is node {node} of another swarm than the managers");
+            let message =
+                format!("the host (node {node}) is in a different swarm than the managers");
             found.push(CheckId::OtherSwarm.error(id, message, hint));
         } else {
             let message = format!("the host is node {node} of a swarm that no manager belongs to");
@@ -135,7 +136,7 @@ fn orphaned_workers(hosts: &Hosts, orphans: &[HostId]) -> Option<Finding> {
     let known = hosts[*orphans.first()?].facts.swarm.managers.values();
     let names: Vec<&str> = orphans.iter().map(|id| run.name(*id)).collect();
     let message = format!(
-        "no manager in `spec.hosts` has the swarm of {}, whose managers were at {}",
+        "no manager in `spec.hosts` belongs to the swarm of {}, whose managers were at {}",
         phase::fold::some(&names),
         Vec::from_iter(known.map(String::as_str)).join(", ")
     );
@@ -151,8 +152,10 @@ fn orphaned_workers(hosts: &Hosts, orphans: &[HostId]) -> Option<Finding> {
         _ if run.replaces_mke() => format!("{leave}, and then restore again"),
         _ => format!("{leave}, and then {}", catalogue.way_back()),
     };
-    let hint =
-        format!("if one of those still runs, list it. Only if all are lost for good, {remedy}");
+    let hint = format!(
+        "if one of those managers is still running, add it to `spec.hosts`. Only if all \
+             are lost for good, {remedy}"
+    );
     Some(CheckId::NoSwarm.error(None, message, hint))
 }
 
@@ -199,9 +202,9 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
                 ),
                 SwarmState::Error => (
                     format!("the swarm of this node has an error: {reason}"),
-                    "see `docker info` on the host, check its clock and disk, and restart its engine. Only if \
-                     the error stays, run `docker swarm leave --force` on it: this deletes the node's \
-                     state, and on the last manager the whole swarm",
+                    "see `docker info` on the host, check its clock and disk, and restart its \
+                     engine. Only if the error persists, run `docker swarm leave --force` on it: \
+                     this deletes the node's state, and on the last manager the whole swarm",
                 ),
                 _ if facts.cannot_list_swarm() => (
                     reason.to_owned(),
@@ -265,8 +268,8 @@ pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
     let all = swarm.map_or(managers.len(), |swarm| swarm.managers.len());
     let hint = match answering > all / 2 {
         true => {
-            "run again in a minute: an election may take 20 s; if there is none then, check that the \
-             managers reach each other on port 2377"
+            "run again in a minute: an election may take 20 s; if there is still no leader, check \
+             that the managers reach each other on port 2377"
         }
         false => {
             "start the engines of the other managers: more than half of all managers have to answer"
@@ -322,8 +325,8 @@ pub(crate) fn changed_addresses(hosts: &Hosts) -> Vec<Finding> {
         Some(CheckId::NodeAddress.warning(
             id,
             format!(
-                "`{key}` selects the address {wanted}, but the node has joined the swarm with {joined}, and \
-                 keeps that address"
+                "`{key}` selects the address {wanted}, but the node joined the swarm with \
+                 {joined}, which cannot be changed"
             ),
             format!(
                 "set `swarmAddress: {joined}` for this host. To move a node to another address, remove its host \

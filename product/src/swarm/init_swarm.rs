@@ -59,9 +59,9 @@ impl Phase<MkeDomain> for InitSwarm {
 
     fn plan(&self, hosts: &Hosts) -> Plan<InitSwarmOnLeader> {
         if hosts.cluster.has_swarm() {
-            return Plan::skip("the swarm exists already");
+            return Plan::skip("the swarm already exists");
         }
-        let reason = "there is no manager that can say whether there is a swarm";
+        let reason = "no manager can report whether a swarm exists";
         Plan::for_each(hosts, reason, |leader, host| {
             // The engine is down, so its swarm state is unknown until it has been started.
             if host.facts.swarm.state == SwarmState::Unknown {

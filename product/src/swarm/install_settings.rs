@@ -216,11 +216,12 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         Some(CheckId::InstallSettings.warning(
             None,
             format!(
-                "{keys} has changed, but only an install reads it: this run does not apply the change"
+                "{keys} has changed, but it only takes effect during installation: this run does \
+                 not apply the change"
             ),
             format!(
-                "{procedure}. Then, to end this warning, run `docker node update --label-add {label}={ACCEPT} \
-                 {node}` on a manager, and `{}`",
+                "{procedure}. Then, to clear this warning, run `docker node update --label-add \
+                 {label}={ACCEPT} {node}` on a manager, and `{}`",
                 hosts.run.config.command_line(Suggest::Apply)
             ),
         ))

@@ -173,7 +173,8 @@ pub(crate) fn stale_copy(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::FormerManager.error(
         id,
         format!(
-            "the worker knows only managers that are down ({}): the others may run a stale copy of the swarm",
+            "all managers that this worker knows are down ({}): the other managers may have a \
+             stale copy of the swarm",
             known.join(", ")
         ),
         "if the swarm was recovered on one of those, start it and list it in `spec.hosts`. Otherwise, run \

@@ -167,7 +167,7 @@ pub async fn join(
                 match state {
                     SwarmState::Active => Ok(Polled::Done(())),
                     SwarmState::Pending => Ok(Polled::NotYet(error.unwrap_or_else(|| {
-                        format!("the engine goes on trying to reach `{leader}`")
+                        format!("the engine is still trying to reach `{leader}`")
                     }))),
                     _ => Err(Failure::new(format!(
                         "the engine could not join the swarm: {}",

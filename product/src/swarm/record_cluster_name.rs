@@ -77,8 +77,8 @@ impl Phase<MkeDomain> for RecordClusterName {
             return Plan::skip("every manager has the name of the cluster");
         };
         let why = match renames {
-            true => "`--rename` asks for it",
-            false => "it protects the cluster from the configuration of another one",
+            true => "`--rename` was given",
+            false => "the name prevents applying another cluster's configuration by mistake",
         };
         // The other records are written just before the name, so that run was interrupted.
         let is_unfinished = managers.iter().any(|&id| {

@@ -20,7 +20,7 @@ pub(super) fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Findin
     if !run.changes_role(id, facts) {
         return Some(CheckId::NodeRole.error(
             id,
-            format!("the node is a {is} of the swarm, and a {should} in the configuration"),
+            format!("the node is a {is} in the swarm, but a {should} in the configuration"),
             format!(
                 "change `role`, or pass `--change-roles` to `apply` to make the node a {should}"
             ),
@@ -53,7 +53,7 @@ fn obstacle(hosts: &Hosts, facts: &Facts) -> Option<(&'static str, &'static str)
     {
         Some((
             "while MKE is upgraded",
-            "finish the upgrade with the present roles, then change them in another run",
+            "finish the upgrade with the current roles, then change them in another run",
         ))
     } else {
         (!runs_tasks).then_some((
@@ -82,7 +82,7 @@ pub(crate) fn no_manager_stays(hosts: &Hosts) -> Option<Finding> {
     let (id, _) = hosts.facts().find(|(_, facts)| lists_one(facts))?;
     Some(CheckId::NodeRole.error(
         id,
-        "the node is a manager of the swarm, but no manager in the configuration is one yet",
+        "the node is a swarm manager, but none of the configured managers is a manager yet",
         format!(
             "keep `role: manager` for {} while `--change-roles` promotes the others, and demote it in a second run",
             hosts.run.name(id)

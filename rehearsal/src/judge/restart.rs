@@ -43,12 +43,12 @@ pub(super) fn check(world: &World, id: HostId) -> Result<(), String> {
         "windowsfilter".clone_into(&mut next.storage_driver);
     }
     if next.live_restore {
-        return Err("`live-restore` excludes a swarm".to_owned());
+        return Err("`live-restore` is incompatible with swarm mode".to_owned());
     }
     let running = info(world, id, Duration::ZERO);
     let has_data = host.files.exists(&format!("{}/swarm", next.data_root));
     match has_data && next.storage_driver == running.at(&["Driver"]).as_text() {
         true => Ok(()),
-        false => Err("it would start with other storage".to_owned()),
+        false => Err("it would start with different storage settings".to_owned()),
     }
 }

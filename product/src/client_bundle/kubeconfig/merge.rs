@@ -64,8 +64,8 @@ pub fn merge(
     let replaced = ownership::replaced(&root, access);
     if let Some((kind, entry, _)) = replaced.iter().find(|one| one.2 == Owner::Foreign) {
         let what = format!(
-            "a {kind} named `{}` exists that launchpad did not create for this cluster: rename or \
-             delete it, or merge into another file with `--merge=PATH`",
+            "a {kind} named `{}` already exists, and launchpad did not create it for this cluster: \
+             rename or delete it, or merge into another file with `--merge=PATH`",
             tree::shown(entry.text_at("name").unwrap_or_default())
         );
         return Err(KubeconfigError::at(existing, entry.start, what));
@@ -119,7 +119,7 @@ fn with_line_feeds(text: &str) -> (String, &'static str) {
 /// Checks that a parsed document has the structure of a kubeconfig.
 pub(super) fn check_tree(text: &str, root: &Node) -> Result<(), KubeconfigError> {
     let wrong = |node: &Node, what: String| Err(KubeconfigError::at(text, node.start, what));
-    let no_kubeconfig = |node| wrong(node, "this is no kubeconfig".to_owned());
+    let no_kubeconfig = |node| wrong(node, "this is not a kubeconfig".to_owned());
     if !matches!(root.kind, Kind::Map(_)) {
         return no_kubeconfig(root);
     }
@@ -128,7 +128,7 @@ pub(super) fn check_tree(text: &str, root: &Node) -> Result<(), KubeconfigError>
             Some(value) if !value.is_null() && value.as_text() != Some(wanted) => {
                 return wrong(
                     value,
-                    format!("this is no kubeconfig: its `{key}` is another"),
+                    format!("this is not a kubeconfig: unexpected `{key}`"),
                 );
             }
             Some(_) | None => {}

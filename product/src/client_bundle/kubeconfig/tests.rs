@@ -116,7 +116,7 @@ fn rejects_an_incomplete_kube_yml() {
             "",
             "is missing",
         ),
-        ("kind: Config", "kind: mke", "no kubeconfig"),
+        ("kind: Config", "kind: mke", "not a kubeconfig"),
         ("    user: ucp_", "    user: x_", "`users` has no"),
     ] {
         let error = Access::parse(&KUBE_YML.replace(from, to), "toy", "id1", "admin").unwrap_err();
@@ -246,11 +246,14 @@ fn rewrites_a_json_file_in_block_style() {
 #[test]
 fn rejects_an_invalid_kubeconfig_with_line_and_column() {
     for (text, wanted) in [
-        ("- a\n", "line 1, column 1: this is no kubeconfig"),
-        ("metadata: {}\n", "line 1, column 1: this is no kubeconfig"),
+        ("- a\n", "line 1, column 1: this is not a kubeconfig"),
+        (
+            "metadata: {}\n",
+            "line 1, column 1: this is not a kubeconfig",
+        ),
         (
             "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: mke\n",
-            "line 2, column 7: this is no kubeconfig: its `kind` is another",
+            "line 2, column 7: this is not a kubeconfig: unexpected `kind`",
         ),
         (
             "kind: Config\nclusters:\n  toy: {}\n",

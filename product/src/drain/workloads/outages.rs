@@ -241,13 +241,14 @@ async fn add_pods(
 impl Cause {
     fn notice(self, names: BTreeSet<&str>) -> String {
         let subject = match self {
-            Self::OneReplica => "workloads with one replica are down while it moves",
+            Self::OneReplica => "workloads with one replica are down while that replica moves",
             Self::Pinned => "workloads that can run on only one node are down while it is drained",
             Self::Gathered => {
                 "services whose replicas are all on one node are down while they move"
             }
             Self::TwoNodes => {
-                "services that can run on only two nodes gather on one, and are down when it is drained"
+                "services that can run on only two nodes end up on one of them, and are down when \
+                 that node is drained"
             }
             Self::NoRestart => "services with the restart condition `none` lose their tasks",
             Self::Role => {

@@ -52,12 +52,12 @@ impl LoginError {
         match self {
             Self::NoCredentials { key } => Some(format!("set `spec.mke.{key}`")),
             Self::Refused { .. } => Some(
-                "check `spec.mke.adminUsername` and `spec.mke.adminPassword`: a password that was \
-                 changed in MKE has to be changed there, too"
+                "check `spec.mke.adminUsername` and `spec.mke.adminPassword`; if the password was \
+                 changed in MKE, update `adminPassword` to match"
                     .to_owned(),
             ),
             Self::Forbidden { .. } => {
-                Some("check in MKE whether the user is active, and an administrator".to_owned())
+                Some("check in MKE that the user is an active administrator".to_owned())
             }
             Self::Status(_) | Self::NoToken(_) | Self::Api(_) => None,
         }

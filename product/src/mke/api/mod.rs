@@ -56,7 +56,7 @@ pub enum ApiError {
     Exchange(#[source] hyper::Error),
     #[error("the answer of MKE could not be read")]
     Body(#[source] Box<dyn std::error::Error + Send + Sync>),
-    #[error("the request cannot be made")]
+    #[error("cannot build the request")]
     Request(#[source] hyper::http::Error),
     #[error("MKE did not answer within {} s", .0.as_secs())]
     TimedOut(Duration),
