@@ -117,7 +117,7 @@ pub(crate) enum Command {
     #[command(after_help = "Example: launchpad plan prod.yaml --out prod.plan\n\n\
                             Exits with 3 if there is something to change.")]
     Plan(PlanArguments),
-    /// Run a command on hosts or reboot them, without an outage
+    /// Drain hosts in turn to run a command or reboot them
     #[command(
         override_usage = "launchpad roll [OPTIONS] [PATH] [--reboot] [-- COMMAND...]",
         after_help = "Example: launchpad roll prod.yaml --reboot --sudo -- dnf -y upgrade"
@@ -180,7 +180,7 @@ pub(crate) enum Command {
     #[cfg(feature = "fleet")]
     #[command(after_help = "Example: launchpad rehearse prod.yaml --from installed")]
     Rehearse(RehearseArguments),
-    /// Serve simulated hosts over SSH for testing other tools
+    /// Start simulated hosts for the tutorial and for drills
     #[cfg(feature = "fleet")]
     #[command(subcommand, arg_required_else_help = true)]
     Fleet(FleetCommand),

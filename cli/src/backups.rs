@@ -120,7 +120,7 @@ pub(crate) async fn verify(
     }
     .unzip();
     let (file, place) = (checked.backup.display(), place.unwrap_or_default());
-    let wrong = format!("the passphrase {place} does not open the backup `{file}`");
+    let wrong = format!("the passphrase {place} does not decrypt the backup `{file}`");
     let hint = "pass the passphrase or the key of this backup with `--passphrase-file`";
     let verify = move || checked.verify(passphrase.as_ref()).map_err(local);
     let opened = interruptible(world, verify).await??;
@@ -133,7 +133,7 @@ pub(crate) fn unproved(backup: &VerifiedBackup, parts: &[Part]) -> Option<CliErr
         .iter()
         .find_map(|it| backup.unproved.get_key_value(it))?;
     let file = &backup.file;
-    let message = format!("the part {part} of the backup `{file}` is unproved: {reason}");
+    let message = format!("the part {part} of the backup `{file}` could not be verified: {reason}");
     Some(CliError::Prepare(message).hint(
         "use another backup. Only if `gpg --decrypt FILE | tar --list` shows its content, restore it with \
          `--allow-unproved`",
@@ -146,7 +146,8 @@ pub(crate) fn unlisted_parts(backup: &VerifiedBackup) -> Option<CliError> {
     (!parts.is_empty()).then(|| {
         let (file, parts) = (&backup.file, parts.join(", "));
         CliError::Prepare(format!(
-            "the manifest `{file}.json` is missing or incomplete, so only MKE can be restored, and not: {parts}"
+            "the manifest `{file}.json` is missing or incomplete, so only MKE can be restored; \
+             unavailable parts: {parts}"
         ))
         .hint("copy the manifest together with the other files of the backup")
     })
@@ -173,7 +174,7 @@ pub(crate) async fn open_source(
         let recorded = backup.version.get_or_insert_with(|| stated.to_string());
         if recorded != stated.as_str() {
             return Err(CliError::Usage(format!(
-                "the backup is of MKE {recorded}, and `--mke-version` is {stated}"
+                "the backup is of MKE {recorded}, but `--mke-version` is {stated}"
             )));
         }
     }

@@ -55,7 +55,7 @@ impl Sudo {
             Some(signal) = next_signal(&mut world.signals) => return Err(CliError::Interrupted(signal)),
         };
         let Some(typed) = typed.filter(|typed| !typed.expose_secret().is_empty()) else {
-            let message = "`--ask-sudo-password` has received no password";
+            let message = "no password was entered for `--ask-sudo-password`";
             return Err(CliError::Usage(message.to_owned()).hint(
                 "type it on a terminal. In a pipeline, write `sudoPassword: ${SUDO_PASSWORD}` in \
                  `spec.hostDefaults.all`, and set that variable",
@@ -174,8 +174,8 @@ fn warn_of_low_file_limit(world: &mut World, hosts: usize) {
     let wanted = OWN_FILES + hosts as u64;
     if world.open_files < wanted {
         let text = format!(
-            "warning: this process may open only {} files, and {hosts} hosts need {wanted}: raise \
-             the limit with `ulimit -n {wanted}`, or limit the hosts at a time with \
+            "warning: this process may open only {} files, but {hosts} hosts need {wanted}: raise \
+             the limit with `ulimit -n {wanted}`, or process fewer hosts at once with \
              `--parallel-hosts`",
             world.open_files
         );

@@ -205,7 +205,7 @@ fn in_use(path: &Path) -> CliError {
         "cannot write to `{}`: this command also uses it for something else",
         path.display()
     ))
-    .hint("name another file")
+    .hint("choose another file")
 }
 
 fn cannot_write(path: &Path) -> impl FnOnce(io::Error) -> CliError + use<> {

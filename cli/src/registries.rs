@@ -58,7 +58,7 @@ fn login(
     match (value("USERNAME"), value("PASSWORD")) {
         (None, _) => Ok(None),
         (Some(_), None) => Err(CliError::Usage(format!(
-            "{prefix}USERNAME is set and {prefix}PASSWORD is not: set both, or neither"
+            "{prefix}USERNAME is set, but {prefix}PASSWORD is not: set both, or neither"
         ))),
         (Some(username), Some(password)) => Ok(Some(RegistryLogin {
             server: server.to_owned(),

@@ -465,10 +465,7 @@ fn unknown_fault_error_lists_the_valid_faults() {
     let ran = up.fleet(&["inject", "m1", "power-on"]);
 
     let told = text(&ran.stderr);
-    assert!(
-        told.starts_with("error: there is no such fault: "),
-        "{told}"
-    );
+    assert!(told.starts_with("error: unknown fault: "), "{told}");
     assert!(
         told.contains("`power-on`") && told.contains("`power-off`"),
         "{told}"

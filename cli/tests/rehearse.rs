@@ -386,14 +386,14 @@ fn random_events_are_printed_as_a_reproducible_scenario() {
 
     let (out, _, status) = rehearse_wrapped(&home, &["--scenario", "chance.yaml", "--seed", "4"]);
 
-    let (_, drawn) = out.split_once("repeats it)\n").unwrap();
+    let (_, drawn) = out.split_once("repeat this run)\n").unwrap();
     let lines = drawn.lines().take_while(|line| line.starts_with("  "));
     let drawn: String = lines.map(|line| format!("{}\n", &line[2..])).collect();
     assert_eq!(drawn.matches("do: ").count(), 2, "{drawn}");
     std::fs::write(&chance, drawn).unwrap();
     let (again, _, same) = rehearse_wrapped(&home, &["--scenario", "chance.yaml", "--seed", "4"]);
     assert_eq!(same, status);
-    let (before, _) = out.split_once("\nDrawn by chance").unwrap();
+    let (before, _) = out.split_once("\nRandom events").unwrap();
     assert!(again.starts_with(before), "{out}\n{again}");
 }
 
@@ -406,7 +406,7 @@ fn reports_events_that_never_fired() {
     let (out, _, status) = rehearse(&home, &["--scenario", "late.yaml"]);
 
     assert_eq!(status, 0, "{out}");
-    assert!(out.contains("Never happened"), "{out}");
+    assert!(out.contains("Events that did not occur"), "{out}");
     assert!(out.contains("do: reboot"), "{out}");
 }
 
@@ -571,9 +571,12 @@ fn start_state_with_nothing_to_rehearse_is_rejected() {
         ),
         (
             &["--from", "bare", "--command", "reset"][..],
-            "leave `--from` out",
+            "omit `--from`",
         ),
-        (&["--from", "instaled"][..], "there is no file `instaled`"),
+        (
+            &["--from", "instaled"][..],
+            "the file `instaled` does not exist",
+        ),
     ] {
         let (out, error, status) = rehearse(&home, words);
 
@@ -675,7 +678,7 @@ fn rehearses_a_reset() {
     // The reported time must exclude the preceding install, which takes minutes.
     let api = out.lines().find(|line| line.contains("API  ")).unwrap();
     assert!(
-        api.contains("gone for good after") && !api.contains('m'),
+        api.contains("permanently down after") && !api.contains('m'),
         "{out}"
     );
     assert!(!out.contains("quorum"), "{out}");

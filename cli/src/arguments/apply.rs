@@ -140,6 +140,6 @@ fn release(text: &str) -> Result<Version, String> {
     let version = Version::parse(text).map_err(|error| error.to_string())?;
     match version.is_release() {
         true => Ok(version),
-        false => Err(format!("name one release, such as `{version}.1`")),
+        false => Err(format!("specify a full version, such as `{version}.1`")),
     }
 }

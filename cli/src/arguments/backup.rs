@@ -26,10 +26,10 @@ pub(crate) struct BackupOptions {
 /// What the operator states about the backup to restore.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct SourceOptions {
-    /// MKE release of a backup that the vendor's tool has made
+    /// MKE version of a backup created by the vendor's tool
     #[arg(long, value_name = "VERSION", value_parser = Version::parse)]
     pub(crate) mke_version: Option<Version>,
-    /// Restore the backup even if it is of another cluster
+    /// Restore the backup even if it belongs to another cluster
     #[arg(long)]
     pub(crate) allow_foreign: bool,
     /// Restore the backup even if launchpad cannot read it as an archive

@@ -23,7 +23,7 @@ pub(crate) struct CheckClusterArguments {
     /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Save the answers of the cluster, with secrets redacted
+    /// Save the cluster's responses, with secrets redacted
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
     /// Output format

@@ -115,7 +115,7 @@ fn pace(text: &str) -> Result<fleet::listener::Pace, String> {
         None if text == "instant" => Ok(Pace::Instant),
         Some(("scaled", factor)) => match factor.parse() {
             Ok(factor) if factor > 0 => Ok(Pace::Scaled(factor)),
-            _ => Err("`scaled` needs a number from 1".to_owned()),
+            _ => Err("`scaled` needs a number of at least 1".to_owned()),
         },
         _ => Err("use `real`, `scaled=N` or `instant`".to_owned()),
     }

@@ -14,7 +14,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
     ("Back up and recover", &["backup", "restore", "recover"]),
     (
-        "Look at a cluster and use it",
+        "Inspect and use a cluster",
         &[
             "status",
             "describe",

@@ -46,7 +46,7 @@ pub(crate) struct InitArguments {
         help_heading = "Hosts"
     )]
     pub(crate) inventory: Option<PathBuf>,
-    /// Number of managers; must be odd [default: 3; 1 below 3 hosts, 5 above 50]
+    /// Number of managers; must be odd [default: 3; 1 for under 3 hosts, 5 for over 50]
     #[arg(long, value_name = "N", help_heading = "Hosts")]
     pub(crate) managers: Option<usize>,
     /// Number of MSR hosts [default: 1 with `--kind mke+msr`]

@@ -17,7 +17,8 @@ pub(crate) struct RecoverArguments {
     #[arg(long, required = true, value_delimiter = ',', value_name = "NODES",
         value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) lost: Vec<String>,
-    /// Backup to restore if MKE stays unhealthy [default: a new one of the survivor, or else the newest]
+    /// Backup to restore if MKE stays unhealthy
+    /// [default: a new backup of the survivor, or the newest]
     #[arg(long = "backup", value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
     #[command(flatten)]

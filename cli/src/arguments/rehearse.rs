@@ -12,7 +12,7 @@ pub(crate) struct RehearseArguments {
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
     /// Initial state: `bare`, `installed`, another configuration file, or a `plan --facts` file
-    /// [default: bare; installed for other commands than `apply`]
+    /// [default: bare; installed for commands other than `apply`]
     #[arg(long, value_name = "STATE|PATH", value_parser = before)]
     pub(crate) from: Option<Before>,
     /// Command to rehearse

@@ -20,7 +20,7 @@ pub(crate) struct RestoreArguments {
     /// Restore only the metadata of MSR, and leave MKE as it is
     #[arg(long, conflicts_with_all = ["swarm", "msr"])]
     pub(crate) only_msr: bool,
-    /// Skip the backup of the MKE and MSR that are replaced
+    /// Do not back up the current MKE and MSR before the restore
     #[arg(long)]
     pub(crate) no_backup: bool,
     #[command(flatten)]

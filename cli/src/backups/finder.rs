@@ -65,6 +65,6 @@ impl BackupFinder for Finder {
         };
         let passphrase = passphrase.ok_or("it needs its passphrase; pass `--passphrase-file`")?;
         let verified = spawn_blocking(move || checked.verify(Some(&passphrase))).await??;
-        Ok(verified.ok_or("the passphrase does not open it")?)
+        Ok(verified.ok_or("the passphrase does not decrypt it")?)
     }
 }

@@ -58,7 +58,8 @@ fn removable<'h>(
             Fate::Remove => return Some(file),
             Fate::Spare(need) => world.inform(&format!("Kept `{file}`: {need}")),
             Fate::Damaged(damage) => world.say(&format!(
-                "warning: the backup `{file}` is damaged, and does not count: {damage}"
+                "warning: the backup `{file}` is damaged and does not count toward `--keep`: \
+                 {damage}"
             )),
         }
         None

@@ -48,12 +48,13 @@ async fn read(world: &mut World, path: &Path) -> Result<SecretString, CliError> 
     let text = reading::text(world, "the passphrase in", path, MAX_PASSPHRASE_LEN).await?;
     let Some(line) = passphrase_in(&text) else {
         return Err(CliError::Usage(format!(
-            "`{shown}` has to hold the passphrase and nothing else, in one line"
+            "`{shown}` must contain only the passphrase, on one line"
         )));
     };
     if line.trim() != line {
         world.say(&format!(
-            "warning: the passphrase in `{shown}` begins or ends with a space, which is part of it"
+            "warning: the passphrase in `{shown}` begins or ends with a space, which counts as \
+             part of the passphrase"
         ));
     }
     Ok(SecretString::from(line))

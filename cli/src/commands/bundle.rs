@@ -84,7 +84,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
             };
             let (address, port) = split_target(rest)?;
             if address.is_empty() {
-                return Err(CliError::Usage(format!("`{target}` names no host")));
+                return Err(CliError::Usage(format!("no host in `{target}`")));
             }
             Endpoint::Ssh(SshEndpoint {
                 address: address.to_owned(),

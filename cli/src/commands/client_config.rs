@@ -91,15 +91,15 @@ pub(crate) async fn run(
 fn warn_of_ignored(world: &mut World, arguments: &ClientConfigArguments) {
     if arguments.username.is_some() {
         world.say(
-            "warning: `--username` is ignored: the user is `spec.mke.adminUsername` of the \
+            "warning: `--username` is ignored: the user is `spec.mke.adminUsername` in the \
              configuration",
         );
     }
     if arguments.password.is_some() {
         world.say(
-            "warning: `--password` is ignored: the password is `spec.mke.adminPassword` of the \
-             configuration, which may name a variable (`${MKE_PASSWORD}`); on a command line, all \
-             users of this machine can read it",
+            "warning: `--password` is ignored: the password is `spec.mke.adminPassword` in the \
+             configuration, which can be a variable (`${MKE_PASSWORD}`). All users of this machine \
+             can read a password on the command line",
         );
     }
 }
@@ -109,7 +109,7 @@ fn credentials(config: &Config) -> Result<String, CliError> {
     match Credentials::of(&config.mke) {
         Ok(credentials) => Ok(credentials.username.to_owned()),
         Err(error) => {
-            let message = format!("{error}: a client bundle belongs to a user who can log in");
+            let message = format!("{error}: downloading a client bundle requires a login");
             let diagnostic = config.problem_at(Code::NoCredentials, "spec.mke", message);
             Err(CliError::Config(vec![diagnostic].into()))
         }
@@ -230,10 +230,10 @@ impl Outcome<'_> {
 fn describe_merge(merged: &Merge, access: &Access) -> String {
     let path = merged.path.display();
     let current = match &merged.current {
-        CurrentContext::Set => "which is the current one now".to_owned(),
-        CurrentContext::Already => "which is the current one".to_owned(),
+        CurrentContext::Set => "which is now the current context".to_owned(),
+        CurrentContext::Already => "which is the current context".to_owned(),
         CurrentContext::Kept(other) => {
-            format!("the current one is still `{}`", other.escape_debug())
+            format!("the current context is still `{}`", other.escape_debug())
         }
     };
     let copy = match &merged.copy {

@@ -31,7 +31,7 @@ struct Job<'a> {
 pub(crate) async fn run(world: &mut World, arguments: &DownloadArguments) -> Result<u8, CliError> {
     let Some(name) = file_name(&arguments.source) else {
         return Err(CliError::Usage(format!(
-            "`{}` is not the name of a file",
+            "`{}` is not a file name",
             arguments.source
         )));
     };
@@ -101,7 +101,7 @@ impl CreatedDirectories {
         let missing = directory.ancestors().take_while(|one| !one.exists());
         let made = Self(missing.map(Path::to_owned).collect());
         std::fs::create_dir_all(directory).map_err(|source| CliError::Local {
-            what: format!("cannot make the directory of `{}`", file.display()),
+            what: format!("cannot create the directory of `{}`", file.display()),
             source,
         })?;
         Ok(made)

@@ -53,7 +53,7 @@ fn print_notes(world: &mut World, migrated: &Migrated, origin: &str) {
     world.inform(&format!("{origin}: from {from} to {}", migrated.to));
     for note in form {
         let what = match (&note.old, &note.new) {
-            (Some(old), Some(new)) if old != new => format!("`{old}` is `{new}` now"),
+            (Some(old), Some(new)) if old != new => format!("`{old}` is now `{new}`"),
             (Some(old), None) => format!("`{old}` goes"),
             (Some(path), Some(_)) => format!("`{path}`"),
             (None, Some(new)) => format!("`{new}` is added"),
@@ -75,7 +75,7 @@ fn print_notes(world: &mut World, migrated: &Migrated, origin: &str) {
     }
     if migrated.is_plain {
         world.say_with_hint(
-            "warning: comments and formatting of this text cannot be kept",
+            "warning: comments and formatting cannot be preserved in this file",
             "review the result with `--diff` first",
         );
     }

@@ -47,7 +47,10 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
         Ending::Planned => {
             output::print_plan(world, &finished, &options.print)?;
             if needs_restore(hosts) {
-                world.say("The swarm is recovered. MKE is not: without `--dry-run`, its restore is planned next");
+                world.say(
+                    "The swarm is recovered, but MKE is not. Without `--dry-run`, the MKE \
+                     restore is planned next",
+                );
                 return Ok(error::PENDING);
             }
         }
@@ -90,7 +93,7 @@ async fn chosen_backup(
     let backup = backups::open_source(world, place, file, (source, &[Part::Mke])).await?;
     if backup.version.is_none() {
         let message = "the MKE release of the backup is unknown".to_owned();
-        return Err(CliError::Usage(message).hint("state it with `--mke-version`"));
+        return Err(CliError::Usage(message).hint("specify it with `--mke-version`"));
     }
     Ok(Some(backup))
 }

@@ -54,7 +54,7 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
     }
     if understood.events == 0 {
         return Err(CliError::Usage(format!(
-            "`{}` has no events of a run",
+            "`{}` contains no run events",
             path.display()
         )));
     }
@@ -89,7 +89,7 @@ fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError>
         let newest = runs.iter().find(|run| !run.reads_only());
         return newest.map(StoredRun::events).ok_or_else(|| {
             CliError::Usage(format!(
-                "no run so far could change a host; `{}` lists the others",
+                "there are only read-only runs so far; `{}` lists them",
                 Suggest::ListRuns
             ))
         });

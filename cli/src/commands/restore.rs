@@ -65,8 +65,8 @@ pub(super) fn print_client_bundles(world: &mut World, config: &Config, is_same_s
     let invalid = match is_same_swarm {
         true => "Client bundles that were made after the backup are invalid",
         false => {
-            "This is a new swarm: all client bundles of administrators are invalid, and those of other \
-             users if they were made after the backup"
+            "This is a new swarm: all administrator client bundles are invalid, and so are other \
+             users' bundles created after the backup"
         }
     };
     world.inform(&format!(

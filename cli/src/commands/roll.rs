@@ -1,4 +1,4 @@
-//! `launchpad roll`: runs a command on hosts and reboots them, without an outage.
+//! `launchpad roll`: runs a command on hosts and reboots them, draining each first.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,7 +100,7 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
     if !remaining.unready.is_empty() {
         next.push(NextCommand {
             why: format!(
-                "Rolled, but not seen ready, and perhaps still drained: {}. Check first",
+                "Rolled, but not confirmed ready and possibly still drained: {}. Check first",
                 names(&remaining.unready)
             ),
             command: run.config.command_line(Suggest::Status),
@@ -108,7 +108,7 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
     }
     if !remaining.outside_channel.is_empty() {
         let mut why = format!(
-            "The engine has left its channel on {}. ",
+            "The engine version is outside its channel on {}. ",
             names(&remaining.outside_channel)
         );
         let unrolled = [remaining.failed, remaining.unrebooted, remaining.untouched].concat();

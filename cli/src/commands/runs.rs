@@ -41,7 +41,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
     }
     if hidden > 0 {
         world.inform(&format!(
-            "{hidden} more changed no host; `--all` shows them."
+            "{hidden} more changed no hosts; `--all` shows them."
         ));
     }
     Ok(error::DONE)
@@ -61,10 +61,10 @@ async fn cluster(world: &mut World, arguments: &RunsArguments) -> Result<Option<
 pub(super) fn all(world: &World) -> Result<Vec<StoredRun>, CliError> {
     match &world.home {
         Some(home) => Ok(kept(home)),
-        None => Err(
-            CliError::Prepare("no home directory, where runs are stored".to_owned())
-                .hint("set `HOME`"),
-        ),
+        None => Err(CliError::Prepare(
+            "cannot find the home directory, which holds the run history".to_owned(),
+        )
+        .hint("set `HOME`")),
     }
 }
 

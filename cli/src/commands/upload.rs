@@ -38,7 +38,7 @@ pub(crate) async fn run(world: &mut World, arguments: &UploadArguments) -> Resul
     let name = arguments.source.file_name().and_then(|name| name.to_str());
     let Some(name) = name else {
         return Err(CliError::Usage(format!(
-            "`{}` is not the name of a file, in UTF-8",
+            "`{}` is not a valid UTF-8 file name",
             arguments.source.display()
         )));
     };

@@ -82,7 +82,10 @@ async fn check(world: &mut World, path: Option<&str>) -> Result<Checked, CliErro
             let not_yet = unsupported_settings(&loaded.config, Purpose::Install)
                 .into_iter()
                 .map(|one| {
-                    let message = format!("{}: `plan` and `apply` refuse it", one.message);
+                    let message = format!(
+                        "{}: `plan` and `apply` reject this configuration",
+                        one.message
+                    );
                     Diagnostic {
                         severity: Severity::Warning,
                         ..loaded.config.problem_at(Code::NotYet, &one.path, message)
@@ -128,12 +131,13 @@ fn missing_keys(config: &Config, world: &World) -> Vec<Diagnostic> {
             return None;
         }
         let message = format!(
-            "there is no private key `{}` on this machine: `plan` and `apply` cannot log in with it",
+            "the private key `{}` does not exist on this machine: `plan` and `apply` cannot log in \
+             with it",
             key.display()
         );
         Some(Diagnostic {
             severity: Severity::Warning,
-            hint: Some("correct `keyPath`, or remove it to use the keys of `ssh`".to_owned()),
+            hint: Some("correct `keyPath`, or remove it to use the default SSH keys".to_owned()),
             ..config.problem_at(Code::FileUnreadable, &place, message)
         })
     });

@@ -86,12 +86,12 @@ impl Outcome {
             }
             Ended::TimedOut(limit) => {
                 let mut failure =
-                    Failure::new(format!("not done within {}", format_timeout(*limit)));
+                    Failure::new(format!("timed out after {}", format_timeout(*limit)));
                 failure.causes = tail_lines(&self.tail);
                 failure
             }
             Ended::Interrupted => Failure::new("interrupted"),
-            Ended::NotStarted => Failure::new("not started, as another host failed"),
+            Ended::NotStarted => Failure::new("not started because another host failed"),
         };
         Some(failure.on_host(&self.name))
     }
@@ -378,7 +378,7 @@ error: 9 of 10 hosts failed
         let expected = "\
 error: 1 of 3 hosts failed, 2 not started
 - a: exit status 1
-- 2 hosts: not started, as another host failed
+- 2 hosts: not started because another host failed
     hosts: b, c";
         assert_eq!(text, expected);
         let stopped = [Outcome::of("a", Ended::Interrupted), not_started("b")];

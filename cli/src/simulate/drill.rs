@@ -112,7 +112,7 @@ impl Drill {
 }
 
 fn local(source: std::io::Error) -> CliError {
-    let what = "cannot keep the backup of the simulated cluster".to_owned();
+    let what = "cannot save the backup of the simulated cluster".to_owned();
     CliError::Local { what, source }
 }
 

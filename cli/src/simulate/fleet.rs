@@ -105,7 +105,7 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
         current_dir: world.current_dir.clone(),
     };
     let built = build(&simulation, config.clone(), plan).await?;
-    let identity = Identity::generate().map_err(local("cannot make a key"))?;
+    let identity = Identity::generate().map_err(local("cannot generate a key"))?;
     for host in hosts(&built) {
         let authorized = built.authorize(host, &identity.public);
         authorized.map_err(|error| CliError::Prepare(error.to_string()))?;
@@ -199,7 +199,7 @@ fn refused(error: fleet::listener::ListenError) -> CliError {
     }
     let error = CliError::Prepare(text);
     match is_full {
-        true => error.hint("raise the limit of open files (`ulimit -n`), two for each host"),
+        true => error.hint("raise the limit of open files (`ulimit -n`): each host needs two"),
         false => error,
     }
 }
@@ -210,7 +210,9 @@ async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     let directory = &files.directory;
     let shown = directory.display();
     localfile::private::create_private_dirs(directory)?;
-    localfile::make_private(directory).map_err(local(format!("cannot make `{shown}` private")))?;
+    localfile::make_private(directory).map_err(local(format!(
+        "cannot restrict the permissions of `{shown}`"
+    )))?;
     let socket = files.socket();
     if UnixStream::connect(&socket).await.is_ok() {
         return Err(CliError::Usage(format!(
@@ -228,8 +230,10 @@ async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     }
     let listener = UnixListener::bind(&socket)
         .map_err(local(format!("cannot listen at `{}`", socket.display())))?;
-    socket::make_private(&socket)
-        .map_err(local(format!("cannot make `{}` private", socket.display())))?;
+    socket::make_private(&socket).map_err(local(format!(
+        "cannot restrict the permissions of `{}`",
+        socket.display()
+    )))?;
     Ok(listener)
 }
 
@@ -257,7 +261,7 @@ async fn build(simulation: &Simulation, config: Config, plan: Plan) -> Result<Fl
         let scenario = plan.scenario.drawn(&fleet, plan.seed);
         scenario
             .apply(&fleet)
-            .map_err(|error| CliError::Usage(format!("the scenario: {error}")))?;
+            .map_err(|error| CliError::Usage(format!("invalid scenario: {error}")))?;
         Ok(fleet)
     });
     built
@@ -289,8 +293,7 @@ fn install<'a>(
             .await
             .map_err(|why| {
                 let rehearse = config.command_line(Suggest::Rehearse { options: &[] });
-                let message =
-                    format!("the cluster cannot be installed as the configuration says: {why}");
+                let message = format!("cannot install the configured cluster: {why}");
                 CliError::Usage(message).hint(format!("see more with `{rehearse}`"))
             })
     })
@@ -318,9 +321,9 @@ fn greeting(files: &Files, listeners: &Listeners, pace: Pace) -> String {
         ]);
     }
     let time = match pace {
-        Pace::Real => "as it does here".to_owned(),
-        Pace::Scaled(factor) => format!("{factor} times as fast as here"),
-        Pace::Instant => "waiting takes none".to_owned(),
+        Pace::Real => "real time".to_owned(),
+        Pace::Scaled(factor) => format!("{factor} times real time"),
+        Pace::Instant => "instant".to_owned(),
     };
     let mut registries = Table::new(["REGISTRY", "HTTPS"]);
     for registry in listeners.registries() {
@@ -351,8 +354,8 @@ fn greeting(files: &Files, listeners: &Listeners, pace: Pace) -> String {
         ),
     ];
     format!(
-        "{}\n{}\nTime on the hosts: {time}. The files are in {}:\n\n  {}\n\nTo stop, press \
-         Ctrl-C, or run:\n\n  {}\n",
+        "{}\n{}\nSimulated time: {time}. The files are in {}:\n\n  {}\n\nTo stop, press Ctrl-C, or \
+         run:\n\n  {}\n",
         table.to_text(),
         registries.to_text(),
         files.directory.display(),
@@ -451,16 +454,15 @@ fn event_of(arguments: &FleetInjectArguments) -> Result<Value, CliError> {
     if let Err(error) =
         serde_json::from_value::<fleet::scenario::What>(arguments.fault.as_str().into())
     {
-        return Err(CliError::Usage(format!("there is no such fault: {error}")));
+        return Err(CliError::Usage(format!("unknown fault: {error}")));
     }
     let mut event = serde_json::Map::new();
     event.insert("do".to_owned(), arguments.fault.clone().into());
     event.insert("host".to_owned(), arguments.host.clone().into());
     for word in &arguments.keys {
         let Some((key, value)) = word.split_once('=') else {
-            let text = format!(
-                "`{word}` is not a key of an event: use `KEY=VALUE`, for example `for=30s`"
-            );
+            let text =
+                format!("invalid event key `{word}`: use `KEY=VALUE`, for example `for=30s`");
             return Err(CliError::Usage(text));
         };
         // Values that parse as JSON numbers become numbers; all others are strings.
@@ -539,7 +541,7 @@ fn tables(world: &World, received: &Value, has_processes: bool) -> String {
     }
     let missing = rows("notSimulated");
     if !missing.is_empty() {
-        text.push_str("\nNot simulated, and asked for:\n");
+        text.push_str("\nRequested, but not simulated:\n");
         text.push_str(&table(
             &["HOST", "PROGRAM", "WHAT"],
             &["host", "program", "what"],

@@ -126,8 +126,8 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
             world.say(&format!("warning: {}", lines.join("\n")));
         }
         return Err(CliError::Usage(format!(
-            "a cluster as in `{path}` already matches the configuration: there is nothing to \
-             rehearse"
+            "the cluster described by `{path}` already matches the configuration: there is nothing \
+             to rehearse"
         )));
     }
     summary.assumed = assumed;
@@ -207,7 +207,8 @@ async fn start(
     };
     if !world.current_dir.join(&path).exists() {
         return Err(CliError::Usage(format!(
-            "`--from` takes `bare`, `installed`, a configuration or saved facts, and there is no file `{path}`"
+            "`--from` takes `bare`, `installed`, a configuration or saved facts; the file `{path}` \
+             does not exist"
         )));
     }
     let text = reading::text(world, "the file", Path::new(&path), MAX_SNAPSHOT_SIZE).await?;
@@ -251,7 +252,7 @@ fn refuse_without_change(
     scenario: &Scenario,
     command: RehearsedCommand,
 ) -> Result<(), CliError> {
-    let omit = |what| format!("leave `--from` out: {what} starts with an installed cluster");
+    let omit = |what| format!("omit `--from`: {what} starts with an installed cluster");
     let (message, hint) = match (start, command) {
         (Start::Installed, RehearsedCommand::Apply) if is_fault_free(scenario) => (
             "`--from installed` starts with hosts that already have this configuration, so there \
@@ -353,7 +354,7 @@ fn excess(scenario: &Scenario) -> Option<String> {
         ),
     ];
     let (name, count, limit) = counts.into_iter().find(|(_, count, limit)| count > limit)?;
-    Some(format!("{name} is {count}, and the limit is {limit}"))
+    Some(format!("{name} is {count}, but the limit is {limit}"))
 }
 
 /// Returns the display name of a scenario file.
@@ -447,7 +448,7 @@ async fn run_on_dedicated_thread(job: Job) -> Result<(u8, Summary), CliError> {
         Ok(result) => result,
         Err(_) => Err(CliError::Local {
             what: "the rehearsal did not finish".to_owned(),
-            source: std::io::Error::other("its thread has panicked"),
+            source: std::io::Error::other("its thread panicked"),
         }),
     }
 }
@@ -496,8 +497,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         let installed = simulate::install(&fleet, setting(silent(), silent()), &words).await;
         installed.map_err(|why| {
             let options = &Vec::from_iter(words[2..].iter().map(ToString::to_string));
-            let message =
-                format!("the cluster that the rehearsal starts from cannot be installed: {why}");
+            let message = format!("cannot install the rehearsal's initial cluster: {why}");
             CliError::Usage(message)
                 .hint(format!("see more with `{}`", Suggest::Rehearse { options }))
         })?;
@@ -512,9 +512,9 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         let built = simulate::install(&fleet, setting, &words).await;
         built.map_err(|why| {
             CliError::Usage(format!(
-                "the cluster that the facts describe cannot be built: {why}"
+                "cannot build the cluster from the saved facts: {why}"
             ))
-            .hint("start from the configuration that it has (`--from OLD.yaml`)")
+            .hint("start from the cluster's current configuration (`--from OLD.yaml`)")
         })?;
     }
     if let Start::Copied(_, snapshot) = &job.start {
@@ -532,7 +532,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     let scenario = job.scenario.drawn(&fleet, job.seed);
     let start = fleet.elapsed();
     if let Err(error) = scenario.apply(&fleet) {
-        return Err(CliError::Usage(format!("the scenario: {error}")));
+        return Err(CliError::Usage(format!("invalid scenario: {error}")));
     }
     let tape = Tape::default();
     let watch = Watch::start(&fleet, job.config.mke.controller_port());

@@ -137,7 +137,7 @@ pub(crate) async fn install(fleet: &Fleet, setting: Setting, words: &[&str]) -> 
 pub(crate) fn first_error(text: &str) -> String {
     let error = text.lines().find_map(|line| line.split_once(" ERROR "));
     let first = error.map(|(_, error)| error).or(text.lines().next());
-    first.unwrap_or("nothing was said").to_owned()
+    first.unwrap_or("no error message").to_owned()
 }
 
 /// Disables prompts in a rehearsal.

@@ -195,5 +195,5 @@ async fn upgrade_without_a_login_only_warns() {
 
     let ran = site.expect("apply", 0).await;
 
-    assert_has(&ran.stderr, "without moving their pods");
+    assert_has(&ran.stderr, "pods are restarted in place");
 }

@@ -392,7 +392,7 @@ async fn nodes_without_a_host_are_not_listed() {
     assert_eq!(ran.stdout.matches("- role: ").count(), 2, "{}", ran.stdout);
     assert_has(
         &ran.stderr,
-        "down) is not listed: the host at 10.77.1.12 does not run it",
+        "down) is not listed: the host at 10.77.1.12 is not this node",
     );
     assert_empty_plan(&site.fleet, &ran.stdout).await;
 }
@@ -471,7 +471,11 @@ async fn port_of_the_controller_is_found() {
 
     assert_has(&ran.stdout, "- --controller-port=8443");
     let plan = assert_empty_plan(&site.fleet, &ran.stdout).await;
-    assert!(!plan.stderr.contains("only an install"), "{}", plan.stderr);
+    assert!(
+        !plan.stderr.contains("during installation"),
+        "{}",
+        plan.stderr
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -535,7 +539,7 @@ async fn invalid_arguments_are_rejected_before_connecting() {
     let site = Site::bare(&["m1"], &[]);
     for (arguments, message) in [
         ("10.77.1.1,10.77.1.2", "exactly one manager"),
-        ("10.77.1.1:ssh", "the port is no number"),
+        ("10.77.1.1:ssh", "the port is not a number"),
         ("lab:hunter2@10.77.1.1", "must not have a password"),
         ("10.77.1.1 --hosts 10.77.1.2", "cannot be used with"),
     ] {

@@ -349,7 +349,7 @@ async fn thirty_hosts_converge_on_the_first_attempt() {
     // The runs must have triggered both races: a manager updating a node concurrently, and a join
     // continuing in the background after its request timed out.
     assert!(said.contains("update out of sequence"));
-    assert!(said.contains("goes on trying to reach"));
+    assert!(said.contains("is still trying to reach"));
 }
 
 #[tokio::test(start_paused = true)]

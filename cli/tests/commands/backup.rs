@@ -121,7 +121,7 @@ async fn dead_hosts_are_left_out() {
 
     assert!(start.elapsed() < Duration::from_secs(45), "{}", ran.stderr);
     assert_eq!(
-        ran.stderr.matches("is left out").count(),
+        ran.stderr.matches("the host is skipped").count(),
         2,
         "{}",
         ran.stderr

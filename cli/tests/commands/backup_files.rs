@@ -78,7 +78,7 @@ async fn wrong_passphrase_and_damage_are_told_apart() {
     type Change = fn(&Path, &Path);
     let hosts = installed().await;
     let cases: [(Change, u8, &str); 6] = [
-        (|_, key| alter(key), 1, "does not open the backup"),
+        (|_, key| alter(key), 1, "does not decrypt the backup"),
         (
             |_, key| std::fs::remove_file(key).unwrap(),
             2,

@@ -50,7 +50,7 @@ async fn an_unreadable_backup_is_kept_removes_no_other_and_needs_a_flag() {
     site.expect_refusal(&restore, "`--allow-unproved`").await;
     let restored = site.expect(&format!("{restore} --allow-unproved"), 0).await;
 
-    assert_has(&made.stderr, "kept, but unproved");
+    assert_has(&made.stderr, "saved, but could not be verified");
     assert!(good.file.exists());
     assert!(
         !verified.stderr.contains("passphrase"),
@@ -74,7 +74,7 @@ async fn an_upgrade_continues_after_an_unproved_backup() {
 
     let ran = site.expect("apply", 0).await;
 
-    assert_has(&ran.stderr, "kept, but unproved");
+    assert_has(&ran.stderr, "saved, but could not be verified");
 }
 
 #[tokio::test(start_paused = true)]
@@ -102,10 +102,7 @@ async fn restores_backups_of_the_vendors_tool_under_any_name() {
         let unknown = expect(restore.clone(), 1).await;
         expect(format!("{restore} --mke-version 3.8.8"), 0).await;
 
-        assert_has(
-            &verified.stderr,
-            "cannot tell whether it is a backup of MKE",
-        );
+        assert_has(&verified.stderr, "cannot confirm that it is an MKE backup");
         assert_has(&unknown.stderr, "--mke-version 3.8.8`");
         settle().await;
     }
@@ -141,7 +138,7 @@ async fn parts_without_a_manifest_are_reported() {
     site.expect_refusal(&backup.restore("--yes --swarm"), "without the manifest")
         .await;
 
-    assert_has(&verified.stderr, "and not: swarm");
+    assert_has(&verified.stderr, "unavailable parts: swarm");
 }
 
 #[tokio::test(start_paused = true)]
@@ -247,7 +244,10 @@ async fn only_msr_leaves_mke_alone_and_needs_the_backup_of_a_healthy_registry() 
     site.on("r1", REMOVE_FAULT).await;
     let ran = site.expect(&restore, 0).await;
 
-    assert_has(&stopped.stderr, "MSR may work, so it is left as it is");
+    assert_has(
+        &stopped.stderr,
+        "MSR may still be working, so it was not changed",
+    );
     assert_has(&ran.stderr, "Back up MSR: done");
     assert_has(&ran.stderr, "Restore MSR: done");
     site.on("m1", &format!("{controller} | cmp - /root/before"))

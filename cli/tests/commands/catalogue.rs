@@ -195,7 +195,7 @@ async fn replaced_states_do_not_push_the_restored_backup_out() {
 
     assert!(!good.file.exists() && discarded.exists());
     let list = good.expect(&site, "backup list", 0).await;
-    assert_has(&list.stdout, "the state that a restore has replaced");
+    assert_has(&list.stdout, "the state before a restore");
 }
 
 #[tokio::test(start_paused = true)]
@@ -207,7 +207,7 @@ async fn keep_checks_what_it_keeps() {
 
     let ran = intact.expect(&site, "backup --keep 1", 0).await;
 
-    assert_has(&ran.stderr, "is damaged, and does not count");
+    assert_has(&ran.stderr, "is damaged and does not count");
     assert!(intact.file.exists());
 }
 
@@ -287,7 +287,7 @@ async fn recover_refuses_a_foreign_backup_before_it_forces_the_swarm() {
 
     let recover = format!("recover --lost m2 --backup {}", foreign.file.display());
 
-    site.expect_refusal(&format!("{recover} --yes"), "is of another cluster")
+    site.expect_refusal(&format!("{recover} --yes"), "belongs to another cluster")
         .await;
     site.expect(&format!("{recover} --allow-foreign --dry-run"), 3)
         .await;

@@ -221,7 +221,7 @@ async fn partial_sudo_rights_are_rejected() {
     assert_eq!(ran.status, 1, "{}", ran.stdout);
     assert!(
         ran.stdout
-            .contains("hint: root rights for all commands are needed"),
+            .contains("hint: launchpad needs root access for all commands"),
         "{}",
         ran.stdout
     );

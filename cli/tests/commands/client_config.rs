@@ -501,7 +501,7 @@ async fn merge_follows_symlinks_and_rejects_invalid_kubeconfigs() {
     assert!(link.is_symlink());
     assert!(read(&linked.home.path().join("work/real")).contains("admin@toy"));
     assert_eq!(refused.status, 2);
-    let place = "launchpad.yaml:2:7`: this is no kubeconfig";
+    let place = "launchpad.yaml:2:7`: this is not a kubeconfig";
     assert!(refused.stderr.contains(place), "{}", refused.stderr);
     assert_eq!(sent(&hosts), (0, 0));
 }

@@ -85,7 +85,7 @@ async fn unwritable_directory_suggests_sudo() {
         let ran = exec(&fleet, &["upload", "-r", "worker", "launchpad.yaml", path]).await;
 
         assert_eq!(ran.status, 1, "{path}");
-        let told = format!("cause: lab may not write into {place}: try --sudo\n");
+        let told = format!("cause: lab cannot write to {place}: try --sudo\n");
         assert!(ran.stderr.contains(&told), "{path}: {}", ran.stderr);
         assert!(!ran.stderr.contains("eval"), "{path}: {}", ran.stderr);
     }
@@ -220,7 +220,7 @@ async fn timeout_kills_the_remote_command() {
     let ran = exec(&fleet, &words).await;
 
     assert_eq!((ran.status, ran.stdout.as_str()), (124, "begun\n"));
-    assert_eq!(ran.stderr, "error: 10.77.1.1: not done within 90 s\n");
+    assert_eq!(ran.stderr, "error: 10.77.1.1: timed out after 90 s\n");
     let left = exec(
         &fleet,
         &["exec", "-f", "sh", "-c", "pgrep -x sleep || echo nothing"],
@@ -322,10 +322,7 @@ async fn invalid_arguments_are_rejected_before_connecting() {
             &["exec", "-t", "10.77.1.9", "true"],
             "no host `10.77.1.9` in the configuration",
         ),
-        (
-            &["download", "-f", "/etc/", "x"],
-            "is not the name of a file",
-        ),
+        (&["download", "-f", "/etc/", "x"], "is not a file name"),
         (&["upload", "-f", "nothing-there", "/tmp/"], "cannot read"),
     ] {
         let ran = exec(&fleet, words).await;
@@ -420,7 +417,7 @@ async fn failed_download_leaves_no_files() {
         missing.stderr
     );
     assert!(
-        directory.stderr.contains("/etc is no file"),
+        directory.stderr.contains("/etc is not a file"),
         "{}",
         directory.stderr
     );

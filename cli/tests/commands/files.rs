@@ -109,7 +109,7 @@ async fn refusals_name_the_cause() {
         (
             "plan --bundle file",
             &escaping,
-            "leaves the archive's folder",
+            "points outside the archive's directory",
         ),
         ("plan --bundle file", b"\x1f\x8b\x08", "it is compressed"),
         (

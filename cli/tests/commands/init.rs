@@ -323,7 +323,7 @@ async fn end_of_input_writes_no_file() {
     assert!(
         result
             .stderr
-            .contains("error: the input ended: nothing was written"),
+            .contains("error: unexpected end of input: nothing was written"),
         "{}",
         result.stderr
     );
@@ -424,14 +424,17 @@ async fn invalid_arguments_are_rejected_without_output() {
             "hosts for MSR besides a manager",
         ),
         ("init --hosts 10.0.0.300", "`10.0.0.300` is not a host"),
-        ("init --hosts 10.0.0.1 --name a/b", "cannot name a cluster"),
+        (
+            "init --hosts 10.0.0.1 --name a/b",
+            "is not a valid cluster name",
+        ),
         (
             "init --hosts 10.0.0.1 --mke-version new",
             "error: --mke-version: `new` is not a version\n",
         ),
         (
             "init --hosts 10.0.0.1 --mke-version 3.8",
-            "error: --mke-version: `3.8` names no release",
+            "error: --mke-version: `3.8` is not a full version",
         ),
         (
             "init --hosts 10.0.0.1 --channel ../x",

@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, Ran};
 
-const WARNING: &str = "only an install reads it";
+const WARNING: &str = "it only takes effect during installation";
 const LABEL: &str = "com.mirantis.launchpad.installed";
 const PLAIN: &str = "adminUsername: admin,";
 const FIRST: &str = r#"adminUsername: admin, configData: "[auth]\nsecret = 'first-s3cret'\n","#;

@@ -51,7 +51,7 @@ async fn v1beta1_configuration_plans_with_three_warnings() {
     for part in [
         "this is a configuration of `launchpad.mirantis.com/v1beta1`, of Launchpad 0.6 to 0.11",
         "the version of MCR is part of the channel now: `stable-20.10`",
-        "no script is run any more",
+        "install scripts are no longer run",
     ] {
         assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
     }
@@ -112,8 +112,8 @@ spec:
 "
     );
     for part in [
-        "line 9, 12: `spec.hosts[0].user` is `spec.hosts[0].ssh.user` now",
-        "warning: line 17: `spec.engine.installURL`: no script is run any more",
+        "line 9, 12: `spec.hosts[0].user` is now `spec.hosts[0].ssh.user`",
+        "warning: line 17: `spec.engine.installURL`: install scripts are no longer run",
     ] {
         assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
     }
@@ -156,7 +156,7 @@ async fn each_migrated_flag_is_reported_once() {
         let ran = run(&empty_fleet(), &text, "migrate").await;
 
         let count = |what: &str| ran.stderr.matches(what).count();
-        let found = (count("it was a flag"), count("a key of its own now"));
+        let found = (count("it was a flag"), count("now a separate key"));
         assert_eq!(found, (set, dropped), "{}", ran.stderr);
     }
 }

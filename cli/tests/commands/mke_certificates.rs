@@ -118,7 +118,7 @@ async fn a_certificate_that_is_not_served_fails_the_run() {
         assert_eq!(ran.status, 1, "{}", ran.stderr);
         assert_has(&ran.stderr, "MKE to serve the new certificate");
         let status = run(&fleet, &config, "status").await;
-        assert_has(&status.stdout, "MKE serves another certificate");
+        assert_has(&status.stdout, "MKE serves a different certificate");
     }
 }
 

@@ -170,7 +170,8 @@ async fn pruning_a_host_removes_its_replica_first() {
 
     let kept = run(&fleet, &fewer, "plan").await;
     assert!(
-        kept.stderr.contains("has the replica 000000000003"),
+        kept.stderr
+            .contains("replica 000000000003 is not on a host"),
         "{}",
         kept.stderr
     );
@@ -211,8 +212,7 @@ async fn workers_with_a_replica_are_restarted_one_at_a_time() {
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert!(
-        ran.stderr
-            .contains("there is a replica of MSR on this host"),
+        ran.stderr.contains("this host has an MSR replica"),
         "{}",
         ran.stderr
     );

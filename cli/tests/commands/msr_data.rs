@@ -170,6 +170,10 @@ async fn replicas_that_return_errors_are_not_treated_as_lost() {
         let ran = run(&fleet, config, "apply --repair-msr").await;
 
         assert_eq!((ran.status, sent(&fleet).1), (1, 0), "{}", ran.stderr);
-        assert!(ran.stderr.contains("are not lost"), "{}", ran.stderr);
+        assert!(
+            ran.stderr.contains("most replicas still exist"),
+            "{}",
+            ran.stderr
+        );
     }
 }

@@ -48,7 +48,7 @@ async fn migrate_hint_includes_the_config_path() {
         let ran = beside(&empty_fleet(), path, &older, &["validate"]).await;
 
         let hint = format!(
-            "hint: `launchpad migrate --diff{flag}` shows what that changes, `launchpad migrate \
+            "hint: `launchpad migrate --diff{flag}` shows the differences; `launchpad migrate \
              --write{flag}` changes the file\n"
         );
         assert!(ran.stderr.contains(&hint), "{path}: {}", ran.stderr);
@@ -58,7 +58,7 @@ async fn migrate_hint_includes_the_config_path() {
         ..Given::default()
     };
     let piped = run_words(&empty_fleet(), CONFIG, &["validate", "-c", "-"], given).await;
-    let hint = "`launchpad migrate --config -` prints it in the newest form";
+    let hint = "`launchpad migrate --config -` prints it in the newest format";
     assert!(piped.stderr.contains(hint), "{}", piped.stderr);
 }
 

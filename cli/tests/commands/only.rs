@@ -83,7 +83,7 @@ async fn cluster_wide_changes_are_refused() {
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
     assert!(
-        ran.stderr.contains("it changes every host"),
+        ran.stderr.contains("the upgrade changes every host"),
         "{}",
         ran.stderr
     );

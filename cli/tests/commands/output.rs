@@ -256,7 +256,11 @@ async fn init_does_not_take_an_address_for_a_version() {
         let ran = run(&empty_fleet(), CONFIG, &line).await;
 
         assert_eq!(ran.status, 2, "{}", ran.stdout);
-        assert!(ran.stderr.contains("names no release"), "{}", ran.stderr);
+        assert!(
+            ran.stderr.contains("is not a full version"),
+            "{}",
+            ran.stderr
+        );
     }
 }
 

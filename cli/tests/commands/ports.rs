@@ -43,10 +43,7 @@ async fn open_ports_pass_and_the_check_leaves_hosts_unchanged() {
     let ran = run(&hosts, &config, "check ports").await;
 
     assert_eq!((ran.status, ran.stderr.as_str()), (0, ""), "{}", ran.stdout);
-    assert_eq!(
-        ran.stdout,
-        "3 hosts: found no closed port that the cluster needs\n"
-    );
+    assert_eq!(ran.stdout, "3 hosts: no required port was found closed\n");
     let changed = fleet::snapshot::differences(&before, &hosts.snapshots());
     assert_eq!(changed, [""; 0]);
     for host in 0..3 {

@@ -187,7 +187,7 @@ async fn status_says_that_it_cannot_ask_mke_without_credentials() {
 
     let ran = site.expect("status", 0).await;
 
-    assert_has(&ran.stdout, "MKE was not asked about its nodes");
+    assert_has(&ran.stdout, "MKE was not queried for node status");
 }
 
 #[tokio::test(start_paused = true)]

@@ -258,7 +258,7 @@ async fn restores_the_newest_good_backup_and_never_removes_mke_without_one() {
     site.on("m1", "docker service inspect ucp-agent").await;
     let with = site.expect(&format!("{RECOVER} {directory}"), 0).await;
 
-    assert_has(&without.stderr, "MKE is left as it is");
+    assert_has(&without.stderr, "MKE was not changed");
     assert_has(&with.stderr, "since the backup, which is 3 hours old");
     site.on("m1", "curl -fk https://127.0.0.1/_ping").await;
 }
@@ -322,7 +322,7 @@ async fn a_failed_query_does_not_end_the_wait_for_mke() {
     let ran = site.expect(RECOVER, 0).await;
     site.expect("recover --lost m2,m3 --dry-run", 0).await;
 
-    assert!(!ran.stderr.contains("but MKE stays"), "{}", ran.stderr);
+    assert!(!ran.stderr.contains("but MKE is still"), "{}", ran.stderr);
 }
 
 #[tokio::test(start_paused = true)]

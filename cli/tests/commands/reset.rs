@@ -110,7 +110,7 @@ async fn every_reset_reports_intentionally_kept_data() {
         let ran = run(&hosts, CONFIG, "reset --force").await;
 
         assert_eq!(ran.status, 0, "{time}: {}", ran.stderr);
-        let kept = "Not removed: the data and the settings of the engine stay on 2 hosts";
+        let kept = "Not removed: engine data and settings remain on 2 hosts";
         assert!(ran.stderr.contains(kept), "{time}: {}", ran.stderr);
         assert!(!ran.log().contains("nothing is left"), "{}", ran.log());
     }

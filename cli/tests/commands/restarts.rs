@@ -53,7 +53,7 @@ async fn the_worker_that_tests_a_setting_is_drained() {
     let ran = run(&hosts, &config.replace(ALWAYS.0, ALWAYS.1), "apply").await;
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
-    assert_has(&ran.stderr, "it runs with the former ones again");
+    assert_has(&ran.stderr, "it is running with the previous ones again");
     assert_has(&ran.stderr, "the node `w1` stays drained");
     let is_drained = "docker node ls | grep w1 | grep -q Drain";
     assert_eq!(hosts.run_script(HostId(0), is_drained).await, 0);

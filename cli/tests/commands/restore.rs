@@ -85,10 +85,7 @@ async fn restores_on_bare_hosts_and_joins_the_others() {
 
     let ran = site.expect(&backup.restore("--yes"), 0).await;
 
-    assert_has(
-        &ran.stderr,
-        "all client bundles of administrators are invalid",
-    );
+    assert_has(&ran.stderr, "all administrator client bundles are invalid");
     site.assert_nodes("m2 m3 m4 w1").await;
     site.expect("client-config", 0).await;
     site.expect("plan", 0).await;
@@ -104,8 +101,11 @@ async fn refuses_wrong_backups_before_any_change() {
     let wrong = backup.directory.path().join("wrong");
     std::fs::write(&wrong, "not the passphrase\n").unwrap();
 
-    site.expect_refusal(&backup.restore("--yes --swarm"), "never replaces one")
-        .await;
+    site.expect_refusal(
+        &backup.restore("--yes --swarm"),
+        "never replaces an existing one",
+    )
+    .await;
     let line = format!("{restore} --passphrase-file {}", wrong.display());
     site.expect_refusal(&line, "passphrase").await;
     site.name = "other";
@@ -337,7 +337,7 @@ async fn checks_new_hosts_as_apply_does() {
 
     assert_has(&closed.stderr, "phase: Check ports");
     assert_has(&old.stderr, "phase: Validate the restore");
-    assert_has(&windows.stderr, "is for hosts with Linux");
+    assert_has(&windows.stderr, "requires Linux");
 }
 
 #[tokio::test(start_paused = true)]
@@ -384,9 +384,11 @@ async fn swarm_flag_is_refused_after_a_restore_in_a_new_swarm() {
 
     site.wipe("m1").await;
     site.expect(&backup.restore("--yes"), 0).await;
-    site.expect_refusal(&with_swarm, "never replaces one").await;
+    site.expect_refusal(&with_swarm, "never replaces an existing one")
+        .await;
     fail_pings(&site, "m1", None).await;
-    site.expect_refusal(&with_swarm, "never replaces one").await;
+    site.expect_refusal(&with_swarm, "never replaces an existing one")
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -411,7 +413,7 @@ async fn keeps_mke_if_its_backup_cannot_be_stored() {
         .expect_refusal(&backup.restore(&flags), "is not a directory")
         .await;
 
-    assert_has(&ran.stderr, "name another directory with `--backup-dir`");
+    assert_has(&ran.stderr, "choose another directory with `--backup-dir`");
     assert!(!ran.stderr.contains("--no-backup"), "{}", ran.stderr);
 
     let unmounted = backup.directory.path().join("share");

@@ -219,7 +219,7 @@ async fn asks_to_start_a_listed_host_that_is_off() {
 
     let ran = site.expect_refusal(&restore, "hint: start its host").await;
 
-    assert!(!ran.stderr.contains("not a host of MSR"), "{}", ran.stderr);
+    assert!(!ran.stderr.contains("not an MSR host"), "{}", ran.stderr);
 }
 
 #[tokio::test(start_paused = true)]

@@ -51,7 +51,7 @@ async fn keeps_other_objects_if_the_uninstaller_fails() {
 
     let ran = site.expect(&backup.restore("--yes"), 0).await;
 
-    assert_has(&ran.stderr, "MKE is removed by hand instead");
+    assert_has(&ran.stderr, "removing MKE without its uninstaller");
     assert_only_mke_was_replaced(&site).await;
 }
 

@@ -384,7 +384,7 @@ async fn a_command_that_locks_a_manager_stops_the_run() {
     );
     assert_has(
         &ran.stderr,
-        "not seen ready, and perhaps still drained: m1.",
+        "not confirmed ready and possibly still drained: m1.",
     );
     site.on("m2", "docker node ls").await;
 }
@@ -418,7 +418,7 @@ async fn never_reboots_the_machine_that_runs_launchpad() {
         .expect_with(on_worker(), "roll --yes --reboot", 1)
         .await;
 
-    assert_has(&ran.stderr, "w1: the host runs launchpad");
+    assert_has(&ran.stderr, "w1: launchpad is running on this host");
     assert_eq!(sent(&site.fleet).1, 0);
     site.expect_with(on_worker(), "roll --yes --sudo -- sh /root/patch", 0)
         .await;

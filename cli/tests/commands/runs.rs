@@ -103,7 +103,7 @@ async fn lists_runs_newest_first_and_hides_read_only_runs() {
         );
     }
     assert!(
-        listed.stderr.contains("1 more changed no host"),
+        listed.stderr.contains("1 more changed no hosts"),
         "{}",
         listed.stderr
     );
@@ -203,10 +203,10 @@ async fn report_accepts_a_run_id_directory_or_file() {
     }
 
     for (line, words) in [
-        ("report", "no run so far could change a host"),
+        ("report", "there are only read-only runs so far"),
         ("report ffff0000", "no run `ffff0000`"),
         ("report ./nothing.jsonl", "nothing.jsonl"),
-        ("report launchpad.yaml", "has no events"),
+        ("report launchpad.yaml", "contains no run events"),
     ] {
         last = again(last, &hosts, line, None).await;
 

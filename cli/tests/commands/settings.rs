@@ -48,7 +48,7 @@ async fn new_settings_are_validated_before_they_are_written() {
 
         assert_eq!(ran.status, 1, "{}", ran.stderr);
         let hint = format!("change `{key}` in `mcrConfig` of this host");
-        for part in [said, &hint, "keeps the old ones"] {
+        for part in [said, &hint, "the old ones remain in effect"] {
             assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
         }
         for host in [MANAGER, WORKER] {
@@ -69,7 +69,7 @@ async fn new_settings_are_tested_on_one_host_first_if_engines_are_old() {
     assert_eq!(ran.status, 1, "{}", ran.stderr);
     for part in [
         "label com.docker.shelf=3 is not allowed",
-        "it runs with the former ones again",
+        "it is running with the previous ones again",
         "change `labels` in `mcrConfig` of this host",
     ] {
         assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
@@ -163,7 +163,11 @@ async fn settings_that_conflict_with_service_flags_stop_the_run_before_any_chang
     let ran = run(&hosts, &config, "apply").await;
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
-    assert!(ran.stderr.contains("has it as a flag"), "{}", ran.stderr);
+    assert!(
+        ran.stderr.contains("as a flag in docker.service"),
+        "{}",
+        ran.stderr
+    );
     assert!(succeeds(&hosts, MANAGER, "[ ! -e /var/lib/launchpad ]").await);
 }
 

@@ -106,7 +106,7 @@ async fn lost_majority_points_to_recover() {
     site.fleet.power_off(site.id("m1"));
     let without_managers = status(&site, 1).await;
 
-    assert_has(&at_once.stdout, "no majority");
+    assert_has(&at_once.stdout, "no quorum");
     assert_snapshot!(later.transcript() + &without_managers.transcript());
 }
 

@@ -230,11 +230,7 @@ async fn changes_that_cannot_be_combined_are_refused() {
         (worker, two.as_str(), "does not add this host"),
         (worker, "", "has no host for `w1`"),
         ("  msr:", manual, "`--manual-worker-upgrade` prevents that"),
-        (
-            "stable-29.8.0",
-            "stable",
-            "requires a version of the engines",
-        ),
+        ("stable-29.8.0", "stable", "requires an engine version"),
         (
             "role: worker,",
             proxies,

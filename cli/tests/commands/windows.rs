@@ -194,12 +194,8 @@ async fn rejects_invalid_windows_configurations_before_any_change() {
     );
     let by_http = "stable-25.0, installURLWindows: \"http://get.mirantis.com/install.ps1\"";
     for (config, status, told) in [
-        (manager, 1, "the role `manager` is for hosts with Linux"),
-        (
-            winrm,
-            2,
-            "a host with Windows cannot have the role `manager`",
-        ),
+        (manager, 1, "the role `manager` requires Linux"),
+        (winrm, 2, "a Windows host cannot have the role `manager`"),
         (
             config.replace("--force-minimums", "--calico-vxlan=false"),
             1,
@@ -221,7 +217,7 @@ async fn rejects_invalid_windows_configurations_before_any_change() {
                 "role: worker\n    environment: {PATH: tools}",
             ),
             1,
-            "`PATH` belongs to the operating system",
+            "`PATH` is set by the operating system",
         ),
     ] {
         let fleet = mixed("windows-2022");

@@ -134,9 +134,9 @@ async fn the_plan_names_what_cannot_stay_up_and_nothing_waits_for_it() {
     let ran = site.expect(ROLL, 0).await;
 
     for notice in [
-        "one replica are down while it moves: default/shop, single.",
+        "one replica are down while that replica moves: default/shop, single.",
         "only one node are down while it is drained: pinned.",
-        "only two nodes gather on one, and are down when it is drained: pair.",
+        "only two nodes end up on one of them, and are down when that node is drained: pair.",
     ] {
         assert_has(&plan.stdout, notice);
     }

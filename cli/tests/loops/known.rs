@@ -24,7 +24,7 @@ enum Case {
 const KNOWN: &[Known] = &[
     Known {
         cause: "`reset` leaves the data of MKE on an engine that does not run",
-        symptoms: &["as the engine did not run"],
+        symptoms: &["because the engine was not running"],
         case: Case::Cells(&[
             "reset / stopped manager",
             "reset / stopped worker",

@@ -62,7 +62,7 @@ pub(crate) async fn files_are_uploaded_and_downloaded(worker: &Worker) {
     }
     for (path, told) in [
         (r"C:\none", r"there is no C:\none"),
-        (SCRATCH, "is no file"),
+        (SCRATCH, "is not a file"),
     ] {
         worker.fails(script("send_file").arg(path), 44, told).await;
     }
@@ -72,11 +72,11 @@ pub(crate) async fn corrupt_content_is_rejected(worker: &Worker) {
     let path = format!(r"{SCRATCH}\damaged");
     let write = script("write_file").args([&path, "0644", "", &rig::hash::sha256("whole")]);
     worker
-        .fails(write.stdin("who"), 1, "did not arrive whole")
+        .fails(write.stdin("who"), 1, "arrived incomplete")
         .await;
     let receive = script("receive_file").args([&path, "", "0644", "5"]);
     worker
-        .fails(receive.stdin("send\n"), 1, "did not arrive whole")
+        .fails(receive.stdin("send\n"), 1, "arrived incomplete")
         .await;
 
     assert_eq!(worker.read(&path).await, None);

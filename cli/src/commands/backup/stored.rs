@@ -55,7 +55,7 @@ impl Row {
         let reason = self.reason.and_then(|reason| match reason {
             Reason::Requested => None,
             Reason::Upgrade => Some("made before an upgrade"),
-            Reason::Replaced => Some("the state that a restore has replaced"),
+            Reason::Replaced => Some("the state before a restore"),
             Reason::Salvaged => Some("salvaged by `recover`"),
         });
         let condition = self.condition.and_then(|condition| match condition {
@@ -119,9 +119,10 @@ pub(super) async fn verify(
         return Err(error);
     }
     let verdict = match backup.origin {
-        Some(_) => "The backup is intact, and was read to its end",
+        Some(_) => "The backup is intact: the whole archive was read",
         None => {
-            "The archive was read to its end. launchpad has not made it, and cannot tell whether it is a backup of MKE"
+            "The whole archive was read. launchpad did not create it, so it cannot confirm that it \
+             is an MKE backup"
         }
     };
     let mut row = Row::new(backup.file, backup.origin, &backup.parts);
@@ -151,7 +152,7 @@ fn newest(
     let other = found.first().ok_or(CliError::Prepare(if_empty))?;
     world.say_with_hint(
         "warning: the newest backup with this name was made on other managers than those in `spec.hosts`",
-        "unless the managers were replaced since, it is the backup of another cluster",
+        "it belongs to another cluster, unless the managers have been replaced since",
     );
     Ok(PathBuf::from(&other.file))
 }
@@ -164,8 +165,8 @@ fn find(
 ) -> Result<(Vec<StoredBackup>, String), CliError> {
     let directory = backups::directory(world, config, &options.backup);
     if directory.as_os_str().is_empty() {
-        let message = "there is no home directory, where backups are stored".to_owned();
-        return Err(CliError::Prepare(message).hint("name the directory with `--backup-dir`"));
+        let message = "cannot find the home directory, which holds the backups".to_owned();
+        return Err(CliError::Prepare(message).hint("specify the directory with `--backup-dir`"));
     }
     let shown = directory.display();
     if let Err(source) = directory.read_dir()

@@ -102,7 +102,7 @@ fn result(support: &Support, missing: usize) -> (&'static str, String) {
         let (holding, others) = (support.holding.len(), support.unreadable.len());
         (
             "likely",
-            format!("{holding} hold; only a change can test {others} more"),
+            format!("{holding} hold; {others} more can only be tested by changing the cluster"),
         )
     }
 }

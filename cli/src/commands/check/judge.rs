@@ -106,7 +106,7 @@ fn home(place: &Place) -> Option<Finding> {
     let (class, what, hint) = if !place.exists {
         (
             "no-home",
-            "is not there",
+            "does not exist",
             "create it: `mkhomedir_helper USER`",
         )
     } else if let Some(trouble) = place.trouble() {
@@ -143,7 +143,7 @@ fn is_noexec(place: &Place) -> Option<Finding> {
 pub(super) fn sessions(sessions: &Sessions, wanted: usize) -> Option<Finding> {
     let said = sessions.refused.as_ref()?;
     let message = format!(
-        "the host allows {} of {wanted} sessions on one connection: it says `{said}`",
+        "the host allows {} of {wanted} sessions on one connection; it reports `{said}`",
         sessions.open
     );
     let failure = Failure::new(message).hint(

@@ -120,7 +120,7 @@ async fn run_stages(
         checked.connected_in = Some(started.elapsed());
         checked.details = details.clone();
     });
-    begin("asking the host");
+    begin("querying the host");
     let access = match access::ask(host, &DIRECTORIES).await {
         Ok(access) => access,
         Err(error) => return fail(access_finding(&error)),

@@ -178,8 +178,8 @@ fn prepare(
                     match Participant::new(run, id, &facts) {
                         Ok(Some(party)) => parties.push(party),
                         Ok(None) => {
-                            let failure = Failure::new("ports of hosts with Windows are not tested")
-                                .hint("the installer of the engine opens them in the firewall of the host");
+                            let failure = Failure::new("ports of Windows hosts are not tested")
+                                .hint("the engine installer opens them in the host's firewall");
                             checked
                                 .found
                                 .push(Finding::warning("not-tested", failure).into());
@@ -252,7 +252,7 @@ fn text(checked: &[Checked]) -> String {
         count => format!("{count} hosts"),
     };
     let mut text = match bad.as_slice() {
-        [] => format!("{all}: found no closed port that the cluster needs\n"),
+        [] => format!("{all}: no required port was found closed\n"),
         bad => format!(
             "{all}, with problems on {}: {}\n",
             bad.len(),

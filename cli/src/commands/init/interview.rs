@@ -137,7 +137,9 @@ impl Interview<'_> {
             if place.path(text).is_file() {
                 return Ok(Some(text.to_owned()));
             }
-            Err(format!("no file `{text}`; type `-` to use the keys of ssh"))
+            Err(format!(
+                "no file `{text}`; type `-` to use the default SSH keys"
+            ))
         };
         self.ask("Private key", usual, read).await
     }
@@ -206,12 +208,12 @@ impl Interview<'_> {
             let answer = interruptible(self.world, move || ask.line(&line))
                 .await?
                 .map_err(|source| CliError::Local {
-                    what: "cannot ask".to_owned(),
+                    what: "cannot show the prompt".to_owned(),
                     source,
                 })?;
             let Some(answer) = answer else {
                 return Err(if self.has_begun {
-                    let text = "the input ended: nothing was written";
+                    let text = "unexpected end of input: nothing was written";
                     Aborted::Failed(CliError::Prepare(text.to_owned()))
                 } else {
                     Aborted::NoTerminal
@@ -224,7 +226,7 @@ impl Interview<'_> {
                 Err(why) => self.world.say(&why),
             }
         }
-        let message = format!("no answer to `{question}` that could be used: nothing was written");
+        let message = format!("no valid answer to `{question}`: nothing was written");
         Err(Aborted::Failed(CliError::Usage(message)))
     }
 }
@@ -256,7 +258,7 @@ const ABSENT: &str = "none";
 /// The answer that leaves a TODO in place of the host list.
 const LATER: &str = "later";
 /// The answer that leaves key selection to the agent and ssh_config.
-const NO_KEY: &str = "that of ssh";
+const NO_KEY: &str = "the SSH default";
 
 fn number(text: &str) -> Result<usize, String> {
     text.parse()
@@ -323,7 +325,7 @@ fn balancer(text: &str) -> Result<LoadBalancer, String> {
 
 fn administrator(text: &str) -> Result<String, String> {
     match text.contains(char::is_whitespace) {
-        true => Err("a name has no spaces".to_owned()),
+        true => Err("the name must not contain spaces".to_owned()),
         false => Ok(text.to_owned()),
     }
 }

@@ -117,7 +117,7 @@ async fn from_flags(world: &mut World, arguments: &InitArguments) -> Result<Star
         Some(ClusterKind::Mke) | None => arguments.msr_hosts.unwrap_or(0),
     };
     if arguments.kind == Some(ClusterKind::Mke) && msr_hosts > 0 {
-        return Err(usage("hosts for MSR need `--kind mke+msr`"));
+        return Err(usage("MSR hosts require `--kind mke+msr`"));
     }
     Ok(Starter {
         name: arguments.name.clone(),

@@ -94,7 +94,7 @@ fn label(key: &str) -> String {
 
 fn group(group: &Group) -> String {
     let margin = match group.may_fail {
-        None => "that is no majority".to_owned(),
+        None => "no quorum".to_owned(),
         Some(0) => "none may fail".to_owned(),
         Some(number) => format!("{number} may fail"),
     };

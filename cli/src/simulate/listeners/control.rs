@@ -122,7 +122,7 @@ impl Call {
         let kind = self.answer.read_u8().await?;
         let length = self.answer.read_u32().await?;
         if length > MAX_FRAME_LEN {
-            return Err(io::Error::other("an answer that is too long"));
+            return Err(io::Error::other("the response is too long"));
         }
         let mut rest = vec![0; length as usize];
         self.answer.read_exact(&mut rest).await?;
