@@ -27,6 +27,9 @@ pub(crate) const BASTION: (&str, u8) = ("b1", 250);
 /// The default host order, as in [`HOSTS`].
 pub(crate) const ORDER: [usize; 4] = [0, 1, 2, 3];
 
+/// The timeout of the command that probes repositories.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(150);
+
 /// Runs a future on a new runtime with its own simulated clock.
 pub(crate) fn block_on_simulated<T>(work: impl Future<Output = T>) -> T {
     rehearsal::runtime().unwrap().block_on(work)
@@ -378,11 +381,27 @@ pub(crate) async fn run_amended(
             .map(|one| format!("broken invariant: {one}\n"));
         return Err(lines.chain([printed]).collect());
     }
+    wait_for_probes(fleet).await;
     Ok(Ran {
         status,
         printed,
         event_log: event_log.text(),
     })
+}
+
+/// Returns whether a line of a snapshot is about the temporary directory of an apt probe.
+pub(crate) fn is_scratch(line: &str) -> bool {
+    line.contains(" file /run/launchpad-apt.")
+}
+
+/// Waits for apt probes that have outlived their run, as they may after a second Ctrl-C. Until they
+/// end, their directories look like leaks to `check_run`, which reports any that remain.
+async fn wait_for_probes(fleet: &Fleet) {
+    let has_scratch = || fleet.snapshots().keys().any(|key| is_scratch(key));
+    let deadline = fleet.elapsed() + PROBE_TIMEOUT;
+    while !fleet.breaches().is_empty() && fleet.elapsed() < deadline && has_scratch() {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
 }
 
 /// A sink that records events as JSON lines.

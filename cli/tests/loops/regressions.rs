@@ -9,7 +9,7 @@ use fleet::fault::{Blow, Verdict, When};
 use fleet::snapshot::{Snapshot, differences};
 use fleet::world::World;
 
-use crate::cluster::{Cluster, Machine, Ran, Site, block_on_simulated};
+use crate::cluster::{Cluster, Machine, Ran, Site, WITH_WINDOWS, block_on_simulated};
 use crate::event::{Event, Fault, Work};
 use crate::recovery::{self, Command};
 use crate::trial;
@@ -54,6 +54,26 @@ fn a_probe_that_overlaps_with_its_retry_leaves_nothing_behind() {
     let fault = Fault::At(HostId(1), "probe repositories and registries", event);
 
     assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+}
+
+/// With the delays of this site, the run kills the probe of `m2`, and quits while those of the other
+/// managers still run.
+#[test]
+fn probes_that_outlive_a_second_ctrl_c_leave_nothing_behind() {
+    let site = Site {
+        seed: 558,
+        order: [2, 0, 3, 1],
+        machines: WITH_WINDOWS,
+        uses_win_rm: true,
+        ..Site::PLAIN
+    };
+    let fault = Fault::At(
+        HostId(1),
+        "probe repositories and registries",
+        Event::Abort(2),
+    );
+
+    assert_passes(trial::trial(&site, Work::Install, fault));
 }
 
 #[test]

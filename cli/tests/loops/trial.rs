@@ -8,7 +8,7 @@ use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
 use rehearsal::Watch;
 
-use crate::cluster::{Cluster, Ran, SECRET, Site, block_on_simulated, settle};
+use crate::cluster::{Cluster, Ran, SECRET, Site, block_on_simulated, is_scratch, settle};
 use crate::event::{self, Event, Fault, Plan, Undisturbed, Work};
 
 /// Maximum number of reruns allowed for the command to succeed.
@@ -210,8 +210,8 @@ pub(crate) fn must_succeed(ran: &Ran) -> Result<(), String> {
 /// Returns whether changes concern only temporary directories of apt probes, and none is left. A probe
 /// that has lost its connection overlaps with its retry, so the audit of each sees the other's directory.
 fn is_about_removed_scratch(fleet: &Fleet, changes: &[String]) -> bool {
-    let is_scratch = |text: &String| text.contains(" file /run/launchpad-apt.");
-    changes.iter().all(is_scratch) && !fleet.snapshots().keys().any(is_scratch)
+    changes.iter().all(|line| is_scratch(line))
+        && !fleet.snapshots().keys().any(|key| is_scratch(key))
 }
 
 /// Checks the conditions that must hold after every run, with or without faults.
