@@ -820,7 +820,9 @@ fn reset_does_not_report_an_unresponsive_node_as_unlisted() {
     let mut stranger = Case::installed();
     stranger.facts[2] = read(&BARE.replace("10.77.1.13", "10.77.9.9"), "10.77.9.9");
 
-    assert_eq!(silent.findings(&reset), []);
+    let found = silent.findings(&reset);
+    let ids = Vec::from_iter(found.iter().map(|one| one.id));
+    assert_eq!(ids, ["engine-leftovers"]);
     let told = stranger.findings(&reset);
     assert!(
         told.iter().any(|one| one.message.contains("`w1`")),

@@ -248,7 +248,10 @@ async fn recovers_msr_if_most_replica_engines_are_stopped() {
 async fn replica_left_by_a_reset_is_not_mistaken_for_a_new_registry() {
     let site = Site::installed(&["m1", "r1"], &[]).await;
     site.on("r1", STOP).await;
-    site.expect("reset --force", 1).await;
+    site.expect_refusal("reset --force", "`systemctl start docker`")
+        .await;
+    site.expect("reset --force --skip-check engine-leftovers", 1)
+        .await;
 
     let stopped = site.expect("apply", 1).await;
 

@@ -11,31 +11,15 @@ pub(crate) struct Known {
     pub(crate) cause: &'static str,
     /// Texts that the report of the failure contains.
     symptoms: &'static [&'static str],
-    case: Case,
-}
-
-enum Case {
-    /// Cells of the matrix.
-    Cells(&'static [&'static str]),
     /// A scenario that random trials can draw, too.
-    Trial(fn() -> Result<(), String>),
+    trial: fn() -> Result<(), String>,
 }
 
 const KNOWN: &[Known] = &[
     Known {
-        cause: "`reset` leaves the data of MKE on an engine that does not run",
-        symptoms: &["because the engine was not running"],
-        case: Case::Cells(&[
-            "reset / stopped manager",
-            "reset / stopped worker",
-            "reset / hang-engine",
-            "reset / break-engine",
-        ]),
-    },
-    Known {
         cause: "an upgrade whose installer was killed between two agents cannot continue",
         symptoms: &["[mke-upgrade-checks]", "several services ucp-worker-agent"],
-        case: Case::Trial(kill_installer_between_agents),
+        trial: kill_installer_between_agents,
     },
     Known {
         cause: "`recover` trusts a health check that succeeds although MKE is broken",
@@ -44,7 +28,7 @@ const KNOWN: &[Known] = &[
             "status: 200\n  path: /_ping",
             "it ended with status 1",
         ],
-        case: Case::Trial(feign_health_during_recovery),
+        trial: feign_health_during_recovery,
     },
 ];
 
@@ -66,13 +50,6 @@ impl Known {
         self.symptoms.iter().all(|text| report.contains(text))
     }
 
-    fn cells(&self) -> &'static [&'static str] {
-        match self.case {
-            Case::Cells(cells) => cells,
-            Case::Trial(_) => &[],
-        }
-    }
-
     fn must_fail(&self, result: &Result<(), String>) -> Result<(), String> {
         match result {
             Ok(()) => Err(format!(
@@ -85,31 +62,15 @@ impl Known {
     }
 }
 
-pub(crate) fn cells() -> impl Iterator<Item = &'static str> {
-    KNOWN.iter().flat_map(Known::cells).copied()
-}
-
-/// Requires a listed cell to fail with its symptoms, and any other cell to pass.
-pub(crate) fn check_cell(name: &str, result: &Result<(), String>) -> Result<(), String> {
-    let known = KNOWN.iter().find(|one| one.cells().contains(&name));
-    known.map_or_else(|| result.clone(), |known| known.must_fail(result))
-}
-
 /// Returns the known failure that a random trial has reported, if any.
 pub(crate) fn of_trial(report: &str) -> Option<&'static Known> {
-    let mut trials = KNOWN
-        .iter()
-        .filter(|one| matches!(one.case, Case::Trial(_)));
-    trials.find(|one| one.explains(report))
+    KNOWN.iter().find(|one| one.explains(report))
 }
 
 #[test]
 fn known_failures_of_trials_still_fail() {
     for known in KNOWN {
-        if let Case::Trial(trial) = known.case {
-            known
-                .must_fail(&trial())
-                .unwrap_or_else(|why| panic!("{why}"));
-        }
+        let result = known.must_fail(&(known.trial)());
+        result.unwrap_or_else(|why| panic!("{why}"));
     }
 }

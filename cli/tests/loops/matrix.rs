@@ -13,9 +13,9 @@ use crate::changes::fleet_of;
 use crate::cluster::{self, Ran, SECRET, block_on_simulated, settle};
 use crate::damage::{self, Damage, Harm};
 use crate::draft::Machine;
+use crate::in_parallel;
 use crate::mutation::NEWER_CHANNEL;
 use crate::trial::{check_run, must_succeed};
-use crate::{in_parallel, known};
 
 const TOY: &str = "toy";
 
@@ -63,11 +63,8 @@ fn every_command_succeeds_or_refuses_in_every_state() {
 
     let cells: Vec<_> = rows.into_iter().flatten().collect();
     assert!(!cells.is_empty(), "`MATRIX` selects no cell");
-    for name in known::cells().filter(|_| selection.is_empty()) {
-        assert!(cells.iter().any(|cell| cell.0 == name), "no cell `{name}`");
-    }
     let failures = cells.iter().filter_map(|(name, result)| {
-        let why = known::check_cell(name, result).err()?;
+        let why = result.as_ref().err()?;
         Some((name, format!("=== {name}: {why}\n")))
     });
     let (names, details): (Vec<_>, String) = failures.unzip();

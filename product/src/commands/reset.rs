@@ -4,13 +4,14 @@
 //! phase does only the remaining work.
 
 use config::Role;
-use phase::{Check, Finding, Manager};
+use phase::{Check, Finding, HostId, Manager};
 
 use crate::check_id::CheckId;
 use crate::commands::lists::command;
 use crate::commands::report_leftovers::{self, ReportLeftovers};
 use crate::discovery::gather_facts::Use;
 use crate::engine::uninstall_mcr::{UninstallMcr, held_packages};
+use crate::facts::Facts;
 use crate::host::checks::{file_systems, package_database, privilege, system};
 use crate::host::clean_up_hosts::CleanUpHosts;
 use crate::host::run_hooks::{HookStage, RunHooks};
@@ -21,6 +22,7 @@ use crate::run::{Hosts, MkeDomain};
 use crate::swarm;
 use crate::swarm::checks::{Purpose, one_swarm};
 use crate::swarm::leave_swarm::LeaveSwarm;
+use crate::swarm::unlisted_nodes::presumed_node;
 
 pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
     Manager {
@@ -64,6 +66,7 @@ impl Check<MkeDomain> for ValidateReset {
             found.extend(privilege(id, facts));
             found.extend(package_database(id, facts));
             found.extend(held_packages(&hosts.run, id, facts));
+            found.extend(unresponsive_engine(hosts, id, facts));
             // A full file system is acceptable, because the reset frees space.
             let closed = facts
                 .system
@@ -81,6 +84,31 @@ impl Check<MkeDomain> for ValidateReset {
         ));
         found
     }
+}
+
+/// Reports an engine that would keep its swarm state and the containers and volumes of MKE and MSR.
+/// Without `mcr.prune`, only the engine can remove them, and the reset uninstalls it.
+fn unresponsive_engine(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
+    // An interrupted install or reset leaves an engine that cannot start, and that has no node.
+    let is_partial = !facts.packages.broken.is_empty() && presumed_node(hosts, facts).is_none();
+    // Another check reports a missing privilege, which also hides the engine.
+    let is_down = facts.is_unresponsive() && facts.has_root();
+    if hosts.run.config.mcr.prune || is_partial || !is_down {
+        return None;
+    }
+    let verb = if facts.is_hanging() {
+        "restart"
+    } else {
+        "start"
+    };
+    Some(CheckId::EngineLeftovers.error(
+        id,
+        "the engine does not respond, so the reset cannot remove MKE, MSR or the swarm state from it",
+        format!(
+            "run `{}` on the host, or set `spec.mcr.prune: true` to remove all data of every engine",
+            facts.engine_command(verb)
+        ),
+    ))
 }
 
 /// Reports running managers that are missing from the configuration. This usually means that the
