@@ -1,11 +1,10 @@
 //! The known failures. Each must still fail, so the change that fixes one also removes it here.
 
-use fleet::HostId;
 use fleet::world::World;
 
 use crate::cluster::Site;
 use crate::event::{Event, Fault};
-use crate::{hops, recovery};
+use crate::hops;
 
 pub(crate) struct Known {
     pub(crate) cause: &'static str,
@@ -15,34 +14,17 @@ pub(crate) struct Known {
     trial: fn() -> Result<(), String>,
 }
 
-const KNOWN: &[Known] = &[
-    Known {
-        cause: "an upgrade whose installer was killed between two agents cannot continue",
-        symptoms: &["[mke-upgrade-checks]", "several services ucp-worker-agent"],
-        trial: kill_installer_between_agents,
-    },
-    Known {
-        cause: "`recover` trusts a health check that succeeds although MKE is broken",
-        symptoms: &[
-            "Recover on",
-            "status: 200\n  path: /_ping",
-            "it ended with status 1",
-        ],
-        trial: feign_health_during_recovery,
-    },
-];
+const KNOWN: &[Known] = &[Known {
+    cause: "an upgrade whose installer was killed between two agents cannot continue",
+    symptoms: &["[mke-upgrade-checks]", "several services ucp-worker-agent"],
+    trial: kill_installer_between_agents,
+}];
 
 fn kill_installer_between_agents() -> Result<(), String> {
     let has_second_agent =
         |world: &World| world.swarm(0).find_service("ucp-worker-agent-y").is_ok();
     let event = Event::parse("host: m1, do: kill-engine");
     hops::trial(&Site::PLAIN, Fault::When(has_second_agent, event))
-}
-
-fn feign_health_during_recovery() -> Result<(), String> {
-    let event = Event::parse("do: api-answers, path: /_ping, status: 200, for: 5m");
-    let fault = Fault::At(HostId(0), "docker swarm init", event);
-    recovery::trial(&Site::PLAIN, recovery::Command::Recover, HostId(0), fault)
 }
 
 impl Known {

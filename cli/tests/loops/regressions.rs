@@ -341,6 +341,19 @@ fn recover_finishes_its_interrupted_restore() {
     ));
 }
 
+#[test]
+fn recover_does_not_rely_on_the_health_check_alone() {
+    let event = Event::parse("do: api-answers, path: /_ping, status: 200, for: 5m");
+    let fault = Fault::At(HostId(0), "docker swarm init", event);
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::Recover,
+        HostId(0),
+        fault,
+    ));
+}
+
 /// OpenRC does not start a killed engine again.
 #[test]
 fn restore_starts_a_killed_engine() {

@@ -5,6 +5,7 @@ pub(crate) mod addresses;
 pub(crate) mod evidence;
 pub(crate) mod force_new_swarm;
 pub(crate) mod inspect_raft;
+mod mke_store;
 pub(crate) mod probe_lost_managers;
 pub(crate) mod rejoin_managers;
 pub(crate) mod validate_recovery;

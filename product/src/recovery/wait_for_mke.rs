@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::discovery::gather;
 use crate::facts::Facts;
 use crate::mke::restore_marker::{RECOVERING, clear};
+use crate::recovery::mke_store;
 use crate::recovery::wait::wait_at_most;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::majority::former_managers;
@@ -102,6 +103,8 @@ impl Phase<MkeDomain> for WaitForMke {
             hosts[id].facts.update(gather(&cx.run, id).await?);
         }
         if managers(hosts).any(|facts| facts.mke_health().is_healthy()) {
+            // Without the label, no later `recover` restores MKE.
+            mke_store::confirm(cx, step.host, hosts).await?;
             clear(cx, step.host, &hosts[step.host].facts, &[RECOVERING]).await?;
         }
         Ok(())

@@ -10,6 +10,7 @@ use fake_mke::state::{ClusterState, STATE};
 
 use super::members::{members, members_changed};
 use crate::daemon::swarm::raft::managed;
+use crate::daemon::swarm::recovery::has_lost_store;
 use crate::engine::mke::Cluster;
 use crate::engine::swarm::history::Happening;
 use crate::ids::HostId;
@@ -108,6 +109,10 @@ pub(crate) fn answer(
     call: &Call,
     now: Duration,
 ) -> Result<Answer, Refusal> {
+    // Kubernetes keeps its objects in the store of MKE.
+    if has_lost_store(world, host) {
+        return Err(Refusal::new(500, "etcdserver: no leader"));
+    }
     let (answer, outages) = with(world, host, now, |kubernetes| {
         let before = (call.request.method == "POST").then(|| kubernetes.available());
         let answer = kubernetes.answer(call);
