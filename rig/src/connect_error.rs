@@ -397,7 +397,8 @@ impl ConnectError {
             }
             Self::HostKeyChanged { target, .. } => format!(
                 "another machine may be answering: check the key on the host itself. If the host was \
-                 reinstalled, remove its old key with `ssh-keygen -R '{target}'`"
+                 reinstalled, remove its old key with `ssh-keygen -R {}`",
+                crate::shell::quote(target).unwrap_or_default()
             ),
             Self::HostKeyRevoked { .. } => {
                 "create a new host key: this one may be compromised".into()

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use super::arguments::Settings;
 use crate::connection::{ConnectError, ConnectionDetails};
+use crate::shell;
 
 /// The output of a failed `ssh` process.
 #[derive(Debug, Clone, Default)]
@@ -192,7 +193,7 @@ fn key_file(text: &str) -> Option<ConnectError> {
     if text.contains("UNPROTECTED PRIVATE KEY FILE") {
         let path = after(text, "Permissions ").and_then(quoted)?;
         return Some(ConnectError::KeyFile {
-            hint: format!("restrict its permissions: `chmod 600 '{path}'`"),
+            hint: format!("keep it from others: `chmod 600 {}`", shell::show([path])),
             path: PathBuf::from(path),
             reason: "other users can read it, so `ssh` ignores it".to_owned(),
         });
@@ -202,7 +203,7 @@ fn key_file(text: &str) -> Option<ConnectError> {
     let (_, reason) = rest.rsplit_once(": ")?;
     // The key needs a passphrase, but prompts are disabled during a run.
     let hint = if reason.contains("passphrase") {
-        format!("add it to your agent: `ssh-add '{path}'`")
+        format!("add it to your agent: `ssh-add {}`", shell::show([path]))
     } else {
         "set another file in `keyPath` of this host".to_owned()
     };
@@ -228,7 +229,10 @@ fn unsigned_key(text: &str, log: &str) -> Option<ConnectError> {
         )
     } else {
         let reason = "the host accepts it, but there is no terminal to ask for its passphrase";
-        (reason, format!("add it to your agent: `ssh-add '{path}'`"))
+        (
+            reason,
+            format!("add it to your agent: `ssh-add {}`", shell::show([path])),
+        )
     };
     Some(ConnectError::KeyFile {
         path: PathBuf::from(path),

@@ -245,6 +245,8 @@ fn reports_an_unusable_key_file() {
     let refusing = of_log(&format!("{accepted}\n{refusing}\n{denied}\n"));
 
     assert!(unasked.hint().unwrap().contains("ssh-add '/k/a b'"));
+    let odd = of_log(&format!("{}\n{denied}\n", accepted.replace("a b", "a'b")));
+    assert!(odd.hint().unwrap().contains("`ssh-add \"/k/a'b\"`"));
     assert!(refusing.to_string().contains("the agent refuses"));
     for error in [&open, &broken, &locked, &unasked, &refusing] {
         assert_eq!(class(error), "KeyFile", "{error}");

@@ -157,7 +157,7 @@ impl KeyFiles {
         }
         Err(KeyFault::Bad {
             reason: format!("the passphrase was wrong {PASSPHRASE_ATTEMPTS} times"),
-            hint: format!("try it with `ssh-keygen -y -f {}`", path.display()),
+            hint: format!("try it with `ssh-keygen -y -f {}`", argument(path)),
         })
     }
 }
@@ -169,9 +169,14 @@ pub(super) fn locked(path: &Path) -> KeyFault {
             .to_owned(),
         hint: format!(
             "add the key to your agent with `ssh-add {}`, or run this on a terminal",
-            path.display()
+            argument(path)
         ),
     }
+}
+
+/// Quotes a path for a command in a hint.
+fn argument(path: &Path) -> String {
+    crate::shell::show([path.display().to_string().as_str()])
 }
 
 /// Decrypts a key. Returns `None` if the passphrase is wrong.
@@ -263,8 +268,8 @@ fn parse(text: &Zeroizing<String>, path: &Path) -> Result<KeyFile, KeyFault> {
         return Err(KeyFault::Bad {
             reason,
             hint: format!(
-                "convert it to the OpenSSH format with `ssh-keygen -p -f {}`",
-                path.display()
+                "bring it into the OpenSSH format with `ssh-keygen -p -f {}`",
+                argument(path)
             ),
         });
     }
@@ -284,6 +289,14 @@ mod tests {
     use russh::keys::ssh_key::private::Ed25519Keypair;
 
     use super::*;
+
+    #[test]
+    fn hint_quotes_the_path_of_a_locked_key() {
+        let fault = locked(Path::new("/k/a $(b)"));
+
+        let command = "`ssh-add '/k/a $(b)'`";
+        assert!(matches!(fault, KeyFault::Bad { hint, .. } if hint.contains(command)));
+    }
 
     #[test]
     fn ignores_spaces_at_the_ends_of_lines() {
