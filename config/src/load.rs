@@ -90,7 +90,8 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     }
     let secrets = secret::spans(&root);
     let partial = {
-        let cx = Context::new(world, &problems, &secrets).ignoring_unknown(ignores_unknown);
+        let cx = Context::new(world, &problems, &secrets).in_file(&text.name);
+        let cx = cx.ignoring_unknown(ignores_unknown);
         let mut partial = partial::decode(&Value::root(&cx, &root));
         if let Some(mcr) = partial.as_mut().and_then(|partial| partial.mcr.as_mut()) {
             mcr.keeps_engine = keeps_engine;

@@ -35,6 +35,8 @@ pub(crate) struct Context<'a> {
     ignores_unknown: bool,
     /// The paths of the unknown keys found so far.
     unknown: RefCell<Vec<String>>,
+    /// The directory of the document, for hints only.
+    directory: &'a Path,
 }
 
 impl<'a> Context<'a> {
@@ -46,7 +48,14 @@ impl<'a> Context<'a> {
             secrets,
             ignores_unknown: false,
             unknown: RefCell::default(),
+            directory: Path::new(""),
         }
+    }
+
+    /// Sets the file that the document was read from.
+    pub(crate) fn in_file(mut self, name: &'a str) -> Self {
+        self.directory = Path::new(name).parent().unwrap_or(self.directory);
+        self
     }
 
     /// Returns the paths of the unknown keys found so far.
@@ -364,14 +373,24 @@ impl<'c> Value<'c> {
                     _ => error.to_string(),
                 };
                 let message = format!("cannot read {}: {why}", self.full_path());
-                let hint = if path.is_relative() {
-                    "relative paths start from the directory that launchpad runs in"
-                } else {
-                    "correct the path, or its permissions"
-                };
+                let hint = self.unreadable_hint(&path, &full);
                 self.add(self.wrong(Code::FileUnreadable, message).hint(hint));
                 None
             }
+        }
+    }
+
+    /// Returns the hint for a `path` that resolves to `full` and cannot be read.
+    fn unreadable_hint(&self, path: &Path, full: &Path) -> &'static str {
+        let world = self.cx.world;
+        let beside = world.current_dir().join(self.cx.directory).join(path);
+        if !path.is_relative() {
+            "correct the path, or its permissions"
+        } else if !world.exists(full) && world.exists(&beside) {
+            "the file is next to the configuration, but relative paths start from the working \
+             directory: change to the directory of the configuration, or use an absolute path"
+        } else {
+            "relative paths start from the directory that launchpad runs in"
         }
     }
 

@@ -630,6 +630,20 @@ fn warns_about_pod_networks_that_overlap_swarm_pools() {
 }
 
 #[test]
+fn hint_finds_a_missing_file_next_to_the_configuration() {
+    let machine = Machine::default().file("/work/site/mke.lic", "x");
+    let source = config::Source {
+        name: "site/launchpad.yaml".to_owned(),
+        text: document("", "", "licenseFilePath: mke.lic", "").into_bytes(),
+    };
+
+    let found = summaries(&config::load(source, &machine).err().unwrap()).concat();
+
+    assert!(found.contains("cannot read `/work/mke.lic`"), "{found}");
+    assert!(found.contains("next to the configuration"), "{found}");
+}
+
+#[test]
 fn rejects_unusable_file_references() {
     let machine = Machine::default()
         .file("/work/bin", b"\xFF")
