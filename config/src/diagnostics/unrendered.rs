@@ -2,6 +2,7 @@
 
 use crate::diagnostics::code::Code;
 use crate::diagnostics::problem::Problem;
+use crate::text::node::{Kind, Node};
 use crate::text::source::{Span, Text};
 
 /// A message and a hint.
@@ -18,6 +19,10 @@ const OUTPUT: Cause = (
 const VALUE: Cause = (
     "this is a value in the display format of `terraform output`",
     "`terraform output -json NAME` prints it as JSON, which launchpad reads",
+);
+const ALL_OUTPUTS: Cause = (
+    "`terraform output -json` without a name prints all outputs, not a configuration",
+    "name the output: `terraform output -raw NAME` for text, or `-json NAME` for an object",
 );
 const MESSAGE: Cause = (
     "this is a Terraform message, not a Terraform output",
@@ -98,6 +103,17 @@ fn of_line(line: &str) -> Option<Cause> {
 pub(crate) fn of_whole(text: &str, span: Span) -> Option<Problem> {
     let is_output = text.contains("apiVersion") || text == "<sensitive>";
     is_output.then(|| problem(span, OUTPUT))
+}
+
+/// Detects the document that `terraform output -json` prints without the name of an output.
+pub(crate) fn of_outputs(root: &Node) -> Option<Problem> {
+    let Kind::Map(entries) = &root.kind else {
+        return None;
+    };
+    let first = entries.first()?;
+    let keys = ["sensitive", "type", "value"];
+    let is_output = keys.iter().all(|key| first.value.field(key).is_some());
+    is_output.then(|| problem(first.key_span, ALL_OUTPUTS))
 }
 
 /// Detects a value that consists only of a template expression. Strings that embed templates for

@@ -61,6 +61,7 @@ fn check_pasted_text(parsed: &Parsed, text: &Text, problems: &Problems) -> Resul
     let keys = parsed.problems.iter();
     let keys = keys.filter(|problem| problem.code == Code::KeyNotText);
     let keys = keys.filter_map(|problem| unrendered::of_key(text, problem.span?));
+    let keys = keys.chain(unrendered::of_outputs(&parsed.root));
     keys.for_each(|problem| found.add(problem));
     find_pasted_text(&parsed.root, text, &found);
     if !found.has_errors() {

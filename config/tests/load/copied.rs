@@ -142,6 +142,11 @@ fn detects_code_fences_and_terraform_output() {
         (format!("{good:?}\n"), 1, "terraform output"),
         ("<sensitive>\n".to_owned(), 1, "terraform output"),
         (
+            r#"{"a": {"sensitive": false, "type": "string", "value": "b"}}"#.to_owned(),
+            1,
+            "without a name",
+        ),
+        (
             "{\n  \"apiVersion\" = \"launchpad.mirantis.com/mke/v1.6\"\n}\n".to_owned(),
             2,
             "terraform output",
