@@ -128,9 +128,10 @@ impl NoPath {
     /// Returns the recommended action.
     pub fn hint(&self) -> String {
         match self {
-            Self::Older { from, .. } | Self::OtherMajor { from, .. } => {
-                format!("set `spec.mke.version: {from}`")
-            }
+            Self::Older { from, to } => format!(
+                "set `spec.mke.version: {from}`. To return to {to}, `restore` a backup of that release"
+            ),
+            Self::OtherMajor { from, .. } => format!("set `spec.mke.version: {from}`"),
             Self::OldComponents { newest, .. } => format!("set `spec.mke.version: {newest}`"),
             Self::Unknown { .. } => {
                 "upgrade one minor release at a time, or describe the releases with `--compatibility FILE`"
