@@ -385,7 +385,7 @@ fn unreachable_hint(source: &str, error: &str) -> String {
         ),
         (false, _) => {
             "check the host's route, DNS, proxy (`environment`) and CA certificates, and \
-             `spec.mcr.repoURL` or `spec.mke.imageRepo`"
+             `spec.mcr.repoURL` or `spec.mke.imageRepo`. Without internet access, pass `--bundle FILE`"
                 .to_owned()
         }
     }
@@ -425,6 +425,6 @@ mod tests {
 
         assert!(registry.contains("/etc/docker/certs.d/private.lab:5000/ca.crt"));
         assert!(repository.contains("update-ca-certificates"));
-        assert!(other.contains("DNS"));
+        assert!(other.contains("DNS") && other.contains("--bundle"));
     }
 }

@@ -16,7 +16,8 @@ use crate::facts::{EngineState, Facts};
 use crate::run::Run;
 
 const UNREACHABLE_HINT: &str = "run `apt-get update` on the host. Check its sources, its route and DNS, \
-                                and the proxies in `environment` and in /etc/apt/apt.conf.d";
+                                and the proxies in `environment` and in /etc/apt/apt.conf.d. \
+                                Without internet access, pass `--bundle FILE`";
 
 /// Reports what would stop the install or upgrade of the engine on a host.
 pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
