@@ -90,7 +90,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
                 address: address.to_owned(),
                 port,
                 user,
-                key_path: None,
+                key_path: key_of(config, address),
                 host_key: None,
                 bastion: None,
             })
@@ -115,6 +115,14 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
     })
 }
 
+/// Returns the `keyPath` of the configured host at `address`, which `USER@ADDRESS` uses, too.
+fn key_of(config: &Config, address: &str) -> Option<PathBuf> {
+    config.hosts.iter().find_map(|host| match &host.connection {
+        Endpoint::Ssh(ssh) if ssh.address == address => ssh.key_path.clone(),
+        _ => None,
+    })
+}
+
 /// Opens and verifies the bundle passed with `--bundle`, if any.
 pub(crate) async fn open(
     world: &mut World,
@@ -135,4 +143,38 @@ pub(crate) async fn open(
         ))
     });
     opened.map(|bundle| Some(Arc::new(bundle)))
+}
+
+#[cfg(test)]
+mod tests {
+    use config::{EmptyWorld, Source, load};
+
+    use super::*;
+
+    #[test]
+    fn target_with_a_user_keeps_the_key_of_the_configured_host() {
+        let text = "apiVersion: launchpad.mirantis.com/mke/v1.6
+kind: mke
+metadata: {name: toy}
+spec:
+  hosts: [{role: manager, ssh: {address: 10.0.0.1}}]
+  mcr: {channel: stable-25.0}
+  mke: {version: 3.8.8}
+";
+        let source = Source {
+            name: "toy.yaml".to_owned(),
+            text: text.as_bytes().to_vec(),
+        };
+        let mut config = load(source, &EmptyWorld).unwrap().config;
+        if let Endpoint::Ssh(ssh) = &mut config.hosts[0].connection {
+            ssh.key_path = Some("/keys/a".into());
+        }
+        let has_key = |target: &str| {
+            let host = collector(&config, 0, target).ok().unwrap();
+            matches!(host.connection, Endpoint::Ssh(ssh) if ssh.key_path.is_some())
+        };
+
+        assert!(has_key("ops@10.0.0.1"));
+        assert!(!has_key("ops@10.0.0.2"));
+    }
 }
