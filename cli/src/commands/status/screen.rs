@@ -61,8 +61,9 @@ fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
         .certificate_days
         .iter()
         .map(|(key, days)| match days {
-            730.. => format!("{} {} y", label(key), days / 365),
-            0..730 => format!("{} {days} d", label(key)),
+            730.. => format!("{} {} years", label(key), days / 365),
+            1 => format!("{} 1 day", label(key)),
+            0 | 2..730 => format!("{} {days} days", label(key)),
             _ => format!("{} expired", label(key)),
         });
     let backup = status.last_backup.as_ref();
