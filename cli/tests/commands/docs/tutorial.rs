@@ -4,7 +4,8 @@
 //! usual, but act on the hosts directly; `cli/tests/fleet.rs` tests their sockets.
 //!
 //! Words after the language of a `console` block apply to its last command: `status=N` is the exit
-//! status (default: 0), `tail=N` shows only the last lines, and `picture=FILE` draws the output.
+//! status (default: 0), `tail=N` shows only the last lines, and `picture=FILE` draws the
+//! timeline of the run.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -90,17 +91,26 @@ impl Shell {
             }
             lines.insert(0, (*command).to_owned());
             if let Some(file) = option("picture") {
-                let svg = picture::svg(&lines);
-                let file = format!("docs/{file}");
-                let old = std::fs::read_to_string(root().join(&file)).unwrap_or_default();
-                if without_noise(&old) != without_noise(&svg) {
-                    assert_up_to_date(&file, &svg);
-                }
+                self.draw(&format!("docs/{file}")).await;
             }
             shown.extend(lines);
         }
         let colour = Regex::new(r"\x1b\[[\d;]*m").unwrap();
         colour.replace_all(&(shown.join("\n") + "\n"), "").into()
+    }
+
+    /// Draws the timeline of the last run. An existing picture is kept if only its numbers differ,
+    /// because they change whenever a phase sends another command.
+    async fn draw(&self, file: &str) {
+        let (status, output) = self.launchpad(&["launchpad", "report"]).await;
+        assert_eq!(status, 0, "{output}");
+        let path = Regex::new(r"/\S+\.html").unwrap().find(&output).unwrap();
+        let svg = picture::svg(&std::fs::read_to_string(path.as_str()).unwrap());
+        let old = std::fs::read_to_string(root().join(file)).unwrap_or_default();
+        let numbers = Regex::new(r"\d+").unwrap();
+        if numbers.replace_all(&old, "") != numbers.replace_all(&svg, "") {
+            assert_up_to_date(file, &svg);
+        }
     }
 
     /// Runs a command line, and returns its exit status and the lines that stay on the screen.
