@@ -147,7 +147,7 @@ impl Shell {
     async fn control_fleet(&mut self, words: &[&str]) {
         cli::definition().try_get_matches_from(words).unwrap();
         match words[2..] {
-            ["up", file, "--time", "instant"] => {
+            ["up", file, "--time", _] => {
                 let source = Source {
                     name: file.to_owned(),
                     text: std::fs::read(self.directory.join(file)).unwrap(),
