@@ -203,7 +203,10 @@ impl Downloader<'_> {
             None => Err(AttemptError::NoImage(
                 Failure::new("the CA of the cluster cannot be read")
                     .caused_by(&NoImage(wanted.clone()))
-                    .hint(format!("run `docker pull {wanted}` on a manager")),
+                    .hint(format!(
+                        "run `docker pull {}` on a manager",
+                        rig::shell::show([wanted.as_str()])
+                    )),
             )),
         }
     }

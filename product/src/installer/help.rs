@@ -44,7 +44,7 @@ pub(super) async fn check_flags(
         let message = format!("the help of {tool} does not list `{flag}` for `{name}`");
         let hint = format!(
             "check the spelling; `docker run --rm {} {name} --help` lists the flags of this release",
-            operation.image
+            rig::shell::show([operation.image.as_str()])
         );
         cx.warn(Some(id), message, Some(&hint));
     }
