@@ -8,7 +8,7 @@ pub use sys::{
     create_directories, create_directory, create_new, file_id, is_in_use, make_private,
     mark_in_use, mode, set_mode,
 };
-pub use versioned::versioned;
+pub use versioned::{parse_json, versioned};
 
 /// Replaces the characters that a file name cannot contain on this system, and control characters.
 pub fn valid_name(name: &str) -> String {

@@ -128,7 +128,8 @@ impl RunSummary {
         if uninstall.is_none() && !matters.iter().any(|kind| start.contains(kind)) {
             return;
         }
-        let Ok(Envelope { event, .. }) = serde_json::from_slice(line) else {
+        let Ok(Envelope { event, .. }) = localfile::parse_json(&String::from_utf8_lossy(line))
+        else {
             return;
         };
         match event {

@@ -5,9 +5,13 @@
 //! kept, because all parsers accept it, and some files are compared with their copies on hosts.
 //! Errors never contain bytes of the file.
 
+mod json;
+
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+
+pub use json::{TooManyValues, check_json_values};
 
 /// Reads a text file of at most `limit` bytes.
 ///

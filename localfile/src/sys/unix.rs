@@ -59,7 +59,7 @@ pub fn is_in_use(path: &Path) -> bool {
         .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
-/// Opens a file if it is certain that nobody uses it, and keeps others from marking it.
+/// Opens a file if it is certain that no other process uses it, and keeps others from marking it.
 pub(crate) fn open_unused(path: &Path) -> Option<File> {
     let file = File::open(path).ok()?;
     file.try_lock().ok()?;

@@ -74,7 +74,7 @@ pub fn make_private(path: &Path) -> io::Result<()> {
 
 /// Creates an owner-only file that must not exist yet.
 pub fn create_new(path: &Path, access: &OpenOptions) -> io::Result<File> {
-    // The file begins with the access list of its directory, so nobody may open it meanwhile.
+    // The file begins with the access list of its directory, so no other process may open it yet.
     let exclusive = File::options()
         .write(true)
         .create_new(true)
@@ -112,7 +112,7 @@ pub fn is_in_use(path: &Path) -> bool {
     open_without_writers(path).is_err_and(|it| it.raw_os_error() == Some(ERROR_SHARING_VIOLATION))
 }
 
-/// Opens a file if it is certain that nobody uses it, and keeps others from marking it.
+/// Opens a file if it is certain that no other process uses it, and keeps others from marking it.
 pub(crate) fn open_unused(path: &Path) -> Option<File> {
     open_without_writers(path).ok()
 }

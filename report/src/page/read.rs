@@ -23,7 +23,7 @@ pub struct ParseCounts {
 pub fn events(mut file: impl BufRead, mut take: impl FnMut(&Envelope)) -> io::Result<ParseCounts> {
     let mut parse_counts = ParseCounts::default();
     lines(&mut file, |line| {
-        match serde_json::from_str::<Envelope>(&String::from_utf8_lossy(line)) {
+        match localfile::parse_json::<Envelope>(&String::from_utf8_lossy(line)) {
             Ok(envelope) => {
                 parse_counts.events += 1;
                 take(&envelope);

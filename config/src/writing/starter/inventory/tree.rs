@@ -37,6 +37,9 @@ pub(super) fn yaml(text: &str) -> Result<Groups, StarterError> {
 
 /// Parses JSON with `serde_json`, because generated inventories can exceed the YAML size limits.
 pub(super) fn json(text: &str) -> Result<Groups, StarterError> {
+    const MAX_VALUES: usize = 1_000_000;
+    textfile::check_json_values(text.as_bytes(), MAX_VALUES)
+        .map_err(|error| inventory_error(None, error.to_string()))?;
     let value: Value = serde_json::from_str(text)
         .map_err(|error| inventory_error(Some(error.line()), format!("not valid JSON: {error}")))?;
     let mut reader = Reader {
