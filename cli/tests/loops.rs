@@ -46,8 +46,6 @@ mod hops;
 mod ignored;
 #[path = "loops/judge.rs"]
 mod judge;
-#[path = "loops/known.rs"]
-mod known;
 #[path = "loops/matrix.rs"]
 mod matrix;
 #[path = "loops/mutation.rs"]
@@ -110,14 +108,9 @@ fn whatever_interrupts_a_multi_hop_upgrade_it_continues() {
     run_trials(hops::run);
 }
 
-#[expect(clippy::print_stderr, reason = "known failures stay visible")]
 fn run_trials(trial: fn(u64) -> Result<(), String>) {
     let failures = in_parallel(seeds().collect(), |seed| {
         let why = trial(seed).err()?;
-        if let Some(known) = known::of_trial(&why) {
-            eprintln!("seed {seed}: KNOWN FAILURE: {}", known.cause);
-            return None;
-        }
         Some(format!(
             "seed {seed}: {why}\nagain: ./dev simulate --seed {seed}"
         ))

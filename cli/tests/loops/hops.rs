@@ -16,6 +16,9 @@ use crate::trial::{TRIES, check_run, must_succeed};
 
 const APPLY: [&str; 2] = ["apply", "--multi-hop"];
 
+/// The releases of MKE before, between and after the hops.
+const RELEASES: [&str; 3] = ["3.7.25", "3.8.17", "3.9.7"];
+
 /// Runs the trial for every eleventh seed, because it takes several times as long as the others.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (rng, site, _) = event::draw(seed);
@@ -28,10 +31,11 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
 
 pub(crate) fn trial(site: &Site, fault: Fault) -> Result<(), String> {
     let counted = block_on_simulated(async {
-        let cluster = outdated(site).await?;
-        let started = cluster.fleet.elapsed();
-        let ran = apply(&cluster, None).await?;
+        let mut upgrade = Upgrade::new(site).await?;
+        let started = upgrade.cluster.fleet.elapsed();
+        let ran = upgrade.apply(None).await?;
         must_succeed(&ran)?;
+        let cluster = upgrade.cluster;
         let run = Undisturbed {
             ran,
             counts: cluster.counts(),
@@ -42,39 +46,90 @@ pub(crate) fn trial(site: &Site, fault: Fault) -> Result<(), String> {
     let (cluster, run) = counted.map_err(|why| format!("without a fault: {why}"))?;
     let plan = fault.plan(site, &cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
-        let cluster = outdated(site).await?;
-        let signals = plan.prepare(&cluster.fleet);
-        apply(&cluster, signals).await?;
-        plan.end(&cluster.fleet).await;
-        let mut last = apply(&cluster, None).await?;
+        let mut upgrade = Upgrade::new(site).await?;
+        let signals = plan.prepare(&upgrade.cluster.fleet);
+        upgrade.apply(signals).await?;
+        plan.end(&upgrade.cluster.fleet).await;
+        let mut last = upgrade.apply(None).await?;
         for _ in 1..TRIES {
             if last.status != 0 {
                 settle().await;
-                last = apply(&cluster, None).await?;
+                upgrade.restore_if_advised(&last).await?;
+                last = upgrade.apply(None).await?;
             }
         }
         must_succeed(&last)?;
-        must_succeed(&cluster.run(&["plan"], None).await?)
+        must_succeed(&upgrade.cluster.run(&["plan"], None).await?)
     });
     disturbed.map_err(|why| format!("Hops on {site:?}\n{plan}\n{why}"))
 }
 
-/// Returns a cluster whose configuration is two hops ahead of it.
-async fn outdated(site: &Site) -> Result<Cluster, String> {
-    let mut cluster = site.build();
-    cluster.fleet.add_engine_channels(config::REPO_URL);
-    (cluster.channel, cluster.mke) = ("stable-20.10", "3.7.25");
-    must_succeed(&cluster.run(&["apply"], None).await?)?;
-    settle().await;
-    cluster.fleet.forget_counts();
-    (cluster.channel, cluster.mke) = ("stable-25.0", "3.9.7");
-    Ok(cluster)
+/// A cluster whose configuration is two hops ahead of it.
+struct Upgrade {
+    cluster: Cluster,
+    backups: tempfile::TempDir,
+    /// The release of MKE and the file of the latest backup.
+    latest: Option<(&'static str, String)>,
 }
 
-async fn apply(cluster: &Cluster, signals: event::Signals) -> Result<cluster::Ran, String> {
-    let ran = cluster.run(&APPLY, signals).await?;
-    check_run(&cluster.fleet, &ran)?;
-    Ok(ran)
+impl Upgrade {
+    async fn new(site: &Site) -> Result<Self, String> {
+        let mut cluster = site.build();
+        cluster.fleet.add_engine_channels(config::REPO_URL);
+        (cluster.channel, cluster.mke) = ("stable-20.10", RELEASES[0]);
+        must_succeed(&cluster.run(&["apply"], None).await?)?;
+        settle().await;
+        cluster.fleet.forget_counts();
+        (cluster.channel, cluster.mke) = ("stable-25.0", RELEASES[2]);
+        Ok(Self {
+            cluster,
+            backups: tempfile::tempdir().unwrap(),
+            latest: None,
+        })
+    }
+
+    async fn run(&self, words: &[&str], signals: event::Signals) -> Result<cluster::Ran, String> {
+        let directory = format!("--backup-dir={}", self.backups.path().display());
+        let words = [words, &[&directory]].concat();
+        let ran = self.cluster.run(&words, signals).await?;
+        check_run(&self.cluster.fleet, &ran)?;
+        Ok(ran)
+    }
+
+    async fn apply(&mut self, signals: event::Signals) -> Result<cluster::Ran, String> {
+        let ran = self.run(&APPLY, signals).await?;
+        for release in RELEASES {
+            let start = format!("The backup of MKE {release} is in `");
+            let file = ran
+                .printed
+                .lines()
+                .find_map(|line| line.strip_prefix(&start));
+            if let Some(file) = file {
+                self.latest = Some((release, file.trim_end_matches('`').to_owned()));
+            }
+        }
+        Ok(ran)
+    }
+
+    /// Follows the hint for an upgrade that the vendor's installer refuses to continue.
+    async fn restore_if_advised(&mut self, ran: &cluster::Ran) -> Result<(), String> {
+        let signs = [
+            "several services ucp-worker-agent",
+            "restore the backup from before",
+        ];
+        if !signs.iter().all(|sign| ran.printed.contains(sign)) {
+            return Ok(());
+        }
+        let (release, file) = self
+            .latest
+            .clone()
+            .ok_or("the upgrade has made no backup")?;
+        self.cluster.mke = release;
+        must_succeed(&self.run(&["restore", &file, "--yes"], None).await?)?;
+        self.cluster.mke = RELEASES[2];
+        settle().await;
+        Ok(())
+    }
 }
 
 /// Signals when a step that contains `what` has started.

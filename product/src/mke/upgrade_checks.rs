@@ -94,9 +94,14 @@ fn refuse(
     if failure.unreachable {
         return Err(failure);
     }
+    let hint = format!(
+        "correct what the installer reports, then run the same command again. If it reports that an \
+         earlier upgrade is unfinished, restore the backup from before that upgrade (`{}` lists them)",
+        cx.run.config.command_line(config::Suggest::ListBackups)
+    );
     let failure = Failure {
         message: format!("the upgrade checks of the MKE installer {outcome}, and MKE is unchanged"),
-        ..failure.hint("correct what the installer reports, then run the same command again")
+        ..failure.hint(hint)
     };
     cx.enforce(id, CheckId::MkeUpgradeChecks.failure(failure))
 }
