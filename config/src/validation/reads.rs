@@ -89,7 +89,8 @@ impl Reads {
             }
             // The key may be a misspelling of `cluster.protect`.
             (Self::Removal, "cluster", keys) => keys != ["prune"],
-            (Self::Removal, "mke", ["imageRepo"]) => true,
+            // `protect` in another block is misplaced, and the user relies on it.
+            (Self::Removal, "mke", ["imageRepo"]) | (Self::Removal, _, [.., "protect"]) => true,
             (Self::Removal, "mke" | "msr", _) => false,
             (Self::Removal, ..) => is_unknown,
             (Self::Supplies, "mcr", _) => true,
