@@ -18,7 +18,7 @@ pub(crate) async fn interruptible<T: Send + 'static>(
     let work = tokio::task::spawn_blocking(work);
     tokio::select! {
         done = work => done.map_err(|error| CliError::Local {
-            what: "cannot wait for an answer".to_owned(),
+            what: "failed while waiting for input".to_owned(),
             source: error.into(),
         }),
         Some(signal) = next_signal(&mut world.signals) => Err(CliError::Interrupted(signal)),

@@ -96,5 +96,7 @@ fn systems(config: &Config, scenario: &Scenario, system: System) -> Option<Strin
         System::Linux => "Ubuntu 22.04",
         System::Windows => "Windows Server 2022",
     };
-    Some(format!("{who} {name} and nothing else (see `--scenario`)"))
+    Some(format!(
+        "{who} a clean install of {name} (see `--scenario`)"
+    ))
 }

@@ -25,8 +25,8 @@ pub(crate) const MAX_NODES: usize = 14 * MAX_HOSTS;
 /// Maximum number of bytes that alias expansion may add.
 const MAX_ALIAS_BYTES: usize = 16 << 20;
 
-const PEM_HINT: &str = "the lines of a certificate or key must be indented more than their key or dash. Indent \
-                        them, or name a file with `caCertPath`, `certPath` or `keyPath`";
+const PEM_HINT: &str = "indent every line of the PEM block deeper than its YAML key or `-`, or \
+                        name a file with `caCertPath`, `certPath` or `keyPath`";
 
 /// A document tree and the problems found while parsing it.
 pub(crate) struct Parsed {

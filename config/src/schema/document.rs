@@ -188,7 +188,7 @@ pub(crate) static UPDATE: Block = Block {
         key(
             "mcr",
             Kind::Word(&["channel", "newest"]),
-            "`channel`: upgrade engines below the channel's version. `newest`: always upgrade to its \
+            "`channel`: upgrade only engines older than the channel's version. `newest`: always upgrade to its \
              latest release (`--force-upgrade`)",
         )
         .value("channel")

@@ -208,7 +208,7 @@ error[LP-C0025]: the environment variable `UNSET` is not set
   |
 9 |     environment: {A: \"x $UNSET y\"}
   |                         ^^^^^^
-  = hint: set it, write `${UNSET:-default}`, or `$$UNSET` for the text"
+  = hint: set it, write `${UNSET:-default}`, or `$$UNSET` for literal text"
     );
     assert_eq!(problems.items[1].position.unwrap().line, 14);
     let unclosed = document("", "", "adminUsername: \"${NO\"", "");

@@ -136,8 +136,8 @@ pub(super) fn mke_flags(
 ) -> Vec<String> {
     let names = sans(members);
     if names.is_empty() {
-        let note = "the managers' certificates have no name in common, so `apply` adds their \
-                    addresses, and MKE renews the certificates";
+        let note = "the managers' certificates share no SAN, so `apply` will add the managers' \
+                    addresses as SANs, and MKE will reissue the certificates";
         notes.push(note.to_owned());
     }
     let mut flags = Vec::from_iter(names.iter().map(|name| format!("--san={name}")));

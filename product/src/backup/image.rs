@@ -78,8 +78,8 @@ pub(super) fn finding(hosts: &Hosts, version: &str) -> Option<Finding> {
             .iter()
             .any(|name| images.contains_key(plain_name(name)))
     });
-    let hint = "put the image into the registry of `spec.mke.imageRepo` or into `imageDir`, or check \
-                the login (`REGISTRY_USERNAME`, `REGISTRY_PASSWORD`)";
+    let hint = "push the image to `spec.mke.imageRepo`, add it to `imageDir`, or check the registry \
+                credentials (`REGISTRY_USERNAME`, `REGISTRY_PASSWORD`)";
     (!is_present)
         .then(|| availability::finding(leader, image, "the backup before the upgrade", hint))
 }

@@ -114,7 +114,7 @@ pub(super) fn left_channel(cx: &Context<MkeDomain>, version: &str) -> Failure {
     ));
     CheckId::EngineChannel.failure(failure.hint(format!(
         "exclude the packages `docker-ee*` from the command. Reinstall the previous engine on this \
-         host, or set `spec.mcr.channel` to the new release, and check it with `{}`",
+         host, or set `spec.mcr.channel` to the new release, then check with `{}`",
         config.command_line(Suggest::Plan)
     )))
 }

@@ -316,8 +316,8 @@ fn unresponsive_replica(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::MsrHealth.error(
         None,
         format!("MSR cannot be {change}: its replica {id} does not answer"),
-        "start the host of this replica. If it is lost, remove the host from the configuration: `apply` then \
-         removes the replica first, with the images that only it stores",
+        "start this replica's host. If the host is lost, remove it from the configuration: `apply` then \
+         removes the replica first. Images that are stored only on that replica will be lost",
     ))
 }
 

@@ -91,7 +91,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
                 None => step,
             }
         });
-        Plan::steps_or_skip(steps.collect(), "every host of MSR has a replica")
+        Plan::steps_or_skip(steps.collect(), "every MSR host has a replica")
     }
 
     fn values(&self, step: &Step<&Join>, hosts: &Hosts) -> Value {

@@ -143,7 +143,7 @@ fn kept_node(hosts: &Hosts, node: &Node) -> Finding {
     let fate = match hosts.run.config.cluster.prune && !is_ours {
         true => "launchpad did not add it, and leaves it unchanged",
         false if node.is_down() => "it is down, and stays a member",
-        false => "launchpad leaves it as it is",
+        false => "launchpad leaves it unchanged",
     };
     let hint = match is_ours {
         true => {

@@ -58,7 +58,7 @@ pub(crate) async fn run(
         let text = serde_json::to_vec_pretty(&recording.redacted(&redact));
         let text = text.map_err(|error| out.error(error.into()))?;
         destination::commit_all(world, vec![out.stage(&text)?]).await?;
-        world.inform("The answers are saved. Secrets are redacted; names and addresses are not.");
+        world.inform("Saved the responses. Secrets are redacted; names and addresses are not.");
     }
     let status_command = finished.run.config.command_line(Suggest::Status);
     world.inform(&format!("next: {status_command}"));

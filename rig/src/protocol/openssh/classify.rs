@@ -193,7 +193,10 @@ fn key_file(text: &str) -> Option<ConnectError> {
     if text.contains("UNPROTECTED PRIVATE KEY FILE") {
         let path = after(text, "Permissions ").and_then(quoted)?;
         return Some(ConnectError::KeyFile {
-            hint: format!("keep it from others: `chmod 600 {}`", shell::show([path])),
+            hint: format!(
+                "restrict its permissions: `chmod 600 {}`",
+                shell::show([path])
+            ),
             path: PathBuf::from(path),
             reason: "other users can read it, so `ssh` ignores it".to_owned(),
         });

@@ -185,8 +185,7 @@ pub(super) fn stream(channel: Channel<Msg>, resources: ChannelResources) -> Box<
 
 fn stalled() -> ConnectionError {
     ConnectionError::Lost {
-        reason: "its output was not read, which blocked everything else on this connection"
-            .to_owned(),
+        reason: "unread output of one SSH channel blocked all the others".to_owned(),
     }
 }
 

@@ -268,7 +268,7 @@ fn parse(text: &Zeroizing<String>, path: &Path) -> Result<KeyFile, KeyFault> {
         return Err(KeyFault::Bad {
             reason,
             hint: format!(
-                "bring it into the OpenSSH format with `ssh-keygen -p -f {}`",
+                "convert it to the OpenSSH format with `ssh-keygen -p -f {}`",
                 argument(path)
             ),
         });

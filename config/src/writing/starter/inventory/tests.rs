@@ -286,7 +286,10 @@ fn parse_errors_include_the_line_number() {
     for (text, reported) in [
         ("a\nb c\n", "line 2 of the inventory: `c` is not a variable"),
         ("a x='1\n", "line 1 of the inventory: a quote is not closed"),
-        ("[x:vars]\ny\n", "line 2 of the inventory: a variable is"),
+        (
+            "[x:vars]\ny\n",
+            "line 2 of the inventory: write a variable as",
+        ),
         ("[x:y]\n", "line 1 of the inventory: `x:y` is not a section"),
         (
             "a\n10.0.0.300\n",
