@@ -5,7 +5,7 @@
 //! | `apply`, `reset`, `describe`, … | the arguments of a command |
 //! | `options` | options shared by several commands |
 //! | `kept` | the flags that suggested commands keep |
-//! | `syntax` | compatibility with the syntax of older versions |
+//! | `syntax` | the syntax of older versions, and variations that all commands accept |
 //! | `help` | the grouped command list, and suggestions for unknown commands |
 
 mod apply;
@@ -70,7 +70,7 @@ pub(crate) use self::runs::{ReportArguments, RunsArguments};
 pub(crate) use self::setup::{CompletionArguments, ManArguments, RegisterArguments};
 pub(crate) use self::status::StatusArguments;
 pub(crate) use self::support::SupportBundleArguments;
-pub(crate) use self::syntax::normalise;
+pub(crate) use self::syntax::{Recipients, normalise};
 pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
 
 /// Install, upgrade and reset MCR, MKE and MSR clusters
@@ -117,7 +117,7 @@ pub(crate) enum Command {
     #[command(after_help = "Example: launchpad plan prod.yaml --out prod.plan\n\n\
                             Exits with 3 if there is something to change.")]
     Plan(PlanArguments),
-    /// Drain hosts in turn to run a command or reboot them
+    /// Run a command on hosts or reboot them, a few at a time
     #[command(
         override_usage = "launchpad roll [OPTIONS] [PATH] [--reboot] [-- COMMAND...]",
         after_help = "Example: launchpad roll prod.yaml --reboot --sudo -- dnf -y upgrade"

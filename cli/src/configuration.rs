@@ -1,23 +1,27 @@
 //! Loads the configuration for a command, and reports its problems.
 
 use config::{Code, Compatibility, Config, Diagnostic, Loaded, Reads, Suggest};
+use phase::Warning;
+use product::check_id::CheckId;
 use product::commands::supported;
 use product::commands::supported::Purpose;
 use product::mke::server_certificates;
+use report::phrases::count;
+use report::printable::printable;
 
 use crate::arguments::{ClusterOptions, ReleaseOptions};
 use crate::error::CliError;
-use crate::reading;
 use crate::world::World;
+use crate::{reading, reviewed};
 
-/// Loads the parts of the configuration that a command needs, and prints the number of warnings.
+/// Loads the parts of the configuration that a command needs, and reports its warnings.
 pub(crate) async fn load(
     world: &mut World,
     options: &ClusterOptions,
     reads: Reads,
 ) -> Result<Config, CliError> {
     let loaded = load_quietly(world, options, reads).await?;
-    print_warning_count(world, &loaded);
+    report_warnings(world, &loaded);
     Ok(loaded.config)
 }
 
@@ -37,28 +41,45 @@ pub(crate) async fn read_compatibility(
     Ok(())
 }
 
-/// Prints the number of problems on one line. `validate` shows the details.
-pub(crate) fn print_warning_count(world: &mut World, loaded: &Loaded) {
-    let count = |number, noun: &str| match number {
-        0 => None,
-        1 => Some(format!("1 {noun}")),
-        _ => Some(format!("{number} {noun}s")),
-    };
-    let parts = [
-        count(
-            loaded.unread_errors,
-            "error that this command does not need",
-        ),
-        count(loaded.warnings.len(), "warning"),
-    ];
-    let parts: Vec<String> = parts.into_iter().flatten().collect();
-    if !parts.is_empty() {
-        world.say(&format!(
-            "warning: the configuration has {}; run `{}`",
-            parts.join(" and "),
-            loaded.config.command_line(Suggest::Validate)
-        ));
+/// Prints a single warning, or else the number of problems, and keeps all warnings for the plan.
+pub(crate) fn report_warnings(world: &mut World, loaded: &Loaded) {
+    let warnings = Vec::from_iter(loaded.warnings.iter().map(|one| Warning {
+        host: None,
+        message: located(one),
+        hint: one.hint.clone(),
+        id: Some(one.code.to_string()),
+    }));
+    let validate = loaded.config.command_line(Suggest::Validate);
+    if loaded.unread_errors > 0 {
+        let errors = count(loaded.unread_errors, "configuration error");
+        let message = format!("ignoring {errors} in settings that this command does not use");
+        world.warn(
+            CheckId::IgnoredErrors,
+            message,
+            Some(&format!("see `{validate}`")),
+        );
     }
+    match warnings.as_slice() {
+        [] => {}
+        [only] => world.print_warning(only),
+        many => world.say(&format!(
+            "warning: the configuration has {} warnings; run `{validate}`",
+            many.len()
+        )),
+    }
+    world.invocation.warnings.extend(warnings);
+}
+
+/// Formats a problem as one line that starts with its position.
+pub(crate) fn located(problem: &Diagnostic) -> String {
+    let line = problem.position.map(|at| format!(":{}", at.line));
+    let text = format!(
+        "{}{}: {}",
+        problem.file,
+        line.unwrap_or_default(),
+        problem.message
+    );
+    printable(&text).into_owned()
 }
 
 /// Loads the configuration without printing warnings, for commands that run a nested command.
@@ -72,7 +93,21 @@ pub(crate) async fn load_quietly(
         // Piped input cannot be read again, so the command line is not repeatable.
         world.command_line = None;
     }
-    config::load_for(source, world, reads).map_err(CliError::Config)
+    if reviewed::is_saved_plan(&source.text) {
+        let flag = |name| config::LocalShell::OWN.line(vec![name, &origin]);
+        let error = CliError::Usage(format!("`{origin}` is a saved plan, not a configuration"));
+        return Err(error.hint(format!(
+            "pass `{}` to `apply`, or `{}` to `plan`",
+            flag("--plan"),
+            flag("--show")
+        )));
+    }
+    let loaded = config::load_for(source, world, reads).map_err(CliError::Config)?;
+    let variables = world.environment.keys();
+    let secrets = variables.filter(|name| loaded.config.is_own_secret(name));
+    world.invocation.secret_variables = secrets.cloned().collect();
+    world.invocation.cluster = Some(loaded.config.name.clone());
+    Ok(loaded)
 }
 
 /// Rejects settings that no phase implements yet, before connecting to any host.

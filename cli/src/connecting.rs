@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use config::{Config, Endpoint};
 use phase::{Emitter, Mode, Redaction};
+use product::check_id::CheckId;
 use product::run::RegistryLogin;
 use product::run::connect::Connecting;
 use product::run::lock::LocalProcess;
@@ -104,8 +105,8 @@ pub(crate) async fn prepare(
         Some(signal) = next_signal(&mut world.signals) => return Err(CliError::Interrupted(signal)),
     };
     destination::protect(world, &opened.files)?;
-    for warning in &opened.warnings {
-        world.say(&format!("warning: {warning}"));
+    for warning in opened.warnings {
+        world.warn(CheckId::SshSetup, warning, None);
     }
     let ready = Ready {
         connector: opened.connector,
@@ -174,12 +175,12 @@ fn warn_of_low_file_limit(world: &mut World, hosts: usize) {
     let wanted = OWN_FILES + hosts as u64;
     if world.open_files < wanted {
         let text = format!(
-            "warning: this process may open only {} files, but {hosts} hosts need {wanted}: raise \
+            "this process may open only {} files, but {hosts} hosts need {wanted}: raise \
              the limit with `ulimit -n {wanted}`, or process fewer hosts at once with \
              `--parallel-hosts`",
             world.open_files
         );
-        world.say(&text);
+        world.warn(CheckId::SshSetup, text, None);
     }
 }
 

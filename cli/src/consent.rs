@@ -93,8 +93,7 @@ impl Question {
         }
     }
 
-    fn text(&self, plan: &PlanReport, phases: &[PhaseName], style: Style) -> String {
-        let mut shown = plan.clone();
+    fn text(&self, mut shown: PlanReport, phases: &[PhaseName], style: Style) -> String {
         self.redaction.plan(&mut shown);
         report::plan::text(&shown, &Titles::new(phases), style, Detail::Short)
     }
@@ -103,6 +102,11 @@ impl Question {
         let is_empty = !plan.has_changes() && Summary::of(plan).hooks == 0;
         let Some(mut stderr) = self.stderr.clone().filter(|_| !is_empty) else {
             return;
+        };
+        // The warnings are just above, on the same stream.
+        let plan = PlanReport {
+            warnings: Vec::new(),
+            ..plan.clone()
         };
         let text = format!("\n{}\n", self.text(plan, phases, self.style));
         let is_in_memory = stderr.is_in_memory;
@@ -126,7 +130,7 @@ impl Consent for Question {
             self.show(plan, phases).await;
             return Ok(());
         };
-        let shown = self.text(plan, phases, Style::Plain);
+        let shown = self.text(plan.clone(), phases, Style::Plain);
         let question = format!("{shown}\n{}{question} [y/N] ", without_backup(plan));
         let _quiet = self.display.hold().await;
         let ask = Arc::clone(&self.ask);

@@ -98,7 +98,13 @@ impl Destination {
     /// # Errors
     ///
     /// Fails if the command also uses the file for something else, or cannot write there.
-    pub(crate) fn open(world: &World, given: &Path) -> Result<Self, CliError> {
+    pub(crate) fn open(world: &mut World, given: &Path) -> Result<Self, CliError> {
+        // In other commands, `--output json` selects a format.
+        if given == Path::new("json") {
+            world.say(
+                "warning: writing to a file named `json`: this flag takes a path, not a format",
+            );
+        }
         Target::claim(world, given)?.open()
     }
 

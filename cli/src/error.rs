@@ -3,8 +3,11 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use config::{Diagnostics, Suggest};
+use config::{Diagnostics, Severity, Suggest};
 use localfile::private::PrivateError;
+use phase::Failure;
+
+use crate::configuration::located;
 
 /// The command succeeded.
 pub const DONE: u8 = 0;
@@ -84,6 +87,36 @@ impl CliError {
         }
     }
 
+    /// Returns the error as data. An invalid configuration has one failure for each error.
+    pub(crate) fn failures(&self) -> Vec<Failure> {
+        let (error, hint) = self.parts();
+        let id = match error {
+            Self::Config(diagnostics) => {
+                let errors = diagnostics
+                    .items
+                    .iter()
+                    .filter(|one| one.severity == Severity::Error);
+                return Vec::from_iter(errors.map(|one| Failure {
+                    id: Some(one.code.to_string()),
+                    hint: one.hint.clone(),
+                    ..Failure::new(located(one))
+                }));
+            }
+            Self::Hinted { .. } => return error.failures(),
+            Self::NoConfig(_) | Self::Read { .. } => "no-configuration",
+            Self::Usage(_) | Self::NoDownload => "usage",
+            Self::Prepare(_) => "prerequisite",
+            Self::NotConfirmed => "not-confirmed",
+            Self::Local { .. } => "local-io",
+            Self::Interrupted(_) => "interrupted",
+        };
+        vec![Failure {
+            id: Some(id.to_owned()),
+            hint,
+            ..Failure::of(error)
+        }]
+    }
+
     /// Formats the error with its causes and hint.
     pub fn text(&self) -> String {
         self.text_as("error")
@@ -91,18 +124,10 @@ impl CliError {
 
     /// Like [`Self::text`], with another level, such as `warning`.
     pub(crate) fn text_as(&self, level: &str) -> String {
-        let (error, hint) = match self {
-            Self::Config(diagnostics) => return diagnostics.to_string(),
-            Self::Hinted { error, hint } => (&**error, Some(hint.clone())),
-            Self::NoConfig(_) => {
-                let hint = format!(
-                    "create one with `{}`, or pass `--config PATH`",
-                    Suggest::Init
-                );
-                (self, Some(hint))
-            }
-            _ => (self, self.default_hint().map(str::to_owned)),
-        };
+        if let Self::Config(diagnostics) = self {
+            return diagnostics.to_string();
+        }
+        let (error, hint) = self.parts();
         let mut text = format!("{level}: {error}");
         let mut source = std::error::Error::source(error);
         while let Some(cause) = source {
@@ -114,6 +139,21 @@ impl CliError {
             let _ = write!(text, "\n  hint: {hint}");
         }
         text
+    }
+
+    /// Returns the error itself, and its next step.
+    fn parts(&self) -> (&Self, Option<String>) {
+        match self {
+            Self::Hinted { error, hint } => (error, Some(hint.clone())),
+            Self::NoConfig(_) => {
+                let hint = format!(
+                    "create one with `{}`, or pass `--config PATH`",
+                    Suggest::Init
+                );
+                (self, Some(hint))
+            }
+            _ => (self, self.default_hint().map(str::to_owned)),
+        }
     }
 
     /// Returns the next step that follows from the kind of error, if any.
@@ -134,9 +174,7 @@ impl CliError {
                 Some("free disk space there, and run the command again")
             }
             ErrorKind::PermissionDenied => Some("check its owner and permissions"),
-            ErrorKind::ReadOnlyFilesystem => {
-                Some("set `HOME` to a directory that can be written to")
-            }
+            ErrorKind::ReadOnlyFilesystem => Some("set `HOME` to a writable directory"),
             _ => None,
         }
     }

@@ -18,7 +18,7 @@
 //! | `configuration` | loads the configuration for a command |
 //! | `session` | assembles a run: connections, inputs, sinks, lock, signals |
 //! | `output` | plans and JSON on standard output |
-//! | `outcome` | the result of a run as JSON |
+//! | `outcome` | the result of a command as JSON, also after an early error |
 //! | `connecting` | connection setup: keys and secret redaction |
 //! | `simulate` | simulated hosts: `rehearse` and `fleet` |
 //! | `sys` | code that depends on the operating system; the binary has its own in `real` |
@@ -61,7 +61,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ColorChoice, FromArgMatches as _};
 use futures_util::future::BoxFuture;
 
-use crate::arguments::{Arguments, CheckCommand, Command, normalise};
+use crate::arguments::{Arguments, CheckCommand, Command, Recipients, normalise};
 use crate::error::CliError;
 pub use crate::world::World;
 
@@ -94,7 +94,9 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
     let words: Option<Vec<&str>> = arguments.iter().map(|word| word.to_str()).collect();
     world.command_line = words.map(|words| config::LocalShell::OWN.line(words));
     let mut program = arguments::command();
-    let matches = program.try_get_matches_from_mut(normalise(arguments));
+    let arguments = normalise(&program, arguments);
+    let recipients = Recipients::of(&program, &arguments);
+    let matches = program.try_get_matches_from_mut(arguments);
     if let Ok(matches) = &matches {
         world
             .kept_flags
@@ -103,7 +105,7 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
     let parsed = matches.and_then(|matches| Arguments::from_arg_matches(&matches));
     let parsed = match parsed {
         Ok(parsed) => parsed.with_positional_config(),
-        Err(error) => return usage(&mut world, &error),
+        Err(error) => return usage(&mut world, &recipients, &error).await,
     };
     world.is_quiet |= parsed.quiet;
     if parsed.color != ColorChoice::Auto {
@@ -154,7 +156,7 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
             commands::client_config::run(&mut world, &arguments).await
         }
         Command::DownloadBundle(arguments) => {
-            world.say("warning: `download-bundle` is called `client-config` now");
+            world.say("warning: `download-bundle` was renamed to `client-config`");
             commands::client_config::run(&mut world, &arguments).await
         }
         Command::DownloadLaunchpad => Err(CliError::NoDownload),
@@ -165,15 +167,14 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
             if matches!(error, CliError::Config(_)) {
                 error = signals::interruption(&mut world).await.unwrap_or(error);
             }
-            let status = error.status();
             world.say(&error.text());
-            status
+            outcome::report_error(&mut world, &recipients, &error).await
         }
     }
 }
 
 /// Prints help to stdout or a usage error to stderr, and returns the exit status.
-fn usage(world: &mut World, error: &clap::Error) -> u8 {
+async fn usage(world: &mut World, recipients: &Recipients, error: &clap::Error) -> u8 {
     let text = match error.get(ContextKind::InvalidSubcommand) {
         Some(ContextValue::String(word)) => arguments::suggest_command(word),
         _ => None,
@@ -190,7 +191,13 @@ fn usage(world: &mut World, error: &clap::Error) -> u8 {
         }
         _ => {
             world.say(text.trim_end());
-            error::USAGE
+            // The first paragraph has the problem; the others have the usage.
+            let problem = text.split("\n\n").next().unwrap_or_default();
+            let words = problem
+                .split_whitespace()
+                .skip_while(|word| *word == "error:");
+            let error = CliError::Usage(Vec::from_iter(words).join(" "));
+            outcome::report_error(world, recipients, &error).await
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `--notify COMMAND`: runs a user command when a run ends.
+//! `--notify COMMAND`: runs a user command when a command ends, even before its run.
 //!
 //! The command receives the outcome in environment variables, without secrets. Its result does not
 //! affect the result of the run.
@@ -9,15 +9,14 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use config::Config;
 use phase::Ending;
 use report::elapsed::Elapsed;
 use report::errors::one_line;
 use report::printable::printable;
-use report::{FinishReport, Fold};
 use rig::OwnGroup as _;
 
 use crate::error::CliError;
+use crate::outcome::Outcome;
 use crate::signals::interruptible;
 use crate::sys;
 use crate::world::World;
@@ -39,16 +38,12 @@ const SECRETS: &[&str] = &[
 ];
 
 /// Runs the command in the user's shell and prints its output. A failure is only a warning.
-pub(crate) async fn notify(
-    world: &mut World,
-    line: &str,
-    config: &Config,
-    finished: &FinishReport,
-    status: u8,
-) {
+pub(crate) async fn notify(world: &mut World, line: &str, outcome: &Outcome) {
+    world.invocation.has_notified = true;
     let mut environment = world.environment.clone();
-    environment.retain(|name, _| !SECRETS.contains(&name.as_str()) && !config.is_own_secret(name));
-    environment.extend(outcome(finished, status));
+    let configured = &world.invocation.secret_variables;
+    environment.retain(|name, _| !SECRETS.contains(&name.as_str()) && !configured.contains(name));
+    environment.extend(variables(outcome));
     let shell = world.var("SHELL").filter(|shell| shell.starts_with('/'));
     let mut command = rig::local_shell(shell, line);
     command
@@ -63,7 +58,7 @@ pub(crate) async fn notify(
     let problem = match run(world, command).await {
         Ok(Ended::Exited(status)) if status.success() => return,
         Ok(Ended::Exited(status)) => format!("it ended with {status}"),
-        Ok(Ended::TimedOut) => format!("it was ended after {} s", TIMEOUT.as_secs()),
+        Ok(Ended::TimedOut) => format!("it timed out after {} s", TIMEOUT.as_secs()),
         Ok(Ended::Interrupted) => "it was interrupted".to_owned(),
         Err(error) => error.to_string(),
     };
@@ -147,44 +142,45 @@ fn collect(output: &Receiver<Vec<u8>>) -> Vec<u8> {
     all
 }
 
-/// Returns the outcome of a run as environment variables.
-fn outcome(finished: &FinishReport, status: u8) -> BTreeMap<String, String> {
-    let fold = &finished.fold;
-    let ended = fold.ended.as_ref();
-    let duration_ms = ended.map_or(fold.at_ms, |ended| ended.duration_ms);
-    let ending = ended.map_or("panicked", |ended| word(ended.ending));
-    let mut variables = vec![
-        ("LAUNCHPAD_RESULT", ending.to_owned()),
-        ("LAUNCHPAD_STATUS", status.to_string()),
-        ("LAUNCHPAD_SECONDS", (duration_ms / 1000).to_string()),
-        ("LAUNCHPAD_STEPS", fold.counts.steps_done.to_string()),
-        ("LAUNCHPAD_MESSAGE", message(fold, ending, duration_ms)),
+/// Returns the outcome as environment variables.
+fn variables(outcome: &Outcome) -> BTreeMap<String, String> {
+    let id = outcome.failures.first().and_then(|it| it.id.clone());
+    let variables = [
+        ("LAUNCHPAD_RESULT", Some(word(outcome.result).to_owned())),
+        ("LAUNCHPAD_STATUS", Some(outcome.status.to_string())),
+        (
+            "LAUNCHPAD_SECONDS",
+            Some((outcome.duration_ms / 1000).to_string()),
+        ),
+        ("LAUNCHPAD_STEPS", Some(outcome.steps_done.to_string())),
+        ("LAUNCHPAD_MESSAGE", Some(message(outcome))),
+        ("LAUNCHPAD_ERROR", id),
+        ("LAUNCHPAD_RUN", outcome.run_id.clone()),
+        ("LAUNCHPAD_COMMAND", Some(outcome.command.clone())),
+        ("LAUNCHPAD_CLUSTER", outcome.cluster.clone()),
+        ("LAUNCHPAD_DIRECTORY", outcome.directory.clone()),
     ];
-    if let Some(run) = &fold.run {
-        variables.push(("LAUNCHPAD_RUN", run.id.clone()));
-        variables.push(("LAUNCHPAD_COMMAND", run.command.clone()));
-        variables.push(("LAUNCHPAD_CLUSTER", run.cluster.clone()));
-    }
-    if let Some(directory) = &finished.directory {
-        variables.push(("LAUNCHPAD_DIRECTORY", directory.display().to_string()));
-    }
-    let owned = variables
-        .into_iter()
-        .map(|(name, value)| (name.to_owned(), value.replace('\0', "")));
-    owned.collect()
+    let set = variables.into_iter();
+    set.filter_map(|(name, value)| Some((name.to_owned(), value?.replace('\0', ""))))
+        .collect()
 }
 
 /// Formats the outcome and the first failure as one line.
-fn message(fold: &Fold, ending: &str, duration_ms: u64) -> String {
-    let (command, cluster) = match &fold.run {
-        Some(run) => (run.command.as_str(), run.cluster.as_str()),
-        None => ("run", "unknown"),
+fn message(outcome: &Outcome) -> String {
+    let cluster = outcome.cluster.as_ref().map(|name| format!(" on {name}"));
+    let when = match outcome.run_id {
+        Some(_) => format!("after {}", Elapsed(outcome.duration_ms)),
+        None => "before it started".to_owned(),
     };
     let message = format!(
-        "launchpad {command} on {cluster}: {ending} after {}",
-        Elapsed(duration_ms)
+        "launchpad {}{}: {} {when}",
+        outcome.command,
+        cluster.unwrap_or_default(),
+        word(outcome.result)
     );
-    match fold.failures.first() {
+    // Before the run, the failure of an interrupt only repeats the result.
+    let is_repeated = outcome.run_id.is_none() && outcome.result == Ending::Interrupted;
+    match outcome.failures.first().filter(|_| !is_repeated) {
         Some(failure) => format!("{message}: {}", one_line(failure)),
         None => message,
     }

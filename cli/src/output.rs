@@ -1,5 +1,7 @@
 //! Formats plans and JSON for standard output.
 
+use phase::PlanReport;
+use report::fold::Titles;
 use report::plan::Detail;
 
 use crate::arguments::{OutputFormat, PlanPrinting};
@@ -8,21 +10,30 @@ use crate::session::Finished;
 use crate::world::World;
 
 /// Prints a plan on stdout.
-pub(crate) fn print_plan(
+pub(crate) fn print_steps(
     world: &mut World,
-    finished: &Finished,
+    plan: &PlanReport,
+    titles: &Titles,
     print: &PlanPrinting,
 ) -> Result<(), CliError> {
-    let plan = &finished.report.plan;
     let detail = match print.verbose {
         true => Detail::Full,
         false => Detail::Short,
     };
     let text = match print.output {
-        OutputFormat::Table => report::plan::text(plan, finished.titles(), finished.style, detail),
-        OutputFormat::Json => pretty(&report::plan::to_json(plan, finished.titles())),
+        OutputFormat::Table => report::plan::text(plan, titles, world.style(&world.stdout), detail),
+        OutputFormat::Json => pretty(&report::plan::to_json(plan, titles)),
     };
-    world.print(&text)?;
+    world.print(&text)
+}
+
+/// Prints the plan of a run, and warns if it omits hosts.
+pub(crate) fn print_plan(
+    world: &mut World,
+    finished: &Finished,
+    print: &PlanPrinting,
+) -> Result<(), CliError> {
+    print_steps(world, &finished.report.plan, finished.titles(), print)?;
     let missing = finished.report.excluded.len();
     if missing > 0 {
         let hosts = match missing {
@@ -31,7 +42,7 @@ pub(crate) fn print_plan(
         };
         let consequence = match missing > finished.allowed_unreachable {
             true => format!(
-                ". The run itself stops before any change, unless you pass `--allow-unreachable {missing}`"
+                ". A real run would stop before any change, unless you pass `--allow-unreachable {missing}`"
             ),
             false => String::new(),
         };

@@ -6,15 +6,18 @@ use std::path::Path;
 use async_trait::async_trait;
 use config::{Config, Suggest};
 use hmac::{Hmac, KeyInit, Mac};
+use phase::consent::PLAN_CHANGED;
 use phase::event::PhaseName;
 use phase::permission::Permissions;
 use phase::{Consent, Disruption, Failure, PlanReport, PlannedStep};
 use product::check_id::CheckId;
 use product::run::{DrainSettings, Run};
+use report::fold::Titles;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::Sha256;
 
+use crate::arguments::{ApplyArguments, ChangeOptions};
 use crate::error::CliError;
 use crate::reading;
 use crate::world::World;
@@ -37,7 +40,10 @@ pub(crate) struct Reviewed {
     cluster: String,
     /// Drain and concurrency settings for workers.
     workers: DrainSettings,
-    plan: PlanReport,
+    pub(crate) plan: PlanReport,
+    /// The titles of the phases. Empty in files written by earlier releases.
+    #[serde(default)]
+    pub(crate) titles: Titles,
     /// Absent in files written by earlier releases.
     pins: Option<Pins>,
     /// The command line to suggest for creating a new plan.
@@ -81,27 +87,27 @@ fn keyed(key: &str, step: &PlannedStep) -> [u8; 32] {
 
 impl Reviewed {
     /// Prepares a plan for saving.
-    pub(crate) fn new(run: &Run, plan: PlanReport) -> Self {
+    pub(crate) fn new(run: &Run, plan: PlanReport, titles: Titles) -> Self {
         Self {
             format: FORMAT,
             cluster: run.config.name.clone(),
             workers: DrainSettings::of(run),
             pins: Some(Pins::new(&plan)),
             plan,
+            titles,
             again: String::new(),
         }
     }
 
     /// Returns the checks that were skipped for the plan. They stay skipped when it is applied.
-    pub(crate) fn skipped_checks(&self) -> impl Iterator<Item = CheckId> {
-        let ids = self.plan.skipped_checks.iter();
-        ids.filter_map(|id| CheckId::parse(id).filter(|id| id.is_skippable()))
+    pub(crate) fn skipped_checks(&self) -> &[String] {
+        &self.plan.skipped_checks
     }
 
     /// Checks that a run has the worker settings of the plan, and skips no further checks.
     pub(crate) fn check(&self, run: &Run) -> Result<(), CliError> {
         let mut skipped = run.inputs.skipped_checks.iter().flatten();
-        if let Some(id) = skipped.find(|id| !self.skipped_checks().any(|saved| saved == **id)) {
+        if let Some(id) = skipped.find(|id| !self.skipped_checks().contains(id)) {
             let message = format!("the plan was created without `--skip-check {id}`");
             let hint = format!("review a new one: `{}`", self.again);
             return Err(CliError::Usage(message).hint(hint));
@@ -120,55 +126,64 @@ impl Reviewed {
         )))
     }
 
-    /// Reads a saved plan and checks that it belongs to this cluster.
-    pub(crate) async fn read(
-        world: &mut World,
-        path: &Path,
-        config: &Config,
-        flags: &[String],
-    ) -> Result<Self, CliError> {
-        let (shown, cluster) = (path.display(), &config.name);
+    /// Reads a saved plan.
+    pub(crate) async fn read(world: &mut World, path: &Path) -> Result<Self, CliError> {
+        let shown = path.display();
         let text = reading::text(world, "the plan", path, MAX_FILE_SIZE).await?;
-        let usage = |message: String| Err(CliError::Usage(message));
-        let mut found: Self = match localfile::versioned(&text, "format", FORMAT) {
-            Ok(found) => found,
-            Err(why) => {
-                return usage(format!(
-                    "cannot use `{shown}` as a plan of `launchpad plan --out`: {why}"
-                ));
-            }
-        };
-        if found.cluster != *cluster {
-            return usage(format!(
-                "`{shown}` is a plan for the cluster `{}`, not for `{cluster}`",
-                found.cluster
-            ));
-        }
+        let mut found: Self = localfile::versioned(&text, "format", FORMAT).map_err(|why| {
+            CliError::Usage(format!(
+                "cannot use `{shown}` as a plan of `launchpad plan --out`: {why}"
+            ))
+        })?;
         let is_whole = match &found.pins {
             Some(pins) => pins.restore(&mut found.plan).is_some(),
             // Older releases recorded neither pins nor targets.
             None => found.plan.steps.iter().all(|step| step.target.is_empty()),
         };
         if !is_whole {
-            return usage(format!(
-                "`{shown}` is damaged: its digests do not fit its steps"
-            ));
+            return Err(CliError::Usage(format!(
+                "`{shown}` is damaged: its digests do not match its steps"
+            )));
+        }
+        found.plan.cluster.clone_from(&found.cluster);
+        Ok(found)
+    }
+
+    /// Reads the plan of `apply --plan`, and checks that it belongs to this cluster. Also returns
+    /// the options that repeat it.
+    pub(crate) async fn read_for(
+        world: &mut World,
+        path: &Path,
+        config: &Config,
+        arguments: &ApplyArguments,
+    ) -> Result<(Self, ChangeOptions), CliError> {
+        let (shown, cluster) = (path.display(), &config.name);
+        let found = Self::read(world, path).await?;
+        if found.cluster != *cluster {
+            return Err(CliError::Usage(format!(
+                "`{shown}` is a plan for the cluster `{}`, not for `{cluster}`",
+                found.cluster
+            )));
         }
         if found.pins.is_none() {
-            world.say(&format!(
-                "warning: `{shown}` was written by an earlier version of launchpad, which did not pin \
-                 values and hooks: changes of them since the review are not detected"
-            ));
+            let message = format!(
+                "`{shown}` was written by an earlier version of launchpad, so later changes to \
+                 values and hooks are not detected"
+            );
+            world.warn(CheckId::UnpinnedPlan, message, None);
         }
-        let mut options = flags.to_vec();
-        for id in found.skipped_checks().map(|id| id.to_string()) {
-            if !flags.contains(&id) {
-                options.extend(["--skip-check".to_owned(), id]);
-            }
-        }
-        let (file, options) = (&*path.to_string_lossy(), &options[..]);
+        let change = match found.plan.hops.is_empty() {
+            true => arguments.change.clone(),
+            false => arguments.change.with_multi_hop()?,
+        };
+        let mut run = arguments.run.clone();
+        let is_missing =
+            |id: &&String| arguments.run.can_skip(id) && !arguments.run.skip_check.contains(id);
+        run.skip_check
+            .extend(found.skipped_checks().iter().filter(is_missing).cloned());
+        let (file, options) = (&*path.to_string_lossy(), &change.plan_words(&run)[..]);
         let again = config.command_line(Suggest::SavePlan { file, options });
-        Ok(Self { again, ..found })
+        Ok((Self { again, ..found }, change))
     }
 
     /// Returns a warning about the reviewed changes that `plan` lacks. The facts do not show whether
@@ -218,6 +233,15 @@ impl Reviewed {
     }
 }
 
+/// Returns whether a file begins as a saved plan does.
+pub(crate) fn is_saved_plan(text: &[u8]) -> bool {
+    let start = text
+        .iter()
+        .take(64)
+        .filter(|byte| !byte.is_ascii_whitespace());
+    Vec::from_iter(start.copied()).starts_with(br#"{"format":"#)
+}
+
 /// Compares a step from a legacy file, which has no pins or targets, with a current step.
 fn is_same_step(old: &PlannedStep, new: &PlannedStep) -> bool {
     old.phase == new.phase
@@ -265,6 +289,7 @@ impl Consent for Reviewed {
         };
         let mut failure =
             Failure::new(message).hint(format!("review a new plan: `{}`", self.again));
+        failure.id = Some(PLAN_CHANGED.to_owned());
         let first = new.iter().take(MAX_LISTED_STEPS);
         let line = |step: &&PlannedStep| {
             let is_alike = |old: &PlannedStep| is_same_step(old, step);
@@ -278,7 +303,7 @@ impl Consent for Reviewed {
         if new.len() > MAX_LISTED_STEPS {
             failure
                 .causes
-                .push(format!("and {} more steps", new.len() - MAX_LISTED_STEPS));
+                .push(format!("and {} more", new.len() - MAX_LISTED_STEPS));
         }
         Err(failure)
     }

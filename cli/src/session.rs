@@ -7,7 +7,6 @@ use std::sync::Arc;
 use config::{Config, Endpoint};
 use phase::event::{Annotations, NextCommand};
 use phase::failure::chain;
-use phase::lock::STALE_AFTER;
 use phase::{
     Emitter, Ending, Environment, Event, Limits, Manager, Mode, Options, Roster, RunReport, Stop,
     StopReason,
@@ -20,7 +19,6 @@ use product::run::connect::Connecting;
 use product::run::lock::HostLocks;
 use product::run::{Clock, MkeDomain, Run, RunInputs};
 use report::fold::Titles;
-use report::printable::printable;
 use report::{
     FinishReport, Output, PauseHandle, RunDirectory, Sinks, SinksOptions, Style, Verbosity,
 };
@@ -32,6 +30,7 @@ use crate::connecting;
 use crate::consent::{ConfirmPolicy, Question};
 use crate::error::{self, CliError};
 use crate::notify::notify;
+use crate::outcome::Outcome;
 use crate::reviewed::Reviewed;
 use crate::signals::next_signal;
 use crate::world::World;
@@ -59,7 +58,7 @@ pub(crate) struct Request<'a> {
     pub(crate) backups: Option<&'a Backups>,
     /// The `--notify` command, which receives the result of the run.
     pub(crate) notify: Option<&'a str>,
-    /// Whether stderr shows the one-line summary of the plan.
+    /// Whether stderr says so if the plan has no changes.
     pub(crate) sums_up_plan: bool,
     /// Set by a command whose command line must not be repeated to complete a run.
     pub(crate) remaining: Option<Remaining>,
@@ -97,15 +96,10 @@ impl<'a> Request<'a> {
 /// The result of a run.
 pub(crate) struct Finished {
     pub(crate) report: RunReport<MkeDomain>,
-    pub(crate) mode: Mode,
     /// The number of workers that a run with these flags may leave out.
     pub(crate) allowed_unreachable: usize,
-    /// The files of the backups that the run has made.
-    pub(crate) backups: Vec<String>,
     /// The state shared by all phases.
     pub(crate) run: Arc<Run>,
-    /// Colour style for stdout.
-    pub(crate) style: Style,
     /// What the sinks have recorded.
     pub(crate) summary: FinishReport,
 }
@@ -134,6 +128,7 @@ pub(crate) async fn run_with_prompts(
     build: impl FnOnce(Connecting, PauseHandle) -> Manager<MkeDomain>,
 ) -> Result<Finished, CliError> {
     (world.policy.adapt_config)(&mut config);
+    request.run.map_or(Ok(()), RunOptions::validate)?;
     if let Some(purpose) = request.purpose {
         refuse_unsupported(&config, purpose)?;
     }
@@ -163,7 +158,7 @@ pub(crate) async fn run_with_prompts(
         forces_drain: request.run.is_some_and(|flags| flags.force_drain),
         skipped_checks: request.run.map(|flags| {
             let reviewed = request.reviewed.iter().flat_map(Reviewed::skipped_checks);
-            flags.skip_check.iter().copied().chain(reviewed).collect()
+            flags.skip_check.iter().chain(reviewed).cloned().collect()
         }),
         is_dry_run: request.mode == Mode::Plan,
         debug,
@@ -199,6 +194,7 @@ pub(crate) async fn run_with_prompts(
     let locks = HostLocks::new(Arc::clone(&run));
     let stop = Stop::new();
     let mut options = options(request, &run, run_id, cluster, now, world.owner.clone());
+    options.warnings = std::mem::take(&mut world.invocation.warnings);
     options.consent = Some(Arc::new(Question {
         confirm_policy: request
             .confirm_policy
@@ -235,9 +231,6 @@ pub(crate) async fn run_with_prompts(
     let finished = sinks.finish().await;
     print_log_error(world, &finished);
     print_lost_majority(world, &report);
-    if request.mode == Mode::Plan {
-        print_other_run(world, &report);
-    }
     save_generated_password(world, &run);
     if let Some(backups) = request
         .backups
@@ -245,20 +238,17 @@ pub(crate) async fn run_with_prompts(
     {
         print_backups(world, backups);
     }
-    if let Some(command) = request.notify {
-        notify(world, command, &run.config, &finished, status(&report)).await;
-    }
-    let style = world.style(&world.stdout);
-    let kept = request.backups.into_iter().flat_map(|it| it.store.kept());
-    Ok(Finished {
+    let finished = Finished {
         report,
-        mode: request.mode,
         allowed_unreachable: options.allow_unreachable,
-        backups: kept.map(|saved| saved.backup.file).collect(),
         run,
-        style,
         summary: finished,
-    })
+    };
+    if let Some(command) = request.notify {
+        let outcome = Outcome::of_run(world, &finished);
+        notify(world, command, &outcome).await;
+    }
+    Ok(finished)
 }
 
 /// Returns the function that adds to the events what the phase manager does not know.
@@ -269,23 +259,28 @@ fn annotations(
     redactor: rig::redact::Redactor,
 ) -> impl Fn(&Event) -> Annotations + use<> {
     let (policy, remaining) = (world.policy, request.remaining.clone());
+    let operator = world.owner.clone();
+    let store = request.backups.map(|it| Arc::clone(&it.store));
     // The hosts of the run hold the emitter.
     let run = Arc::downgrade(run);
     move |event| match event {
         Event::RunStarted { .. } => Annotations {
             resumable: Some(remaining.is_none()),
+            operator: Some(operator.clone()),
             ..policy.labels()
         },
-        Event::RunFinished { ending, .. }
-            if policy.suggests_commands && !matches!(ending, Ending::Done | Ending::Planned) =>
-        {
-            let both = remaining.as_ref().zip(run.upgrade());
+        Event::RunFinished { ending, .. } => {
+            let is_due =
+                policy.suggests_commands && !matches!(ending, Ending::Done | Ending::Planned);
+            let both = remaining.as_ref().filter(|_| is_due).zip(run.upgrade());
             let mut next = both.map_or_else(Vec::new, |(remaining, run)| remaining(&run));
             for one in &mut next {
                 one.command = redactor.apply(&one.command).into_owned();
             }
+            let kept = store.iter().flat_map(|store| store.kept());
             Annotations {
                 next,
+                backups: kept.map(|saved| saved.backup.file).collect(),
                 ..Annotations::default()
             }
         }
@@ -298,23 +293,6 @@ fn print_lost_majority(world: &mut World, report: &RunReport<MkeDomain>) {
     let is_unreachable = report.failures.iter().any(|failure| failure.unreachable);
     if is_unreachable && let Some((message, hint)) = lost_majority(&report.hosts) {
         world.say_with_hint(&format!("error: {message}"), &hint);
-    }
-}
-
-/// Warns if another run holds the lock, because a plan then describes a passing state.
-fn print_other_run(world: &mut World, report: &RunReport<MkeDomain>) {
-    let mut locks = report
-        .hosts
-        .facts()
-        .filter_map(|(_, facts)| facts.lock.as_ref());
-    if let Some(lock) = locks.find(|lock| lock.age_seconds < STALE_AFTER.as_secs()) {
-        let by = &lock.record;
-        let warning = format!(
-            "warning: `{}` is running `launchpad {}` on this cluster since {}, so the plan may \
-             already be out of date",
-            by.owner, by.command, by.started_at
-        );
-        world.say_with_hint(&printable(&warning), "plan again after that run has ended");
     }
 }
 
@@ -411,6 +389,8 @@ fn options(
             .and_then(|flags| flags.timeout)
             .filter(|limit| !limit.is_zero()),
         break_lock: flags.is_some_and(|flags| flags.break_lock),
+        warnings: Vec::new(),
+        fail_on_warning: flags.is_some_and(|flags| flags.fail_on_warning),
         consent: None,
     }
 }
@@ -439,7 +419,8 @@ fn open_sinks(
         stderr: display(world, request),
         directory,
         verbosity: verbosity(world, request),
-        sums_up_plan: request.sums_up_plan,
+        // A dry run prints even an empty plan on stdout.
+        sums_up_plan: request.sums_up_plan && request.mode != Mode::Plan,
         repeat_with: world.command_line.clone().filter(|_| is_repeatable),
     })
 }

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use clap::ColorChoice;
 use config::Compatibility;
 use jiff::Timestamp;
+use phase::Warning;
+use product::check_id::CheckId;
 use product::run::lock::LocalProcess;
 use report::terminal::Size;
 use report::{Style, Table, Tone};
@@ -35,6 +38,7 @@ pub struct Stream {
     pub is_in_memory: bool,
     /// The file behind a standard stream.
     file: Option<StreamFile>,
+    has_output: Arc<AtomicBool>,
 }
 
 impl Stream {
@@ -44,6 +48,7 @@ impl Stream {
             is_terminal,
             is_in_memory: false,
             file: None,
+            has_output: Arc::default(),
         }
     }
 
@@ -59,6 +64,11 @@ impl Stream {
     /// Returns whether `path` is a name of the file behind the stream.
     pub(crate) fn writes_to(&self, path: &Path) -> bool {
         self.file.is_some_and(|file| file.is_at(path))
+    }
+
+    /// Returns whether anything was written to this stream or to one of its clones.
+    pub(crate) fn has_output(&self) -> bool {
+        self.has_output.load(Ordering::Relaxed)
     }
 
     /// Makes writes happen inline, as for an in-memory stream, even though they may block. For
@@ -80,6 +90,7 @@ impl Stream {
 
 impl Write for Stream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.has_output.store(true, Ordering::Relaxed);
         self.writer
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -260,12 +271,26 @@ pub struct World {
     /// The files that the command has used so far.
     pub files: UsedFiles,
     pub sudo: Sudo,
+    pub invocation: Invocation,
     /// Additional sinks that receive every event of a run.
     pub listeners: Vec<Arc<dyn phase::Sink>>,
     /// Creates a further sink that needs the configuration and the inputs of the run.
     pub observer: Option<Observer>,
     /// Modifies the phases of a run, so that tests can add unsafe ones.
     pub amend_phases: Option<AmendPhases>,
+}
+
+/// What a command has learned and reported so far.
+#[derive(Debug, Default)]
+pub struct Invocation {
+    /// The warnings before the run, which become part of its plan.
+    pub(crate) warnings: Vec<Warning>,
+    /// The name of the cluster, once the configuration is loaded.
+    pub(crate) cluster: Option<String>,
+    /// The environment variables that supply the secrets of that configuration.
+    pub(crate) secret_variables: Vec<String>,
+    /// Whether the command of `--notify` has run.
+    pub(crate) has_notified: bool,
 }
 
 pub type Observer = Box<dyn Fn(&product::run::Run) -> Arc<dyn phase::Sink> + Send + Sync>;
@@ -276,6 +301,26 @@ impl World {
     /// Prints a warning or an error, and the next step.
     pub(crate) fn say_with_hint(&mut self, message: &str, hint: &str) {
         self.say(&format!("{message}\n  hint: {hint}"));
+    }
+
+    /// Prints a warning, and keeps it for the plan.
+    pub(crate) fn warn(&mut self, id: CheckId, message: String, hint: Option<&str>) {
+        let warning = Warning {
+            host: None,
+            message,
+            hint: hint.map(str::to_owned),
+            id: Some(id.to_string()),
+        };
+        self.print_warning(&warning);
+        self.invocation.warnings.push(warning);
+    }
+
+    pub(crate) fn print_warning(&mut self, warning: &Warning) {
+        let text = format!("warning: {warning}");
+        match &warning.hint {
+            Some(hint) => self.say_with_hint(&text, hint),
+            None => self.say(&text),
+        }
     }
 
     /// Returns an environment variable.

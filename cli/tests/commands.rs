@@ -69,6 +69,8 @@ mod exec;
 mod failed_queries;
 #[path = "commands/files.rs"]
 mod files;
+#[path = "commands/flags.rs"]
+mod flags;
 #[path = "commands/hints.rs"]
 mod hints;
 #[path = "commands/images.rs"]
@@ -109,6 +111,8 @@ mod outages;
 mod packages;
 #[path = "commands/pinned.rs"]
 mod pinned;
+#[path = "commands/pipelines.rs"]
+mod pipelines;
 #[path = "commands/planted_secrets.rs"]
 mod planted_secrets;
 #[path = "commands/ports.rs"]

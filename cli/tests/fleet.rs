@@ -97,6 +97,43 @@ impl RunningFleet {
 }
 
 #[test]
+fn scripts_of_the_ci_guide_install_a_cluster_and_detect_no_drift() {
+    let home = tempfile::tempdir().unwrap();
+    let config =
+        "{apiVersion: launchpad.mirantis.com/mke/v1.6, kind: mke, metadata: {name: ci}, spec: {
+        hosts: [{role: manager, ssh: {address: 10.0.0.11, user: ops}}], mcr: {channel: stable-25.0},
+        mke: {version: 3.8.17, adminUsername: admin, adminPassword: placeholder}}}";
+    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+    let up = RunningFleet::start_in(home, &["--time", "instant"]);
+    let file = up.path("launchpad.yaml");
+    let config = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(file, config.replace("placeholder", "${MKE_ADMIN_PASSWORD}")).unwrap();
+    let blocks = include_str!("../../docs/guides/ci.md").split("```sh\n");
+    let script: String = blocks
+        .skip(1)
+        .filter_map(|it| it.split("```").next())
+        .collect();
+    let program = PathBuf::from(env!("CARGO_BIN_EXE_launchpad"));
+
+    let ran = Command::new("sh")
+        .args(["-ec", &script])
+        .env_clear()
+        .env("HOME", up.home.path())
+        .env(
+            "PATH",
+            format!("{}:/usr/bin:/bin", program.parent().unwrap().display()),
+        )
+        .current_dir(up.path(""))
+        .output()
+        .unwrap();
+
+    assert!(ran.status.success(), "{}", text(&ran.stderr));
+    assert!(text(&ran.stdout).ends_with("the cluster matches the configuration\n"));
+    let plan = std::fs::read_to_string(up.path("plan.txt")).unwrap();
+    assert!(plan.contains("install MKE 3.8.17"), "{plan}");
+}
+
+#[test]
 fn fleet_serves_ssh_accepts_control_commands_and_shuts_down() {
     let mut up = RunningFleet::start(&["--time", "instant"]);
 

@@ -117,7 +117,7 @@ fn only_limits_the_rehearsal_to_the_selected_hosts() {
     let (_, refusal, refused) = rehearse(&home, &["--command", "reset", "--only", "worker"]);
 
     assert_eq!(status, 0, "{error}");
-    assert!(error.contains("Plan: 1 host changes"), "{error}");
+    assert!(error.contains("1 host changes"), "{error}");
     assert_eq!(refused, 2, "{refusal}");
 }
 
@@ -236,7 +236,7 @@ fn configuration_warnings_are_reported_once() {
         &["--command", "reset"],
     ] {
         let (_, error, _) = rehearse(&home, words);
-        let times = error.matches("the configuration has 1 warning;").count();
+        let times = error.matches("[LP-C0").count();
         assert_eq!(times, 1, "{words:?}: {error}");
     }
 }
@@ -677,10 +677,8 @@ fn rehearses_a_reset() {
     assert!(out.contains("destroy"), "{out}");
     // The reported time must exclude the preceding install, which takes minutes.
     let api = out.lines().find(|line| line.contains("API  ")).unwrap();
-    assert!(
-        api.contains("permanently down after") && !api.contains('m'),
-        "{out}"
-    );
+    let (_, time) = api.split_once("permanently down after").unwrap();
+    assert!(!time.contains('m'), "{out}");
     assert!(!out.contains("quorum"), "{out}");
 }
 
@@ -1200,7 +1198,7 @@ fn reports_of_recover_and_reset_do_not_imply_that_mke_is_up() {
         "{recover}"
     );
     assert!(reset.contains(">removed<"), "{reset}");
-    assert!(reset.contains("API went down for good"), "{reset}");
+    assert!(reset.contains("API went down permanently"), "{reset}");
 }
 
 #[test]

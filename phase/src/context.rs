@@ -61,11 +61,33 @@ impl<D: Domain> Context<D> {
 
     /// Emits a warning for a host, or for the cluster if `host` is `None`.
     pub fn warn(&self, host: Option<HostId>, message: impl Into<String>, hint: Option<&str>) {
+        self.emit_warning(None, host, message.into(), hint);
+    }
+
+    /// Like [`Self::warn`], with the id of a check. Use it before the plan is approved, so that
+    /// `--skip-check` can exempt the warning from `--fail-on-warning`.
+    pub fn warn_of(
+        &self,
+        check: &str,
+        host: Option<HostId>,
+        message: impl Into<String>,
+        hint: Option<&str>,
+    ) {
+        self.emit_warning(Some(check), host, message.into(), hint);
+    }
+
+    fn emit_warning(
+        &self,
+        id: Option<&str>,
+        host: Option<HostId>,
+        message: String,
+        hint: Option<&str>,
+    ) {
         self.emit(Event::Warning {
             host: host.map(|id| self.roster.name(id).to_owned()),
-            message: message.into(),
+            message,
             hint: hint.map(str::to_owned),
-            id: None,
+            id: id.map(str::to_owned),
         });
     }
 

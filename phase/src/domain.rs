@@ -51,6 +51,14 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// The subset of the facts that [`Domain::hazard`] reads.
     const HEALTH: Self::Aspect;
 
+    /// The id of the check for a host that a run leaves out.
+    const HOST_LOST: &'static str = "host-lost";
+
+    /// Returns the warnings about the facts that apply to every command with a plan. Pure.
+    fn cautions(_hosts: &Hosts<Self>) -> Vec<Finding> {
+        Vec::new()
+    }
+
     /// Returns the command line that shows a new plan, for hints.
     fn plan_command(run: &Self::Run) -> String;
 

@@ -4,7 +4,7 @@
 //! [`Event::RunFinished`], even if it is interrupted or panics. Events are plain data; the `report`
 //! crate formats them for display.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -13,6 +13,7 @@ use crate::failure::Failure;
 use crate::output_limit::OutputLimit;
 use crate::plan::{PlanReport, PlannedStep};
 use crate::redaction::Redaction;
+use crate::warning::Warning;
 
 /// An event with its sequence number and timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +38,12 @@ pub struct Annotations {
     /// it would repeat the work that is done.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resumable: Option<bool>,
+    /// In [`Event::RunStarted`]: who has started the run, as `user@machine`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operator: Option<String>,
+    /// In [`Event::RunFinished`]: the files of the backups that the run has made.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub backups: Vec<String>,
     /// In [`Event::RunFinished`]: the commands that complete a run that is not resumable.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<NextCommand>,
@@ -270,6 +277,26 @@ pub enum Event {
     },
 }
 
+impl Event {
+    fn warning(&self) -> Option<Warning> {
+        let Self::Warning {
+            host,
+            message,
+            hint,
+            id,
+        } = self
+        else {
+            return None;
+        };
+        Some(Warning {
+            host: host.clone(),
+            message: message.clone(),
+            hint: hint.clone(),
+            id: id.clone(),
+        })
+    }
+}
+
 /// Receives events as they occur. Sinks are called on the run's task and must not block for long.
 pub trait Sink: Send + Sync {
     fn receive(&self, envelope: &Envelope);
@@ -296,6 +323,8 @@ struct Numbering {
     finished: bool,
     /// Number of successful steps.
     steps_done: u64,
+    /// The warnings that [`Emitter::take_warnings`] has not returned yet.
+    warnings: Vec<Warning>,
     limit: OutputLimit,
 }
 
@@ -333,15 +362,13 @@ impl Emitter {
     ///
     /// Events after [`Event::RunFinished`] are dropped.
     pub fn emit(&self, mut event: Event) {
+        let warning = event.warning();
         self.redaction.event(&mut event);
-        let mut numbering = self
-            .inner
-            .next
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut numbering = self.numbering();
         if numbering.finished {
             return;
         }
+        numbering.warnings.extend(warning);
         numbering.finished = matches!(event, Event::RunFinished { .. });
         numbering.steps_done += u64::from(matches!(event, Event::StepFinished { ok: true, .. }));
         let Numbering { next, limit, .. } = &mut *numbering;
@@ -361,8 +388,17 @@ impl Emitter {
 
     /// Returns the number of successful steps. Accurate even if the run is aborted mid-step.
     pub(crate) fn steps_done(&self) -> u64 {
+        self.numbering().steps_done
+    }
+
+    /// Returns the warnings since the last call. They are redacted later, with their plan.
+    pub(crate) fn take_warnings(&self) -> Vec<Warning> {
+        std::mem::take(&mut self.numbering().warnings)
+    }
+
+    fn numbering(&self) -> MutexGuard<'_, Numbering> {
         let numbering = self.inner.next.lock();
-        numbering.unwrap_or_else(PoisonError::into_inner).steps_done
+        numbering.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the milliseconds since the emitter was created.

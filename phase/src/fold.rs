@@ -239,10 +239,10 @@ pub(crate) fn hosts_are(number: usize) -> String {
 /// Lists the first five names, followed by the number of remaining names.
 pub fn some(names: &[&str]) -> String {
     const SHOWN: usize = 5;
-    let shown = names[..names.len().min(SHOWN)].join(", ");
-    match names.len().checked_sub(SHOWN) {
-        None | Some(0) => shown,
-        Some(more) => format!("{shown} and {more} more"),
+    match names.len().saturating_sub(SHOWN) {
+        // One more name is shorter than "and 1 more".
+        0 | 1 => names.join(", "),
+        more => format!("{} and {more} more", names[..SHOWN].join(", ")),
     }
 }
 

@@ -16,6 +16,7 @@
 //! | [`step`] | steps: target, disruption, losses, cleanup |
 //! | [`effect`] | what a step does and needs |
 //! | [`plan`] | plans, and facts known only after apply |
+//! | [`warning`] | the warnings of a plan, and `--fail-on-warning` |
 //! | [`course`] | selects the phases to plan: normal or repair |
 //! | [`safety`] | the safety check, during planning and before each step |
 //! | [`permission`] | restricts a run to the planned steps |
@@ -57,6 +58,7 @@ pub mod step;
 pub mod stop;
 pub mod wait;
 pub mod walk;
+pub mod warning;
 
 pub use consent::Consent;
 pub use context::Context;
@@ -78,3 +80,4 @@ pub use safety::{Hazard, Verdict};
 pub use step::{Cleanup, Disruption, Loss, LossKind, Resource, Step, StepKind, Target};
 pub use stop::{Stop, StopReason};
 pub use wait::{Polled, Polling, wait_until};
+pub use warning::Warning;

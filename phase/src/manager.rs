@@ -27,6 +27,7 @@ use crate::phases::{Blocks, Check, Closing, Observe};
 use crate::plan::PlanReport;
 use crate::roster::{HostId, Roster};
 use crate::stop::{Stop, StopReason};
+use crate::warning::Warning;
 
 pub use self::stages::{NextStage, Stage};
 
@@ -114,6 +115,10 @@ pub struct Options {
     pub timeout: Option<Duration>,
     /// Take over the run lock even if another run holds it (`--break-lock`).
     pub break_lock: bool,
+    /// The warnings that the caller has reported before the run. They become part of the plan.
+    pub warnings: Vec<Warning>,
+    /// Refuse a plan with warnings, unless their checks are skipped (`--fail-on-warning`).
+    pub fail_on_warning: bool,
     /// Approves a plan before it is executed. If `None`, every plan is approved.
     pub consent: Option<Arc<dyn Consent>>,
 }

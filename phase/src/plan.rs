@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::effect::{Effect, Need};
 use crate::roster::HostId;
 use crate::step::{Disruption, HOST, Loss, NODE, Step, StepKind};
+use crate::warning::Warning;
 
 /// The plan of one phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -146,8 +147,8 @@ pub struct PlannedStep {
     /// allow offline guessing of secrets.
     #[serde(skip)]
     pub digest: [u8; 32],
-    /// The purpose of the step. Not serialised, so it is set only in the current run's plan.
-    #[serde(skip)]
+    /// The purpose of the step. The default in files from releases that predate kinds.
+    #[serde(default)]
     pub kind: StepKind,
     /// Empty in files from releases that predate effects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -164,7 +165,11 @@ impl PlannedStep {
             // Finishing an interrupted upgrade restarts MKE.
             StepKind::Recovery => true,
             StepKind::Backup | StepKind::Record => self.disruption <= Disruption::Live,
-            StepKind::Change | StepKind::Add | StepKind::Remove => false,
+            StepKind::Change
+            | StepKind::Add
+            | StepKind::Remove
+            | StepKind::Upgrade
+            | StepKind::Lookup => false,
         };
         !is_exempt || !self.losses.is_empty()
     }
@@ -236,6 +241,9 @@ pub struct SkippedPhase {
 /// The complete plan of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanReport {
+    /// Name of the cluster. Empty in the plan of a hop, and in files from earlier releases.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
     /// All steps, ordered by phase and then by host.
     pub steps: Vec<PlannedStep>,
     /// The phases with no step for any host.
@@ -252,6 +260,9 @@ pub struct PlanReport {
     /// The ids of the checks that the user has skipped.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped_checks: Vec<String>,
+    /// The warnings that were reported up to this plan, except those of executed steps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Warning>,
 }
 
 /// The size of a group of members before and after a plan.

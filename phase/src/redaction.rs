@@ -55,6 +55,10 @@ impl Redaction {
     pub fn plan(&self, plan: &mut PlanReport) {
         plan.steps.iter_mut().for_each(|step| self.step(step));
         self.texts(plan.skipped.iter_mut().map(|one| &mut one.reason));
+        for warning in &mut plan.warnings {
+            self.texts([&mut warning.message]);
+            self.hint(warning.hint.as_mut());
+        }
     }
 
     fn step(&self, step: &mut PlannedStep) {

@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use crate::effect::{Effect, Need};
 use crate::roster::{HostId, Roster};
 
+/// The reason for a step that the command line asks for directly.
+pub const REQUESTED: &str = "requested";
+
 /// One change to a host, a node or the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step<C> {
@@ -38,7 +41,8 @@ pub struct Step<C> {
 
 /// The purpose of a step, for code that presents or reviews a plan; see
 /// [`PlannedStep::needs_review`](crate::PlannedStep::needs_review).
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum StepKind {
     #[default]
     Change,
@@ -46,8 +50,11 @@ pub enum StepKind {
     Add,
     /// Removes something that no workload depends on. Other removals declare a [`Loss`].
     Remove,
-
+    /// Replaces software with a newer release.
+    Upgrade,
     Backup,
+    /// Only fetches what a later step needs.
+    Lookup,
     /// Only writes launchpad's own records.
     Record,
     /// Waits for the cluster, or completes the work of an interrupted run.

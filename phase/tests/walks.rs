@@ -396,6 +396,8 @@ fn world(hosts: usize, managers: usize) -> World {
             clean_up: true,
             timeout: None,
             break_lock: false,
+            warnings: Vec::new(),
+            fail_on_warning: false,
             consent: None,
         },
         checks: vec![],

@@ -127,7 +127,7 @@ checks! {
 
     // Kubernetes.
     KubernetesAccess "kubernetes-access" Required Run "Kubernetes does not answer, or rejects the login; `--force-drain` continues without it"
-    PodEviction "pod-eviction" Required Run "pods cannot be moved, because there is no login"
+    PodEviction "pod-eviction" Required Run "pods cannot be moved, because there is no login or they have no controller"
     KubeletReady "kubelet-ready" Skippable Run "a node does not become ready in Kubernetes after its maintenance"
 
     // MSR.
@@ -147,6 +147,7 @@ checks! {
     BackupAge "backup-age" Required Run "the newest backup is missing, old, incomplete or unproved"
     BackupExpiry "backup-expiry" Required Run "the backup of the swarm expires"
     BackupDirectory "backup-directory" Required Run "backups cannot be stored"
+    BackupPassphrase "backup-passphrase" Required Run "the passphrase is empty, or begins or ends with a space"
     BackupReused "backup-reused" Required Run "an upgrade relies on an existing backup, or ignores one"
     BackupContents "backup-contents" Required Run "a backup lacks a part, or has one that is not restored"
     ForeignBackup "foreign-backup" Required Run "a backup belongs to another cluster, or its cluster is unknown"
@@ -165,6 +166,12 @@ checks! {
     Reboot "reboot" Required Run "a host cannot be rebooted"
     ScheduledShutdown "scheduled-shutdown" Skippable Run "the command of `roll` may shut its host down, or a shutdown is scheduled"
     EngineChannel "engine-channel" Skippable Run "the command of `roll` has taken an engine out of the channel"
+    IgnoredErrors "ignored-errors" Required Run "the configuration has errors in settings that the command does not use"
+    OtherRun "other-run" Required Run "another run holds the lock while a plan is made"
+    SshSetup "ssh-setup" Required Run "a local key or setting of SSH is ignored, or the limit of open files is too low"
+    UnpinnedPlan "unpinned-plan" Required Run "a saved plan of an earlier version does not pin values and hooks"
+    PlanChanged "plan-changed" Required Run "a step is not in the saved plan"
+    FailOnWarning "fail-on-warning" Required Run "the plan has a warning, and `--fail-on-warning` is set"
     SafetyRule "safety-rule" Required Run "a step would break a [safety rule](safety.md#the-rules)"
     InternalError "internal-error" Required Run "a plan violates an internal rule of launchpad"
 }

@@ -144,6 +144,8 @@ impl Cluster {
             clean_up: true,
             timeout: None,
             break_lock: false,
+            warnings: Vec::new(),
+            fail_on_warning: false,
             consent: None,
         };
         let report = manager.run(environment, &options).await;

@@ -214,8 +214,9 @@ impl Sink for DisplaySink {
     fn receive(&self, envelope: &Envelope) {
         let settings = &self.settings;
         let event = &envelope.event;
-        let is_omitted = matches!(event, Event::Planned { .. })
-            && !settings.sums_up_plan
+        // A plan with changes is shown in full, and ends with its summary. Only a later one is announced.
+        let is_first = || self.shared.read(|fold| fold.counts.plans == 1);
+        let is_omitted = matches!(event, Event::Planned { plan } if !settings.sums_up_plan || plan.has_changes() && is_first())
             && settings.verbosity <= Verbosity::Normal;
         if is_omitted || settings.live && !terminal::scrolls(event, settings.verbosity) {
             return self.queue.changed.notify_one();

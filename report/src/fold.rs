@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use phase::event::{NextCommand, PhaseName};
-use phase::{Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
+use phase::{Effect, Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
+use serde::{Deserialize, Serialize};
 
+use crate::page::impact::recorded_effects;
 use crate::periods::Periods;
 
 /// Number of slowest steps and hosts to report.
@@ -44,6 +46,8 @@ pub struct Fold {
     pub failures: Vec<Failure>,
     /// Hosts that were excluded, with the reason.
     pub excluded: Vec<(String, Failure)>,
+    /// The hosts that this run has begun to drain and has not returned to service, with the phase.
+    drained: BTreeMap<String, String>,
     pub counts: Counts,
     /// The slowest finished steps, slowest first.
     pub slowest_steps: Vec<EndedStep>,
@@ -66,6 +70,8 @@ pub struct Run {
     pub cluster: String,
     /// Start time, or `None` if it could not be parsed.
     pub started_at: Option<Timestamp>,
+    /// Who has started the run, as `user@machine`. `None` in the events of earlier releases.
+    pub operator: Option<String>,
     /// Names of the hosts.
     pub hosts: Vec<String>,
     /// Whether the hosts are simulated. `None` in the events of earlier releases.
@@ -75,7 +81,7 @@ pub struct Run {
 }
 
 /// Phase titles by phase id.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Titles(BTreeMap<String, String>);
 
 impl Titles {
@@ -214,6 +220,8 @@ pub struct Ended {
     pub duration_ms: u64,
     /// The commands that complete a run that is not resumable.
     pub next: Vec<NextCommand>,
+    /// The files of the backups that the run has made.
+    pub backups: Vec<String>,
 }
 
 impl Fold {
@@ -271,7 +279,13 @@ impl Fold {
                 };
                 self.commands.insert(*id, command);
             }
-            Event::OutputLine { .. } | Event::CleanedUp { .. } => {}
+            Event::OutputLine { .. } => {}
+            // The cleanup of a failed drain returns the node to service.
+            Event::CleanedUp { phase, host, ok } => {
+                if *ok && self.drained.get(host) == Some(phase) {
+                    self.drained.remove(host);
+                }
+            }
             Event::CommandFinished { id, .. } => self.ended_command = self.commands.remove(id),
             Event::Retrying {
                 host,
@@ -317,6 +331,7 @@ impl Fold {
                     steps_done: *steps_done,
                     duration_ms: *duration_ms,
                     next: envelope.annotations.next.clone(),
+                    backups: envelope.annotations.backups.clone(),
                 });
             }
         }
@@ -325,6 +340,13 @@ impl Fold {
     /// Returns the wall-clock start time of the run, if known.
     pub fn started_at(&self) -> Option<Timestamp> {
         self.run.as_ref()?.started_at
+    }
+
+    /// Returns the hosts that this run has drained, and whose return to service has not succeeded.
+    pub fn drained(&self) -> Vec<&str> {
+        let mut hosts = Vec::from_iter(self.drained.keys().map(String::as_str));
+        hosts.sort_by(|one, other| phase::natural_order(one, other));
+        hosts
     }
 
     /// Returns the commands that complete the run, if it has ended and is not resumable.
@@ -451,6 +473,7 @@ impl Fold {
             command: command.clone(),
             cluster: cluster.clone(),
             started_at: started_at.parse().ok(),
+            operator: envelope.annotations.operator.clone(),
             hosts: hosts.clone(),
             is_rehearsal: envelope.annotations.rehearsal,
             // Earlier releases did not record this, and had one such command.
@@ -511,6 +534,9 @@ impl Fold {
 
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
         self.held.remove(&step.host);
+        if step.changes_host() && recorded_effects(step).contains(&Effect::Drains) {
+            self.drained.insert(step.host.clone(), step.phase.clone());
+        }
         let phase = self.phase_mut(&step.phase);
         let steps = phase.hosts.entry(step.host.clone()).or_default();
         // A follow-up plan may have more steps than the plan that was displayed.
@@ -536,6 +562,11 @@ impl Fold {
         self.counts.steps_failed += u64::from(!ok);
         self.retries.remove(host);
         let started = self.steps.remove(&(phase.to_owned(), host.to_owned()));
+        let returns =
+            |it: &RunningStep| recorded_effects(&it.step).contains(&Effect::ReturnsToService);
+        if ok && started.as_ref().is_some_and(returns) {
+            self.drained.remove(host);
+        }
         let ended = EndedStep {
             phase: phase.to_owned(),
             host: host.to_owned(),

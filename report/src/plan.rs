@@ -8,6 +8,8 @@
 //! | key | holds |
 //! |---|---|
 //! | `schema` | `1` |
+//! | `cluster` | name of the cluster |
+//! | `warnings[]` | the warnings of the configuration and the checks: `host`, `message`, `hint`, `id` |
 //! | `changes` | whether the plan changes anything (user hooks do not count) |
 //! | `summary.hosts` | number of hosts that change |
 //! | `summary.steps` | number of steps that change something |
@@ -26,6 +28,7 @@
 //! | `steps[].target` | the object that the step changes: `cluster`, `node:<id>` or `host:<name>` |
 //! | `steps[].losses[]` | the resources that the step destroys |
 //! | `steps[].outage`, `.cleanup` | the outage that the step causes and its cleanup on failure, or `null` |
+//! | `steps[].kind` | the purpose of the step; see [`phase::StepKind`] |
 //! | `steps[].what`, `.why` | the change and its reason, as phrases |
 //! | `steps[].disruption` | `none`, `live`, `restart`, `reboot` or `destroy` |
 //! | `steps[].also[]` | other hosts that are disrupted to the same degree |
@@ -46,6 +49,7 @@ use serde_json::{Value, json};
 pub use self::text::text;
 use crate::fold::Titles;
 use crate::page::history::disturbed;
+use crate::page::impact::Impact;
 use crate::phrases::count;
 use crate::printable::printable;
 
@@ -73,6 +77,8 @@ pub struct Summary {
     /// All steps except hooks, as counted in the progress of a run. Includes steps that change
     /// nothing, such as a registry login.
     pub carried_out: usize,
+    /// Whether all steps that change something are backups, and none of them restarts anything.
+    pub only_backs_up: bool,
     /// Hosts whose engine or containers restart.
     pub restart: usize,
     /// Hosts whose engine or containers restart, and that do not reboot.
@@ -121,6 +127,7 @@ impl Summary {
             steps: changing().count(),
             hooks,
             carried_out: plan.steps.len() - hooks,
+            only_backs_up: changing().all(|step| Impact::of(step) == Impact::Backup),
             restart: restart.len(),
             restart_only: restart.difference(&reboot).count(),
             reboot: reboot.len(),
@@ -153,6 +160,13 @@ impl fmt::Display for Summary {
         };
         if self.steps == 0 {
             return write!(f, "nothing to do{hooks}");
+        }
+        if self.only_backs_up {
+            return write!(
+                f,
+                "backup only ({}){hooks}",
+                count(self.carried_out, "step")
+            );
         }
         let verb = |hosts: usize, one: &str, many: &str| match hosts {
             1 => format!("1 {one}"),
@@ -244,6 +258,7 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
             "what": step.what,
             "why": step.why,
             "disruption": step.disruption,
+            "kind": step.kind,
             "effects": step.effects,
             "also": step.also,
             "change": step.change,
@@ -267,6 +282,8 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
     };
     let mut value = json!({
         "schema": 1,
+        "cluster": plan.cluster,
+        "warnings": plan.warnings,
         "changes": plan.has_changes(),
         "summary": {
             "hosts": summary.hosts,

@@ -24,7 +24,7 @@ pub struct SinksOptions {
     pub directory: Option<RunDirectory>,
     /// The verbosity of stderr. The run log always contains everything.
     pub verbosity: Verbosity,
-    /// Whether stderr shows the one-line summary of each plan.
+    /// Whether stderr shows the one-line summary of a plan without changes.
     pub sums_up_plan: bool,
     /// The command line that repeats the run, for example `launchpad apply -c prod.yaml`.
     pub repeat_with: Option<String>,

@@ -1,5 +1,6 @@
 //! The summary at the end of a run: result, failures, excluded hosts and slowest steps.
 
+use phase::consent::PLAN_CHANGED;
 use phase::{Ending, Failure};
 
 use crate::elapsed::Elapsed;
@@ -51,6 +52,8 @@ pub fn pointers(
         Ending::Partial => (Level::Warn, true),
         Ending::Failed | Ending::Panicked => (Level::Error, true),
     };
+    let mut ids = fold.failures.iter().map(|failure| failure.id.as_deref());
+    let repeat_with = repeat_with.filter(|_| !ids.any(|id| id == Some(PLAN_CHANGED)));
     let has_worked = fold.counts.steps_done + fold.counts.steps_failed > 0;
     let mut lines = Vec::new();
     let mut point = |level, what: &str, to: Option<&str>| {

@@ -8,6 +8,7 @@ use config::Version;
 use super::{
     BackupOptions, ClusterOptions, Common, NotifyOptions, PlanPrinting, ReleaseOptions, RunOptions,
 };
+use crate::error::CliError;
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ApplyArguments {
@@ -60,7 +61,13 @@ pub(crate) struct ChangeOptions {
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
     /// Change only these hosts of an installed cluster; all hosts are still checked
-    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
+    #[arg(
+        long,
+        short = 't',
+        visible_alias = "target",
+        value_name = "HOSTS",
+        value_delimiter = ','
+    )]
     pub(crate) only: Vec<String>,
     /// Upgrade every engine to the latest release in its channel
     #[arg(long, num_args = 0..=1, require_equals = true,
@@ -84,6 +91,25 @@ pub(crate) struct ChangeOptions {
 }
 
 impl ChangeOptions {
+    /// Returns these options with `--multi-hop`, for a saved plan that has hops.
+    pub(crate) fn with_multi_hop(&self) -> Result<Self, CliError> {
+        let conflicts = [
+            ("--only", !self.only.is_empty()),
+            ("--bundle", self.bundle.is_some()),
+            ("--repair-msr", self.repair_msr),
+            ("--change-roles", self.change_roles),
+        ];
+        if let Some((flag, _)) = conflicts.iter().find(|(_, is_set)| *is_set) {
+            let message =
+                format!("the plan was created with `--multi-hop`, which excludes `{flag}`");
+            return Err(CliError::Usage(message).hint(format!("omit `{flag}`")));
+        }
+        Ok(Self {
+            multi_hop: true,
+            ..self.clone()
+        })
+    }
+
     /// Returns the flags with which `plan` makes the same plan, except those that all hints keep.
     pub(crate) fn plan_words(&self, run: &RunOptions) -> Vec<String> {
         let only = (!self.only.is_empty()).then(|| config::option("only", &self.only.join(",")));
@@ -113,6 +139,9 @@ pub(crate) struct PlanArguments {
     /// Save the plan to a file for `apply --plan`
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
+    /// Print a plan saved by `--out`, without connecting to any host
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "facts", "upgrade_path", "ChangeOptions", "RunOptions"])]
+    pub(crate) show: Option<PathBuf>,
     /// Save host facts, without secrets, for `rehearse --from`
     #[arg(long, value_name = "FILE")]
     pub(crate) facts: Option<PathBuf>,

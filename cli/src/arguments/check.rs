@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use super::options::duration;
+use super::options::{duration, operating_system};
 use super::{ClusterOptions, Common, HostSelection, OutputFormat};
 
 #[derive(Debug, Clone, Subcommand)]
@@ -57,6 +57,7 @@ pub(crate) struct CheckSshArguments {
     /// Select hosts by name or address (repeatable or comma-separated) [default: all hosts]
     #[arg(
         long = "target",
+        visible_alias = "only",
         short = 't',
         value_name = "HOST",
         value_delimiter = ',',
@@ -67,7 +68,7 @@ pub(crate) struct CheckSshArguments {
     #[arg(long, short = 'r', value_name = "ROLE", help_heading = "Hosts")]
     pub(crate) role: Option<String>,
     /// Select hosts by OS: `linux`, `windows`, or an os-release ID such as `ubuntu`
-    #[arg(long, short = 'o', value_name = "OS", help_heading = "Hosts")]
+    #[arg(long, short = 'o', value_name = "OS", value_parser = operating_system, help_heading = "Hosts")]
     pub(crate) os: Option<String>,
     /// Timeout per host (`90s`, `2m`; 0 for no limit)
     #[arg(long, default_value = "90s", value_name = "TIME", value_parser = duration,

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use clap::CommandFactory as _;
 
 use super::Arguments;
+use super::syntax::with_json_flag;
 
 /// Command groups in the help text. Ungrouped commands are listed last.
 const GROUPS: [(&str, &[&str]); 5] = [
@@ -58,11 +59,12 @@ const SUGGESTIONS: &[(&[&str], &str)] = &[
 
 /// Returns the command line definition, with commands grouped in the help text.
 pub(crate) fn command() -> clap::Command {
-    let mut command = Arguments::command();
+    let plain = with_json_flag(Arguments::command());
+    let mut command = plain.clone();
     // Adds the `help` subcommand and assigns the display order.
     command.build();
     let list = list(&command);
-    Arguments::command().help_template(format!(
+    plain.help_template(format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n{list}\nOptions:\n{{options}}{{after-help}}"
     ))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::options::duration;
+use super::options::{duration, operating_system};
 use super::{ClusterOptions, Common, OutputFormat};
 
 /// Concurrency of `--parallel` without a value.
@@ -20,6 +20,7 @@ pub(crate) struct HostSelection {
     /// excludes; repeatable or comma-separated
     #[arg(
         long = "target",
+        visible_alias = "only",
         short = 't',
         value_name = "HOST",
         value_delimiter = ','
@@ -29,7 +30,7 @@ pub(crate) struct HostSelection {
     #[arg(long, short = 'r', value_name = "ROLE")]
     pub(crate) role: Option<String>,
     /// Select hosts by OS: `linux`, `windows`, or an os-release ID such as `ubuntu`
-    #[arg(long, short = 'o', value_name = "OS")]
+    #[arg(long, short = 'o', value_name = "OS", value_parser = operating_system)]
     pub(crate) os: Option<String>,
     /// Use only the first matching host
     #[arg(long, short = 'f', num_args = 0..=1, require_equals = true,

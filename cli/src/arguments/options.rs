@@ -6,6 +6,8 @@ use clap::{Args, ValueEnum};
 use phase::Bound;
 use product::check_id::CheckId;
 
+use crate::error::CliError;
+
 /// Options shared by all commands. Omitted options fall back to environment variables.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Common options")]
@@ -86,12 +88,33 @@ pub(crate) struct RunOptions {
     /// Take over the lock left by a dead run
     #[arg(long)]
     pub(crate) break_lock: bool,
-    /// Turn the errors of this check into warnings (repeatable or comma-separated)
-    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = skippable_check)]
-    pub(crate) skip_check: Vec<CheckId>,
+    /// Turn the errors of this check into warnings, and exempt it from `--fail-on-warning`
+    /// (repeatable or comma-separated)
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = check_id)]
+    pub(crate) skip_check: Vec<String>,
+    /// Stop before any change if the plan has a warning
+    #[arg(long)]
+    pub(crate) fail_on_warning: bool,
 }
 
 impl RunOptions {
+    /// Returns whether `--skip-check` has an effect on a check.
+    pub(crate) fn can_skip(&self, id: &str) -> bool {
+        self.fail_on_warning || CheckId::parse(id).is_some_and(CheckId::is_skippable)
+    }
+
+    /// Fails if `--skip-check` names a check on which it has no effect.
+    pub(crate) fn validate(&self) -> Result<(), CliError> {
+        let Some(id) = self.skip_check.iter().find(|id| !self.can_skip(id)) else {
+            return Ok(());
+        };
+        let error = CliError::Usage(format!("the check `{id}` cannot be skipped"));
+        Err(error.hint(format!(
+            "`--skip-check` accepts it only to exempt its warnings from `--fail-on-warning`; {}",
+            skippable_checks()
+        )))
+    }
+
     /// Returns the arguments that select these options.
     pub(crate) fn words(&self) -> Vec<String> {
         let seconds = |limit: Duration| format!("{}s", limit.as_secs());
@@ -113,11 +136,12 @@ impl RunOptions {
         let flags = [
             ("--force-drain", self.force_drain),
             ("--break-lock", self.break_lock),
+            ("--fail-on-warning", self.fail_on_warning),
         ];
         let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
         let skipped = self.skip_check.iter();
         values
-            .chain(skipped.map(|id| ["--skip-check".to_owned(), id.to_string()]))
+            .chain(skipped.map(|id| ["--skip-check".to_owned(), id.clone()]))
             .flatten()
             .chain(flags.map(|(flag, _)| flag.to_owned()))
             .collect()
@@ -159,31 +183,40 @@ pub(crate) fn on(flag: Option<bool>) -> bool {
 /// Parses the limit on unavailable workers. Zero is rejected because it would block all changes.
 fn concurrency(text: &str) -> Result<Bound, String> {
     match text.parse() {
-        Ok(Bound::Hosts(0) | Bound::Percent(0)) => Err("at least 1 is needed".to_owned()),
+        Ok(Bound::Hosts(0) | Bound::Percent(0)) => Err("must be at least 1".to_owned()),
         Ok(bound) => Ok(bound),
         Err(error) => Err(error.to_string()),
     }
 }
 
-fn skippable_check(text: &str) -> Result<CheckId, String> {
-    let problem = match CheckId::parse(text.trim()) {
-        Some(id) if id.is_skippable() => return Ok(id),
-        Some(_) => "this check cannot be skipped",
-        None => "no check has this id",
-    };
+/// Parses the id of a check, or the code of a problem in the configuration.
+fn check_id(text: &str) -> Result<String, String> {
+    let id = CheckId::parse(text.trim()).map(|id| id.to_string());
+    id.or_else(|| Some(config::Code::parse(text).ok()?.to_string()))
+        .ok_or_else(|| format!("no check has this id; {}", skippable_checks()))
+}
+
+fn skippable_checks() -> String {
     let skippable = CheckId::ALL.iter().filter(|id| id.is_skippable());
     let mut ids: Vec<&str> = skippable.map(|id| id.as_str()).collect();
     ids.sort_unstable();
-    Err(format!(
-        "{problem}; these can be skipped: {}",
-        ids.join(", ")
-    ))
+    format!("these can be skipped: {}", ids.join(", "))
+}
+
+/// Parses the value of `--os`. In other tools, its short form `-o` selects the output format.
+pub(super) fn operating_system(text: &str) -> Result<String, String> {
+    match text {
+        "json" | "table" | "yaml" | "wide" => {
+            Err("`-o` selects hosts by operating system; for JSON, use `--output json`".to_owned())
+        }
+        _ => Ok(text.to_owned()),
+    }
 }
 
 pub(super) fn nonzero_duration(text: &str) -> Result<Duration, String> {
     let time = duration(text)?;
     match time.is_zero() {
-        true => Err("at least 1s is needed".to_owned()),
+        true => Err("must be at least 1s".to_owned()),
         false => Ok(time),
     }
 }

@@ -44,7 +44,13 @@ pub(crate) struct RehearseArguments {
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
     /// Change only these hosts, like `--only` of `apply` and `roll`
-    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
+    #[arg(
+        long,
+        short = 't',
+        visible_alias = "target",
+        value_name = "HOSTS",
+        value_delimiter = ','
+    )]
     pub(crate) only: Vec<String>,
     /// Upgrade through all intermediate releases of the engines, MKE and MSR
     #[arg(long, conflicts_with_all = ["only", "bundle", "repair_msr"])]

@@ -10,7 +10,7 @@ pub(crate) struct ResetArguments {
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
     /// Skip confirmation
-    #[arg(long, short = 'f', num_args = 0..=1, require_equals = true,
+    #[arg(long, short = 'f', visible_alias = "yes", visible_short_alias = 'y', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) force: Option<bool>,
     /// Show the plan without removing anything; exit with 3 if removals are pending

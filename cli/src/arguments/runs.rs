@@ -22,7 +22,7 @@ pub(crate) struct RunsArguments {
     #[arg(long, short = 'c', value_name = "PATH", conflicts_with = "cluster")]
     pub(crate) config: Option<String>,
     /// Delete old run directories after confirmation
-    #[arg(long)]
+    #[arg(long, conflicts_with = "json")]
     pub(crate) prune: bool,
     /// Prune runs older than this (`30d`, `12h`) [default: 30d, or any age with --keep]
     #[arg(long, value_name = "TIME", value_parser = age, requires = "prune")]
@@ -42,9 +42,6 @@ pub(crate) struct RunsArguments {
         conflicts_with = "prune"
     )]
     pub(crate) output: OutputFormat,
-    /// Shorthand for `--output json`
-    #[arg(long, conflicts_with_all = ["output", "prune"])]
-    pub(crate) json: bool,
     #[command(flatten)]
     pub(crate) common: Common,
 }
@@ -70,7 +67,7 @@ pub(crate) struct ReportArguments {
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Option<String>,
     /// Output file, or `-` for standard output [default: `report.html` in the run directory]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, visible_alias = "out", value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) common: Common,

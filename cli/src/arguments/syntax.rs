@@ -5,9 +5,7 @@
 
 use std::ffi::OsString;
 
-use clap::CommandFactory as _;
-
-use super::Arguments;
+use clap::{Arg, ArgAction, Command};
 
 /// Long flags that older versions accepted with a single dash.
 const LONG_FLAGS: &[&str] = &[
@@ -49,29 +47,17 @@ const EXEC_FLAGS: &[&str] = &[
     "os",
 ];
 
-/// Flags of `exec` that take the next argument as their value.
-const EXEC_VALUES: &[&str] = &[
-    "-t",
-    "--target",
-    "-r",
-    "--role",
-    "-o",
-    "--os",
-    "-c",
-    "--config",
-    "--output",
-    "--timeout",
-    "--color",
-];
-
 /// Rewrites legacy arguments to the current syntax.
-pub(crate) fn normalise(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
-    let mut arguments: Vec<OsString> = arguments.into_iter().collect();
+pub(crate) fn normalise(program: &Command, mut arguments: Vec<OsString>) -> Vec<OsString> {
     if arguments.get(1).is_some_and(|word| word == "h") {
         arguments[1] = "help".into();
     }
-    command_first(&mut arguments);
-    let is_exec = arguments.get(1).is_some_and(|word| word == "exec");
+    commands_first(program, arguments.get_mut(1..).unwrap_or_default());
+    let command = arguments
+        .get(1)
+        .and_then(|word| program.find_subcommand(word));
+    let exec = command.filter(|command| command.get_name() == "exec");
+    let is_exec = exec.is_some();
     // Treat `launchpad apply help` as `launchpad apply --help`.
     let asks_for_help = |word: &OsString| word == "help" || word == "h";
     if !is_exec && arguments.len() == 3 && arguments.get(2).is_some_and(asks_for_help) {
@@ -95,45 +81,146 @@ pub(crate) fn normalise(arguments: impl IntoIterator<Item = OsString>) -> Vec<Os
         if let Some(long) = long {
             *argument = long.into();
         }
-        is_value = is_exec && !is_value && EXEC_VALUES.iter().any(|flag| argument == flag);
+        let flag = argument.to_string_lossy();
+        is_value = !is_value && exec.is_some_and(|exec| takes_next_word(program, exec, &flag));
     }
     arguments
 }
 
-/// Moves the command in front of any flags that precede it, as in `launchpad -c prod.yaml apply`.
-fn command_first(arguments: &mut [OsString]) {
-    let mut is_value = false;
-    let place = arguments.iter().skip(1).position(|word| {
-        let text = word.to_str().unwrap_or_default();
-        let is_word = !is_value && !text.starts_with('-');
-        is_value = !is_value && matches!(text, "-c" | "--config" | "-config" | "--color");
-        is_word
-    });
-    let place = place.map_or(0, |place| place + 1);
-    let is_command = arguments
-        .get(place)
-        .is_some_and(|word| Arguments::command().find_subcommand(word).is_some());
-    if place > 1 && is_command {
-        arguments[1..=place].rotate_right(1);
+/// Moves commands and subcommands in front of the flags that precede them, as in
+/// `launchpad -c prod.yaml backup list`.
+fn commands_first(program: &Command, mut words: &mut [OsString]) {
+    let mut command = program;
+    loop {
+        let found = words.iter().enumerate().find_map(|(place, word)| {
+            let inner = command.find_subcommand(word)?;
+            let mut before = words[..place].iter().map(|word| word.to_string_lossy());
+            while let Some(flag) = before.next() {
+                if !flag.starts_with('-') || flag == "--" {
+                    return None;
+                }
+                if takes_next_word(program, inner, &flag) {
+                    before.next()?;
+                }
+            }
+            Some((place, inner))
+        });
+        let Some((place, inner)) = found else { return };
+        words[..=place].rotate_right(1);
+        (command, words) = (inner, &mut words[1..]);
+    }
+}
+
+/// Returns whether `word` is a flag of `command` or its subcommands whose value is the next word.
+fn takes_next_word(program: &Command, command: &Command, word: &str) -> bool {
+    let mut flags = Vec::from_iter(program.get_arguments());
+    let mut open = vec![command];
+    while let Some(one) = open.pop() {
+        flags.extend(one.get_arguments());
+        open.extend(one.get_subcommands());
+    }
+    flags.retain(|flag| flag.get_action().takes_values() && !flag.is_require_equals_set());
+    let name = word.strip_prefix('-').unwrap_or_default();
+    let is_legacy = LONG_FLAGS.contains(&name) || EXEC_FLAGS.contains(&name);
+    if let Some(long) = name.strip_prefix('-').or(is_legacy.then_some(name)) {
+        let has_alias = |flag: &Arg| flag.get_all_aliases().unwrap_or_default().contains(&long);
+        return flags
+            .iter()
+            .any(|flag| flag.get_long() == Some(long) || has_alias(flag));
+    }
+    // In a group such as `-qc`, the first flag that has a value takes the rest of the word.
+    let has_value = |short| flags.iter().any(|flag| flag.get_short() == Some(short));
+    name.split_once(has_value)
+        .is_some_and(|(_, rest)| rest.is_empty())
+}
+
+/// Adds `--json` to every command whose `--output` is a format.
+pub(super) fn with_json_flag(command: Command) -> Command {
+    let command = command.mut_subcommands(with_json_flag);
+    let is_format = |flag: &Arg| flag.get_id() == "output" && !flag.get_default_values().is_empty();
+    if !command.get_arguments().any(is_format) {
+        return command;
+    }
+    let json = Arg::new("json")
+        .long("json")
+        .help("Shorthand for `--output json`");
+    // Unlike `mut_arg`, `mut_args` keeps the order of the arguments.
+    let implied = |flag: Arg| match is_format(&flag) {
+        true => flag.default_value_if("json", "true", "json"),
+        false => flag,
+    };
+    let json = json.action(ArgAction::SetTrue).conflicts_with("output");
+    command.mut_args(implied).arg(json.help_heading(None))
+}
+
+/// Where a command line wants its result to be reported.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Recipients {
+    /// The name of the command, such as `backup list`.
+    pub(crate) command: String,
+    pub(crate) wants_json: bool,
+    pub(crate) notify: Option<String>,
+}
+
+impl Recipients {
+    /// Reads normalised arguments. They need not be valid, so that a usage error is reported, too.
+    pub(crate) fn of(program: &Command, arguments: &[OsString]) -> Self {
+        let mut words = arguments
+            .iter()
+            .skip(1)
+            .map(|word| word.to_str().unwrap_or_default())
+            .peekable();
+        let (mut command, mut names) = (program, Vec::new());
+        while let Some(inner) = words.peek().and_then(|word| command.find_subcommand(word)) {
+            names.extend(words.next());
+            command = inner;
+        }
+        let has = |id: &str| command.get_arguments().any(|flag| flag.get_id() == id);
+        let has_rest = command.get_arguments().any(Arg::is_trailing_var_arg_set);
+        let mut found = Self {
+            command: names.join(" "),
+            ..Self::default()
+        };
+        while let Some(word) =
+            words.next_if(|word| *word != "--" && (word.starts_with('-') || !has_rest))
+        {
+            let flag = match word.split_once('=') {
+                Some((flag, value)) => (flag, Some(value)),
+                None => (
+                    word,
+                    words.next_if(|_| takes_next_word(program, command, word)),
+                ),
+            };
+            match flag {
+                ("--json", None) | ("--output", Some("json")) => found.wants_json = has("json"),
+                ("--notify", Some(line)) if has("notify") => found.notify = Some(line.to_owned()),
+                _ => {}
+            }
+        }
+        found
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser as _;
+    use clap::FromArgMatches as _;
 
     use super::*;
-    use crate::arguments::Command;
     use crate::arguments::client_config::Ignored;
+    use crate::arguments::{Arguments, BackupCommand, Command, OutputFormat, command};
 
     fn parse(line: &str) -> Result<Arguments, clap::Error> {
-        let words = line.split(' ').map(OsString::from);
-        Arguments::try_parse_from(normalise(words)).map(Arguments::with_positional_config)
+        let matches = command().try_get_matches_from(words(line))?;
+        Arguments::from_arg_matches(&matches).map(Arguments::with_positional_config)
+    }
+
+    fn words(line: &str) -> Vec<OsString> {
+        normalise(&command(), line.split(' ').map(OsString::from).collect())
     }
 
     #[test]
     fn the_clap_definition_is_valid() {
-        Arguments::command().debug_assert();
+        command().debug_assert();
     }
 
     #[test]
@@ -231,5 +318,54 @@ mod tests {
             assert_eq!(apply.common.debug, Some(true), "{line}");
         }
         assert!(parse("launchpad apply x.yaml -c y.yaml").is_err());
+    }
+
+    #[test]
+    fn accepts_flags_before_a_subcommand() {
+        for line in [
+            "launchpad -c list --json backup list",
+            "launchpad -qc list backup --output json list",
+            "launchpad --color never backup --backup-dir verify -config list list --json",
+        ] {
+            let Command::Backup(backup) = parse(line).unwrap().command else {
+                panic!("this is a backup: {line}");
+            };
+            let Some(BackupCommand::List(list)) = backup.command else {
+                panic!("this is a list: {line}");
+            };
+
+            assert_eq!(list.cluster.config.as_deref(), Some("list"), "{line}");
+            assert_eq!(list.output, OutputFormat::Json, "{line}");
+        }
+        assert!(parse("launchpad -c x.yaml check ssh").is_ok());
+        assert_eq!(words("launchpad backup -- list")[3], "list");
+    }
+
+    #[test]
+    fn finds_the_recipients_of_the_result() {
+        for (line, name, wants_json, notify) in [
+            (
+                "apply --bogus --output=json --notify page",
+                "apply",
+                true,
+                Some("page"),
+            ),
+            (
+                "--json backup list --notify page",
+                "backup list",
+                true,
+                None,
+            ),
+            ("roll --notify=a=b -- jq --json", "roll", false, Some("a=b")),
+            ("apply --notify --json", "apply", false, Some("--json")),
+            ("exec -t w1 --json ls", "exec", true, None),
+            ("exec -A kubectl --output json", "exec", false, None),
+            ("report --output json", "report", false, None),
+        ] {
+            let found = Recipients::of(&command(), &words(&format!("launchpad {line}")));
+
+            let found = (&*found.command, found.wants_json, found.notify.as_deref());
+            assert_eq!(found, (name, wants_json, notify), "{line}");
+        }
     }
 }

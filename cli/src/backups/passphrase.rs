@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use backups::{MAX_PASSPHRASE_LEN, passphrase_in};
+use product::check_id::CheckId;
 use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::arguments::BackupOptions;
@@ -34,9 +35,10 @@ pub(super) async fn given(
 fn variable(world: &mut World) -> Option<SecretString> {
     let text = SecretString::from(world.var(VARIABLE)?);
     if text.expose_secret().trim_matches(['\r', '\n']).is_empty() {
-        world.say_with_hint(
-            &format!("warning: `{VARIABLE}` is empty, and is ignored"),
-            "set it: without a passphrase, a new backup gets a generated key that is stored beside it",
+        world.warn(
+            CheckId::BackupPassphrase,
+            format!("`{VARIABLE}` is empty, and is ignored"),
+            Some("set it: without a passphrase, a new backup gets a generated key that is stored beside it"),
         );
         return None;
     }
@@ -52,10 +54,10 @@ async fn read(world: &mut World, path: &Path) -> Result<SecretString, CliError> 
         )));
     };
     if line.trim() != line {
-        world.say(&format!(
-            "warning: the passphrase in `{shown}` begins or ends with a space, which counts as \
-             part of the passphrase"
-        ));
+        let message = format!(
+            "the passphrase in `{shown}` begins or ends with a space, which counts as part of it"
+        );
+        world.warn(CheckId::BackupPassphrase, message, None);
     }
     Ok(SecretString::from(line))
 }

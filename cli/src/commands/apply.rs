@@ -26,12 +26,12 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
-    let flags = arguments.change.plan_words(&arguments.run);
-    let reviewed = match arguments.plan.as_deref() {
-        Some(path) => Some(Reviewed::read(world, path, &config, &flags).await?),
+    let (reviewed, change) = match arguments.plan.as_deref() {
+        Some(path) => Some(Reviewed::read_for(world, path, &config, arguments).await?),
         None => None,
-    };
-    let inputs = inputs(world, &config, &arguments.change).await?;
+    }
+    .unzip();
+    let inputs = inputs(world, &config, change.as_ref().unwrap_or(&arguments.change)).await?;
     let request = Request {
         run: Some(&arguments.run),
         mode: if arguments.dry_run {
@@ -55,7 +55,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         Ending::Done | Ending::Partial => {
             let reviewed = request.reviewed.as_ref();
             if let Some(warning) = reviewed.and_then(|saved| saved.omitted(&finished.report.plan)) {
-                let hint = "check that the configuration and the flags are those of the plan";
+                let hint = "check that the configuration and the flags match the plan";
                 world.say_with_hint(&warning, hint);
             }
             if finished.run.apply_options().renames && world.policy.stores_results {

@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use clap::CommandFactory as _;
 use clap_complete::Shell;
 
-use crate::arguments::{Arguments, CompletionArguments};
+use crate::arguments::{CompletionArguments, command};
 use crate::error::{CliError, DONE};
 use crate::world::World;
 
@@ -30,7 +29,7 @@ pub(crate) fn run(world: &mut World, arguments: &CompletionArguments) -> Result<
         }
     };
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Arguments::command(), "launchpad", &mut script);
+    clap_complete::generate(shell, &mut command(), "launchpad", &mut script);
     world.print(&String::from_utf8_lossy(&script))?;
     Ok(DONE)
 }

@@ -1,5 +1,7 @@
 //! `launchpad plan`: shows what `apply` would change, without changing anything.
 
+use std::path::Path;
+
 use config::{Reads, Version};
 use phase::{Ending, Mode};
 use product::commands::apply::apply;
@@ -15,13 +17,16 @@ use crate::backups::{Prompt, prepare};
 use crate::commands::apply::inputs;
 use crate::configuration;
 use crate::destination::{self, Destination};
-use crate::error::CliError;
-use crate::output;
+use crate::error::{self, CliError};
 use crate::reviewed::Reviewed;
 use crate::session::{self, Request};
 use crate::world::World;
+use crate::{outcome, output};
 
 pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<u8, CliError> {
+    if let Some(file) = &arguments.show {
+        return show(world, arguments, file).await;
+    }
     configuration::read_compatibility(world, &arguments.releases).await?;
     if let Some(to) = &arguments.upgrade_path {
         return path(world, arguments, to).await;
@@ -41,8 +46,6 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
     let request = Request {
         run: Some(&arguments.run),
         mode: Mode::Plan,
-        // The plan on stdout ends with its summary.
-        sums_up_plan: false,
         clean_up: true,
         purpose: Some(Purpose::Install),
         backups: backups.as_ref(),
@@ -53,7 +56,7 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
     let finished = session::run(world, &request, config, phases).await?;
     let status = session::status(&finished.report);
     if finished.report.ending != Ending::Planned {
-        return Ok(status);
+        return outcome::conclude(world, &finished, &arguments.print);
     }
     if !facts.iter().chain(&out).any(Destination::is_stdout) {
         output::print_plan(world, &finished, &arguments.print)?;
@@ -67,11 +70,23 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         None => {}
     }
     if let Some(out) = out {
-        let plan = finished.report.plan.clone();
-        staged.push(stage(out, &Reviewed::new(&finished.run, plan))?);
+        let (plan, titles) = (finished.report.plan.clone(), finished.titles().clone());
+        staged.push(stage(out, &Reviewed::new(&finished.run, plan, titles))?);
     }
     destination::commit_all(world, staged).await?;
     Ok(status)
+}
+
+/// Prints a saved plan.
+async fn show(world: &mut World, arguments: &PlanArguments, file: &Path) -> Result<u8, CliError> {
+    let saved = Reviewed::read(world, file).await?;
+    output::print_steps(world, &saved.plan, &saved.titles, &arguments.print)?;
+    if !saved.plan.steps.is_empty() {
+        world.say(
+            "note: a saved plan does not store the values of settings or the commands of hooks",
+        );
+    }
+    Ok(error::DONE)
 }
 
 fn stage(to: Destination, value: &impl Serialize) -> Result<Destination, CliError> {

@@ -1,4 +1,4 @@
-//! `launchpad roll`: runs a command on hosts and reboots them, draining each first.
+//! `launchpad roll`: runs a command on hosts and reboots them, a few at a time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,7 +78,7 @@ fn check_command(words: &[String]) -> Result<(), CliError> {
         return Err(CliError::Usage("the command is empty".to_owned()));
     }
     match shutdown_words::called(&words.join(" ")) {
-        None => Ok(()),
+        None => check_program(words),
         Some(program) => Err(CliError::Usage(format!(
             "the command runs `{program}`, so the next host could go down before this one is back"
         ))
@@ -86,6 +86,22 @@ fn check_command(words: &[String]) -> Result<(), CliError> {
             "remove `{program}` from the command, and pass `--reboot`"
         ))),
     }
+}
+
+/// Refuses a script in the place of a program, which would fail only after the first drain. A path
+/// may contain spaces.
+fn check_program(words: &[String]) -> Result<(), CliError> {
+    let [script] = words else { return Ok(()) };
+    let Some((first, rest)) = script.trim().split_once(char::is_whitespace) else {
+        return Ok(());
+    };
+    let is_path = first.contains(['/', '\\']);
+    if is_path && !rest.starts_with('-') && !script.contains(['&', ';', '|']) {
+        return Ok(());
+    }
+    let message = "the command is a single argument, so it would be run as the name of a program";
+    let line = config::LocalShell::OWN.line(vec!["--", "sh", "-c", script]);
+    Err(CliError::Usage(message.to_owned()).hint(format!("to run it in a shell, use `{line}`")))
 }
 
 /// Returns the commands that complete an incomplete run.

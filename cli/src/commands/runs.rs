@@ -28,7 +28,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
     let hidden = runs.len();
     runs.retain(|run| arguments.all || !run.reads_only());
     let hidden = hidden - runs.len();
-    if arguments.json || arguments.output == OutputFormat::Json {
+    if arguments.output == OutputFormat::Json {
         let rows: serde_json::Value = runs.iter().map(data).collect();
         world.print(&output::pretty(&rows))?;
         return Ok(error::DONE);

@@ -96,5 +96,6 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         observer: None,
         amend_phases: None,
         sudo: Sudo::default(),
+        invocation: cli::world::Invocation::default(),
     })
 }

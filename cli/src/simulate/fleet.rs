@@ -85,7 +85,7 @@ fn down(files: &Files) -> String {
 async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliError> {
     let files = files(world, &arguments.directory)?;
     let (loaded, _) = rehearse::configuration(world, &arguments.cluster).await?;
-    configuration::print_warning_count(world, &loaded);
+    configuration::report_warnings(world, &loaded);
     let mut config = loaded.config;
     let bind = arguments.bind.map_or(Bind::EachItsOwn, Bind::All);
     name_listeners(&mut config, bind);

@@ -94,6 +94,7 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         observer: None,
         amend_phases: None,
         sudo: Sudo::default(),
+        invocation: crate::world::Invocation::default(),
     }
 }
 

@@ -189,7 +189,7 @@ async fn hanging_host_times_out_and_reports_the_stage() {
     assert_eq!(ran.status, 1, "{}", ran.stdout);
     assert!(
         ran.stdout
-            .contains("no answer within 20 s, while asking the host"),
+            .contains("no answer within 20 s, while querying the host"),
         "{}",
         ran.stdout
     );

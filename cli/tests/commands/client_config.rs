@@ -546,7 +546,7 @@ async fn deprecated_command_and_flags_work_with_warnings() {
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     for part in [
-        "`client-config` now",
+        "renamed to `client-config`",
         "`--username` is ignored",
         "`--password` is ignored",
     ] {

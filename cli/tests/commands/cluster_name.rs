@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::site::Site;
+use crate::site::{Site, settle};
 
 const LABEL: &str = "com.mirantis.launchpad.cluster";
 
@@ -42,6 +42,29 @@ async fn name_mismatch_warns_until_the_cluster_is_renamed() {
         assert_name(&site, manager, "other").await;
     }
     site.expect("plan --rename", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_protected_cluster_with_another_name_is_not_upgraded() {
+    let mut site = Site::bare(&["m1", "r1"], &[]);
+    site.msr = "2.9.26";
+    site.expect("apply", 0).await;
+    settle().await;
+    let installed = (site.mke, site.channel, site.msr);
+
+    for versions in [
+        ("3.8.17", installed.1, installed.2),
+        (installed.0, "stable-26.1", installed.2),
+        (installed.0, installed.1, "2.9.27"),
+    ] {
+        (site.mke, site.channel, site.msr) = versions;
+        (site.name, site.cluster) = ("other", "protect: true");
+        site.expect_refusal("apply", "refusing to upgrade").await;
+        site.cluster = "";
+        site.expect("plan", 3).await;
+        (site.name, site.cluster) = ("toy", "protect: true");
+        site.expect("plan", 3).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

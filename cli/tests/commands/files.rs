@@ -246,6 +246,17 @@ async fn a_dash_is_standard_output() {
         assert_eq!(printed[key], 1);
         assert!(!ran.home.path().join("work/-").exists());
     }
+    let both = run(
+        &bare(),
+        CONFIG,
+        "download --first --output json /etc/hostname -",
+    )
+    .await;
+    let result: serde_json::Value = serde_json::from_str(&both.stdout).unwrap();
+    assert_eq!(
+        (both.status, result["failures"][0]["id"].as_str()),
+        (2, Some("usage"))
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -390,11 +401,7 @@ async fn a_download_from_several_hosts_does_not_replace_an_input() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_single_download_goes_to_standard_output() {
-    for (flags, status, stdout) in [
-        ("--first", 0, "m1\n"),
-        ("--all", 2, ""),
-        ("--first --output json", 2, ""),
-    ] {
+    for (flags, status, stdout) in [("--first", 0, "m1\n"), ("--all", 2, "")] {
         let ran = run(
             &bare(),
             CONFIG,

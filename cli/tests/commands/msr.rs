@@ -268,7 +268,12 @@ async fn reset_reports_replicas_that_it_could_not_remove() {
     let stop = "systemctl stop docker.socket docker";
     assert_eq!(fleet.run_script(HostId(4), stop).await, 0);
 
-    let ran = run(&fleet, CONFIG, "reset --force").await;
+    let ran = run(
+        &fleet,
+        CONFIG,
+        "reset --force --skip-check engine-leftovers",
+    )
+    .await;
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
     let told = "left on 10.77.1.23: containers and volumes of MKE and MSR";

@@ -48,7 +48,7 @@ async fn a_list_shows_only_the_items_that_change_unless_they_are_reordered() {
 
     let plan = site.expect("plan", 3).await;
 
-    let edits = plan.stdout.lines().map(str::trim).skip(2).take(3);
+    let edits = plan.stdout.lines().map(str::trim).skip(3).take(3);
     let expected = [
         "~ dns-search: [x.example, y.example] → [y.example, x.example]",
         "- labels[1]: b=[REDACTED]",
@@ -147,7 +147,7 @@ async fn upgrade_announces_that_unlisted_workers_are_not_drained() {
 
     let plan = site.expect("plan", 3).await;
 
-    assert_has(&plan.stdout, "No drain: MKE upgrades w2 at once");
+    assert_has(&plan.stdout, "No drain: MKE upgrades w2 immediately");
 }
 
 #[tokio::test(start_paused = true)]
@@ -205,8 +205,13 @@ async fn apply_shows_the_same_plan_once() {
 
         let ran = site.expect_with(given, line, 0).await;
 
+        // Without a question, the plan follows its warnings on stderr, and does not repeat them.
+        let lines = plan.stdout.split_inclusive('\n');
+        let same: String = lines
+            .filter(|line| !ran.asked.is_empty() || !line.starts_with("Warning: "))
+            .collect();
         let shown = ran.asked + &ran.stderr;
-        for part in [&plan.stdout, "+ debug: true", "Outage: "] {
+        for part in [&same, "+ debug: true", "Outage: "] {
             assert_eq!(shown.matches(part).count(), 1, "{line}: {part}: {shown}");
         }
     }

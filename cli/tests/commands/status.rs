@@ -20,7 +20,14 @@ async fn status(site: &Site, expected: u8) -> Ran {
         "{:?}",
         started.elapsed()
     );
-    let is_of_file = |line: &str| line.contains("launchpad validate");
+    let is_of_file = |line: &str| {
+        let parts = [
+            "launchpad validate",
+            "[LP-C0084]",
+            "hint: write `${MKE_ADMIN_PASSWORD}`",
+        ];
+        parts.iter().any(|part| line.contains(part))
+    };
     assert!(ran.stderr.lines().all(is_of_file), "{}", ran.stderr);
     assert_eq!(sent(&site.fleet).1, 0);
     assert_fits(&ran.stdout);

@@ -74,8 +74,7 @@ async fn missing_credentials_block_only_commands_that_log_in() {
         );
         assert_eq!(ran.stderr.contains("`FORGOTTEN` is not set"), logs_in);
         assert_eq!(
-            ran.stderr
-                .contains("1 error that this command does not need"),
+            ran.stderr.contains("ignoring 1 configuration error in"),
             !logs_in
         );
     }

@@ -217,7 +217,7 @@ impl Trial {
     async fn status(&mut self) -> Result<Option<Hint>, String> {
         let ran = self.estate.launchpad("status --output json").await?;
         // Warnings precede the document.
-        let document = &ran.printed[ran.printed.find('{').unwrap_or_default()..];
+        let document = &ran.printed[ran.printed.find("{\n").unwrap_or_default()..];
         let status: Value =
             serde_json::from_str(document).map_err(|error| format!("{error}:\n{}", ran.printed))?;
         let problems = status["problems"].as_array().unwrap().iter();

@@ -52,6 +52,9 @@ impl<D: Domain> Manager<D> {
         if matches!(source, Source::Hosts) && outcome.may_continue(cx) {
             self.enter_route(cx, options, outcome).await;
         }
+        for finding in D::cautions(&outcome.report.hosts) {
+            warn_once(cx, outcome, finding.into_failure(&cx.roster));
+        }
         let has_hops = outcome.route.len() > 1;
         if options.mode == Mode::Observe
             || !outcome.may_continue(cx)
@@ -240,7 +243,8 @@ impl<D: Domain> Manager<D> {
             let name = cx.roster.name(host);
             if D::is_optional(&cx.run, host) {
                 let cause = failure.causes.last().unwrap_or(&failure.message);
-                cx.warn(Some(host), format!("the host is skipped: {cause}"), None);
+                let message = format!("the host is skipped: {cause}");
+                cx.warn_of(D::HOST_LOST, Some(host), message, None);
                 outcome.left_out.insert(host);
             } else if budget > 0 && D::may_be_excluded(&cx.run, host) {
                 budget -= 1;

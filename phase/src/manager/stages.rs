@@ -4,6 +4,7 @@
 //! before the lock was acquired, after a preliminary plan, for the next hop, and for the next
 //! [`Stage`] of the command.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -19,6 +20,7 @@ use crate::lock::{LockRecord, RunLock};
 use crate::plan::PlanReport;
 use crate::roster::Roster;
 use crate::walk::{Rules, walk};
+use crate::warning::{Warning, refusal};
 
 /// Maximum number of preliminary plans in one stage.
 const MAX_FIRST_PLANS: usize = 3;
@@ -98,6 +100,8 @@ impl<D: Domain> Manager<D> {
         progress: &mut Progress<D>,
         outcome: &mut Outcome<D>,
     ) -> Option<Next<D>> {
+        // The warnings of executed steps, and of waiting for the lock, do not belong to the next plan.
+        cx.emitter.take_warnings();
         self.discover(cx, options, progress.hops, outcome).await;
         if options.mode == Mode::Observe || !outcome.may_continue(cx) {
             return None;
@@ -192,10 +196,15 @@ impl<D: Domain> Manager<D> {
     ) -> Option<PlanReport> {
         let folded = self.plan_route(cx, options, course, outcome).await?;
         let (mut plan, hosts) = (folded.plan, outcome.report.hosts.clone());
+        plan.cluster.clone_from(&options.cluster);
         plan.skipped_checks = D::skipped_checks(&cx.run);
         let mut blocked = folded.blocked;
         if blocked.is_empty() && outcome.may_continue(cx) && !plan.steps.is_empty() {
             blocked.extend(self.check_needs(cx, &hosts, &mut plan).await.err());
+        }
+        plan.warnings = warnings(cx, options, outcome);
+        if options.fail_on_warning && blocked.is_empty() && outcome.may_continue(cx) {
+            blocked.extend(refusal(&plan));
         }
         cx.emit(Event::Planned { plan: plan.clone() });
         let previous = std::mem::replace(&mut outcome.report.plan, plan.clone());
@@ -254,6 +263,24 @@ impl<D: Domain> Manager<D> {
             result = work => result.map_err(|failure| self.refuse(cx, outcome, failure)).ok(),
         }
     }
+}
+
+/// Returns the distinct warnings of the next plan. Checks warn once in a run, so those of the
+/// previous plan still hold.
+fn warnings<D: Domain>(cx: &Context<D>, options: &Options, outcome: &Outcome<D>) -> Vec<Warning> {
+    let report = &outcome.report;
+    let excluded = report.excluded.iter().map(|(host, failure)| Warning {
+        host: Some(cx.roster.name(*host).to_owned()),
+        message: format!("the plan omits this host: {}", failure.message),
+        hint: failure.hint.clone(),
+        id: Some(D::HOST_LOST.to_owned()),
+    });
+    let earlier = options.warnings.iter().chain(&report.plan.warnings);
+    let all = earlier.cloned().chain(excluded);
+    let mut seen = BTreeSet::new();
+    all.chain(cx.emitter.take_warnings())
+        .filter(|warning| seen.insert(warning.clone()))
+        .collect()
 }
 
 async fn execute<D: Domain>(

@@ -4,6 +4,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Suggest;
+use phase::step::REQUESTED;
 use phase::{
     Check, Context, Disruption, Effect, Failure, Finding, HostId, Phase, Plan, Scope, Step,
     StepKind,
@@ -217,9 +218,7 @@ impl Phase<MkeDomain> for BackUpMke {
             image: format!("{}/ucp:{version}", run.config.mke.image_repo),
         };
         let why = match self.reason {
-            Reason::Requested | Reason::Replaced | Reason::Salvaged => {
-                "requested on the command line"
-            }
+            Reason::Requested | Reason::Replaced | Reason::Salvaged => REQUESTED,
             Reason::Upgrade if cluster.outdated_mke(run).is_none() => {
                 "MSR will be upgraded, and there is no recent backup"
             }

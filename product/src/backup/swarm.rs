@@ -6,6 +6,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use phase::step::REQUESTED;
 use phase::{Cleanup, Context, Disruption, Failure, HostId, Known, Phase, Plan, Scope, Step};
 use rig::command::{Command, Effect};
 use rustls::pki_types::CertificateDer;
@@ -63,12 +64,7 @@ impl Phase<MkeDomain> for BackUpSwarm {
             (may_not_return, facts.restart_order())
         });
         let steps = chosen.map(|(id, _)| {
-            let step = Step::new(
-                id,
-                CopyState,
-                "requested on the command line",
-                Disruption::Restart,
-            );
+            let step = Step::new(id, CopyState, REQUESTED, Disruption::Restart);
             step.on_failure(Cleanup::Restore("start the engine"))
         });
         Plan::steps_or_skip(Vec::from_iter(steps), "no manager is in a swarm")

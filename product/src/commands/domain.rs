@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use config::{Role, Suggest};
+use phase::lock::STALE_AFTER;
 use phase::{
     AnyStep, Context, Domain, Failure, Finding, Hazard, Hop, HostId, Observe, PlanReport, States,
     Verdict,
@@ -40,7 +41,23 @@ impl Domain for MkeDomain {
 
     fn skipped_checks(run: &Run) -> Vec<String> {
         let all = run.inputs.skipped_checks.iter().flatten();
-        all.map(CheckId::to_string).collect()
+        all.cloned().collect()
+    }
+
+    /// Warns if another run holds the lock, because the plan then describes a passing state.
+    fn cautions(hosts: &Hosts) -> Vec<Finding> {
+        let mut locks = hosts.facts().filter_map(|(_, facts)| facts.lock.as_ref());
+        let held = locks.find(|lock| lock.age_seconds < STALE_AFTER.as_secs());
+        let held = held.filter(|_| hosts.run.inputs.is_dry_run);
+        Vec::from_iter(held.map(|lock| {
+            let by = &lock.record;
+            let message = format!(
+                "`{}` is running `launchpad {}` on this cluster since {}, so the plan may already \
+                 be out of date",
+                by.owner, by.command, by.started_at
+            );
+            CheckId::OtherRun.warning(None, message, "plan again after that run has ended")
+        }))
     }
 
     fn summarise(run: &Run, hosts: &States<Self>) -> Cluster {

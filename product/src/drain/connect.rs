@@ -25,6 +25,8 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 const HINT: &str = "see `docker ps -a` on the managers. If MKE was installed without Kubernetes, \
     add `--swarm-only` to `spec.mke.installFlags`";
 
+const CHECK: CheckId = CheckId::KubernetesAccess;
+
 const KEY_HINT: &str =
     "you can remove its public key from the administrator's profile after the run";
 
@@ -88,7 +90,7 @@ impl Kubernetes {
             let message = format!("{failure}; continuing without moving pods");
             let hint =
                 "when Kubernetes answers again, check `kubectl get nodes` for cordoned nodes";
-            cx.warn(None, message, Some(hint));
+            cx.warn_of(CHECK.as_str(), None, message, Some(hint));
         }
         Ok(None)
     }
@@ -121,7 +123,7 @@ async fn poll(
         if cx.run.inputs.is_dry_run {
             let message =
                 "Kubernetes does not accept the login to MKE: the run will try a new client bundle";
-            cx.warn(None, message, Some(KEY_HINT));
+            cx.warn_of(CHECK.as_str(), None, message, Some(KEY_HINT));
             return Ok(Polled::Done(None));
         }
     }
@@ -129,7 +131,7 @@ async fn poll(
     let bundle = access.bundle.get_or_try_init(|| async {
         let archive = download_bundle(&session, hosts).await?;
         let message = "Kubernetes does not accept the login to MKE: using a new client bundle";
-        cx.warn(None, message, Some(KEY_HINT));
+        cx.warn_of(CHECK.as_str(), None, message, Some(KEY_HINT));
         Ok(open_bundle(&archive, hosts))
     });
     let client = match bundle.await {

@@ -6,6 +6,7 @@ use config::DrainPolicy;
 use phase::fold::some;
 use phase::{Context, Failure, HostId, Polled, Polling};
 
+use crate::check_id::CheckId;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::KubeNode;
 use crate::drain::{DrainScope, Node};
@@ -33,7 +34,12 @@ pub(crate) async fn check(
             Err(error) => error.polled(),
         })
     });
-    let failure = match listed.await {
+    let listed = listed.await;
+    let check = match listed {
+        Ok(_) => CheckId::PodEviction,
+        Err(_) => CheckId::KubernetesAccess,
+    };
+    let failure = match listed {
         Ok(pods) if pods.is_empty() => return Ok(()),
         Ok(pods) => Failure::new(format!(
             "removing nodes would destroy pods that no controller recreates: {}",
@@ -48,7 +54,7 @@ pub(crate) async fn check(
     if cx.run.drain_policy() == DrainPolicy::Stop {
         return Err(failure);
     }
-    cx.warn(None, failure.message, None);
+    cx.warn_of(check.as_str(), None, failure.message, None);
     Ok(())
 }
 

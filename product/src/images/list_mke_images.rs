@@ -68,7 +68,7 @@ impl Phase<MkeDomain> for ListMkeImages {
             Some(
                 Step::new(leader, change, why, Disruption::Live)
                     .doing([Effect::LoadsImages])
-                    .of_kind(StepKind::Add)
+                    .of_kind(StepKind::Lookup)
                     .for_cluster(),
             )
         })

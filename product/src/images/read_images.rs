@@ -64,7 +64,8 @@ impl Observe<MkeDomain> for ReadImages {
                     .has_warned
                     .swap(true, Ordering::Relaxed)
                 {
-                    cx.warn(None, message, failure.hint.as_deref());
+                    let check = CheckId::ImageDirectory.as_str();
+                    cx.warn_of(check, None, message, failure.hint.as_deref());
                 }
                 None
             }

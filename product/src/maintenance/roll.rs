@@ -1,4 +1,4 @@
-//! The steps of `roll`: runs a command on hosts and reboots them, draining each first.
+//! The steps of `roll`: runs a command on hosts and reboots them, a few at a time.
 //!
 //! The command and the reboot are separate steps, so that the safety check runs again after a long
 //! command. Hosts keep no trace of either, so only this run knows which hosts [`remain`](Remaining).
@@ -11,6 +11,7 @@ use async_trait::async_trait;
 use config::{Role, Suggest};
 use configurer::Boot;
 use phase::failure::FailedCommand;
+use phase::step::REQUESTED;
 use phase::{Context, Disruption, Failure, HostId, Known, Plan, Step};
 use rig::{Command, Effect};
 use serde::Serialize;
@@ -121,7 +122,7 @@ impl Upgrade for Roll {
 
 fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
     let job = run.roll();
-    let why = "the host is selected";
+    let why = REQUESTED;
     let step = |task, disruption| Step::new(id, NodeStep::Change(task), why, disruption);
     let mut steps = Vec::new();
     if !job.command.is_empty() {

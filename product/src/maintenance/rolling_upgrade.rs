@@ -200,6 +200,13 @@ impl<C> NodeStep<C> {
         Self::around_all(host, vec![change.doing([effect])], why)
     }
 
+    /// Like [`Self::around`], for a change that is an upgrade.
+    pub(super) fn upgrade(host: HostId, change: C, effect: Effect, why: &str) -> Vec<Step<Self>> {
+        let change = Step::new(host, Self::Change(change), why, Disruption::Restart);
+        let change = change.doing([effect]).of_kind(phase::StepKind::Upgrade);
+        Self::around_all(host, vec![change], why)
+    }
+
     /// Like [`Self::around`], for several steps.
     pub(super) fn around_all(host: HostId, changes: Vec<Step<Self>>, why: &str) -> Vec<Step<Self>> {
         let drain = Step::new(host, Self::Drain, why, Disruption::Restart);

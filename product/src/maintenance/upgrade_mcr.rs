@@ -59,11 +59,14 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     };
     // Managers are not drained, because that would stop MKE's containers.
     if !run.is_manager(id) && facts.swarm.is_member() {
-        return NodeStep::around(id, change, Effect::StopsEngine, why);
+        return NodeStep::upgrade(id, change, Effect::StopsEngine, why);
     }
     let replace = Step::new(id, NodeStep::Change(change), why, Disruption::Restart);
     let back = is_marked.then(|| back(why));
-    [replace].into_iter().chain(back).collect()
+    [replace.of_kind(phase::StepKind::Upgrade)]
+        .into_iter()
+        .chain(back)
+        .collect()
 }
 
 #[async_trait]

@@ -155,7 +155,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
                 to: mke.version.to_string(),
             };
             let why = "the managers have a newer release";
-            NodeStep::around(id, change, phase::Effect::RestartsMke, why)
+            NodeStep::upgrade(id, change, phase::Effect::RestartsMke, why)
         };
         let behind = hosts.facts().filter(|(_, facts)| is_behind(hosts, facts));
         let due = behind.filter(|(_, facts)| inactive_node(hosts, facts).is_none());

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use phase::{Context, Failure, HostId, Observe, Polled, Polling};
 
+use crate::check_id::CheckId;
 use crate::discovery::gather;
 use crate::facts::{Facts, Health};
 use crate::mke::validate_mke_health::starting;
@@ -74,7 +75,8 @@ impl Observe<MkeDomain> for InspectMke {
         facts: &mut Facts,
     ) -> Result<(), Failure> {
         if is_starting(facts) {
-            cx.warn(
+            cx.warn_of(
+                CheckId::MkeHealth.as_str(),
                 Some(id),
                 "MKE may be starting: waiting up to 2 minutes",
                 None,

@@ -167,6 +167,7 @@ impl Phase<MkeDomain> for UpgradeMke {
         };
         let why = format!("MKE {from} is installed");
         let step = Step::new(leader, change(hosts, from), why, Disruption::Restart)
+            .of_kind(phase::StepKind::Upgrade)
             .doing([Effect::UpgradesMke])
             .needing([Need::MkeLogin]);
         step.for_cluster().also_on(managers(hosts)).into()
@@ -344,8 +345,8 @@ async fn settle(
     });
     let seen = seen.await.map_err(|failure| {
         failure.or_hint(format!(
-            "the installer ended without an error; if MKE {from} still runs, it was rolled back: see \
-             `docker ps` on the managers, then run the same command again"
+            "the installer exited successfully. If `docker ps` on the managers still shows MKE {from}, the \
+             upgrade was rolled back: run launchpad again"
         ))
     })?;
     for (id, facts) in seen {

@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use config::Role;
 use phase::{Context, Failure, HostId, Observe, Polled, Polling};
 
+use crate::check_id::CheckId;
 use crate::discovery::is_msr_changing;
 use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::installer::inventory::{self, Product};
@@ -125,7 +126,7 @@ async fn served_certificate(
         Ok(served) => Some(served),
         Err(trouble) => {
             let message = format!("cannot read the certificate of MSR: {trouble}");
-            cx.warn(Some(id), message, None);
+            cx.warn_of(CheckId::Certificate.as_str(), Some(id), message, None);
             None
         }
     })

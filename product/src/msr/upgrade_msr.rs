@@ -61,6 +61,7 @@ impl Phase<MkeDomain> for UpgradeMsr {
         };
         let why = format!("MSR {from} is installed");
         let step = Step::new(leader, change, why, Disruption::Restart)
+            .of_kind(phase::StepKind::Upgrade)
             .doing([Effect::RestartsMsr])
             .needing([Need::MsrLogin]);
         let step = step.for_cluster().joining(MSR.container);

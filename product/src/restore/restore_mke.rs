@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Suggest;
+use phase::step::REQUESTED;
 use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
@@ -127,7 +128,7 @@ impl Phase<MkeDomain> for RestoreMke {
         };
         let why = match earlier {
             Some(_) => "an earlier run has started the restore",
-            None => "requested on the command line",
+            None => REQUESTED,
         };
         let step = Step::new(manager, change, why, Disruption::Live).doing([Effect::RestoresMke]);
         step.for_cluster().into()

@@ -8,6 +8,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use phase::step::REQUESTED;
 use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::Value;
@@ -91,14 +92,9 @@ impl Phase<MkeDomain> for RestoreMsr {
             replica: replica.to_owned(),
             backup: self.0.file_name().to_owned(),
         };
-        Step::new(
-            host,
-            change,
-            "requested on the command line",
-            Disruption::Live,
-        )
-        .doing([Effect::RestoresMsr])
-        .into()
+        Step::new(host, change, REQUESTED, Disruption::Live)
+            .doing([Effect::RestoresMsr])
+            .into()
     }
 
     fn values(&self, step: &Step<&Restore>, hosts: &Hosts) -> Value {

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::archive::offline_bundle::OfflineBundle;
 use crate::archive::stored_backup::StoredBackup;
-use crate::check_id::CheckId;
 use crate::run::{Job, Run};
 
 /// The options from the command line and the environment.
@@ -25,7 +24,7 @@ pub struct RunInputs {
     /// `--force-drain`: continue after the drain timeout, even if workloads are still running.
     pub forces_drain: bool,
     /// `--skip-check`. `None` if the command does not have that flag.
-    pub skipped_checks: Option<BTreeSet<CheckId>>,
+    pub skipped_checks: Option<BTreeSet<String>>,
     /// Whether the run only plans. It then leaves no trace, and also reports newer engines.
     pub is_dry_run: bool,
     /// `--only`: the hosts that may be changed. `None` means all hosts.

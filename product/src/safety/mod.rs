@@ -9,7 +9,7 @@
 //! | recovery | A swarm is forced only if its surviving managers are not a majority. Only the managers that this removes, and pruned nodes, may discard their state. |
 //! | MSR majority | A majority of the MSR replicas stays up while a step's target is down. |
 //! | data | A step may remove a replica or the engine's data only if it declares that loss. |
-//! | consent to losses | No loss is allowed if the cluster is protected or has a different name. |
+//! | consent to losses | No loss is allowed if the cluster is protected or has a different name. No upgrade is allowed if both apply. |
 
 pub(crate) mod needs;
 pub(crate) mod notices;
@@ -17,7 +17,9 @@ pub(crate) mod preconditions;
 pub(crate) mod quorum;
 
 use config::{Role, Suggest};
-use phase::{AnyStep, Disruption, Effect, Hazard, HostId, Known, LossKind, Target, Verdict};
+use phase::{
+    AnyStep, Disruption, Effect, Hazard, HostId, Known, LossKind, StepKind, Target, Verdict,
+};
 
 use crate::facts::{EngineState, Facts, SwarmState};
 use crate::run::Hosts;
@@ -93,6 +95,7 @@ fn disturbed(step: &AnyStep) -> impl Iterator<Item = HostId> {
 /// Checks whether a step is safe to run now; see [`phase::Domain::hazard`].
 pub(crate) fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict {
     check_losses(step, start)?;
+    check_upgrade(step, start)?;
     if witnesses.is_empty() {
         return Ok(None);
     }
@@ -205,6 +208,23 @@ fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
         Some((reason, hint)) => Err(Hazard::new(reason, hint)),
         None => Ok(()),
     }
+}
+
+/// Rejects upgrades of a protected cluster that has recorded another name. They cannot be undone.
+fn check_upgrade(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
+    let upgrades = step.kind == StepKind::Upgrade || step.has(Effect::UpgradesMke);
+    if !upgrades || !start.run.config.cluster.protect {
+        return Ok(());
+    }
+    let Some((reason, hint)) = cluster_name::mismatch(start) else {
+        return Ok(());
+    };
+    Err(Hazard::new(
+        format!("`spec.cluster.protect` is set, and {reason}"),
+        format!(
+            "{hint}. Keep the installed versions in the configuration for that run, and upgrade afterwards"
+        ),
+    ))
 }
 
 /// Rejects losses that the step does not declare; see [`phase::Domain::check_transition`].

@@ -6,6 +6,7 @@ use std::time::Duration;
 use phase::{Context, Effect, Failure, HostId, Need, PlanReport, PlannedStep, Polled, Polling};
 use secrecy::ExposeSecret;
 
+use crate::check_id::CheckId;
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
 use crate::mke::api::ca;
@@ -155,7 +156,7 @@ fn responding_manager(hosts: &Hosts) -> Option<HostId> {
 /// The plan may be the repair of what prevents the check, so this is not an error.
 fn warn_unchecked(cx: &Context<MkeDomain>, cause: &str) {
     let message = format!("cannot check the login to MKE before the first change: {cause}");
-    cx.warn(None, message, None);
+    cx.warn_of(CheckId::MkeLogin.as_str(), None, message, None);
 }
 
 /// Waits until MKE accepts or rejects a login, and returns that result.

@@ -56,7 +56,10 @@ impl fmt::Display for SetLabels {
         if self.only_records() {
             return f.write_str("record the settings that only an install reads");
         }
-        let labels = self.shown.iter();
+        if self.is_internal() {
+            return f.write_str("mark the node as managed by launchpad");
+        }
+        let labels = self.shown.iter().filter(|(key, _)| *key != LABEL_MANAGED);
         let labels: Vec<String> = labels
             .map(|(key, value)| format!("{key}={value}"))
             .collect();
@@ -111,8 +114,14 @@ impl SetLabels {
 
     /// Returns whether neither the configuration nor an administrator asks for this change.
     fn only_records(&self) -> bool {
+        self.labels.is_empty() && self.is_internal()
+    }
+
+    /// Returns whether the change has only records, and the label that every node gets.
+    fn is_internal(&self) -> bool {
         let keys = [&self.remove, &self.release, &self.accept];
-        self.labels.is_empty() && keys.iter().all(|keys| keys.is_empty())
+        self.labels.keys().all(|key| key == LABEL_MANAGED)
+            && keys.iter().all(|keys| keys.is_empty())
     }
 
     /// Returns the labels and records to set, and those to remove with the value `None`.
@@ -211,7 +220,7 @@ impl Phase<MkeDomain> for LabelNodes {
             let mut step = Step::new(id, change, why, Disruption::Live);
             // A missing record is not, by itself, a reason to change the cluster.
             step.is_incidental = is_incidental;
-            if is_incidental {
+            if step.change.is_internal() {
                 step.kind = StepKind::Record;
             }
             Some(step)

@@ -85,6 +85,8 @@ impl NextPlan {
             clean_up: false,
             timeout: None,
             break_lock: false,
+            warnings: Vec::new(),
+            fail_on_warning: false,
             consent: None,
         };
         let environment = Environment {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use super::clock::Clock;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
 
@@ -76,15 +77,17 @@ pub(super) struct Bar<'a> {
 /// A chart under construction.
 pub(super) struct Chart<'a> {
     page: &'a mut Markup,
+    clock: Clock,
     end: u64,
     used: BTreeSet<Paint>,
 }
 
 impl<'a> Chart<'a> {
     /// Starts a chart whose axis ends at `end` milliseconds.
-    pub(super) fn new(page: &'a mut Markup, end: u64) -> Self {
+    pub(super) fn new(page: &'a mut Markup, clock: Clock, end: u64) -> Self {
         Self {
             page,
+            clock,
             end: end.max(1),
             used: BTreeSet::new(),
         }
@@ -111,7 +114,10 @@ impl<'a> Chart<'a> {
         for bar in bars {
             self.used.insert(bar.paint);
             let (left, right) = self.edges(&bar);
-            let (from, took) = (Elapsed(bar.from), Elapsed(bar.to.saturating_sub(bar.from)));
+            let (from, took) = (
+                self.clock.at(bar.from),
+                Elapsed(bar.to.saturating_sub(bar.from)),
+            );
             let page = &mut *self.page;
             page.tags("<rect class=\"").tags(bar.paint.names().0);
             page.tags("\" x=\"").text(&left.to_string());

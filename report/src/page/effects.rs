@@ -37,7 +37,7 @@ fn write_disturbance(page: &mut Markup, history: &History) {
         page.tags("<p>No engine was restarted, and nothing was removed.</p>\n</section>\n");
         return;
     }
-    page.table(&["What", "Effect", "Hosts", "When, from the start", "Longest"]);
+    page.table(&["What", "Effect", "Hosts", "When", "Longest"]);
     for group in groups.iter().take(MAX_ROWS) {
         let end = |work: &&Work| work.to_ms.unwrap_or(history.duration_ms());
         let from = group
@@ -61,7 +61,7 @@ fn write_disturbance(page: &mut Markup, history: &History) {
             &group.what,
             effect(&group.members[0].step),
             &hosts_text(&hosts),
-            &format!("{} to {}", Elapsed(from), Elapsed(to)),
+            &format!("{} to {}", history.clock().at(from), history.clock().at(to)),
             &Elapsed(longest.unwrap_or(0)).to_string(),
         ]);
     }
@@ -71,11 +71,11 @@ fn write_disturbance(page: &mut Markup, history: &History) {
 
 /// Describes the availability of the MKE API, as observed by the health checks.
 fn availability(history: &History) -> String {
-    let outages = history.outages();
+    let (outages, clock) = (history.outages(), history.clock());
     if !outages.is_empty() {
         let all: Vec<String> = outages
             .iter()
-            .map(|(from, to)| format!("{} (from {})", Elapsed(to - from), Elapsed(*from)))
+            .map(|(from, to)| format!("{} (from {})", Elapsed(to - from), clock.at(*from)))
             .collect();
         return format!(
             "Health checks saw the MKE API down on all managers for {}. An outage may have begun \
@@ -88,7 +88,7 @@ fn availability(history: &History) -> String {
     }
     match history.answers_since() {
         Some(0) => "At each health check, the MKE API answered on at least one manager.".to_owned(),
-        Some(since) => format!("The MKE API first answered at {}.", Elapsed(since)),
+        Some(since) => format!("The MKE API first answered at {}.", clock.at(since)),
         None => "No health check of the MKE API was due in this run.".to_owned(),
     }
 }
@@ -98,16 +98,17 @@ fn unobserved(history: &History, work: &Work) -> String {
     let (from, to) = history.period(work);
     let is_removed = work.step.has(Effect::RemovesMke) && work.ok == Some(true);
     let is_restored = history.has_done(Effect::RestoresMke);
-    let between = format!("between {} and {}", Elapsed(from), Elapsed(to));
-    match (is_removed, history.answer_after(to).map(Elapsed)) {
+    let time = |at_ms| history.clock().at(at_ms);
+    let between = format!("between {} and {}", time(from), time(to));
+    match (is_removed, history.answer_after(to).map(time)) {
         (true, Some(back)) => format!(
             "The MKE API went down {between}, when MKE was uninstalled. It was seen again at {back}."
         ),
         (true, None) if !is_restored => {
-            format!("The MKE API went down for good {between}, when MKE was uninstalled.")
+            format!("The MKE API went down permanently {between}, when MKE was uninstalled.")
         }
         (false, Some(back)) => {
-            format!("The MKE API may have been down until {back}, when it was seen to answer.")
+            format!("The MKE API may have been down until {back}, when it first answered.")
         }
         (_, None) => "The MKE API may have been down: the run recorded no answer.".to_owned(),
     }

@@ -7,6 +7,7 @@ use super::history::{History, changes};
 use super::hosts::{self, HostResult};
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
+use crate::fold::time_of;
 use crate::phrases::{count, counted_hosts};
 
 /// The colour of the result badge.
@@ -40,6 +41,11 @@ pub(super) fn write(page: &mut Markup, history: &History, circumstances: RunStat
     page.tags("<p class=\"next\">")
         .prose(&next(history, circumstances))
         .tags("</p>\n");
+    let drained = history.fold.drained();
+    if !drained.is_empty() {
+        page.tags("<p class=\"next\"><strong>Still drained:</strong> ");
+        page.text(&drained.join(", ")).tags("</p>\n");
+    }
     for next in history.fold.next() {
         page.element("p", &format!("{}:", next.why));
         page.element("pre", &next.command).tags("\n");
@@ -134,7 +140,7 @@ fn next(history: &History, circumstances: RunStatus) -> String {
             .is_some_and(phase::PlanReport::has_changes)
         {
             true => "The plan is at the end of this page. Nothing was changed.".to_owned(),
-            false => "The cluster is as the configuration says.".to_owned(),
+            false => "The cluster matches the configuration.".to_owned(),
         },
         Some(Ending::Partial) => format!(
             "Left out: {}. Repair them, then {again}",
@@ -169,12 +175,14 @@ fn unfinished(history: &History) -> Vec<&str> {
 
 fn facts(history: &History, circumstances: RunStatus) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
-    if let Some(started) = history.fold.started_at() {
-        facts.push((
-            "Started",
-            started.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
-        ));
-    }
+    let (run, ended) = (history.fold.run.as_ref(), history.fold.ended.as_ref());
+    facts.extend(run.and_then(|run| Some(("Operator", run.operator.clone()?))));
+    let time = |at_ms| {
+        let time = time_of(history.fold.started_at(), at_ms)?;
+        Some(time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string())
+    };
+    facts.extend(time(0).map(|time| ("Started", time)));
+    facts.extend(ended.and_then(|ended| Some(("Ended", time(ended.duration_ms)?))));
     facts.push(("Duration", Elapsed(history.duration_ms()).to_string()));
     facts.push(("Steps", steps(history)));
     let plan = history.plan.as_ref();
@@ -185,10 +193,12 @@ fn facts(history: &History, circumstances: RunStatus) -> Vec<(&'static str, Stri
     if away > 0 {
         facts.push(("MKE API seen down", Elapsed(away).to_string()));
     }
-    if let Some(run) = &history.fold.run {
+    if let Some(run) = run {
         facts.push(("Run", run.id.clone()));
         facts.push(("launchpad", run.version.clone()));
     }
+    let backups = ended.into_iter().flat_map(|ended| &ended.backups);
+    facts.extend(backups.map(|file| ("Backup", file.clone())));
     if circumstances.unread > 0 {
         let lines = usize::try_from(circumstances.unread).unwrap_or(usize::MAX);
         facts.push((

@@ -9,6 +9,7 @@ use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
 use phase::{Effect, Envelope, Event, PlanReport, PlannedStep};
 use serde_json::Value;
 
+use super::clock::Clock;
 use super::impact::{Impact, recorded_effects};
 use crate::fold::Fold;
 use crate::periods::Periods;
@@ -153,6 +154,7 @@ impl History {
                     plan_again: plan.plan_again.clone(),
                     hops: plan.hops.clone(),
                     skipped_checks: plan.skipped_checks.clone(),
+                    ..PlanReport::default()
                 });
             }
             Event::HopStarted { title, .. } => self.hops.push((at_ms, short(title))),
@@ -216,6 +218,10 @@ impl History {
     pub fn duration_ms(&self) -> u64 {
         let ended = self.fold.ended.as_ref();
         ended.map_or(self.fold.at_ms, |ended| ended.duration_ms)
+    }
+
+    pub(super) fn clock(&self) -> Clock {
+        Clock(self.fold.started_at())
     }
 
     /// Returns the start and the end of a step. An unfinished step lasts until the end of the run.

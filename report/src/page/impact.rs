@@ -4,7 +4,7 @@ use phase::{Disruption, Effect, PlannedStep};
 
 /// What a step does to its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Impact {
+pub(crate) enum Impact {
     /// A check, a login or a hook.
     None,
     Backup,
@@ -22,7 +22,7 @@ pub(super) enum Impact {
 }
 
 impl Impact {
-    pub(super) fn of(step: &PlannedStep) -> Self {
+    pub(crate) fn of(step: &PlannedStep) -> Self {
         match step.disruption {
             Disruption::None => Self::None,
             Disruption::Live if step.has(Effect::ReturnsToService) => Self::Return,

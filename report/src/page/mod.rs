@@ -12,6 +12,7 @@
 //! | `problems` | failures, excluded hosts, warnings |
 //! | `timeline` | hosts and phases against time |
 //! | `chart` | draws rows of bars as SVG |
+//! | `clock` | clock times |
 //! | `impact` | what a step does to its host |
 //! | `effects` | disruptions, versions, the plan |
 //! | `hosts` | the host table |
@@ -19,6 +20,7 @@
 
 mod alike;
 mod chart;
+mod clock;
 mod effects;
 mod headline;
 pub mod history;

@@ -52,6 +52,13 @@ fn write_group(page: &mut Markup, history: &History, group: &Group<'_>, kind: &'
         };
         entry(page, label, &name_hosts(&group.hosts));
     }
+    let first_failures = group
+        .hosts
+        .iter()
+        .filter_map(|host| history.first_failures.get(*host));
+    if let Some((at_ms, _)) = first_failures.min() {
+        entry(page, "Time", &history.clock().at(*at_ms));
+    }
     if let Some(phase) = &failure.phase {
         entry(page, "Phase", history.fold.titles.of(phase));
     }

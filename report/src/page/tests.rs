@@ -226,8 +226,11 @@ fn node_is_shown_as_drained_until_it_returns_or_the_run_ends() {
         ("roll-workers", "w2", "reboot", "reboot", false),
     ]));
 
-    assert!(page.contains("<title>drained (at 10s, for 10s)"), "{page}");
-    assert!(page.contains("<title>still drained (at 40s, for 10s)"));
+    assert!(
+        page.contains("<title>drained (at 10:15:10 UTC, for 10s)"),
+        "{page}"
+    );
+    assert!(page.contains("<title>still drained (at 10:15:40 UTC, for 10s)"));
 }
 
 #[test]

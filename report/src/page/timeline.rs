@@ -27,7 +27,7 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         return;
     }
     page.tags("<section class=\"timeline\">\n<h2>Timeline</h2>\n");
-    let mut chart = Chart::new(page, history.duration_ms());
+    let mut chart = Chart::new(page, history.clock(), history.duration_ms());
     chart.axis("Hosts");
     write_hops(&mut chart, history);
     write_api(&mut chart, history);

@@ -4,7 +4,8 @@ use std::collections::{BTreeSet, HashMap};
 
 use phase::fold::some;
 use phase::plan::Edit;
-use phase::{Disruption, Effect, PlanReport, PlannedStep, StepKind};
+use phase::step::REQUESTED;
+use phase::{Disruption, Effect, PlanReport, PlannedStep, StepKind, Warning};
 use serde_json::Value;
 
 use super::{Detail, Summary, consequences, hops, is_hook};
@@ -26,6 +27,10 @@ pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
         style,
         detail,
     };
+    if !plan.cluster.is_empty() {
+        let title = format!("Plan for the cluster `{}`:", plan.cluster);
+        page.painted(0, Tone::Title, &title);
+    }
     if plan.hops.is_empty() {
         page.phases(0, plan);
     }
@@ -35,6 +40,7 @@ pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
         page.phases(2, &hop);
     }
     page.blank();
+    page.warnings(&plan.warnings);
     for line in consequences(plan) {
         page.painted(0, Tone::Warn, &line);
     }
@@ -65,14 +71,18 @@ struct Page<'a> {
 
 impl Page<'_> {
     fn phases(&mut self, indent: usize, plan: &PlanReport) {
-        // Logins and waits change nothing.
-        let is_shown = |step: &&PlannedStep| {
-            self.detail == Detail::Full || is_hook(step) || step.disruption > Disruption::None
-        };
-        let steps: Vec<&PlannedStep> = plan.steps.iter().filter(is_shown).collect();
+        let mut steps = Vec::from_iter(&plan.steps);
+        if self.detail == Detail::Short {
+            // Logins and waits change nothing.
+            steps.retain(|step| is_hook(step) || step.disruption > Disruption::None);
+            // A plan with changes never looks empty.
+            if !steps.iter().all(|step| is_hook(step) || is_internal(step)) {
+                steps.retain(|step| !is_internal(step));
+            }
+        }
         let mut seen = BTreeSet::new();
         // A reason holds until the next one is given.
-        let mut why = "";
+        let mut why = REQUESTED;
         for first in steps.iter().filter(|step| seen.insert(&step.phase)) {
             let title = self.titles.of(&first.phase);
             let heading = match std::mem::replace(&mut why, &first.why) == first.why {
@@ -88,9 +98,37 @@ impl Page<'_> {
         }
     }
 
+    /// Adds each distinct warning once, with its hosts.
+    fn warnings(&mut self, warnings: &[Warning]) {
+        let mut groups: Vec<(&Warning, Vec<&str>)> = Vec::new();
+        let mut places = HashMap::new();
+        for warning in warnings {
+            let looks = (&warning.message, &warning.id, warning.host.is_some());
+            let place = *places.entry(looks).or_insert(groups.len());
+            if place == groups.len() {
+                groups.push((warning, Vec::new()));
+            }
+            groups[place].1.extend(warning.host.as_deref());
+        }
+        for (first, hosts) in groups {
+            let warning = Warning {
+                host: first.host.as_ref().map(|_| match self.detail {
+                    Detail::Short => some(&hosts),
+                    Detail::Full => hosts.join(", "),
+                }),
+                ..first.clone()
+            };
+            self.painted(0, Tone::Warn, &format!("Warning: {warning}"));
+            // A hint may contain a command to paste, so it is not wrapped.
+            if let (Some(hint), Detail::Full) = (&warning.hint, self.detail) {
+                self.lines.push(format!("  hint: {}", printable(hint)));
+            }
+        }
+    }
+
     /// Adds consecutive steps of the same hosts.
     fn block<'p>(&mut self, mut indent: usize, block: &[Group<'p>], why: &mut &'p str) {
-        let mut hosts = format!("{}: ", some(&block[0].hosts));
+        let mut hosts = format!("{}: ", sample(&block[0].hosts));
         if block.len() > 1 {
             self.painted(indent, Tone::Normal, &std::mem::take(&mut hosts));
             indent += 2;
@@ -128,7 +166,7 @@ impl Page<'_> {
         let mark = match (step.disruption, step.kind) {
             (Disruption::None, _) => '>',
             (Disruption::Destroy, _) | (_, StepKind::Remove) => '-',
-            (_, StepKind::Add | StepKind::Backup) => '+',
+            (_, StepKind::Add | StepKind::Backup | StepKind::Lookup) => '+',
             _ => '~',
         };
         let tone = match step.disruption {
@@ -198,6 +236,14 @@ impl Page<'_> {
     }
 }
 
+/// Names hosts. Of a large group, a few examples say as much as five, and leave room for the step.
+fn sample(hosts: &[&str]) -> String {
+    match hosts.len() {
+        ..=20 => some(hosts),
+        all => format!("{} and {} more", hosts[..3].join(", "), all - 3),
+    }
+}
+
 fn value(text: &str) -> &str {
     if text.is_empty() { "\"\"" } else { text }
 }
@@ -234,6 +280,11 @@ fn merged<'a>(steps: impl Iterator<Item = &'a PlannedStep>, detail: Detail) -> V
         groups[place].hosts.push(&step.host);
     }
     groups
+}
+
+/// Returns whether a step only serves launchpad itself, and affects no workload.
+fn is_internal(step: &PlannedStep) -> bool {
+    matches!(step.kind, StepKind::Record | StepKind::Lookup) && step.disruption <= Disruption::Live
 }
 
 /// Returns whether a step only drains a host, as opposed to removing its node.

@@ -103,8 +103,10 @@ fn flag_table(rows: Vec<[String; 2]>) -> String {
 fn row(argument: &Arg) -> Option<[String; 2]> {
     let help = argument.get_help().filter(|_| !argument.is_hide_set())?;
     let mut help = help.to_string().replace('\n', " ");
-    // The page explains the positional configuration file once.
-    if argument.get_id() == "help" || help.ends_with("(same as `--config`)") {
+    // The page explains `--json` and the positional configuration file once.
+    if ["help", "json"].contains(&argument.get_id().as_str())
+        || help.ends_with("(same as `--config`)")
+    {
         return None;
     }
     let syntax = argument.to_string();
@@ -112,6 +114,9 @@ fn row(argument: &Arg) -> Option<[String; 2]> {
     let mut syntax = format!("`{}`", syntax.replace("[=<BOOL>]", ""));
     if let Some(short) = argument.get_short() {
         syntax += &format!(", `-{short}`");
+    }
+    for alias in argument.get_visible_aliases().unwrap_or_default() {
+        syntax += &format!(", `--{alias}`");
     }
     if !is_switch {
         let values = argument.get_possible_values();
