@@ -106,7 +106,10 @@ impl Reviewed {
 
     /// Checks that a run has the worker settings of the plan, and skips no further checks.
     pub(crate) fn check(&self, run: &Run) -> Result<(), CliError> {
-        let mut skipped = run.inputs.skipped_checks.iter().flatten();
+        // The other ids only exempt warnings, which may be newer than the plan.
+        let skipped = run.inputs.skipped_checks.iter().flatten();
+        let mut skipped =
+            skipped.filter(|id| CheckId::parse(id).is_some_and(CheckId::is_skippable));
         if let Some(id) = skipped.find(|id| !self.skipped_checks().contains(id)) {
             let message = format!("the plan was created without `--skip-check {id}`");
             let hint = format!("review a new one: `{}`", self.again);

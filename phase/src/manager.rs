@@ -146,6 +146,8 @@ struct Outcome<D: Domain> {
     roster: Roster,
     /// Whether `report.plan` was executed.
     is_executed: bool,
+    /// Whether the first stage of the command has ended.
+    is_later_stage: bool,
     /// Optional hosts that could not be observed.
     left_out: BTreeSet<HostId>,
     /// Validation warnings that have already been reported.
@@ -170,6 +172,7 @@ impl<D: Domain> Outcome<D> {
             },
             roster,
             is_executed: false,
+            is_later_stage: false,
             left_out: BTreeSet::new(),
             warned: BTreeSet::new(),
             pending: Vec::new(),

@@ -49,7 +49,12 @@ async fn warnings_are_part_of_the_plan_and_can_stop_it() {
     let shown = then(plan, &site, "plan --show plan.json", 0).await;
     assert_eq!(shown.stdout, text.replace("      + zone: a\n", ""));
     assert_eq!(sent(&site.fleet).0, 0);
-    then(shown, &site, "apply --plan plan.json --fail-on-warning", 0).await;
+    // A warning that is newer than the plan can be accepted without another plan.
+    site.edits.push(("kind: mke", "kind: mke # TODO"));
+    let line = "apply --plan plan.json --fail-on-warning";
+    let newer = then(shown, &site, line, 1).await;
+    assert_has(&newer.stderr, "add `--skip-check LP-C0086`");
+    then(newer, &site, &format!("{line} --skip-check LP-C0086"), 0).await;
     site.expect("plan", 0).await;
 }
 

@@ -42,7 +42,8 @@ async fn recover_and_apply_restore_three_managers_and_keep_the_workloads() {
 
     let plan = site.expect("recover --lost m2,m3 --dry-run", 3).await;
     assert_eq!(sent(&site.fleet).1, 0);
-    let ran = site.expect(RECOVER, 0).await;
+    let strict = format!("{RECOVER} --fail-on-warning --skip-check LP-C0084,host-lost");
+    let ran = site.expect(&strict, 0).await;
     site.hosts = [("m1", ""), ("m4", ""), ("m5", ""), ("w1", "")].into();
     site.expect("apply", 0).await;
 

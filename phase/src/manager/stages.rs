@@ -84,6 +84,7 @@ impl<D: Domain> Manager<D> {
                 let phases = stage.manager.phases(&stage.run);
                 cx.emit(Event::StageStarted { phases });
                 outcome.left_out.clear();
+                outcome.is_later_stage = true;
                 outcome.roster = stage.roster.clone();
                 (cx.run, cx.roster) = (stage.run, stage.roster);
                 (later, progress) = (Some(stage.manager), Progress::NONE);
@@ -203,7 +204,9 @@ impl<D: Domain> Manager<D> {
             blocked.extend(self.check_needs(cx, &hosts, &mut plan).await.err());
         }
         plan.warnings = warnings(cx, options, outcome);
-        if options.fail_on_warning && blocked.is_empty() && outcome.may_continue(cx) {
+        // A later stage completes what the first has begun, such as a recovery.
+        let is_strict = options.fail_on_warning && !outcome.is_later_stage;
+        if is_strict && blocked.is_empty() && outcome.may_continue(cx) {
             blocked.extend(refusal(&plan));
         }
         cx.emit(Event::Planned { plan: plan.clone() });
