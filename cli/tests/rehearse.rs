@@ -151,7 +151,7 @@ fn rehearses_a_fresh_install() {
         "quorum   held throughout",
         "No problems found",
         "Not checked:",
-        "whether all hosts run Ubuntu 22.04",
+        "whether all hosts run a clean install of Ubuntu 22.04",
     ] {
         assert!(out.contains(part), "{part}: {out}");
     }
@@ -202,15 +202,15 @@ fn rehearses_windows_workers() {
     for (words, assumed) in [
         (
             &["-c", "winrm.yaml"][..],
-            "10.1.0.2 runs Windows Server 2022",
+            "10.1.0.2 runs a clean install of Windows Server 2022",
         ),
         (
             &["-c", "winrm.yaml", "--scenario", "2025.yaml"],
-            "10.1.0.1 runs Ubuntu",
+            "10.1.0.1 runs a clean install of Ubuntu",
         ),
         (
             &["-c", "ssh.yaml", "--scenario", "2019.yaml"],
-            "10.1.0.1 runs Ubuntu",
+            "10.1.0.1 runs a clean install of Ubuntu",
         ),
     ] {
         for command in ["apply", "reset"] {
