@@ -69,7 +69,7 @@ async fn validate_hint_includes_the_config_path() {
     for (path, flag) in PATHS {
         let ran = beside(&bare(), path, &wrong, &["describe", "hosts"]).await;
 
-        let told = format!("run `launchpad validate{flag}`\n");
+        let told = format!("see `launchpad validate{flag}`\n");
         assert!(ran.stderr.contains(&told), "{path}: {}", ran.stderr);
     }
 }
