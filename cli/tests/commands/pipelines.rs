@@ -17,14 +17,6 @@ fn ids(list: &Value) -> Vec<&str> {
     items.map(|item| item["id"].as_str().unwrap()).collect()
 }
 
-async fn then(before: Ran, site: &Site, line: &str, status: u8) -> Ran {
-    let given = Given {
-        home: Some(before.home),
-        ..Given::default()
-    };
-    site.expect_with(given, line, status).await
-}
-
 #[tokio::test(start_paused = true)]
 async fn warnings_are_part_of_the_plan_and_can_stop_it() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
@@ -46,15 +38,16 @@ async fn warnings_are_part_of_the_plan_and_can_stop_it() {
     let text = plan.stdout.clone();
     assert_has(&text, "Plan for the cluster `toy`");
     assert_has(&text, "[unlisted-node]");
-    let shown = then(plan, &site, "plan --show plan.json", 0).await;
+    let shown = site.expect_after(plan, "plan --show plan.json", 0).await;
     assert_eq!(shown.stdout, text.replace("      + zone: a\n", ""));
     assert_eq!(sent(&site.fleet).0, 0);
     // A warning that is newer than the plan can be accepted without another plan.
     site.edits.push(("kind: mke", "kind: mke # TODO"));
     let line = "apply --plan plan.json --fail-on-warning";
-    let newer = then(shown, &site, line, 1).await;
+    let newer = site.expect_after(shown, line, 1).await;
     assert_has(&newer.stderr, "add `--skip-check LP-C0086`");
-    then(newer, &site, &format!("{line} --skip-check LP-C0086"), 0).await;
+    site.expect_after(newer, &format!("{line} --skip-check LP-C0086"), 0)
+        .await;
     site.expect("plan", 0).await;
 }
 
@@ -75,13 +68,17 @@ async fn a_saved_plan_remembers_its_hops() {
     site.mke = "3.8.17";
     let plan = site.expect("plan --multi-hop --out plan.json", 3).await;
 
-    let only = then(plan, &site, "apply --plan plan.json --only m1", 2).await;
+    let only = site
+        .expect_after(plan, "apply --plan plan.json --only m1", 2)
+        .await;
     assert_has(&only.stderr, "created with `--multi-hop`");
-    let done = then(only, &site, "apply --plan plan.json --json", 0).await;
+    let done = site
+        .expect_after(only, "apply --plan plan.json --json", 0)
+        .await;
 
     let result = parsed(&done);
     assert_eq!(result["plan"]["hops"].as_array().unwrap().len(), 1);
-    let report = then(done, &site, "report --out -", 0).await.stdout;
+    let report = site.expect_after(done, "report --out -", 0).await.stdout;
     let backup = result["backups"][0].as_str().unwrap();
     assert_has(&report, &format!("<dt>Backup</dt><dd>{backup}</dd>"));
     assert_has(&report, "<dt>Operator</dt><dd>rehearsal@fleet</dd>");
@@ -104,7 +101,7 @@ async fn the_result_names_the_hosts_that_stay_drained() {
         "{}",
         failed.stderr
     );
-    let report = then(failed, &site, "report --out -", 0).await;
+    let report = site.expect_after(failed, "report --out -", 0).await;
     assert_has(&report.stdout, "Still drained:</strong> w2</p>");
 }
 

@@ -109,6 +109,15 @@ spec:
         ran
     }
 
+    /// Runs a command in the home directory of an earlier one.
+    pub(crate) async fn expect_after(&self, earlier: Ran, line: &str, status: u8) -> Ran {
+        let given = Given {
+            home: Some(earlier.home),
+            ..Given::default()
+        };
+        self.expect_with(given, line, status).await
+    }
+
     /// Runs a command and asserts that it fails before any change.
     pub(crate) async fn refused(&self, line: &str) -> Ran {
         let ran = self.expect(line, 1).await;

@@ -22,14 +22,6 @@ async fn skewed() -> Site {
     site
 }
 
-async fn then(before: Ran, site: &Site, line: &str, status: u8) -> Ran {
-    let given = Given {
-        home: Some(before.home),
-        ..Given::default()
-    };
-    site.expect_with(given, line, status).await
-}
-
 #[tokio::test(start_paused = true)]
 async fn a_failed_check_blocks_only_changes_and_can_be_skipped() {
     let mut site = skewed().await;
@@ -49,7 +41,7 @@ async fn a_failed_check_blocks_only_changes_and_can_be_skipped() {
     let result: Value = serde_json::from_str(&skipped.stdout).unwrap();
     assert_eq!(result["skipped_checks"], json!(["clock-skew"]));
     assert_has(&skipped.stderr, "because `--skip-check` names this check");
-    let report = then(skipped, &site, "report --output -", 0).await;
+    let report = site.expect_after(skipped, "report --output -", 0).await;
     assert_has(&report.stdout, "<dt>Skipped checks</dt><dd>clock-skew</dd>");
 }
 
@@ -93,20 +85,16 @@ async fn a_saved_plan_keeps_its_skips_and_accepts_no_others() {
         .expect("plan --skip-check clock-skew --out plan.json", 3)
         .await;
     assert_has(&plan.stdout, "Skipped checks: clock-skew.");
-    let more = then(
-        plan,
-        &site,
-        "apply --plan plan.json --skip-check disk-space",
-        2,
-    )
-    .await;
+    let more = site
+        .expect_after(plan, "apply --plan plan.json --skip-check disk-space", 2)
+        .await;
 
     assert_has(
         &more.stderr,
         "--skip-check disk-space --skip-check clock-skew`",
     );
     assert_eq!(sent(&site.fleet).0, 0);
-    then(more, &site, "apply --plan plan.json", 0).await;
+    site.expect_after(more, "apply --plan plan.json", 0).await;
     site.on("w1", "grep debug /etc/docker/daemon.json").await;
 }
 
