@@ -108,8 +108,7 @@ impl Reviewed {
     pub(crate) fn check(&self, run: &Run) -> Result<(), CliError> {
         // The other ids only exempt warnings, which may be newer than the plan.
         let skipped = run.inputs.skipped_checks.iter().flatten();
-        let mut skipped =
-            skipped.filter(|id| CheckId::parse(id).is_some_and(CheckId::is_skippable));
+        let mut skipped = skipped.filter(|id| CheckId::is_skippable_id(id));
         if let Some(id) = skipped.find(|id| !self.skipped_checks().contains(id)) {
             let message = format!("the plan was created without `--skip-check {id}`");
             let hint = format!("review a new one: `{}`", self.again);

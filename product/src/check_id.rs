@@ -181,7 +181,12 @@ impl CheckId {
         Self::ALL.iter().copied().find(|one| one.as_str() == id)
     }
 
-    pub fn as_str(self) -> &'static str {
+    /// Returns whether `id` is the id of a skippable check.
+    pub fn is_skippable_id(id: &str) -> bool {
+        Self::parse(id).is_some_and(Self::is_skippable)
+    }
+
+    pub const fn as_str(self) -> &'static str {
         ROWS[self as usize].0
     }
 
@@ -236,5 +241,19 @@ impl CheckId {
 impl fmt::Display for CheckId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn includes_the_ids_that_the_phase_manager_reports() {
+        assert_eq!(CheckId::PlanChanged.as_str(), phase::consent::PLAN_CHANGED);
+        assert_eq!(
+            CheckId::FailOnWarning.as_str(),
+            phase::warning::FAIL_ON_WARNING
+        );
     }
 }

@@ -100,7 +100,7 @@ pub(crate) struct RunOptions {
 impl RunOptions {
     /// Returns whether `--skip-check` has an effect on a check.
     pub(crate) fn can_skip(&self, id: &str) -> bool {
-        self.fail_on_warning || CheckId::parse(id).is_some_and(CheckId::is_skippable)
+        self.fail_on_warning || CheckId::is_skippable_id(id)
     }
 
     /// Fails if `--skip-check` names a check on which it has no effect.

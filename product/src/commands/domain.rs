@@ -29,14 +29,14 @@ impl Domain for MkeDomain {
     type Aspect = Aspect;
 
     const HEALTH: Aspect = Aspect::Health;
+    const HOST_LOST: &'static str = CheckId::HostLost.as_str();
 
     fn plan_command(run: &Run) -> String {
         run.config.command_line(Suggest::Plan)
     }
 
     fn is_skippable(run: &Run, check: &str) -> bool {
-        run.inputs.skipped_checks.is_some()
-            && CheckId::parse(check).is_some_and(CheckId::is_skippable)
+        run.inputs.skipped_checks.is_some() && CheckId::is_skippable_id(check)
     }
 
     fn skipped_checks(run: &Run) -> Vec<String> {
