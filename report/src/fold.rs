@@ -10,7 +10,7 @@ use phase::event::{NextCommand, PhaseName};
 use phase::{Effect, Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
 use serde::{Deserialize, Serialize};
 
-use crate::page::impact::recorded_effects;
+use crate::impact::recorded_effects;
 use crate::periods::Periods;
 
 /// Number of slowest steps and hosts to report.

@@ -15,6 +15,7 @@
 //! | [`jsonl`] | `events.jsonl` and `launchpad.log` |
 //! | [`directory`] | the run directory |
 //! | [`plan`] | plans as text and as JSON |
+//! | `impact` | what a step does to its host |
 //! | [`table`] | aligned tables, as text and as JSON |
 //! | [`errors`] | formats failures, and merges equal ones across hosts |
 //! | [`summary`] | the summary at the end of a run |
@@ -31,6 +32,7 @@ pub mod display;
 pub mod elapsed;
 pub mod errors;
 pub mod fold;
+mod impact;
 pub mod jsonl;
 pub mod line;
 pub mod page;

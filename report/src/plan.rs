@@ -48,8 +48,8 @@ use serde_json::{Value, json};
 
 pub use self::text::text;
 use crate::fold::Titles;
+use crate::impact::Impact;
 use crate::page::history::disturbed;
-use crate::page::impact::Impact;
 use crate::phrases::count;
 use crate::printable::printable;
 

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp};
 use phase::{Effect, Ending, Envelope, Event, PlannedStep};
 
+use crate::impact::recorded_effects;
 use crate::page::history::{changes, disturbed};
-use crate::page::impact::recorded_effects;
 use crate::page::read::lines;
 
 /// A run that has a directory on disk.

@@ -6,9 +6,9 @@ use phase::{Disruption, Effect};
 
 use super::alike::alike;
 use super::history::{Component, History, Work, disturbed};
-use super::impact::effect;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
+use crate::impact::effect;
 use crate::phrases::{count, name_hosts};
 
 /// Maximum number of rows in a table.

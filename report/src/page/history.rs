@@ -10,8 +10,8 @@ use phase::{Effect, Envelope, Event, PlanReport, PlannedStep};
 use serde_json::Value;
 
 use super::clock::Clock;
-use super::impact::{Impact, recorded_effects};
 use crate::fold::Fold;
+use crate::impact::{Impact, recorded_effects};
 use crate::periods::Periods;
 use crate::phrases::with_id;
 use crate::printable::{fit, printable};

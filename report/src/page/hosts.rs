@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::history::{Component, History};
-use super::impact::Impact;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
+use crate::impact::Impact;
 use crate::periods::Periods;
 use crate::phrases::count;
 

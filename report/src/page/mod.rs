@@ -13,7 +13,6 @@
 //! | `timeline` | hosts and phases against time |
 //! | `chart` | draws rows of bars as SVG |
 //! | `clock` | clock times |
-//! | `impact` | what a step does to its host |
 //! | `effects` | disruptions, versions, the plan |
 //! | `hosts` | the host table |
 //! | `alike` | groups equivalent steps of different hosts |
@@ -25,7 +24,6 @@ mod effects;
 mod headline;
 pub mod history;
 mod hosts;
-pub(crate) mod impact;
 mod markup;
 mod problems;
 pub mod read;

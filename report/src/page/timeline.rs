@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use super::chart::{Bar, Chart, Paint};
 use super::history::{History, Work, disturbed};
 use super::hosts::{self, HostResult};
-use super::impact::Impact;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
+use crate::impact::Impact;
 
 /// Maximum number of rows for hosts.
 const MAX_ROWS: usize = 30;

@@ -39,7 +39,7 @@ impl Impact {
 }
 
 /// Describes the impact of a step.
-pub(super) fn effect(step: &PlannedStep) -> &'static str {
+pub(crate) fn effect(step: &PlannedStep) -> &'static str {
     let of_mke = [
         Effect::UpgradesMke,
         Effect::RestartsMke,
