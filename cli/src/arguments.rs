@@ -6,6 +6,7 @@
 //! | `options` | options shared by several commands |
 //! | `kept` | the flags that suggested commands keep |
 //! | `syntax` | the syntax of older versions, and variations that all commands accept |
+//! | `recipients` | where to report the result, even of an invalid command line |
 //! | `help` | the grouped command list, and suggestions for unknown commands |
 
 mod apply;
@@ -22,6 +23,7 @@ mod init;
 mod kept;
 mod migrate;
 mod options;
+mod recipients;
 mod recover;
 #[cfg(feature = "fleet")]
 mod rehearse;
@@ -59,6 +61,7 @@ pub(crate) use self::options::on;
 pub(crate) use self::options::{
     ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, RunOptions,
 };
+pub(crate) use self::recipients::Recipients;
 pub(crate) use self::recover::{RecoverArguments, RecoveryOptions};
 #[cfg(feature = "fleet")]
 pub(crate) use self::rehearse::{Before, RehearseArguments, RehearsedCommand, StartingPoint};
@@ -70,7 +73,7 @@ pub(crate) use self::runs::{ReportArguments, RunsArguments};
 pub(crate) use self::setup::{CompletionArguments, ManArguments, RegisterArguments};
 pub(crate) use self::status::StatusArguments;
 pub(crate) use self::support::SupportBundleArguments;
-pub(crate) use self::syntax::{Recipients, normalise};
+pub(crate) use self::syntax::normalise;
 pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
 
 /// Install, upgrade and reset MCR, MKE and MSR clusters
