@@ -114,6 +114,10 @@ fn only_the_password_opens_a_session() {
     }
     assert_eq!(log_in(&mut controller, "username=admin").status, 400);
     assert_eq!(status(&mut controller, &request("GET", "/auth/login")), 405);
+    for (password, wanted) in [(PASSWORD, 200), ("another", 401), (PASSWORD, 200)] {
+        let body = json!({ "username": "admin", "password": password });
+        assert_eq!(log_in(&mut controller, &body.to_string()).status, wanted);
+    }
 }
 
 #[test]
