@@ -59,8 +59,11 @@ fn chosen(invocation: &Invocation, names: &[String]) -> (Vec<Arc<Installed>>, Ve
     }
     let (mut found, mut missing) = (Vec::new(), Vec::new());
     for pattern in names {
-        let fits = |name: &str| fleet::pattern::fits(pattern, name);
-        let fitting = packages.installed.iter().filter(|(name, _)| fits(name));
+        let parsed = fleet::pattern::Pattern::new(pattern);
+        let fitting = packages
+            .installed
+            .iter()
+            .filter(|(name, _)| parsed.matches(name));
         let fitting: Vec<Arc<Installed>> = fitting.map(|(_, one)| Arc::clone(one)).collect();
         if fitting.is_empty() {
             missing.push(pattern.clone());
