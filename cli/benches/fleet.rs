@@ -9,6 +9,10 @@
 )]
 
 mod figures;
+#[path = "figures/peak.rs"]
+mod peak;
+#[path = "figures/run.rs"]
+mod run;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -127,6 +131,13 @@ fn main() -> ExitCode {
          simulated time",
     ));
     figures.push(figure(
+        "growth",
+        growth(),
+        "×",
+        12.0,
+        "processor time of `rehearse` on 1000 hosts, compared with 100 hosts; median of three runs",
+    ));
+    figures.push(figure(
         "adopt",
         adopted,
         "×",
@@ -219,6 +230,23 @@ async fn upgraded() -> f64 {
     let upgraded = apply(&fleet, &config(3 + WORKERS, CHANNEL)).await;
     let (length, slowest) = upgraded.steps.of_phase("upgrade-mcr-on-workers");
     length.as_secs_f64() / (slowest.as_secs_f64() * f64::from(WORKERS.div_ceil(WINDOW)))
+}
+
+/// Returns the processor time of a rehearsal on all hosts, relative to one on a tenth of them.
+fn growth() -> f64 {
+    let home = tempfile::tempdir().unwrap();
+    let rehearse = |count: u32| {
+        std::fs::write(home.path().join("launchpad.yaml"), config(count, CHANNEL)).unwrap();
+        let run = run::launchpad(home.path(), &["rehearse", "--quiet"]);
+        println!(
+            "rehearsal on {count} hosts: {:.1} s, {:.1} s of processor time, {:.0} MB",
+            run.seconds, run.cpu_seconds, run.peak_megabytes
+        );
+        run.cpu_seconds
+    };
+    median(Vec::from_iter(
+        (0..3).map(|_| rehearse(HOSTS) / rehearse(HOSTS / 10)),
+    ))
 }
 
 /// Returns the durations of `init --from-cluster` and of `check cluster`, relative to `plan`.

@@ -162,8 +162,11 @@ impl Fleet {
                 }
             }
             let host = build(spec, &profile, written, &mut world.rng);
+            let id = HostId(world.hosts.len());
             world.hosts.push(host);
-            Ok(HostId(world.hosts.len() - 1))
+            let addresses = spec.addresses.iter().map(|(_, address, _)| (*address, id));
+            world.first_owners.extend(addresses);
+            Ok(id)
         })
     }
 }

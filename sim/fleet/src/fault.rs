@@ -114,13 +114,15 @@ pub(crate) struct Faults {
     pub(crate) kinds: BTreeMap<(HostId, u64), Kind>,
     /// Commands that were sent, in their order.
     pub(crate) sent: Vec<Sent>,
+    /// The index in `sent` of each command, by host and number.
+    pub(crate) positions: BTreeMap<(HostId, u64), usize>,
 }
 
 impl Faults {
     /// Returns what was noted of a command, the latest of this number.
     pub(crate) fn sent(&mut self, host: HostId, number: u64) -> Option<&mut Sent> {
-        let mut sent = self.sent.iter_mut().rev();
-        sent.find(|one| one.host == host && one.number == number)
+        let index = *self.positions.get(&(host, number))?;
+        self.sent.get_mut(index)
     }
 
     /// Returns how many commands a host was sent.

@@ -70,6 +70,7 @@ impl Fleet {
                     not_simulated: Vec::new(),
                     command_lines: None,
                     profiles: BTreeMap::new(),
+                    first_owners: BTreeMap::new(),
                 }),
                 seed,
                 started: Instant::now(),

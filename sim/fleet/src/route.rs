@@ -55,11 +55,25 @@ impl World {
 
     /// Returns the host that an address or a name leads to, whatever is in between.
     pub fn host_at(&self, address: &str) -> Option<HostId> {
-        let Ok(ip) = address.parse() else {
-            return self.host_named(address);
-        };
-        let found = self.hosts.iter().position(|host| host.has_address(ip));
-        found.map(HostId)
+        match address.parse() {
+            Ok(address) => self.owner_of(address),
+            Err(_) => self.host_named(address),
+        }
+    }
+
+    /// Returns the host that has an address. Searches all hosts only if the address has moved or
+    /// is unknown, because a search for every packet would take quadratic time.
+    fn owner_of(&self, address: IpAddr) -> Option<HostId> {
+        let has_it = |host: &HostId| self.hosts[host.0].has_address(address);
+        let first = self.first_owners.get(&address).copied();
+        let mut sites = self.network.sites.values();
+        if first.is_none() && sites.any(|site| site.address == address) {
+            return None;
+        }
+        first
+            .into_iter()
+            .chain((0..self.hosts.len()).map(HostId))
+            .find(has_it)
     }
 
     /// Names the hosts for somebody who has named one that there is not; not all of many.
@@ -81,19 +95,18 @@ impl World {
         let address = self.resolve(from, name).ok_or(Barred::NoName)?;
         let source = self.hosts.get(from.0).ok_or(Barred::NoRoute)?;
         // A copy of a served fleet has the addresses of its listeners, which all hosts can use.
-        let is_unassigned = || !self.hosts.iter().any(|host| host.has_address(address));
+        let is_unassigned = || self.owner_of(address).is_none();
         if source.has_address(address) || address.is_loopback() && is_unassigned() {
             return Ok(Place::Here);
         }
         if !source.is_connected() {
             return Err(Barred::NoRoute);
         }
-        let found = self.hosts.iter().position(|host| host.has_address(address));
-        if let Some(index) = found {
-            let other = &self.hosts[index];
-            let reaches = self.network.connects(from, HostId(index));
+        if let Some(owner) = self.owner_of(address) {
+            let other = &self.hosts[owner.0];
+            let reaches = self.network.connects(from, owner);
             return match reaches && other.is_connected() && other.is_up() {
-                true => Ok(Place::Host(HostId(index))),
+                true => Ok(Place::Host(owner)),
                 false => Err(Barred::Silent),
             };
         }

@@ -131,6 +131,8 @@ impl Fleet {
         let started = self.elapsed();
         self.world(|world| {
             let kind = world.faults.kind(host, number);
+            let position = world.faults.sent.len();
+            world.faults.positions.insert((host, number), position);
             world.faults.sent.push(Sent {
                 host,
                 number,
@@ -158,6 +160,7 @@ impl Fleet {
             world.traffic.clear();
             world.faults.counts.clear();
             world.faults.sent.clear();
+            world.faults.positions.clear();
             world.faults.kinds.clear();
         });
     }

@@ -1,6 +1,7 @@
 //! Everything that there is: all hosts and what is between them.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use rand::rngs::SmallRng;
@@ -25,6 +26,8 @@ use crate::traffic::Traffic;
 pub struct World {
     /// The hosts, in the order in which they were made.
     pub hosts: Vec<Host>,
+    /// The host that was created with each address. It may have lost the address since.
+    pub(crate) first_owners: BTreeMap<IpAddr, HostId>,
     /// Hosts in containers.
     pub insides: Insides,
     /// What is between them.
@@ -163,7 +166,7 @@ impl World {
 
     /// Takes note that something has changed that the agents of a host look at.
     pub fn touch(&mut self, host: HostId) {
-        self.engines.touched.insert(host);
+        self.engines.touched.insert(host, true);
     }
 
     /// Takes note of something that is not simulated.
@@ -190,14 +193,8 @@ impl World {
 
     /// Takes note that something has changed that the agents of all members look at.
     pub(crate) fn touch_swarm(&mut self, swarm: usize) {
-        let hosts: Vec<HostId> = self
-            .swarm(swarm)
-            .nodes
-            .values()
-            .map(|node| node.host)
-            .collect();
-        for host in hosts {
-            self.touch(host);
+        for node in self.engines.swarms[swarm].nodes.values() {
+            self.engines.touched.entry(node.host).or_insert(false);
         }
     }
 }

@@ -57,9 +57,11 @@ pub(crate) fn catch_up(world: &mut World, now: Duration) {
 
 /// Wakes the agents that look at what has changed.
 pub(crate) fn settle(world: &mut World, now: Duration) {
-    for host in std::mem::take(&mut world.engines.touched) {
+    for (host, has_changed) in std::mem::take(&mut world.engines.touched) {
         actors::wake(world, host, now);
-        links::look(world, host, now);
+        if has_changed {
+            links::look(world, host, now);
+        }
     }
 }
 

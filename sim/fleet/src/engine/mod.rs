@@ -83,8 +83,8 @@ pub struct Engines {
     pub attached: BTreeMap<(HostId, String), process::Attached>,
     /// Wakes those who wait for a container.
     pub changes: std::sync::Arc<tokio::sync::Notify>,
-    /// The hosts on which something has changed that agents look at.
-    pub(crate) touched: BTreeSet<HostId>,
+    /// The hosts whose agents must be woken. The value is whether the host's own engine has changed.
+    pub(crate) touched: BTreeMap<HostId, bool>,
 }
 
 /// The engine of a host.
