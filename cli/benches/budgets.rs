@@ -25,6 +25,9 @@ use product::facts::{Facts, ParseContext};
 use product::run::connect::Connecting;
 use product::run::{Clock, Hosts, Run, RunInputs};
 
+// Links the allocator of the binary.
+use cli as _;
+
 mod figures;
 #[path = "figures/peak.rs"]
 mod peak;

@@ -60,7 +60,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     let (mut root, version) = read(&text, &problems)?;
     let (mut paths, mut keeps_engine) = (None, false);
     let kind = match version {
-        Version::Unknown => return Err(failed(problems, &text, &root, Vec::new())),
+        Version::Unknown => return Err(failed(problems, &text, &root)),
         Version::Current => {
             let kind = api::kind(&root, &problems);
             substitute(&mut root, &text, world, &problems);
@@ -132,7 +132,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
         ))
     });
     let Some((mcr, mke, kind, name, hosts, msr, (cluster, update))) = complete else {
-        return Err(failed(problems, &text, &root, secrets));
+        return Err(tell(problems.finish(), &text, &secrets));
     };
     let findings = problems.finish();
     let hidden = [findings.hidden.as_slice(), &secrets].concat();

@@ -65,7 +65,7 @@ fn read(source: Source) -> Result<Compatibility, Diagnostics> {
     let found = table(&Value::root(&cx, &parsed.root));
     match found.filter(|_| !problems.has_errors()) {
         Some(found) => Ok(found),
-        None => Err(failed(problems, &text, &parsed.root, Vec::new())),
+        None => Err(failed(problems, &text, &parsed.root)),
     }
 }
 

@@ -173,6 +173,10 @@ impl Snippet {
                 continue;
             }
             shown.push(visible(c));
+            // A line can have a million characters, and `cut` keeps only those near the underline.
+            if from.is_some_and(|from| shown.len() > from + 2 * MAX_SNIPPET_WIDTH) {
+                break;
+            }
         }
         let start = from.unwrap_or(shown.len());
         let end = to.unwrap_or(shown.len());

@@ -60,6 +60,10 @@ pub(crate) fn is_secret_host_variable(name: &str) -> bool {
 
 /// Returns whether `text` appears to contain a secret.
 pub(crate) fn is_secret_text(text: &str) -> bool {
+    // Every pattern below contains one of these characters, and most values contain none.
+    if !text.bytes().any(|byte| b"-:=".contains(&byte)) {
+        return false;
+    }
     let low = text.to_lowercase();
     low.contains("-----begin") || has_user_info(&low) || names_secret(&low)
 }

@@ -37,7 +37,7 @@ pub(crate) fn migrate_text(
     let problems = Problems::default();
     let (old, version) = read(&text, &problems)?;
     if problems.has_errors() {
-        return Err(failed(problems, &text, &old, Vec::new()));
+        return Err(failed(problems, &text, &old));
     }
     let Version::Older(form) = version else {
         return Ok(Migrated {

@@ -76,7 +76,7 @@ fn check_pasted_text(parsed: &Parsed, text: &Text, problems: &Problems) -> Resul
     let dropped = parsed.dropped.iter();
     let dropped = dropped.filter(|span| !text.slice(**span).chars().all(is_name));
     dropped.for_each(|span| found.hide(*span));
-    Err(failed(found, text, &parsed.root, Vec::new()))
+    Err(failed(found, text, &parsed.root))
 }
 
 fn find_pasted_text(node: &Node, text: &Text, found: &Problems) {
@@ -124,14 +124,6 @@ fn check_mapping(root: &Node, problems: &Problems) {
 }
 
 /// Converts all recorded problems to diagnostics.
-pub(crate) fn failed(
-    problems: Problems,
-    text: &Text,
-    root: &Node,
-    mut secrets: Vec<Span>,
-) -> Diagnostics {
-    if secrets.is_empty() {
-        secrets = secret::spans(root);
-    }
-    tell(problems.finish(), text, &secrets)
+pub(crate) fn failed(problems: Problems, text: &Text, root: &Node) -> Diagnostics {
+    tell(problems.finish(), text, &secret::spans(root))
 }
