@@ -7,7 +7,7 @@ use fleet::HostId;
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 
-use crate::cluster::{Cluster, HOSTS, Site, block_on_simulated, settle};
+use crate::cluster::{Cluster, HOSTS, Ran, Site, block_on_simulated, settle};
 use crate::damage::reinstall;
 use crate::event::{self, Fault, Undisturbed};
 use crate::trial::{TRIES, check_run, must_succeed};
@@ -139,7 +139,7 @@ impl Trial {
         })
     }
 
-    async fn run(&self, signals: event::Signals) -> Result<crate::cluster::Ran, String> {
+    async fn run(&self, signals: event::Signals) -> Result<Ran, String> {
         let words: Vec<&str> = self.words.iter().map(String::as_str).collect();
         let ran = self.cluster.run(&words, signals).await?;
         check_run(&self.cluster.fleet, &ran)?;
@@ -148,12 +148,40 @@ impl Trial {
 
     async fn repeat_until_done(&self) -> Result<(), String> {
         for _ in 1..TRIES {
-            if self.run(None).await?.status == 0 {
+            let ran = self.run(None).await?;
+            if ran.status == 0 {
                 return Ok(());
+            }
+            if self.words.iter().any(|word| word == "--swarm") && self.words[0] == "restore" {
+                self.follow_hint(&ran).await?;
             }
             tokio::time::sleep(Duration::from_secs(120)).await;
         }
         must_succeed(&self.run(None).await?)
+    }
+
+    /// `restore --swarm` neither starts nor forces a manager that has the state of a swarm, because
+    /// that state may not come from the backup. Its hints leave both to the operator.
+    async fn follow_hint(&self, refused: &Ran) -> Result<(), String> {
+        let hinted = |start: &str| {
+            let mut quoted = refused.printed.split('`').skip(1).step_by(2);
+            quoted.find(|text| text.starts_with(start))
+        };
+        if let Some(recover) = hinted("launchpad recover") {
+            let words = Vec::from_iter(recover.split(' ').skip(1).take(3).chain(["--yes"]));
+            let directory = self.words.last().map(String::as_str);
+            let words = Vec::from_iter(words.into_iter().chain(directory));
+            return check_run(&self.cluster.fleet, &self.cluster.run(&words, None).await?);
+        }
+        for id in (0..3).map(HostId) {
+            let error = format!("10.0.0.{}: the engine does not answer", HOSTS[id.0].1);
+            if refused.printed.contains(&error) {
+                let restart = hinted("rc-service").or_else(|| hinted("systemctl"));
+                let restart = restart.ok_or_else(|| refused.printed.clone())?;
+                assert_eq!(self.cluster.fleet.run_script(id, restart).await, 0);
+            }
+        }
+        Ok(())
     }
 
     /// Finishes the command, lets the lost managers return with their old state, and checks the result.

@@ -395,6 +395,31 @@ fn restore_replaces_the_agents_of_windows_workers() {
     ));
 }
 
+#[test]
+fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
+    let event = Event::parse("do: fail-command, status: 1");
+    let fault = Fault::At(HostId(1), "docker swarm init", event);
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::RestoreSwarm,
+        HostId(0),
+        fault,
+    ));
+}
+
+#[test]
+fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
+    let fault = Fault::At(HostId(1), "remove a node from the swarm", Event::Abort(2));
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::RestoreSwarm,
+        HostId(0),
+        fault,
+    ));
+}
+
 fn assert_passes(result: Result<(), String>) {
     result.unwrap_or_else(|why| panic!("{why}"));
 }

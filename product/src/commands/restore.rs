@@ -103,7 +103,8 @@ fn restore_msr(backup: &VerifiedBackup, backups: Option<Backups>) -> List {
 /// Returns a first plan that restores the swarm. Its nodes and services are unknown until then.
 fn swarm_first(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Repair<MkeDomain>> {
     let target = restore_swarm::target(hosts, backup).ok();
-    let target = target.filter(|_| restores_swarm(hosts))?;
+    let target = target.filter(|_| restores_swarm(hosts));
+    let target = target.or_else(|| restore_swarm::unfinished(hosts, backup))?;
     let mut repair = lists::start_engines(FirstPlan {
         hosts: [target].into(),
         reason: "the nodes of the swarm are known only after its restore".to_owned(),

@@ -178,10 +178,10 @@ pub(crate) async fn force_on(
     })?;
     let polling = Polling::until(FORCE_TIMEOUT);
     cx.wait_until(id, "the manager to lead", polling, || async {
-        let facts = gather(&cx.run, id).await?;
-        Ok(match facts.swarm.is_leader {
-            true => Polled::Done(facts),
-            false => Polled::NotYet(facts.swarm.error.unwrap_or_default()),
+        Ok(match gather(&cx.run, id).await {
+            Ok(facts) if facts.swarm.is_leader => Polled::Done(facts),
+            Ok(facts) => Polled::NotYet(facts.swarm.error.unwrap_or_default()),
+            Err(failure) => Polled::failed(failure),
         })
     })
     .await

@@ -15,7 +15,7 @@ use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_ENGINE, SWARM_EXP
 use crate::backup::store::VerifiedBackup;
 use crate::check_id::CheckId;
 use crate::discovery::gather;
-use crate::facts::{Facts, SwarmState};
+use crate::facts::{Facts, Node, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::mke::restore_marker::mark;
 use crate::recovery::addresses::{self, Addresses};
@@ -34,12 +34,29 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(300);
 pub(crate) struct RestoreSwarm(pub(crate) VerifiedBackup);
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Restore;
+pub(crate) enum Restore {
+    Whole,
+    /// An interrupted run has left the nodes of the other managers.
+    Finish,
+}
 
 impl fmt::Display for Restore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("restore the swarm, with this host as its only manager")
+        f.write_str(match self {
+            Self::Whole => "restore the swarm, with this host as its only manager",
+            Self::Finish => "remove the old managers from the restored swarm",
+        })
     }
+}
+
+/// Returns the leader if the swarm of the backup is restored, but still lists the other managers.
+pub(crate) fn unfinished(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostId> {
+    let cluster = &hosts.cluster;
+    let is_restored = cluster.swarm_id.as_ref()?.get() == Some(backup.swarm()?);
+    let has_old_managers = cluster.nodes.values().any(Node::is_expelled);
+    cluster
+        .leader
+        .filter(|_| hosts.run.restores_swarm() && is_restored && has_old_managers)
 }
 
 /// Returns the manager on which the swarm is restored, or why there is none.
@@ -115,13 +132,21 @@ impl Phase<MkeDomain> for RestoreSwarm {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Restore> {
+        let loss = "the nodes of all other managers that the backup lists";
+        if let Some(leader) = unfinished(hosts, &self.0) {
+            let why = "an earlier restore was interrupted";
+            let nodes = hosts.cluster.nodes.iter();
+            let old = nodes.filter(|(_, node)| node.is_expelled());
+            let old = Vec::from_iter(old.map(|(id, _)| Resource::Node(id.clone())));
+            let step = Step::new(leader, Restore::Finish, why, Disruption::Live);
+            return step.losing_all(LossKind::Manager, loss, old).into();
+        }
         if !restores_swarm(hosts) {
             return Plan::skip("the swarm is not restored");
         }
         let steps = target(hosts, &self.0).map(|id| {
             let why = "it has the address of the manager that was backed up";
-            let loss = "the nodes of all other managers that the backup lists";
-            Step::new(id, Restore, why, Disruption::Live).losing_all(
+            Step::new(id, Restore::Whole, why, Disruption::Live).losing_all(
                 LossKind::Cluster,
                 loss,
                 [Resource::FormerManagers],
@@ -131,7 +156,10 @@ impl Phase<MkeDomain> for RestoreSwarm {
     }
 
     fn predict(&self, step: &Step<&Restore>, hosts: &mut Hosts) {
-        let swarm = &mut hosts[step.host].facts.swarm;
+        let Facts { swarm, nodes, .. } = &mut hosts[step.host].facts;
+        if matches!(step.change, Restore::Finish) {
+            return nodes.retain(|_, node| !node.is_expelled());
+        }
         swarm.state = SwarmState::Active;
         swarm.is_manager = true;
         swarm.node_id = Some(Known::AfterApply);
@@ -149,14 +177,10 @@ impl Phase<MkeDomain> for RestoreSwarm {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let (id, facts) = (step.host, &hosts[step.host].facts);
-        // After a lost connection, the earlier attempt may have unpacked the state.
-        if !facts.swarm.is_member() {
-            unpack(cx, id, facts, &self.0).await?;
-        }
-        wait_until_loaded(cx, id).await?;
-        let mut addresses = Addresses::read(cx, id, facts).await?;
-        addresses.drop_foreign(cx, id, facts);
-        let facts = force_on(cx, id, addresses, &cx.run.swarm_address(id, facts)).await?;
+        let facts = match step.change {
+            Restore::Whole => load_and_force(cx, id, facts, &self.0).await?,
+            Restore::Finish => facts.clone(),
+        };
         mark(cx, id, &facts, &self.0.labels(&cx.run)).await?;
         let host = HostState::<MkeDomain>::observed(facts);
         let mut removed = removed_managers(std::iter::once(&host));
@@ -168,6 +192,23 @@ impl Phase<MkeDomain> for RestoreSwarm {
         removed.extend(expelled.map(|(node_id, _)| node_id.as_str()));
         record_and_remove(cx, id, &host.facts, &removed).await
     }
+}
+
+/// Makes the host the only manager of the backed-up swarm, and returns its facts once it leads.
+async fn load_and_force(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+    backup: &VerifiedBackup,
+) -> Result<Facts, Failure> {
+    // After a lost connection, the earlier attempt may have unpacked the state.
+    if !facts.swarm.is_member() {
+        unpack(cx, id, facts, backup).await?;
+    }
+    wait_until_loaded(cx, id).await?;
+    let mut addresses = Addresses::read(cx, id, facts).await?;
+    addresses.drop_foreign(cx, id, facts);
+    force_on(cx, id, addresses, &cx.run.swarm_address(id, facts)).await
 }
 
 async fn unpack(
@@ -202,10 +243,10 @@ async fn unpack(
 async fn wait_until_loaded(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
     let what = "the engine to load the state of the swarm";
     cx.wait_until(id, what, Polling::until(LOAD_TIMEOUT), || async {
-        let swarm = gather(&cx.run, id).await?.swarm;
-        Ok(match swarm.is_manager {
-            true => Polled::Done(()),
-            false => Polled::NotYet(swarm.error.unwrap_or_else(|| swarm.state.to_string())),
+        Ok(match gather(&cx.run, id).await.map(|facts| facts.swarm) {
+            Ok(swarm) if swarm.is_manager => Polled::Done(()),
+            Ok(swarm) => Polled::NotYet(swarm.error.unwrap_or_else(|| swarm.state.to_string())),
+            Err(failure) => Polled::failed(failure),
         })
     })
     .await

@@ -60,8 +60,11 @@ impl Check<MkeDomain> for ValidateRestore {
         found.extend(mke::checks::old_engine(hosts));
         found.extend(installed_engine(hosts).filter(|_| hosts.run.replaces_mke()));
         found.extend(mke::certificate_checks::findings(hosts));
-        let old_nodes = prune::findings(hosts).into_iter();
-        found.extend(old_nodes.filter(|finding| finding.severity == Severity::Error));
+        // Otherwise the first plan removes the old managers, and this check runs again.
+        if restore_swarm::unfinished(hosts, &self.0).is_none() {
+            let old_nodes = prune::findings(hosts).into_iter();
+            found.extend(old_nodes.filter(|finding| finding.severity == Severity::Error));
+        }
         found
     }
 }
