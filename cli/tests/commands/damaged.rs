@@ -137,6 +137,22 @@ async fn health_check_ignores_nodes_that_are_being_removed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_check_of_all_nodes_ignores_the_old_node_of_a_reinstalled_host() {
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    site.wipe("w1").await;
+    settle().await;
+    site.edits = vec![("mke: {", "mke: {nodesHealthRetry: 3, ")];
+
+    let ran = site.expect("apply", 0).await;
+
+    assert!(
+        ran.stderr.contains("Check all nodes in MKE: done"),
+        "{}",
+        ran.stderr
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn msr_install_reports_which_password_setting_is_outdated() {
     let mut site = Site::installed(&["m1"], &["r1"]).await;
     site.hosts.insert("r1", "");

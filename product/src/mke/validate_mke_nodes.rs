@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::mke::readiness;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::prune;
+use crate::swarm::unlisted_nodes::orphans;
 
 const TIMEOUT_PER_RETRY: Duration = Duration::from_secs(10);
 const MIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -18,9 +19,9 @@ pub struct ValidateMkeNodes;
 
 #[derive(Debug, Serialize)]
 pub struct WaitForAllNodes {
-    /// The ids of the nodes that the run removes later. They need not be ready.
+    /// The ids of the nodes that the run removes later, and of the old nodes of reinstalled hosts.
     #[serde(skip)]
-    pub removed: Vec<String>,
+    pub ignored: Vec<String>,
 }
 
 impl fmt::Display for WaitForAllNodes {
@@ -60,9 +61,12 @@ impl Phase<MkeDomain> for ValidateMkeNodes {
         if !cluster.is_disturbed && !hosts.iter().any(|(_, host)| host.notes.has_joined) {
             return Plan::skip("the run has not changed MKE or its nodes");
         }
-        let removed = prune::removed(hosts);
+        let mut ignored = prune::removed(hosts);
+        let old = orphans(hosts).into_iter();
+        let old = old.filter(|(_, node)| prune::wiped_host(hosts, node).is_some());
+        ignored.extend(old.map(|(id, _)| id.to_owned()));
         let why = "`nodesHealthRetry` is set";
-        let step = Step::new(leader, WaitForAllNodes { removed }, why, Disruption::None);
+        let step = Step::new(leader, WaitForAllNodes { ignored }, why, Disruption::None);
         let step = step.needing([Need::MkeLogin]).for_cluster();
         step.of_kind(StepKind::Recovery).into()
     }
@@ -80,6 +84,6 @@ impl Phase<MkeDomain> for ValidateMkeNodes {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let timeout = (TIMEOUT_PER_RETRY * cx.run.config.mke.nodes_health_retry).max(MIN_TIMEOUT);
-        readiness::wait_for_all(cx, step.host, hosts, &step.change.removed, timeout).await
+        readiness::wait_for_all(cx, step.host, hosts, &step.change.ignored, timeout).await
     }
 }
