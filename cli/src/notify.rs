@@ -3,7 +3,6 @@
 //! The command receives the outcome in environment variables, without secrets. Its result does not
 //! affect the result of the run.
 
-use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
@@ -43,7 +42,13 @@ pub(crate) async fn notify(world: &mut World, line: &str, outcome: &Outcome) {
     let mut environment = world.environment.clone();
     let configured = &world.invocation.secret_variables;
     environment.retain(|name, _| !SECRETS.contains(&name.as_str()) && !configured.contains(name));
-    environment.extend(variables(outcome));
+    for (name, value) in variables(outcome) {
+        match value {
+            Some(value) => environment.insert(name.to_owned(), value.replace('\0', "")),
+            // It may hold the result of a run whose own command has started this one.
+            None => environment.remove(name),
+        };
+    }
     let shell = world.var("SHELL").filter(|shell| shell.starts_with('/'));
     let mut command = rig::local_shell(shell, line);
     command
@@ -143,9 +148,9 @@ fn collect(output: &Receiver<Vec<u8>>) -> Vec<u8> {
 }
 
 /// Returns the outcome as environment variables.
-fn variables(outcome: &Outcome) -> BTreeMap<String, String> {
+fn variables(outcome: &Outcome) -> Vec<(&'static str, Option<String>)> {
     let id = outcome.failures.first().and_then(|it| it.id.clone());
-    let variables = [
+    vec![
         ("LAUNCHPAD_RESULT", Some(word(outcome.result).to_owned())),
         ("LAUNCHPAD_STATUS", Some(outcome.status.to_string())),
         (
@@ -159,10 +164,7 @@ fn variables(outcome: &Outcome) -> BTreeMap<String, String> {
         ("LAUNCHPAD_COMMAND", Some(outcome.command.clone())),
         ("LAUNCHPAD_CLUSTER", outcome.cluster.clone()),
         ("LAUNCHPAD_DIRECTORY", outcome.directory.clone()),
-    ];
-    let set = variables.into_iter();
-    set.filter_map(|(name, value)| Some((name.to_owned(), value?.replace('\0', ""))))
-        .collect()
+    ]
 }
 
 /// Formats the outcome and the first failure as one line.

@@ -111,3 +111,15 @@ async fn command_does_not_inherit_secret_variables() {
     assert!(ran.stderr.contains("MINE=kept"), "{}", ran.stderr);
     assert!(!ran.stderr.contains("hidden-"), "{}", ran.stderr);
 }
+
+#[tokio::test(start_paused = true)]
+async fn command_does_not_inherit_the_result_of_another_run() {
+    let given = Given {
+        environment: [("LAUNCHPAD_ERROR".to_owned(), "stale".to_owned())].into(),
+        ..Given::default()
+    };
+
+    let ran = notified(&bare(), "apply", "echo \"told: [$LAUNCHPAD_ERROR]\"", given).await;
+
+    assert!(ran.stderr.contains("told: []\n"), "{}", ran.stderr);
+}
