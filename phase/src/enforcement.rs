@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use crate::context::Context;
 use crate::domain::Domain;
-use crate::event::Event;
 use crate::failure::Failure;
 use crate::phases::Blocks;
 use crate::plan::PlanReport;
 use crate::roster::HostId;
 use crate::step::Disruption;
+use crate::warning::Warning;
 
 const SKIPPED: &str = "the run continues, because `--skip-check` names this check";
 
@@ -25,7 +25,8 @@ impl<D: Domain> Context<D> {
         match verdict::<D>(&self.run, failure) {
             Verdict::Stop(failure) => Err(failure),
             Verdict::Warn(failure) => {
-                self.emit(warning(failure.on_host(self.roster.name(host))));
+                let warning = Warning::from(failure.on_host(self.roster.name(host)));
+                self.emit(warning.into());
                 Ok(())
             }
         }
@@ -52,15 +53,6 @@ pub(crate) fn verdict<D: Domain>(run: &D::Run, mut failure: Failure) -> Verdict 
         None => format!("to {flag}"),
     });
     Verdict::Stop(failure)
-}
-
-pub(crate) fn warning(mut failure: Failure) -> Event {
-    Event::Warning {
-        host: failure.host.take(),
-        message: failure.to_string(),
-        hint: failure.hint,
-        id: failure.id,
-    }
 }
 
 /// The hosts that a plan changes, or runs a change on.

@@ -277,6 +277,17 @@ pub enum Event {
     },
 }
 
+impl From<Warning> for Event {
+    fn from(warning: Warning) -> Self {
+        Self::Warning {
+            host: warning.host,
+            message: warning.message,
+            hint: warning.hint,
+            id: warning.id,
+        }
+    }
+}
+
 impl Event {
     fn warning(&self) -> Option<Warning> {
         let Self::Warning {
@@ -389,6 +400,11 @@ impl Emitter {
     /// Returns the number of successful steps. Accurate even if the run is aborted mid-step.
     pub(crate) fn steps_done(&self) -> u64 {
         self.numbering().steps_done
+    }
+
+    /// Records a warning that was emitted before for [`Emitter::take_warnings`], without an event.
+    pub(crate) fn repeat_warning(&self, warning: Warning) {
+        self.numbering().warnings.push(warning);
     }
 
     /// Returns the warnings since the last call. They are redacted later, with their plan.

@@ -23,6 +23,24 @@ pub struct Warning {
     pub id: Option<String>,
 }
 
+impl Warning {
+    /// Returns what identifies the warning in all passes of a run.
+    pub(crate) fn key(&self) -> (Option<String>, String) {
+        (self.host.clone(), self.message.clone())
+    }
+}
+
+impl From<Failure> for Warning {
+    fn from(mut failure: Failure) -> Self {
+        Self {
+            host: failure.host.take(),
+            message: failure.to_string(),
+            hint: failure.hint,
+            id: failure.id,
+        }
+    }
+}
+
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(host) = &self.host {

@@ -52,6 +52,22 @@ async fn warnings_are_part_of_the_plan_and_can_stop_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_second_plan_lists_only_the_warnings_that_still_apply() {
+    let mut site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
+    site.make_leader("m3");
+    site.hang_engine("m1").await;
+    site.hosts.remove("w1");
+    site.hosts.insert("m1", "labels: {zone: a}");
+
+    let result = parsed(&site.expect("apply --json", 0).await);
+
+    let first = ids(&result["earlier_plans"][0]["warnings"]);
+    assert!(first.contains(&"engine-down"), "{first:?}");
+    let second = ids(&result["plan"]["warnings"]);
+    assert_eq!(second, [PASSWORD_IN_FILE, "unlisted-node"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_exempted_warning_does_not_skip_the_error_of_its_check() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
     site.edits.push(("role: worker", "role: manager"));

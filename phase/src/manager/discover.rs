@@ -11,7 +11,7 @@ use super::{Manager, Mode, Options, Outcome, route};
 use crate::context::Context;
 use crate::course::Course;
 use crate::domain::Domain;
-use crate::enforcement::{ChangedHosts, Verdict, verdict, warning};
+use crate::enforcement::{ChangedHosts, Verdict, verdict};
 use crate::event::{Event, millis};
 use crate::failure::Failure;
 use crate::fold::{Folded, fold_to_end};
@@ -19,6 +19,7 @@ use crate::hosts::Hosts;
 use crate::phases::{Blocks, Observe, Severity};
 use crate::plan::PlanReport;
 use crate::roster::HostId;
+use crate::warning::Warning;
 
 /// Selects the phases that gather facts.
 pub(super) enum Source<'a, D: Domain> {
@@ -273,13 +274,12 @@ impl<D: Domain> Manager<D> {
     }
 }
 
-/// Checks run again in each pass of a run.
+/// Checks run again in each pass of a run. Each plan lists their warnings, but the log only once.
 fn warn_once<D: Domain>(cx: &Context<D>, outcome: &mut Outcome<D>, failure: Failure) {
-    if outcome
-        .warned
-        .insert((failure.host.clone(), failure.message.clone()))
-    {
-        cx.emit(warning(failure));
+    let warning = Warning::from(failure);
+    match outcome.warned.insert(warning.key()) {
+        true => cx.emit(warning.into()),
+        false => cx.emitter.repeat_warning(warning),
     }
 }
 

@@ -268,8 +268,8 @@ impl<D: Domain> Manager<D> {
     }
 }
 
-/// Returns the distinct warnings of the next plan. Checks warn once in a run, so those of the
-/// previous plan still hold.
+/// Returns the distinct warnings of the next plan. Those of the previous plan still hold, unless
+/// they come from a check, which has run again.
 fn warnings<D: Domain>(cx: &Context<D>, options: &Options, outcome: &Outcome<D>) -> Vec<Warning> {
     let report = &outcome.report;
     let excluded = report.excluded.iter().map(|(host, failure)| Warning {
@@ -278,7 +278,9 @@ fn warnings<D: Domain>(cx: &Context<D>, options: &Options, outcome: &Outcome<D>)
         hint: failure.hint.clone(),
         id: Some(D::HOST_LOST.to_owned()),
     });
-    let earlier = options.warnings.iter().chain(&report.plan.warnings);
+    let previous = report.plan.warnings.iter();
+    let previous = previous.filter(|warning| !outcome.warned.contains(&warning.key()));
+    let earlier = options.warnings.iter().chain(previous);
     let all = earlier.cloned().chain(excluded);
     let mut seen = BTreeSet::new();
     all.chain(cx.emitter.take_warnings())
