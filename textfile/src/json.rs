@@ -2,32 +2,45 @@
 
 /// An object takes about as much memory as this many other values.
 const OBJECT: usize = 8;
+/// A string counts as one more value for each this many bytes.
+const STRING_BYTES: usize = 32;
+/// Maximum length of a string in bytes. Commands copy a string several times to display it.
+const MAX_STRING: usize = 16 << 20;
 
 /// The error of [`check_json_values`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("it has more than the limit of {0} JSON values")]
-pub struct TooManyValues(usize);
+pub enum JsonTooLarge {
+    #[error("it has more than the limit of {0} JSON values")]
+    Values(usize),
+    #[error("it has a string that is longer than the limit of {} MiB", MAX_STRING >> 20)]
+    String,
+}
 
-/// Counts the values of a JSON text without parsing it. An object counts as eight.
+/// Counts the values of a JSON text without parsing it. Objects and long strings count as several.
 ///
 /// # Errors
 ///
-/// Fails as soon as the count exceeds `limit`.
-pub fn check_json_values(text: &[u8], limit: usize) -> Result<(), TooManyValues> {
-    let (mut count, mut is_string) = (1, false);
-    let mut bytes = text.iter();
-    while let Some(byte) = bytes.next() {
-        match (is_string, byte) {
-            (_, b'"') => is_string = !is_string,
-            (true, b'\\') => {
+/// Fails as soon as the count exceeds `limit`, or a string is too long.
+pub fn check_json_values(text: &[u8], limit: usize) -> Result<(), JsonTooLarge> {
+    let (mut count, mut string_start) = (1, None);
+    let mut bytes = text.iter().enumerate();
+    while let Some((offset, byte)) = bytes.next() {
+        match (string_start, byte) {
+            (None, b'"') => string_start = Some(offset + 1),
+            (None, b',' | b'[') => count += 1,
+            (None, b'{') => count += OBJECT,
+            (Some(start), _) if offset - start > MAX_STRING => return Err(JsonTooLarge::String),
+            (Some(start), b'"') => {
+                count += (offset - start) / STRING_BYTES;
+                string_start = None;
+            }
+            (Some(_), b'\\') => {
                 bytes.next();
             }
-            (false, b',' | b'[') => count += 1,
-            (false, b'{') => count += OBJECT,
             _ => {}
         }
         if count > limit {
-            return Err(TooManyValues(limit));
+            return Err(JsonTooLarge::Values(limit));
         }
     }
     Ok(())
@@ -44,6 +57,7 @@ mod tests {
             ("[0, 0, 0]", 4),
             (r#"["\",[{", "\\", 0]"#, 4),
             (r#"{"a": {"b": 0}}"#, 17),
+            (&format!(r#"["{}"]"#, "x".repeat(64)), 4),
         ] {
             assert!(check_json_values(text.as_bytes(), count).is_ok(), "{text}");
             assert!(
@@ -51,5 +65,16 @@ mod tests {
                 "{text}"
             );
         }
+    }
+
+    #[test]
+    fn limits_the_length_of_a_string() {
+        let check = |length| {
+            let text = format!(r#""{}""#, "x".repeat(length));
+            check_json_values(text.as_bytes(), usize::MAX)
+        };
+
+        assert_eq!(check(MAX_STRING), Ok(()));
+        assert_eq!(check(MAX_STRING + 1), Err(JsonTooLarge::String));
     }
 }

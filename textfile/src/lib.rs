@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-pub use json::{TooManyValues, check_json_values};
+pub use json::{JsonTooLarge, check_json_values};
 
 /// Reads a text file of at most `limit` bytes.
 ///
