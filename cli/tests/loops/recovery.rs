@@ -205,3 +205,21 @@ impl Trial {
         }
     }
 }
+
+#[test]
+fn one_failed_query_does_not_interrupt_the_removal_of_mke() {
+    let (manager, removal) = (HostId(0), "remove the containers and volumes of MKE");
+    let new_trial = || Trial::new(&Site::PLAIN, Command::Restore, manager);
+    let undisturbed = block_on_simulated(async { new_trial().await?.run(None).await });
+    // The query that lists the containers.
+    let number = undisturbed.unwrap().number_of(manager, removal) - 1;
+    let keys = format!("do: fail-command, status: 1, host: m1, command: {number}");
+
+    let ran = block_on_simulated(async {
+        let trial = new_trial().await?;
+        let signals = event::Event::parse(&keys).prepare(&trial.cluster.fleet, (manager, number));
+        trial.run(signals).await
+    });
+
+    must_succeed(&ran.unwrap()).unwrap_or_else(|why| panic!("{why}"));
+}

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use config::Suggest;
 use configurer::Platform;
-use phase::{Context, Domain, Event, Failure, HostId};
+use phase::{Context, Domain, Event, Failure, HostId, Polled, Polling};
 use rig::privilege::Privilege;
 use rig::{Command, Host};
 use serde_json::json;
@@ -16,12 +16,33 @@ use serde_json::json;
 use crate::facts::parse::{beginning, parse};
 use crate::facts::{Discovery, Facts, ParseContext, Sudo, SwarmState};
 use crate::run::failure::explain;
-use crate::run::{Run, lock};
+use crate::run::{MkeDomain, Run, lock};
 use crate::tool::{LABEL_OPERATION, MSR};
 
 /// Runs the discovery script on a host, and parses its output.
 pub async fn gather(run: &Run, id: HostId) -> Result<Facts, Failure> {
     gather_with(run, id, None).await
+}
+
+/// Polls the facts of a host until `check` accepts them. A failed query ends the wait only as
+/// [`Polled::Failed`] does.
+pub(crate) async fn poll_facts<T, F>(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    what: &str,
+    timeout: Duration,
+    check: impl Fn(Facts) -> F,
+) -> Result<T, Failure>
+where
+    F: Future<Output = Result<Polled<T>, Failure>>,
+{
+    cx.wait_until(id, what, Polling::until(timeout), || async {
+        match gather(&cx.run, id).await {
+            Ok(facts) => check(facts).await,
+            Err(failure) => Ok(Polled::failed(failure)),
+        }
+    })
+    .await
 }
 
 /// Like [`gather`]. With a `limit`, runs [`Discovery::brief_command`].

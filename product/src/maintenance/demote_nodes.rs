@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Scope,
-    Step,
+    Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Scope, Step,
 };
 use serde::Serialize;
 
-use crate::discovery::gather;
+use crate::discovery::poll_facts;
 use crate::facts::{Facts, NodeRole};
 use crate::mke::readiness;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -120,25 +119,18 @@ impl Phase<MkeDomain> for DemoteNodes {
 /// Waits until a demoted host runs as a worker. Until then, MKE may still count it for its majority.
 async fn wait_for_worker(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
     let what = "the host to become a worker";
-    let demoted = cx.wait_until(id, what, Polling::until(TIMEOUT), || async {
-        let problem = match gather(&cx.run, id).await {
-            Err(failure) => return Ok(Polled::failed(failure)),
-            Ok(seen) if !seen.is_running_node() || seen.is_rejoining() => {
-                "its engine is not active in the swarm".to_owned()
-            }
-            Ok(seen) if seen.swarm.is_manager => "its engine is still a manager".to_owned(),
-            Ok(seen)
-                if seen
-                    .mke
-                    .containers
-                    .iter()
-                    .any(|name| name == "ucp-controller") =>
-            {
-                "it still has `ucp-controller`".to_owned()
-            }
-            Ok(_) => return Ok(Polled::Done(())),
+    let demoted = poll_facts(cx, id, what, TIMEOUT, |seen| async move {
+        let mut containers = seen.mke.containers.iter();
+        let problem = if !seen.is_running_node() || seen.is_rejoining() {
+            "its engine is not active in the swarm"
+        } else if seen.swarm.is_manager {
+            "its engine is still a manager"
+        } else if containers.any(|name| name == "ucp-controller") {
+            "it still has `ucp-controller`"
+        } else {
+            return Ok(Polled::Done(()));
         };
-        Ok(Polled::NotYet(problem))
+        Ok(Polled::NotYet(problem.to_owned()))
     });
     let hint = "see `docker info` and `docker ps -a` on the host before you demote another manager";
     demoted

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use phase::{Context, Failure, HostId, Observe, Polled, Polling};
+use phase::{Context, Failure, HostId, Observe, Polled};
 
 use crate::check_id::CheckId;
-use crate::discovery::gather;
+use crate::discovery::poll_facts;
 use crate::facts::{Facts, Health};
 use crate::mke::validate_mke_health::starting;
 use crate::run::{Hosts, MkeDomain, Run};
@@ -81,18 +81,12 @@ impl Observe<MkeDomain> for InspectMke {
                 "MKE may be starting: waiting up to 2 minutes",
                 None,
             );
-            let started = cx.wait_until(
-                id,
-                "MKE to start",
-                Polling::until(START_TIMEOUT),
-                || async {
-                    let seen = gather(&cx.run, id).await?;
-                    Ok(match seen.mke_health() {
-                        Health::Healthy => Polled::Done(seen.mke.ping),
-                        _ => Polled::NotYet("MKE is not healthy".to_owned()),
-                    })
-                },
-            );
+            let started = poll_facts(cx, id, "MKE to start", START_TIMEOUT, |seen| async move {
+                Ok(match seen.mke_health() {
+                    Health::Healthy => Polled::Done(seen.mke.ping),
+                    _ => Polled::NotYet("MKE is not healthy".to_owned()),
+                })
+            });
             // After the timeout, the safety check decides with what is known.
             facts.mke.ping = started.await.ok().flatten();
         }

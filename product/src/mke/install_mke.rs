@@ -7,14 +7,14 @@ use async_trait::async_trait;
 use config::Suggest;
 use phase::plan::Edit;
 use phase::{
-    Cleanup, Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Polling,
-    Scope, Step, StepKind,
+    Cleanup, Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Scope,
+    Step, StepKind,
 };
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::discovery::gather;
+use crate::discovery::poll_facts;
 use crate::facts::{Attempt, Facts, Object};
 use crate::host::actions::execute;
 use crate::installer;
@@ -356,8 +356,7 @@ pub(crate) async fn settle(
     wanted: &str,
 ) -> Result<Facts, Failure> {
     let what = format!("MKE {wanted} to run on the leader");
-    cx.wait_until(leader, &what, Polling::until(SETTLE_TIMEOUT), || async {
-        let facts = gather(&cx.run, leader).await?;
+    poll_facts(cx, leader, &what, SETTLE_TIMEOUT, |facts| async move {
         Ok(match &facts.mke.proxy_version {
             Some(version) if version == wanted && !facts.mke.services.is_empty() => {
                 Polled::Done(facts)

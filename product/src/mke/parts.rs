@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use phase::{ConcurrencyClass, Context, Failure, HostId, Polled, Polling};
+use phase::{ConcurrencyClass, Context, Failure, HostId, Polled};
 use rig::Command;
 
-use crate::discovery::gather;
+use crate::discovery::poll_facts;
 use crate::facts::Facts;
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
@@ -44,8 +44,7 @@ pub(crate) async fn remove(
 
 async fn remove_services(cx: &Context<MkeDomain>, leader: HostId) -> Result<(), Failure> {
     let what = "the services of MKE to be removed";
-    let removed = cx.wait_until(leader, what, Polling::until(TIMEOUT), || async {
-        let facts = gather(&cx.run, leader).await?;
+    let removed = poll_facts(cx, leader, what, TIMEOUT, |facts| async move {
         if !facts.engine_runs() || facts.is_without_leader() {
             return Ok(Polled::NotYet("the services cannot be listed".to_owned()));
         }
@@ -69,8 +68,7 @@ pub(crate) async fn remove_from_host(
     volumes: &[&str],
 ) -> Result<(), Failure> {
     let what = "the containers of MKE to be removed";
-    let removed = cx.wait_until(id, what, Polling::until(TIMEOUT), || async {
-        let now = gather(&cx.run, id).await?;
+    let removed = poll_facts(cx, id, what, TIMEOUT, |now| async move {
         if !now.engine_runs() {
             return Ok(Polled::NotYet("the engine does not respond".to_owned()));
         }

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Resource,
-    Scope, Step,
+    Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Resource, Scope,
+    Step,
 };
 use rig::Command;
 use serde::Serialize;
 
-use crate::discovery::gather;
+use crate::discovery::poll_facts;
 use crate::facts::{Facts, LABEL_REMOVED_MANAGERS, SwarmState};
 use crate::mke::restore_marker::{RECOVERING, mark};
 use crate::recovery::addresses::Addresses;
@@ -176,12 +176,11 @@ pub(crate) async fn force_on(
         let hint = "see the log of the engine on this host, then run again";
         explain_or("cannot force a new swarm", &error, hint)
     })?;
-    let polling = Polling::until(FORCE_TIMEOUT);
-    cx.wait_until(id, "the manager to lead", polling, || async {
-        Ok(match gather(&cx.run, id).await {
-            Ok(facts) if facts.swarm.is_leader => Polled::Done(facts),
-            Ok(facts) => Polled::NotYet(facts.swarm.error.unwrap_or_default()),
-            Err(failure) => Polled::failed(failure),
+    let what = "the manager to lead";
+    poll_facts(cx, id, what, FORCE_TIMEOUT, |facts| async move {
+        Ok(match facts.swarm.is_leader {
+            true => Polled::Done(facts),
+            false => Polled::NotYet(facts.swarm.error.unwrap_or_default()),
         })
     })
     .await

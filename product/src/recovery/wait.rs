@@ -1,10 +1,11 @@
 //! A wait whose timeout is not a failure.
 
+use std::future::ready;
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Polled, Polling};
+use phase::{Context, Failure, HostId, Polled};
 
-use crate::discovery::gather;
+use crate::discovery::poll_facts;
 use crate::facts::Facts;
 use crate::run::MkeDomain;
 
@@ -23,11 +24,8 @@ pub(super) async fn wait_at_most(
     what: &str,
     problem: impl Fn(&Facts) -> Option<String>,
 ) -> Result<(), Failure> {
-    let wait = cx.wait_until(id, what, Polling::until(TIMEOUT), || async {
-        Ok(match gather(&cx.run, id).await {
-            Ok(facts) => problem(&facts).map_or(Polled::Done(()), Polled::NotYet),
-            Err(failure) => Polled::failed(failure),
-        })
+    let wait = poll_facts(cx, id, what, TIMEOUT, |facts| {
+        ready(Ok(problem(&facts).map_or(Polled::Done(()), Polled::NotYet)))
     });
     tokio::select! {
         // A failed query says nothing about the condition, so it must not pass for a timeout.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use phase::{
     Context, Disruption, Failure, Finding, HostId, HostState, Known, LossKind, Phase, Plan, Polled,
-    Polling, Resource, Scope, Step,
+    Resource, Scope, Step,
 };
 use rig::{Command, Effect};
 use serde::Serialize;
@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_ENGINE, SWARM_EXPIRES};
 use crate::backup::store::VerifiedBackup;
 use crate::check_id::CheckId;
-use crate::discovery::gather;
+use crate::discovery::poll_facts;
 use crate::facts::{Facts, Node, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::mke::restore_marker::mark;
@@ -242,11 +242,11 @@ async fn unpack(
 /// Waits until the engine runs as a manager. It has no leader yet, unless it was the only manager.
 async fn wait_until_loaded(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
     let what = "the engine to load the state of the swarm";
-    cx.wait_until(id, what, Polling::until(LOAD_TIMEOUT), || async {
-        Ok(match gather(&cx.run, id).await.map(|facts| facts.swarm) {
-            Ok(swarm) if swarm.is_manager => Polled::Done(()),
-            Ok(swarm) => Polled::NotYet(swarm.error.unwrap_or_else(|| swarm.state.to_string())),
-            Err(failure) => Polled::failed(failure),
+    poll_facts(cx, id, what, LOAD_TIMEOUT, |facts| async move {
+        let swarm = facts.swarm;
+        Ok(match swarm.is_manager {
+            true => Polled::Done(()),
+            false => Polled::NotYet(swarm.error.unwrap_or_else(|| swarm.state.to_string())),
         })
     })
     .await
