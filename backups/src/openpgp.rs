@@ -7,6 +7,7 @@ use pgp::composed::{
     DecryptionOptions, Edata, Esk, Message, MessageBuilder, PlainSessionKey, TheRing,
     decrypt_session_key_with_password,
 };
+use pgp::crypto::hash::HashAlgorithm;
 use pgp::crypto::sym::SymmetricKeyAlgorithm;
 use pgp::packet::{
     ProtectedDataConfig, SymEncryptedProtectedDataConfig, SymKeyEncryptedSessionKey,
@@ -17,14 +18,40 @@ use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::held::Held;
 
+/// Who has chosen a passphrase.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PassphraseKind {
+    /// A user's passphrase, which may be guessable.
+    Given,
+    /// A random 256-bit key.
+    Generated,
+}
+
+impl PassphraseKind {
+    fn key_derivation(self) -> StringToKey {
+        /// The coded count for 65,536 bytes (RFC 4880, section 3.7.1.3).
+        const SHORT: u8 = 96;
+        match self {
+            Self::Given => StringToKey::new_default(OsRng),
+            // A slow derivation only hinders guessing, and is repeated for every read of a part.
+            Self::Generated => StringToKey::new_iterated(OsRng, HashAlgorithm::Sha256, SHORT),
+        }
+    }
+}
+
 /// Writes the format of RFC 4880, because `gpg` cannot read that of RFC 9580.
-pub(crate) fn encrypt(plain: impl Read, out: File, passphrase: &SecretString) -> io::Result<()> {
+pub(crate) fn encrypt(
+    plain: impl Read,
+    out: File,
+    passphrase: &SecretString,
+    kind: PassphraseKind,
+) -> io::Result<()> {
     let mut out = BufWriter::new(out);
     let message = MessageBuilder::from_reader("", plain);
     let mut message = message.seipd_v1(OsRng, SymmetricKeyAlgorithm::AES256);
     let password = Password::from(passphrase.expose_secret());
     message
-        .encrypt_with_password(StringToKey::new_default(OsRng), &password)
+        .encrypt_with_password(kind.key_derivation(), &password)
         .map_err(io::Error::other)?;
     message
         .to_writer(OsRng, &mut out)
@@ -110,11 +137,15 @@ mod tests {
     #[test]
     fn decrypts_what_it_encrypts() {
         let passphrase = SecretString::from("secret");
-        for length in [0, 1, 2_000_000] {
+        for (length, kind) in [
+            (0, PassphraseKind::Given),
+            (1, PassphraseKind::Generated),
+            (2_000_000, PassphraseKind::Given),
+        ] {
             let file = tempfile::NamedTempFile::new().unwrap();
             let plain = vec![7; length];
 
-            encrypt(&plain[..], file.reopen().unwrap(), &passphrase).unwrap();
+            encrypt(&plain[..], file.reopen().unwrap(), &passphrase, kind).unwrap();
             let mut opened = decrypt(Held::open(file.path()).unwrap(), &passphrase).unwrap();
 
             let mut found = Vec::new();

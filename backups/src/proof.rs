@@ -144,7 +144,13 @@ mod tests {
     fn flaw(content: &[u8], encrypted_with: Option<&str>, given: Option<&str>) -> String {
         let mut file = tempfile::NamedTempFile::new().unwrap();
         match encrypted_with {
-            Some(text) => openpgp::encrypt(content, file.reopen().unwrap(), &text.into()).unwrap(),
+            Some(text) => openpgp::encrypt(
+                content,
+                file.reopen().unwrap(),
+                &text.into(),
+                openpgp::PassphraseKind::Given,
+            )
+            .unwrap(),
             None => file.write_all(content).unwrap(),
         }
         let proved = prove(

@@ -17,6 +17,7 @@ use tokio::io::AsyncWriteExt as _;
 
 use crate::held::Held;
 use crate::manifest::{Entry, FORMAT, Manifest, checksum, file_name, key_file, part_file};
+use crate::openpgp::PassphraseKind;
 use crate::{list, openpgp, passphrase, proof, sys, verification};
 
 /// Minimum free disk space for a backup, in bytes.
@@ -40,7 +41,7 @@ pub fn open(directories: &[PathBuf], given: Option<&SecretString>, now: Timestam
         fresh_since,
         obstacle: obstacle(&directory),
         store: Arc::new(DirectoryStore {
-            has_own_key: given.is_none(),
+            kind: given.map_or(PassphraseKind::Generated, |_| PassphraseKind::Given),
             passphrase: given.map_or_else(generate, passphrase::normalised),
             directory,
             kept: Arc::default(),
@@ -84,8 +85,8 @@ fn generate() -> SecretString {
 struct DirectoryStore {
     directory: PathBuf,
     passphrase: SecretString,
-    /// Whether the passphrase was generated. If so, it is saved next to each backup.
-    has_own_key: bool,
+    /// A generated passphrase is saved next to each backup.
+    kind: PassphraseKind,
     /// The backups of this run, oldest first.
     kept: Arc<Mutex<Vec<Manifest>>>,
 }
@@ -134,8 +135,7 @@ impl DirectoryStore {
     fn saved(&self, manifest: &Manifest) -> SavedBackup {
         let backup = self.path(manifest);
         SavedBackup {
-            key_file: self
-                .has_own_key
+            key_file: (self.kind == PassphraseKind::Generated)
                 .then(|| key_file(&backup).display().to_string()),
             backup: manifest.clone().describe(&backup),
         }
@@ -154,9 +154,10 @@ impl DirectoryStore {
             (file, None)
         } else {
             let (plain, input) = io::pipe()?;
-            let passphrase = self.passphrase.clone();
+            let (passphrase, kind) = (self.passphrase.clone(), self.kind);
             // A blocking task of the runtime would stop the virtual clock of tests.
-            let thread = std::thread::spawn(move || openpgp::encrypt(plain, file, &passphrase));
+            let thread =
+                std::thread::spawn(move || openpgp::encrypt(plain, file, &passphrase, kind));
             (sys::pipe_as_file(input), Some(thread))
         };
         Ok(Box::new(Writer {
@@ -237,7 +238,7 @@ impl Pending {
         let sha256 = checksum(written.clone())?;
         details.extend(prove(&written, &store.passphrase)?);
         let is_new = manifest.parts.is_empty();
-        if is_new && store.has_own_key {
+        if is_new && store.kind == PassphraseKind::Generated {
             // Write the key first, because the backup is useless without it.
             write_key(&key_file(&backup), &store.passphrase)?;
         }
@@ -283,11 +284,11 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut files = Vec::new();
 
-        for has_own_key in [false, true] {
+        for kind in [PassphraseKind::Given, PassphraseKind::Generated] {
             let store = DirectoryStore {
                 directory: directory.path().to_owned(),
                 passphrase: generate(),
-                has_own_key,
+                kind,
                 kept: Arc::default(),
             };
             let writer = store.open(Origin::default()).await.unwrap();
@@ -296,6 +297,25 @@ mod tests {
 
         assert!(files[0] < files[1], "{files:?}");
         assert!(!key_file(&files[0]).exists() && key_file(&files[1]).exists());
+    }
+
+    #[tokio::test]
+    async fn only_a_generated_key_is_derived_quickly() {
+        /// The position of the coded count in a message of `openpgp::encrypt`.
+        const COUNT: usize = 14;
+        for (given, count) in [(Some("guessable".into()), 224), (None, 96)] {
+            let directory = tempfile::tempdir().unwrap();
+            let directories = [directory.path().to_owned()];
+            let store = open(&directories, given.as_ref(), Timestamp::UNIX_EPOCH).store;
+            let mke = store.open(Origin::default()).await.unwrap();
+            let backup = PathBuf::from(mke.keep().await.unwrap().backup.file);
+
+            let swarm = store.open_part(Part::Swarm, Details::new()).await.unwrap();
+            swarm.keep().await.unwrap();
+
+            let written = std::fs::read(part_file(&backup, Part::Swarm)).unwrap();
+            assert_eq!(written[COUNT], count);
+        }
     }
 
     #[test]
