@@ -4,7 +4,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// Maximum number of values in a file or an event, as [`textfile::check_json_values`] counts them.
-/// Parsing that many takes about 320 MB.
+/// Parsing that many takes up to 500 MB.
 const MAX_VALUES: usize = 4_000_000;
 
 /// Parses JSON that launchpad has written, unless that would take too much memory.

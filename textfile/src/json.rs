@@ -1,7 +1,7 @@
 //! Limits the memory that parsing a JSON text needs, which its size alone does not.
 
 /// An object takes about as much memory as this many other values.
-const OBJECT: usize = 8;
+const OBJECT: usize = 5;
 /// A string counts as one more value for each this many bytes.
 const STRING_BYTES: usize = 32;
 /// Maximum length of a string in bytes. Commands copy a string several times to display it.
@@ -16,7 +16,8 @@ pub enum JsonTooLarge {
     String,
 }
 
-/// Counts the values of a JSON text without parsing it. Objects and long strings count as several.
+/// Counts the values of a JSON text without parsing it. Keys count as values, and objects and long
+/// strings as several.
 ///
 /// # Errors
 ///
@@ -27,7 +28,7 @@ pub fn check_json_values(text: &[u8], limit: usize) -> Result<(), JsonTooLarge> 
     while let Some((offset, byte)) = bytes.next() {
         match (string_start, byte) {
             (None, b'"') => string_start = Some(offset + 1),
-            (None, b',' | b'[') => count += 1,
+            (None, b',' | b'[' | b':') => count += 1,
             (None, b'{') => count += OBJECT,
             (Some(start), _) if offset - start > MAX_STRING => return Err(JsonTooLarge::String),
             (Some(start), b'"') => {
@@ -56,7 +57,8 @@ mod tests {
             ("0", 1),
             ("[0, 0, 0]", 4),
             (r#"["\",[{", "\\", 0]"#, 4),
-            (r#"{"a": {"b": 0}}"#, 17),
+            (r#"{"a": {"b": 0}}"#, 13),
+            (r#"{"a": 0, "b": 0, "c": 0}"#, 11),
             (&format!(r#"["{}"]"#, "x".repeat(64)), 4),
         ] {
             assert!(check_json_values(text.as_bytes(), count).is_ok(), "{text}");

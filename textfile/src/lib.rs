@@ -19,7 +19,9 @@ pub use json::{JsonTooLarge, check_json_values};
 ///
 /// Fails like [`read_bytes`], or with [`io::ErrorKind::InvalidData`] if the content is not text.
 pub fn read(path: &Path, limit: usize) -> io::Result<String> {
-    Ok(with_line_feeds(decode(&read_bytes(path, limit)?)?))
+    // The bytes are freed here, so that at most two copies exist at a time.
+    let text = decode(&read_bytes(path, limit)?)?;
+    Ok(with_line_feeds(text))
 }
 
 /// Like [`read`], but replaces invalid characters. For files that are shared with OpenSSH, which
@@ -34,7 +36,7 @@ pub fn read_lossy(path: &Path, limit: usize) -> io::Result<String> {
 
 /// Converts lines that end with CR alone. Otherwise, a comment would hide the rest of the file.
 fn with_line_feeds(text: String) -> String {
-    match text.contains('\n') {
+    match text.contains('\n') || !text.contains('\r') {
         true => text,
         false => text.replace('\r', "\n"),
     }

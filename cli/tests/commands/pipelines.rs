@@ -161,7 +161,7 @@ async fn json_with_too_many_values_is_refused() {
     let site = Site::bare(&["m1"], &[]);
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("many.json");
-    let text = format!(r#"{{"snapshot":1,"a":[{}0]}}"#, "{},".repeat(500_000));
+    let text = format!(r#"{{"snapshot":1,"a":[{}0]}}"#, "{},".repeat(700_000));
     std::fs::write(&file, text).unwrap();
 
     for command in ["plan --show", "rehearse --from", "init --inventory"] {
