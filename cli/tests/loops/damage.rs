@@ -6,7 +6,7 @@ use fleet::build::HostSpec;
 use fleet::scenario::{Scenario, What};
 use fleet::{Fleet, HostId};
 
-use crate::cluster::{EPOCH, block_on_simulated};
+use crate::cluster::{EPOCH, block_on_simulated, settle};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Damage {
@@ -30,6 +30,8 @@ pub(crate) enum Harm {
     PowerOff,
     /// The host is off, and the configuration omits it.
     Lost,
+    /// Like `Lost`. After the loss of the third host, the first was forced to be the only manager.
+    Forced,
     /// The host was reinstalled; its old node is still in the swarm.
     Reinstall,
     /// The host has a copy of the swarm state of the host before it.
@@ -236,6 +238,16 @@ impl Harm {
                 format!("docker node update --availability {value} {name}"),
             ),
             Self::PowerOff | Self::Lost => return fleet.power_off(victim),
+            Self::Forced => {
+                fleet.power_off(victim);
+                if victim != HostId(2) {
+                    return;
+                }
+                settle().await;
+                let force = "docker swarm init --force-new-cluster \
+                     --advertise-addr $(docker info --format '{{.Swarm.NodeAddr}}')";
+                (HostId(0), force.to_owned())
+            }
             Self::Fault(what) => {
                 if what == "api-answers" {
                     tokio::spawn(end_with_mke(fleet.clone(), victim));

@@ -157,7 +157,8 @@ impl<'a> Scene<'a> {
             let id = machines.iter().position(|one| one.name == victim).unwrap();
             damage.harm.inflict(&scene.fleet, HostId(id)).await;
             let hosts = scene.document["spec"]["hosts"].as_array_mut().unwrap();
-            hosts.retain(|host| damage.harm != Harm::Lost || host["name"] != victim);
+            let is_omitted = matches!(damage.harm, Harm::Lost | Harm::Forced);
+            hosts.retain(|host| !is_omitted || host["name"] != victim);
         }
         settle().await;
         scene

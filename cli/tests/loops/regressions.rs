@@ -9,7 +9,8 @@ use fleet::fault::{Blow, Verdict, When};
 use fleet::snapshot::{Snapshot, differences};
 use fleet::world::World;
 
-use crate::cluster::{Cluster, Machine, Ran, Site, WITH_WINDOWS, block_on_simulated};
+use crate::cluster::{Cluster, Machine, Ran, Site, WITH_WINDOWS, block_on_simulated, settle};
+use crate::damage::Harm;
 use crate::event::{Event, Fault, Work};
 use crate::recovery::{self, Command};
 use crate::trial;
@@ -418,6 +419,46 @@ fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
         HostId(0),
         fault,
     ));
+}
+
+#[test]
+fn a_repeated_restore_finishes_a_swarm_that_has_no_marker_yet() {
+    let event = Event::parse("do: fail-command, status: 1");
+    let fault = Fault::At(HostId(1), "change nodes of the swarm", event);
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::RestoreSwarm,
+        HostId(0),
+        fault,
+    ));
+}
+
+/// Such a swarm lists its old managers, as one that `restore --swarm` has not finished does.
+#[test]
+fn restore_backs_up_the_mke_of_a_swarm_that_was_forced_by_hand() {
+    let backups = tempfile::tempdir().unwrap();
+    let directory = format!("--backup-dir={}", backups.path().display());
+
+    let ran = block_on_simulated(async {
+        let (mut cluster, _) = installed().await;
+        let words = ["backup", "--swarm", "--yes", &directory];
+        let backup = cluster.run(&words, None).await.unwrap().printed;
+        let file = backup.lines().find(|line| line.starts_with('/')).unwrap();
+        for lost in [1, 2] {
+            Harm::Forced.inflict(&cluster.fleet, HostId(lost)).await;
+        }
+        cluster.order = vec![0, 3];
+        settle().await;
+        let words = ["restore", file, "--swarm", "--yes", &directory];
+        cluster.run(&words, None).await.unwrap()
+    });
+
+    assert_passes(trial::must_succeed(&ran));
+    let is_backup = |event: &str| {
+        event.contains(r#""event":"step-started""#) && event.contains("back-up-current-mke")
+    };
+    assert!(ran.event_log.lines().any(is_backup), "{}", ran.printed);
 }
 
 fn assert_passes(result: Result<(), String>) {

@@ -141,8 +141,7 @@ fn force(hosts: &Hosts, swarm: &Leaderless<'_>) -> Option<Step<Force>> {
 
 /// Plans the removals that an interrupted run has left.
 fn finish(hosts: &Hosts) -> Option<Step<Force>> {
-    let nodes = hosts.cluster.nodes.iter();
-    let expelled = nodes.filter(|(_, node)| node.is_expelled());
+    let expelled = hosts.cluster.expelled();
     let removed: BTreeMap<String, String> = expelled
         .map(|(id, node)| (id.clone(), node.hostname.clone()))
         .collect();

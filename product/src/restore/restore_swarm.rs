@@ -15,7 +15,7 @@ use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_ENGINE, SWARM_EXP
 use crate::backup::store::VerifiedBackup;
 use crate::check_id::CheckId;
 use crate::discovery::poll_facts;
-use crate::facts::{Facts, Node, SwarmState};
+use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::mke::restore_marker::mark;
 use crate::recovery::addresses::{self, Addresses};
@@ -36,7 +36,7 @@ pub(crate) struct RestoreSwarm(pub(crate) VerifiedBackup);
 #[derive(Debug, Serialize)]
 pub(crate) enum Restore {
     Whole,
-    /// An interrupted run has left the nodes of the other managers.
+    /// An interrupted `restore` or `recover` has left the nodes of the other managers.
     Finish,
 }
 
@@ -44,16 +44,16 @@ impl fmt::Display for Restore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Whole => "restore the swarm, with this host as its only manager",
-            Self::Finish => "remove the old managers from the restored swarm",
+            Self::Finish => "remove the old managers from the swarm",
         })
     }
 }
 
-/// Returns the leader if the swarm of the backup is restored, but still lists the other managers.
+/// Returns the leader if the swarm of the backup was forced, but still lists the other managers.
 pub(crate) fn unfinished(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostId> {
     let cluster = &hosts.cluster;
     let is_restored = cluster.swarm_id.as_ref()?.get() == Some(backup.swarm()?);
-    let has_old_managers = cluster.nodes.values().any(Node::is_expelled);
+    let has_old_managers = cluster.expelled().next().is_some();
     cluster
         .leader
         .filter(|_| hosts.run.restores_swarm() && is_restored && has_old_managers)
@@ -134,9 +134,8 @@ impl Phase<MkeDomain> for RestoreSwarm {
     fn plan(&self, hosts: &Hosts) -> Plan<Restore> {
         let loss = "the nodes of all other managers that the backup lists";
         if let Some(leader) = unfinished(hosts, &self.0) {
-            let why = "an earlier restore was interrupted";
-            let nodes = hosts.cluster.nodes.iter();
-            let old = nodes.filter(|(_, node)| node.is_expelled());
+            let why = "a new swarm was forced, but it still lists them";
+            let old = hosts.cluster.expelled();
             let old = Vec::from_iter(old.map(|(id, _)| Resource::Node(id.clone())));
             let step = Step::new(leader, Restore::Finish, why, Disruption::Live);
             return step.losing_all(LossKind::Manager, loss, old).into();
@@ -178,10 +177,14 @@ impl Phase<MkeDomain> for RestoreSwarm {
     ) -> Result<(), Failure> {
         let (id, facts) = (step.host, &hosts[step.host].facts);
         let facts = match step.change {
-            Restore::Whole => load_and_force(cx, id, facts, &self.0).await?,
+            Restore::Whole => {
+                let facts = load_and_force(cx, id, facts, &self.0).await?;
+                mark(cx, id, &facts, &self.0.labels(&cx.run)).await?;
+                facts
+            }
+            // This swarm may have the data of MKE, and the marker would skip its backup.
             Restore::Finish => facts.clone(),
         };
-        mark(cx, id, &facts, &self.0.labels(&cx.run)).await?;
         let host = HostState::<MkeDomain>::observed(facts);
         let mut removed = removed_managers(std::iter::once(&host));
         let expelled = host

@@ -127,6 +127,11 @@ impl Cluster {
     pub(crate) fn is_marked(&self, label: &str) -> bool {
         self.marked(label).next().is_some()
     }
+
+    /// Returns the nodes of the managers that a forced swarm has left without a vote.
+    pub(crate) fn expelled(&self) -> impl Iterator<Item = (&String, &Node)> {
+        self.nodes.iter().filter(|(_, node)| node.is_expelled())
+    }
 }
 
 /// Derives the cluster-wide facts from the host facts.
