@@ -242,6 +242,30 @@ async fn finishes_a_recovery_that_was_interrupted_after_the_swarm_was_forced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn apply_and_roll_name_the_command_that_finishes_a_swarm_forced_by_hand() {
+    let mut site = with_one_survivor().await;
+    site.on("m1", "docker swarm init --force-new-cluster").await;
+    settle().await;
+    site.hosts.retain(|name, _| !["m2", "m3"].contains(name));
+    site.cluster = "prune: true";
+
+    let apply = site.expect("apply", 1).await.stderr;
+    site.expect_refusal("roll --reboot --yes", "[unfinished-recovery]")
+        .await;
+
+    let (_, hint) = apply.split_once("`launchpad recover").unwrap();
+    let lost = hint
+        .split_once("--lost ")
+        .unwrap()
+        .1
+        .split(['`', ' '])
+        .next();
+    site.expect(&format!("recover --lost {} --yes", lost.unwrap()), 0)
+        .await;
+    site.expect("apply", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn restores_the_newest_good_backup_and_never_removes_mke_without_one() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     let backup = Backup::of(&site, "backup").await;

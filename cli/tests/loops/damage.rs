@@ -143,6 +143,13 @@ pub(crate) fn all() -> Vec<Damage> {
             Harm::PowerOff,
             &["recover"],
         ),
+        state(
+            "swarm forced by hand",
+            THREE,
+            "m2 m3",
+            Harm::Forced,
+            &["recover", "restore"],
+        ),
         state("lost replica", "m1 r1 r2 r3", "r3", Harm::Lost, &["apply"]),
         state(
             "reinstalled manager",

@@ -16,7 +16,7 @@ use crate::catalogue::Catalogue;
 use crate::commands::lists::{List, command};
 use crate::commands::restore::restore;
 use crate::discovery::gather_facts::Use;
-use crate::mke::restore_marker::{RECOVERING, RESTORING};
+use crate::mke::restore_marker::{RECOVERING, RESTORING, is_forced};
 use crate::mke::wait_for_nodes::WaitForNodes;
 use crate::recovery::force_new_swarm::ForceNewSwarm;
 use crate::recovery::inspect_raft::InspectRaft;
@@ -58,8 +58,8 @@ pub fn recover(connecting: Connecting, backups: Backups, sources: Sources) -> Ma
         checks: vec![Box::new(ValidateRecovery(origin))],
         list: list(rejoin()),
         repair: Box::new(|hosts| {
-            let is_forced = Leaderless::of(hosts).is_some() || hosts.cluster.is_marked(RECOVERING);
-            (is_forced && has_mke(hosts) || needs_restore(hosts)).then(|| Repair {
+            let is_recovering = Leaderless::of(hosts).is_some() || is_forced(&hosts.cluster);
+            (is_recovering && has_mke(hosts) || needs_restore(hosts)).then(|| Repair {
                 list: list(Vec::new()),
                 first: None,
             })

@@ -20,7 +20,7 @@ use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
-    if let Some(unfinished) = restore_marker::finding(hosts) {
+    if let Some(unfinished) = restore_marker::unfinished(hosts) {
         return vec![unfinished];
     }
     // During an upgrade, a manager has no proxy for a while.

@@ -9,8 +9,9 @@ use phase::{Context, Failure, Finding, HostId};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::facts::Facts;
+use crate::recovery::wait_for_mke::is_unhealthy;
 use crate::run::cluster::removed_managers;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{Cluster, Hosts, MkeDomain};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 
@@ -30,6 +31,11 @@ pub(crate) const RECOVERING: &str = "com.mirantis.launchpad.recovering";
 /// Returns whether this run repeats a restore that has begun to replace MSR.
 pub(crate) fn repeats_msr_restore(hosts: &Hosts) -> bool {
     hosts.run.replaces_msr() && hosts.cluster.is_marked(RESTORING_MSR)
+}
+
+/// Reports a restore or a recovery that must be finished before any other change.
+pub(crate) fn unfinished(hosts: &Hosts) -> Option<Finding> {
+    finding(hosts).or_else(|| unfinished_recovery(hosts))
 }
 
 /// Reports a restore that has not finished, with the command that repeats it.
@@ -76,13 +82,42 @@ fn repeat(hosts: &Hosts, backup: &str, options: &[&str]) -> String {
 /// that still lists the lost managers.
 pub(crate) fn finish_recovery(hosts: &Hosts) -> Option<String> {
     let lost = Vec::from_iter(removed_managers(hosts.iter().map(|(_, host)| host)));
-    (hosts.cluster.is_marked(RECOVERING) && !lost.is_empty()).then(|| {
-        let recover = Suggest::Recover { lost: &lost };
+    (hosts.cluster.is_marked(RECOVERING) && !lost.is_empty()).then(|| recover(hosts, &lost))
+}
+
+/// Returns whether the swarm was forced, by `recover` or by hand, and `recover` has work left.
+pub(crate) fn is_forced(cluster: &Cluster) -> bool {
+    cluster.is_marked(RECOVERING) || cluster.expelled().next().is_some()
+}
+
+/// Reports a forced swarm on which MKE has not come back. Neither a restart nor an upgrade returns
+/// the majority of its stores, and without the old nodes, `recover` would find nothing to do.
+fn unfinished_recovery(hosts: &Hosts) -> Option<Finding> {
+    let cluster = &hosts.cluster;
+    if !is_forced(cluster) || !is_unhealthy(hosts) {
+        return None;
+    }
+    let mut lost = removed_managers(hosts.iter().map(|(_, host)| host));
+    lost.extend(cluster.expelled().map(|(id, _)| id.as_str()));
+    let lost = Some(Vec::from_iter(lost)).filter(|lost| !lost.is_empty())?;
+    let abandon = cluster.marked(RECOVERING).next().map(|(node, _)| {
         format!(
-            "run `{}` to finish the recovery; add `--backup FILE` if you want to choose the backup",
-            hosts.run.config.command_line(recover)
+            ". To repair MKE in another way, first run `docker node update --label-rm {RECOVERING} \
+             {node}` on a manager"
         )
-    })
+    });
+    Some(CheckId::UnfinishedRecovery.error(
+        None,
+        "a new swarm was forced, and MKE has not come back since",
+        recover(hosts, &lost) + &abandon.unwrap_or_default(),
+    ))
+}
+
+fn recover(hosts: &Hosts, lost: &[&str]) -> String {
+    format!(
+        "run `{}` to finish the recovery; add `--backup FILE` if you want to choose the backup",
+        hosts.run.config.command_line(Suggest::Recover { lost })
+    )
 }
 
 /// Sets labels on the node of the host that has these facts.

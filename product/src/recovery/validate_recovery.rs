@@ -9,7 +9,7 @@ use crate::archive::stored_backup::Origin;
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::facts::{LABEL_REMOVED_MANAGERS, SwarmState};
-use crate::mke::restore_marker::{RECOVERING, RESTORING};
+use crate::mke::restore_marker::{RESTORING, is_forced};
 use crate::recovery::evidence;
 use crate::recovery::wait_for_mke::is_unhealthy;
 use crate::run::cluster::removed_managers;
@@ -299,7 +299,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
         return Some(CheckId::LostManagers.error(id, message, hint));
     }
     let was_recovered = !removed_managers(hosts.iter().map(|(_, host)| host)).is_empty()
-        || hosts.cluster.nodes.values().any(|node| node.is_expelled());
+        || hosts.cluster.expelled().next().is_some();
     (!was_recovered || names_a_later_loss(hosts)).then(|| {
         let hint = format!(
             "to replace a lost manager, remove it from `spec.hosts`, set `spec.cluster.prune: true`, and run `{}`",
@@ -328,9 +328,7 @@ fn names_a_later_loss(hosts: &Hosts) -> bool {
 /// Warns about an MKE that has failed only after the recovery had ended.
 fn unrelated_failure(hosts: &Hosts) -> Option<Finding> {
     let cluster = &hosts.cluster;
-    let is_under_way = cluster.is_marked(RECOVERING)
-        || cluster.is_marked(RESTORING)
-        || cluster.nodes.values().any(|node| node.is_expelled());
+    let is_under_way = is_forced(cluster) || cluster.is_marked(RESTORING);
     (is_unhealthy(hosts) && !is_under_way).then(|| {
         let message = "MKE is not healthy, but the recovery is not the cause: MKE was not changed";
         let hint = format!("see `{}`", hosts.run.config.command_line(Suggest::Status));

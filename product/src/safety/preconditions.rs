@@ -207,7 +207,7 @@ fn unsteady(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec
     found.extend(checks::swarm_state(start));
     found.retain(|finding| finding.host.is_none_or(is_stopped));
     found.extend(checks::leader(start));
-    found.extend(restore_marker::finding(start).filter(|_| !plan.has(Effect::RestoresMke)));
+    found.extend(restore_marker::unfinished(start).filter(|_| !plan.has(Effect::RestoresMke)));
     if !plan.has(Effect::UpgradesMke) && !plan.has(Effect::InstallsMke) {
         found.extend(mke::checks::installer_other_than(start, &[]));
     }
