@@ -24,6 +24,9 @@ pub(crate) const HOSTS: [(&str, u8); 4] = [("m1", 11), ("m2", 12), ("m3", 13), (
 /// The name and last address octet of the bastion, which is added to the fleet after [`HOSTS`].
 pub(crate) const BASTION: (&str, u8) = ("b1", 250);
 
+/// The release of MKE that a cluster is installed with.
+pub(crate) const FIRST_RELEASE: &str = "3.8.8";
+
 /// The default host order, as in [`HOSTS`].
 pub(crate) const ORDER: [usize; 4] = [0, 1, 2, 3];
 
@@ -87,6 +90,23 @@ impl Ran {
             .filter(is_host_command)
             .map(|event| event["command"].as_str().unwrap_or("test ports").to_owned())
             .collect()
+    }
+
+    /// Returns the file of the backup that the run has made of a release of MKE.
+    pub(crate) fn backup_of(&self, release: &str) -> Option<&str> {
+        let start = format!("The backup of MKE {release} is in `");
+        let mut lines = self.printed.lines();
+        lines.find_map(|line| line.strip_prefix(&start)?.strip_suffix('`'))
+    }
+
+    /// Returns whether the vendor's installer refuses to continue an upgrade that was killed between
+    /// two of its steps, and the hint names the way back.
+    pub(crate) fn advises_restore(&self) -> bool {
+        let signs = [
+            "several services ucp-worker-agent",
+            "restore the backup from before",
+        ];
+        signs.iter().all(|sign| self.printed.contains(sign))
     }
 
     /// Returns the number, from 1, of the first command on `host` that starts with `title`.
@@ -216,7 +236,7 @@ impl Cluster {
             channel,
             newer_channel,
             has_bastion: false,
-            mke: "3.8.8",
+            mke: FIRST_RELEASE,
             is_changed: false,
             has_proxy: !machines.contains(&Machine::OpenRc),
             has_registry: false,

@@ -99,13 +99,8 @@ impl Upgrade {
     async fn apply(&mut self, signals: event::Signals) -> Result<cluster::Ran, String> {
         let ran = self.run(&APPLY, signals).await?;
         for release in RELEASES {
-            let start = format!("The backup of MKE {release} is in `");
-            let file = ran
-                .printed
-                .lines()
-                .find_map(|line| line.strip_prefix(&start));
-            if let Some(file) = file {
-                self.latest = Some((release, file.trim_end_matches('`').to_owned()));
+            if let Some(file) = ran.backup_of(release) {
+                self.latest = Some((release, file.to_owned()));
             }
         }
         Ok(ran)
@@ -113,11 +108,7 @@ impl Upgrade {
 
     /// Follows the hint for an upgrade that the vendor's installer refuses to continue.
     async fn restore_if_advised(&mut self, ran: &cluster::Ran) -> Result<(), String> {
-        let signs = [
-            "several services ucp-worker-agent",
-            "restore the backup from before",
-        ];
-        if !signs.iter().all(|sign| ran.printed.contains(sign)) {
+        if !ran.advises_restore() {
             return Ok(());
         }
         let (release, file) = self

@@ -359,9 +359,10 @@ fn recover_does_not_rely_on_the_health_check_alone() {
 fn an_upgrade_that_was_killed_between_two_agents_succeeds_after_a_restore() {
     let has_second_agent =
         |world: &World| world.swarm(0).find_service("ucp-worker-agent-y").is_ok();
-    let fault = Fault::When(has_second_agent, Event::parse("host: m1, do: kill-engine"));
+    let fault = || Fault::When(has_second_agent, Event::parse("host: m1, do: kill-engine"));
 
-    assert_passes(crate::hops::trial(&Site::PLAIN, fault));
+    assert_passes(trial::trial(&Site::PLAIN, Work::Release, fault()));
+    assert_passes(crate::hops::trial(&Site::PLAIN, fault()));
 }
 
 /// OpenRC does not start a killed engine again.

@@ -8,7 +8,9 @@ use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
 use rehearsal::Watch;
 
-use crate::cluster::{Cluster, Ran, SECRET, Site, block_on_simulated, is_scratch, settle};
+use crate::cluster::{
+    Cluster, FIRST_RELEASE, Ran, SECRET, Site, block_on_simulated, is_scratch, settle,
+};
 use crate::event::{self, Event, Fault, Plan, Undisturbed, Work};
 
 /// Maximum number of reruns allowed for the command to succeed.
@@ -106,7 +108,12 @@ async fn disturbed(
     let cluster = prepared(site, work).await?;
     let signals = plan.prepare(&cluster.fleet);
     let watch = Watch::start(&cluster.fleet, 443);
-    let first = cluster.run(work.words(), signals).await?;
+    let backups = tempfile::tempdir().unwrap();
+    let directory = format!("--backup-dir={}", backups.path().display());
+    let mut words = work.words().to_vec();
+    words.extend((work == Work::Release).then_some(directory.as_str()));
+    let first = cluster.run(&words, signals).await?;
+    let backup = first.backup_of(FIRST_RELEASE).map(str::to_owned);
     check_run(&cluster.fleet, &first)?;
     if plan.event == Event::Nothing || must_survive(plan, &first) {
         must_succeed(&first)?;
@@ -119,6 +126,10 @@ async fn disturbed(
         check_run(&cluster.fleet, &last)?;
         if last.status == 0 {
             break;
+        }
+        if last.advises_restore() {
+            let backup = backup.ok_or("the upgrade has made no backup")?;
+            return restore_and_upgrade(cluster, &backup).await;
         }
         tokio::time::sleep(Duration::from_secs(120)).await;
     }
@@ -144,6 +155,19 @@ async fn disturbed(
         ));
     }
     nothing_to_do(&cluster, work).await
+}
+
+/// Follows the hint for an upgrade that the vendor's installer refuses to continue.
+async fn restore_and_upgrade(mut cluster: Cluster, backup: &str) -> Result<(), String> {
+    let restore = (FIRST_RELEASE, &["restore", backup, "--yes"][..]);
+    for (release, words) in [restore, (cluster.mke, Work::Release.words())] {
+        cluster.mke = release;
+        let ran = cluster.run(words, None).await?;
+        check_run(&cluster.fleet, &ran)?;
+        must_succeed(&ran)?;
+        settle().await;
+    }
+    nothing_to_do(&cluster, Work::Release).await
 }
 
 /// Returns whether the run must survive its fault. A single dropped connection must not fail a run,
