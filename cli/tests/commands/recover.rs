@@ -266,6 +266,46 @@ async fn apply_and_roll_name_the_command_that_finishes_a_swarm_forced_by_hand() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn old_managers_are_recognised_after_a_swarm_was_forced_by_hand() {
+    let site = with_one_survivor().await;
+    site.on("m1", "docker swarm init --force-new-cluster").await;
+    for name in ["m2", "m3"] {
+        site.fleet.power_on(site.id(name)).await;
+    }
+    settle().await;
+
+    site.expect_refusal("apply", "[former-manager]").await;
+    let backup = site.expect("backup --dry-run", 3).await;
+    site.expect(RECOVER, 0).await;
+
+    assert_has(&backup.stdout, "m1: back up MKE");
+    site.assert_nodes("m1 m2 m3 w1").await;
+    site.expect("status", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pruning_records_the_old_managers_of_a_swarm_that_was_forced_by_hand() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    lose(&site, &["m2", "m3"]).await;
+    site.on("m1", "docker swarm init --force-new-cluster").await;
+    settle().await;
+    let all = std::mem::replace(&mut site.hosts, [("m1", "")].into());
+    site.cluster = "prune: true";
+    let status = site.expect("status", 1).await;
+    let restore = format!("restore {} --yes", backup.file.display());
+    site.expect(&restore, 0).await;
+
+    site.hosts = all;
+    site.fleet.power_on(site.id("m2")).await;
+    site.fleet.power_on(site.id("m3")).await;
+    settle().await;
+
+    site.expect_refusal("apply", "[former-manager]").await;
+    assert_has(&status.stdout, "launchpad recover");
+}
+
+#[tokio::test(start_paused = true)]
 async fn restores_the_newest_good_backup_and_never_removes_mke_without_one() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     let backup = Backup::of(&site, "backup").await;

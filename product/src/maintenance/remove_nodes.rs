@@ -13,7 +13,9 @@ use serde_json::{Value, json};
 
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
+use crate::facts::{LABEL_REMOVED_MANAGERS, Node};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::majority::old_managers;
 use crate::swarm::node_changes::Change;
 use crate::swarm::prune::{is_gone, is_lost, wanted, wiped_host};
 use crate::swarm::{health, nodes};
@@ -71,10 +73,15 @@ async fn record(
     {
         return Ok(());
     }
-    let (manager, change) = (
-        cx.run.manager(leader)?,
-        Change::RecordPruned(node.to_owned()),
-    );
+    let change = match listed.get(node).is_some_and(Node::is_expelled) {
+        // Its host may return as a manager of the old swarm.
+        true => {
+            let ids = old_managers(hosts).join(",");
+            Change::set_labels([(LABEL_REMOVED_MANAGERS, ids.as_str())])
+        }
+        false => Change::RecordPruned(node.to_owned()),
+    };
+    let manager = cx.run.manager(leader)?;
     let staying = hosts.facts().filter(|(id, _)| cx.run.is_manager(*id));
     let staying =
         staying.filter_map(|(_, facts)| facts.node_id().filter(|_| facts.swarm.is_manager));

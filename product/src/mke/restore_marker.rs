@@ -10,8 +10,8 @@ use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::recovery::wait_for_mke::is_unhealthy;
-use crate::run::cluster::removed_managers;
 use crate::run::{Cluster, Hosts, MkeDomain};
+use crate::swarm::majority::old_managers;
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 
@@ -47,7 +47,8 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     ];
     kinds.into_iter().find_map(|(label, product, options)| {
         let (node, backup) = hosts.cluster.marked(label).next()?;
-        let recover = finish_recovery(hosts).filter(|_| label == RESTORING);
+        let is_of_recover = label == RESTORING && hosts.cluster.is_marked(RECOVERING);
+        let recover = finish_recovery(hosts).filter(|_| is_of_recover);
         let repeat = recover.unwrap_or_else(|| repeat(hosts, backup, options));
         let undo = Catalogue::of(hosts).before_restore(backup);
         let undo = undo.filter(|_| label == RESTORING).map(|restore| {
@@ -81,8 +82,14 @@ fn repeat(hosts: &Hosts, backup: &str, options: &[&str]) -> String {
 /// Returns the next step if `recover` has not finished. Unlike `restore`, it accepts a configuration
 /// that still lists the lost managers.
 pub(crate) fn finish_recovery(hosts: &Hosts) -> Option<String> {
-    let lost = Vec::from_iter(removed_managers(hosts.iter().map(|(_, host)| host)));
-    (hosts.cluster.is_marked(RECOVERING) && !lost.is_empty()).then(|| recover(hosts, &lost))
+    let lost = old_managers(hosts);
+    (is_forced(&hosts.cluster) && !lost.is_empty()).then(|| {
+        let recover = Suggest::Recover { lost: &lost };
+        format!(
+            "run `{}` to finish the recovery; add `--backup FILE` if you want to choose the backup",
+            hosts.run.config.command_line(recover)
+        )
+    })
 }
 
 /// Returns whether the swarm was forced, by `recover` or by hand, and `recover` has work left.
@@ -91,16 +98,10 @@ pub(crate) fn is_forced(cluster: &Cluster) -> bool {
 }
 
 /// Reports a forced swarm on which MKE has not come back. Neither a restart nor an upgrade returns
-/// the majority of its stores, and without the old nodes, `recover` would find nothing to do.
+/// the majority of its stores.
 fn unfinished_recovery(hosts: &Hosts) -> Option<Finding> {
-    let cluster = &hosts.cluster;
-    if !is_forced(cluster) || !is_unhealthy(hosts) {
-        return None;
-    }
-    let mut lost = removed_managers(hosts.iter().map(|(_, host)| host));
-    lost.extend(cluster.expelled().map(|(id, _)| id.as_str()));
-    let lost = Some(Vec::from_iter(lost)).filter(|lost| !lost.is_empty())?;
-    let abandon = cluster.marked(RECOVERING).next().map(|(node, _)| {
+    let finish = finish_recovery(hosts).filter(|_| is_unhealthy(hosts))?;
+    let abandon = hosts.cluster.marked(RECOVERING).next().map(|(node, _)| {
         format!(
             ". To repair MKE in another way, first run `docker node update --label-rm {RECOVERING} \
              {node}` on a manager"
@@ -109,15 +110,8 @@ fn unfinished_recovery(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::UnfinishedRecovery.error(
         None,
         "a new swarm was forced, and MKE has not come back since",
-        recover(hosts, &lost) + &abandon.unwrap_or_default(),
+        finish + &abandon.unwrap_or_default(),
     ))
-}
-
-fn recover(hosts: &Hosts, lost: &[&str]) -> String {
-    format!(
-        "run `{}` to finish the recovery; add `--backup FILE` if you want to choose the backup",
-        hosts.run.config.command_line(Suggest::Recover { lost })
-    )
 }
 
 /// Sets labels on the node of the host that has these facts.

@@ -280,14 +280,30 @@ pub(crate) fn removed_managers<'h, D>(
 where
     D: Domain<Facts = Facts, Notes = Notes>,
 {
+    let hosts = Vec::from_iter(hosts);
     let mut removed = BTreeSet::new();
-    for host in hosts {
+    for host in &hosts {
+        if host.facts.swarm.is_leader {
+            let others = hosts.iter().map(|other| &other.facts);
+            removed.extend(others.filter_map(|other| expelled_by(&host.facts, other)));
+        }
         let nodes = host.facts.nodes.values().filter(|node| node.is_manager());
         let labels = nodes.filter_map(|node| node.labels.get(LABEL_REMOVED_MANAGERS));
         removed.extend(labels.flat_map(|ids| ids.split(',')));
         removed.extend(host.notes.removed_managers.iter().map(String::as_str));
     }
     removed
+}
+
+/// Returns the node id of `other` if it still runs as a manager of the old swarm, after a new one was
+/// forced on `leader`. If that was done by hand, no label records it. A joining manager has no vote
+/// either, but it reaches the leader.
+fn expelled_by<'f>(leader: &Facts, other: &'f Facts) -> Option<&'f str> {
+    let id = other.node_id().filter(|_| other.swarm.is_manager)?;
+    let is_expelled = leader.nodes.get(id)?.is_expelled();
+    let seen = other.nodes.get(leader.node_id()?);
+    let is_apart = other.reports_no_leader() || seen.is_some_and(Node::is_down);
+    (is_expelled && is_apart).then_some(id)
 }
 
 /// Returns the version of the first MSR replica, unless an upgrade is under way or a replica fails

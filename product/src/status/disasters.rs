@@ -7,7 +7,7 @@ use crate::archive::stored_backup::{Part, SWARM_ADDRESS};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::facts::{Facts, Health};
-use crate::mke::restore_marker::{self, RECOVERING};
+use crate::mke::restore_marker;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::majority::former_managers;
@@ -86,7 +86,7 @@ fn broken_mke(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
     if !is_broken {
         return None;
     }
-    let cause = match hosts.cluster.is_marked(RECOVERING) {
+    let cause = match restore_marker::is_forced(&hosts.cluster) {
         true => "MKE has not come back since the swarm was recovered",
         false => "MKE is not serving on any manager",
     };

@@ -139,6 +139,14 @@ pub(crate) fn former_managers(hosts: &Hosts) -> BTreeSet<HostId> {
     former.map(|(id, _)| id).collect()
 }
 
+/// Returns the node ids of the managers that have lost their vote when the swarm was forced, whether
+/// or not their nodes are removed yet.
+pub(crate) fn old_managers(hosts: &Hosts) -> Vec<&str> {
+    let mut old = removed_managers(hosts.iter().map(|(_, host)| host));
+    old.extend(hosts.cluster.expelled().map(|(id, _)| id.as_str()));
+    Vec::from_iter(old)
+}
+
 /// Reports former managers. Two of them can elect a leader and run a stale copy of the swarm.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let former = former_managers(hosts);
