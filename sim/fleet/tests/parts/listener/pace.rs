@@ -10,6 +10,10 @@ use tokio::time::Instant;
 async fn sleep(simulation: &Simulation, time: Duration) -> (Duration, Duration) {
     let start = Instant::now();
     let inside = simulation.run(async move {
+        // Under load, the clock lags by any amount. The second tick from now is later than `start`.
+        for _ in 0..2 {
+            tokio::time::sleep(TICK).await;
+        }
         let start = Instant::now();
         tokio::time::sleep(time).await;
         start.elapsed()
@@ -30,7 +34,7 @@ async fn a_clock_jumps_only_while_somebody_waits_for_a_host() {
     input.set(true);
     let short = Duration::from_millis(300);
     let (_, outside) = sleep(&simulation, short).await;
-    assert!(outside >= short - TICK, "{outside:?}");
+    assert!(outside >= short, "{outside:?}");
 
     input.set(false);
     let (inside, _) = sleep(&simulation, day).await;
@@ -38,7 +42,7 @@ async fn a_clock_jumps_only_while_somebody_waits_for_a_host() {
 
     drop(waiting);
     let (_, outside) = sleep(&simulation, short).await;
-    assert!(outside >= short - TICK, "{outside:?}");
+    assert!(outside >= short, "{outside:?}");
 }
 
 #[tokio::test]
@@ -58,7 +62,7 @@ async fn what_is_to_be_done_at_once_takes_no_time_at_any_pace() {
         assert!(start.elapsed() < Duration::from_secs(60));
         let short = Duration::from_millis(200);
         let (_, outside) = sleep(&simulation, short).await;
-        assert!(outside >= short / 2 - TICK, "{pace:?}: {outside:?}");
+        assert!(outside >= short / 2, "{pace:?}: {outside:?}");
     }
 }
 
@@ -69,5 +73,5 @@ async fn a_scaled_clock_is_so_many_times_as_fast() {
     let (inside, outside) = sleep(&simulation, Duration::from_secs(300)).await;
 
     assert!(inside >= Duration::from_secs(300), "{inside:?}");
-    assert!(outside >= Duration::from_millis(290), "{outside:?}");
+    assert!(outside >= Duration::from_millis(300), "{outside:?}");
 }
