@@ -12,6 +12,7 @@ pub(crate) mod inspect_mke;
 pub mod install_mke;
 pub mod install_mke_certificates;
 pub(crate) mod installer_config;
+pub(crate) mod on_managers;
 pub(crate) mod parts;
 pub(crate) mod readiness;
 pub(crate) mod remains;

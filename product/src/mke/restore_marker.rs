@@ -9,7 +9,7 @@ use phase::{Context, Failure, Finding, HostId};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::facts::Facts;
-use crate::recovery::wait_for_mke::is_unhealthy;
+use crate::mke::on_managers::is_unhealthy;
 use crate::run::{Cluster, Hosts, MkeDomain};
 use crate::swarm::majority::old_managers;
 use crate::swarm::node_changes::Change;

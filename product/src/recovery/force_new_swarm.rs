@@ -14,10 +14,10 @@ use serde::Serialize;
 
 use crate::discovery::poll_facts;
 use crate::facts::{Facts, LABEL_REMOVED_MANAGERS, SwarmState};
+use crate::mke::on_managers::has_mke;
 use crate::mke::restore_marker::{RECOVERING, mark};
 use crate::recovery::addresses::Addresses;
 use crate::recovery::validate_recovery::select;
-use crate::recovery::wait_for_mke::has_mke;
 use crate::run::cluster::removed_managers;
 use crate::run::failure::explain_or;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};

@@ -9,11 +9,11 @@ use serde::Serialize;
 
 use crate::discovery::gather;
 use crate::facts::Facts;
+use crate::mke::on_managers::{has_mke, managers};
 use crate::mke::restore_marker::{RECOVERING, clear};
 use crate::recovery::mke_store;
 use crate::recovery::wait::wait_at_most;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::majority::former_managers;
 
 pub(crate) struct WaitForMke;
 
@@ -26,11 +26,6 @@ impl fmt::Display for Wait {
     }
 }
 
-/// Returns whether the managers have MKE, but it responds on none of them.
-pub(crate) fn is_unhealthy(hosts: &Hosts) -> bool {
-    has_mke(hosts) && managers(hosts).all(|facts| !facts.mke_health().is_healthy())
-}
-
 /// Returns whether MKE has survived an earlier recovery, and responds on the leader.
 pub(super) fn has_healthy_mke(hosts: &Hosts) -> bool {
     let leader = hosts.cluster.leader.and_then(|id| hosts.facts_of(id));
@@ -41,18 +36,6 @@ pub(super) fn has_healthy_mke(hosts: &Hosts) -> bool {
 fn is_recovering(hosts: &Hosts) -> bool {
     let mut notes = hosts.iter().map(|(_, host)| &host.notes);
     notes.any(|notes| !notes.removed_managers.is_empty()) || hosts.cluster.is_marked(RECOVERING)
-}
-
-pub(crate) fn has_mke(hosts: &Hosts) -> bool {
-    managers(hosts).any(|facts| !facts.mke.containers.is_empty() || !facts.mke.services.is_empty())
-}
-
-/// Returns the managers of the recovered swarm. Former managers may run an MKE of their own.
-fn managers(hosts: &Hosts) -> impl Iterator<Item = &Facts> {
-    let former = former_managers(hosts);
-    let current = hosts.facts().filter(move |(id, _)| !former.contains(id));
-    let current = current.map(|(_, facts)| facts);
-    current.filter(|facts| facts.swarm.is_manager)
 }
 
 #[async_trait]
