@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::course::Course;
 use crate::domain::Domain;
+use crate::enforcement::{Verdict, verdict};
 use crate::erased::{AnyPhase, AnyStep};
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
@@ -22,6 +23,8 @@ pub struct Folded {
     pub plan: PlanReport,
     /// Unmet preconditions, the first unsafe step, and rollouts for which too many hosts are down.
     pub blocked: Vec<Failure>,
+    /// Failed checks of the whole plan that the user has skipped.
+    pub skipped_checks: Vec<Failure>,
 }
 
 /// Plans each phase in order, using the facts predicted by the preceding phases.
@@ -99,11 +102,13 @@ pub(crate) fn fold_to_end<D: Domain>(
     folded.plan.sizes = resized(observed, &folding.all);
     D::announce(observed, &mut folded.plan.steps);
     folded.plan.plan_again = course.first().map(|first| first.reason.clone());
-    let findings = D::check_plan(observed, &folded.plan).into_iter();
-    let unmet = findings.map(|finding| finding.into_failure(roster));
-    folded
-        .blocked
-        .extend(unmet.chain(folding.unmet.into_values()));
+    for finding in D::check_plan(observed, &folded.plan) {
+        match verdict::<D>(&observed.run, finding.into_failure(roster)) {
+            Verdict::Stop(failure) => folded.blocked.push(failure),
+            Verdict::Warn(failure) => folded.skipped_checks.push(failure),
+        }
+    }
+    folded.blocked.extend(folding.unmet.into_values());
     folded.blocked.extend(folding.refusal);
     (folded, folding.all)
 }

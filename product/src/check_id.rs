@@ -155,7 +155,7 @@ checks! {
     EarlierBackups "earlier-backups" Required Run "MKE or MSR was installed empty, and backups of an earlier one exist"
     RestoreTarget "restore-target" Required Run "the hosts do not match the backup"
     UnfinishedRestore "unfinished-restore" Required Run "a restore has not finished"
-    UnfinishedRecovery "unfinished-recovery" Required Run "a new swarm was forced, and MKE has not come back since"
+    UnfinishedRecovery "unfinished-recovery" Skippable Run "a new swarm was forced, and MKE has not come back since"
     LostManagers "lost-managers" Required Run "`--lost` does not match the swarm, or a manager that it names still runs"
     RecoverySource "recovery-source" Required Run "the manager with the newest state is unknown"
     NeedlessRecovery "needless-recovery" Required Run "the swarm has a leader, or a majority of its managers"

@@ -266,6 +266,24 @@ async fn apply_and_roll_name_the_command_that_finishes_a_swarm_forced_by_hand() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_refusal_after_a_swarm_was_forced_by_hand_can_be_skipped() {
+    const SKIP: &str = "--skip-check unfinished-recovery";
+    let mut site = with_one_survivor().await;
+    site.on("m1", "docker swarm init --force-new-cluster").await;
+    settle().await;
+    site.hosts.retain(|name, _| !["m2", "m3"].contains(name));
+    site.cluster = "prune: true";
+
+    site.expect_refusal("apply", SKIP).await;
+    site.expect_refusal("roll --reboot --yes", SKIP).await;
+
+    for command in ["plan", "roll --reboot --dry-run"] {
+        let ran = site.expect(&format!("{command} {SKIP}"), 3).await;
+        assert_has(&ran.stderr, "`--skip-check` names this check");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn old_managers_are_recognised_after_a_swarm_was_forced_by_hand() {
     let site = with_one_survivor().await;
     site.on("m1", "docker swarm init --force-new-cluster").await;

@@ -275,7 +275,7 @@ impl<D: Domain> Manager<D> {
 }
 
 /// Checks run again in each pass of a run. Each plan lists their warnings, but the log only once.
-fn warn_once<D: Domain>(cx: &Context<D>, outcome: &mut Outcome<D>, failure: Failure) {
+pub(super) fn warn_once<D: Domain>(cx: &Context<D>, outcome: &mut Outcome<D>, failure: Failure) {
     let warning = Warning::from(failure);
     match outcome.warned.insert(warning.key()) {
         true => cx.emit(warning.into()),

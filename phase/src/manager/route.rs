@@ -75,7 +75,7 @@ impl<D: Domain> Manager<D> {
         outcome: &mut Outcome<D>,
     ) -> Option<PlanReport> {
         let mut hosts = outcome.report.hosts.clone();
-        let (Folded { plan, blocked }, _) =
+        let (Folded { plan, blocked, .. }, _) =
             self.plan(cx, options, course, &mut hosts, outcome).await?;
         outcome.report.hosts = hosts;
         let confirmed = outcome.report.plan.of_hop(index + 1);

@@ -19,10 +19,17 @@ use crate::swarm::cluster_name;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
-    let (run, cluster) = (&hosts.run, &hosts.cluster);
-    if let Some(unfinished) = restore_marker::unfinished(hosts) {
+    if let Some(unfinished) = restore_marker::finding(hosts) {
         return vec![unfinished];
     }
+    // This check can be skipped, so it must not hide the others.
+    let recovery = restore_marker::unfinished_recovery(hosts);
+    recovery.into_iter().chain(installation(hosts)).collect()
+}
+
+/// Reports an MKE that is partly installed, partly removed, or in an unknown state.
+fn installation(hosts: &Hosts) -> Vec<Finding> {
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
     // During an upgrade, a manager has no proxy for a while.
     let under_way = cluster.install_under_way.is_some() || unfinished_upgrade(hosts).is_some();
     match &cluster.mke {
@@ -34,7 +41,8 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
                 "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
                  stopped. If it has worked before, {}. Only if this is a failed first install, run `{}`: it \
                  destroys the cluster, with the swarm, MKE's data and MSR's images",
-                Catalogue::of(hosts).way_back(),
+                restore_marker::finish_recovery(hosts)
+                    .unwrap_or_else(|| Catalogue::of(hosts).way_back()),
                 run.config.command_line(Suggest::Reset)
             ),
         )],

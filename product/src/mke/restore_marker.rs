@@ -82,8 +82,8 @@ fn repeat(hosts: &Hosts, backup: &str, options: &[&str]) -> String {
 /// Returns the next step if `recover` has not finished. Unlike `restore`, it accepts a configuration
 /// that still lists the lost managers.
 pub(crate) fn finish_recovery(hosts: &Hosts) -> Option<String> {
-    let lost = old_managers(hosts);
-    (is_forced(&hosts.cluster) && !lost.is_empty()).then(|| {
+    let lost = is_forced(&hosts.cluster).then(|| old_managers(hosts))?;
+    (!lost.is_empty()).then(|| {
         let recover = Suggest::Recover { lost: &lost };
         format!(
             "run `{}` to finish the recovery; add `--backup FILE` if you want to choose the backup",
@@ -97,21 +97,12 @@ pub(crate) fn is_forced(cluster: &Cluster) -> bool {
     cluster.is_marked(RECOVERING) || cluster.expelled().next().is_some()
 }
 
-/// Reports a forced swarm on which MKE has not come back. Neither a restart nor an upgrade returns
-/// the majority of its stores.
-fn unfinished_recovery(hosts: &Hosts) -> Option<Finding> {
+/// Reports a forced swarm on which MKE has not come back. We assume that neither a restart nor an
+/// upgrade returns the majority of its stores, and MKE may merely not answer, so this is skippable.
+pub(crate) fn unfinished_recovery(hosts: &Hosts) -> Option<Finding> {
     let finish = finish_recovery(hosts).filter(|_| is_unhealthy(hosts))?;
-    let abandon = hosts.cluster.marked(RECOVERING).next().map(|(node, _)| {
-        format!(
-            ". To repair MKE in another way, first run `docker node update --label-rm {RECOVERING} \
-             {node}` on a manager"
-        )
-    });
-    Some(CheckId::UnfinishedRecovery.error(
-        None,
-        "a new swarm was forced, and MKE has not come back since",
-        finish + &abandon.unwrap_or_default(),
-    ))
+    let message = "a new swarm was forced, and MKE has not come back since";
+    Some(CheckId::UnfinishedRecovery.error(None, message, finish))
 }
 
 /// Sets labels on the node of the host that has these facts.

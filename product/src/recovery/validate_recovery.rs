@@ -12,11 +12,10 @@ use crate::facts::{LABEL_REMOVED_MANAGERS, SwarmState};
 use crate::mke::on_managers::is_unhealthy;
 use crate::mke::restore_marker::{RESTORING, is_forced};
 use crate::recovery::evidence;
-use crate::run::cluster::removed_managers;
 use crate::run::lost::{hosts_named, named_hosts};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::checks::unloaded_state;
-use crate::swarm::majority::{Leaderless, node_of, stale_copy};
+use crate::swarm::majority::{Leaderless, node_of, old_managers, stale_copy};
 use crate::swarm::unlisted_nodes::belongs_to;
 
 /// Holds the origin of the file in `--backup`, unless `--allow-foreign` accepts any.
@@ -298,8 +297,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
         let hint = "name only the managers whose state may be discarded";
         return Some(CheckId::LostManagers.error(id, message, hint));
     }
-    let was_recovered = !removed_managers(hosts.iter().map(|(_, host)| host)).is_empty()
-        || hosts.cluster.expelled().next().is_some();
+    let was_recovered = !old_managers(hosts).is_empty();
     (!was_recovered || names_a_later_loss(hosts)).then(|| {
         let hint = format!(
             "to replace a lost manager, remove it from `spec.hosts`, set `spec.cluster.prune: true`, and run `{}`",
