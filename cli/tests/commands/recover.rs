@@ -241,6 +241,12 @@ async fn finishes_a_recovery_that_was_interrupted_after_the_swarm_was_forced() {
     site.assert_nodes("m1 w1").await;
 }
 
+/// Returns the `recover` command that `output` names, with `--yes`.
+fn advised_recovery(output: &str) -> String {
+    let (_, hint) = output.split_once("`launchpad recover").unwrap();
+    format!("recover{} --yes", hint.split_once('`').unwrap().0)
+}
+
 #[tokio::test(start_paused = true)]
 async fn apply_and_roll_name_the_command_that_finishes_a_swarm_forced_by_hand() {
     let mut site = with_one_survivor().await;
@@ -253,15 +259,7 @@ async fn apply_and_roll_name_the_command_that_finishes_a_swarm_forced_by_hand() 
     site.expect_refusal("roll --reboot --yes", "[unfinished-recovery]")
         .await;
 
-    let (_, hint) = apply.split_once("`launchpad recover").unwrap();
-    let lost = hint
-        .split_once("--lost ")
-        .unwrap()
-        .1
-        .split(['`', ' '])
-        .next();
-    site.expect(&format!("recover --lost {} --yes", lost.unwrap()), 0)
-        .await;
+    site.expect(&advised_recovery(&apply), 0).await;
     site.expect("apply", 0).await;
 }
 
@@ -281,6 +279,25 @@ async fn the_refusal_after_a_swarm_was_forced_by_hand_can_be_skipped() {
         let ran = site.expect(&format!("{command} {SKIP}"), 3).await;
         assert_has(&ran.stderr, "`--skip-check` names this check");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_that_skips_the_refusal_leaves_the_recovery_to_finish() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &["m4", "m5"]).await;
+    lose(&site, &["m2", "m3"]).await;
+    site.on("m1", "docker swarm init --force-new-cluster").await;
+    settle().await;
+    site.hosts = [("m1", ""), ("m4", ""), ("m5", "")].into();
+    site.cluster = "prune: true";
+
+    site.expect("apply --yes --skip-check unfinished-recovery", 1)
+        .await;
+
+    let refusal = site.expect("plan", 1).await.stderr;
+    site.expect(&advised_recovery(&refusal), 0).await;
+    site.expect("apply", 0).await;
+    site.assert_nodes("m1 m4 m5").await;
+    site.expect("status", 0).await;
 }
 
 #[tokio::test(start_paused = true)]

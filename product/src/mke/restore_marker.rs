@@ -102,7 +102,8 @@ pub(crate) fn is_forced(cluster: &Cluster) -> bool {
 pub(crate) fn unfinished_recovery(hosts: &Hosts) -> Option<Finding> {
     let finish = finish_recovery(hosts).filter(|_| is_unhealthy(hosts))?;
     let message = "a new swarm was forced, and MKE has not come back since";
-    Some(CheckId::UnfinishedRecovery.error(None, message, finish))
+    let hint = format!("{finish}. Until MKE is back, a run that changes a manager cannot finish");
+    Some(CheckId::UnfinishedRecovery.error(None, message, hint))
 }
 
 /// Sets labels on the node of the host that has these facts.
