@@ -24,7 +24,7 @@ pub struct Folded {
     /// Unmet preconditions, the first unsafe step, and rollouts for which too many hosts are down.
     pub blocked: Vec<Failure>,
     /// Failed checks of the whole plan that the user has skipped.
-    pub skipped_checks: Vec<Failure>,
+    pub waived: Vec<Failure>,
 }
 
 /// Plans each phase in order, using the facts predicted by the preceding phases.
@@ -105,7 +105,7 @@ pub(crate) fn fold_to_end<D: Domain>(
     for finding in D::check_plan(observed, &folded.plan) {
         match verdict::<D>(&observed.run, finding.into_failure(roster)) {
             Verdict::Stop(failure) => folded.blocked.push(failure),
-            Verdict::Warn(failure) => folded.skipped_checks.push(failure),
+            Verdict::Warn(failure) => folded.waived.push(failure),
         }
     }
     folded.blocked.extend(folding.unmet.into_values());

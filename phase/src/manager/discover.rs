@@ -96,7 +96,7 @@ impl<D: Domain> Manager<D> {
         hosts: &mut Hosts<D>,
         outcome: &mut Outcome<D>,
     ) -> Option<(Folded, Hosts<D>)> {
-        let (folded, end) = fold_to_end(course, &cx.roster, hosts);
+        let (mut folded, mut end) = fold_to_end(course, &cx.roster, hosts);
         let failures = outcome.report.failures.len();
         self.enforce_pending(cx, &folded.plan, outcome);
         if outcome.report.failures.len() > failures {
@@ -108,15 +108,19 @@ impl<D: Domain> Manager<D> {
                 .facts()
                 .any(|(id, facts)| probe.is_needed(&hosts.run, id, facts))
         });
-        if probes.is_empty() {
-            return Some((folded, end));
+        if !probes.is_empty() {
+            let (cx, source) = (cx.with_run(&hosts.run), Source::Probes(hosts, &probes));
+            let facts = self.observe_all(&cx, options, &source, outcome).await;
+            *hosts = Hosts::new(Arc::clone(&cx.run), facts);
+            if !outcome.may_continue(&cx) {
+                return None;
+            }
+            (folded, end) = fold_to_end(course, &cx.roster, hosts);
         }
-        let (cx, source) = (cx.with_run(&hosts.run), Source::Probes(hosts, &probes));
-        let facts = self.observe_all(&cx, options, &source, outcome).await;
-        *hosts = Hosts::new(Arc::clone(&cx.run), facts);
-        outcome
-            .may_continue(&cx)
-            .then(|| fold_to_end(course, &cx.roster, hosts))
+        for failure in std::mem::take(&mut folded.waived) {
+            warn_once(cx, outcome, failure);
+        }
+        Some((folded, end))
     }
 
     /// Runs all checks. `hop` names the hop that they are for, if there are several.
@@ -275,7 +279,7 @@ impl<D: Domain> Manager<D> {
 }
 
 /// Checks run again in each pass of a run. Each plan lists their warnings, but the log only once.
-pub(super) fn warn_once<D: Domain>(cx: &Context<D>, outcome: &mut Outcome<D>, failure: Failure) {
+fn warn_once<D: Domain>(cx: &Context<D>, outcome: &mut Outcome<D>, failure: Failure) {
     let warning = Warning::from(failure);
     match outcome.warned.insert(warning.key()) {
         true => cx.emit(warning.into()),

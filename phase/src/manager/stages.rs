@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
-use super::discover::warn_once;
 use super::{Manager, Mode, Options, Outcome};
 use crate::context::Context;
 use crate::course::Course;
@@ -200,9 +199,6 @@ impl<D: Domain> Manager<D> {
         let (mut plan, hosts) = (folded.plan, outcome.report.hosts.clone());
         plan.cluster.clone_from(&options.cluster);
         plan.skipped_checks = D::skipped_checks(&cx.run);
-        for failure in folded.skipped_checks {
-            warn_once(cx, outcome, failure);
-        }
         let mut blocked = folded.blocked;
         if blocked.is_empty() && outcome.may_continue(cx) && !plan.steps.is_empty() {
             blocked.extend(self.check_needs(cx, &hosts, &mut plan).await.err());
