@@ -15,7 +15,7 @@ use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
 use crate::facts::{LABEL_REMOVED_MANAGERS, Node};
 use crate::mke::on_managers::is_unhealthy;
-use crate::mke::restore_marker::RECOVERING;
+use crate::mke::restore_marker::RECOVERY_MARKER;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::majority::old_managers;
 use crate::swarm::node_changes::Change;
@@ -79,9 +79,10 @@ async fn record(
         // Its host may return as a manager of the old swarm.
         true => {
             let ids = old_managers(hosts).join(",");
-            // Without these nodes, nothing else shows that `recover` has work left.
+            // Without these nodes, nothing else shows that `recover` has work left. A restore
+            // does that work itself.
             let is_unfinished = is_unhealthy(hosts) && !cx.run.replaces_mke();
-            let marker = is_unfinished.then_some((RECOVERING, "true"));
+            let marker = is_unfinished.then_some(RECOVERY_MARKER);
             Change::set_labels(marker.into_iter().chain([(LABEL_REMOVED_MANAGERS, &*ids)]))
         }
         false => Change::RecordPruned(node.to_owned()),

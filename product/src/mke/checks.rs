@@ -41,8 +41,7 @@ fn installation(hosts: &Hosts) -> Vec<Finding> {
                 "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
                  stopped. If it has worked before, {}. Only if this is a failed first install, run `{}`: it \
                  destroys the cluster, with the swarm, MKE's data and MSR's images",
-                restore_marker::finish_recovery(hosts)
-                    .unwrap_or_else(|| Catalogue::of(hosts).way_back()),
+                restore_marker::way_back(hosts),
                 run.config.command_line(Suggest::Reset)
             ),
         )],

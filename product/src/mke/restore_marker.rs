@@ -28,14 +28,12 @@ pub(crate) const MSR_PENDING: &str = "com.mirantis.launchpad.restoring-with-msr"
 /// restore MKE.
 pub(crate) const RECOVERING: &str = "com.mirantis.launchpad.recovering";
 
+/// [`RECOVERING`] with the value that sets it.
+pub(crate) const RECOVERY_MARKER: (&str, &str) = (RECOVERING, "true");
+
 /// Returns whether this run repeats a restore that has begun to replace MSR.
 pub(crate) fn repeats_msr_restore(hosts: &Hosts) -> bool {
     hosts.run.replaces_msr() && hosts.cluster.is_marked(RESTORING_MSR)
-}
-
-/// Reports a restore or a recovery that must be finished before any other change.
-pub(crate) fn unfinished(hosts: &Hosts) -> Option<Finding> {
-    finding(hosts).or_else(|| unfinished_recovery(hosts))
 }
 
 /// Reports a restore that has not finished, with the command that repeats it.
@@ -79,9 +77,14 @@ fn repeat(hosts: &Hosts, backup: &str, options: &[&str]) -> String {
     format!("repeat `{restore}` with the path of that file, and the same passphrase and options")
 }
 
+/// Returns the next step for an MKE that has worked before, and stays down.
+pub(crate) fn way_back(hosts: &Hosts) -> String {
+    finish_recovery(hosts).unwrap_or_else(|| Catalogue::of(hosts).way_back())
+}
+
 /// Returns the next step if `recover` has not finished. Unlike `restore`, it accepts a configuration
 /// that still lists the lost managers.
-pub(crate) fn finish_recovery(hosts: &Hosts) -> Option<String> {
+fn finish_recovery(hosts: &Hosts) -> Option<String> {
     let lost = is_forced(&hosts.cluster).then(|| old_managers(hosts))?;
     (!lost.is_empty()).then(|| {
         let recover = Suggest::Recover { lost: &lost };

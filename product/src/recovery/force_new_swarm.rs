@@ -15,7 +15,7 @@ use serde::Serialize;
 use crate::discovery::poll_facts;
 use crate::facts::{Facts, LABEL_REMOVED_MANAGERS, SwarmState};
 use crate::mke::on_managers::has_mke;
-use crate::mke::restore_marker::{RECOVERING, mark};
+use crate::mke::restore_marker::{RECOVERY_MARKER, mark};
 use crate::recovery::addresses::Addresses;
 use crate::recovery::validate_recovery::select;
 use crate::run::cluster::removed_managers;
@@ -110,7 +110,7 @@ impl Phase<MkeDomain> for ForceNewSwarm {
             hosts[id].facts.update(facts);
         }
         if has_mke(hosts) {
-            mark(cx, id, &hosts[id].facts, &[(RECOVERING, "true")]).await?;
+            mark(cx, id, &hosts[id].facts, &[RECOVERY_MARKER]).await?;
         }
         let removed = removed_managers(hosts.iter().map(|(_, host)| host));
         record_and_remove(cx, id, &hosts[id].facts, &removed).await

@@ -207,7 +207,10 @@ fn unsteady(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec
     found.extend(checks::swarm_state(start));
     found.retain(|finding| finding.host.is_none_or(is_stopped));
     found.extend(checks::leader(start));
-    found.extend(restore_marker::unfinished(start).filter(|_| !plan.has(Effect::RestoresMke)));
+    if !plan.has(Effect::RestoresMke) {
+        let restore = restore_marker::finding(start);
+        found.extend(restore.or_else(|| restore_marker::unfinished_recovery(start)));
+    }
     if !plan.has(Effect::UpgradesMke) && !plan.has(Effect::InstallsMke) {
         found.extend(mke::checks::installer_other_than(start, &[]));
     }

@@ -23,7 +23,7 @@ pub(super) fn finding(hosts: &Hosts) -> Option<Finding> {
     }
     restore_marker::finding(hosts)
         .or_else(|| failed_upgrade(hosts, &catalogue))
-        .or_else(|| broken_mke(hosts, &catalogue))
+        .or_else(|| broken_mke(hosts))
         .or_else(|| lost_msr(hosts, &catalogue))
 }
 
@@ -76,7 +76,7 @@ fn failed_upgrade(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
 }
 
 /// Reports an MKE that serves on no manager, although all of them run.
-fn broken_mke(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
+fn broken_mke(hosts: &Hosts) -> Option<Finding> {
     let managers = hosts.facts().filter(|(_, facts)| facts.swarm.is_manager);
     let mut managers = managers.map(|(_, facts)| facts);
     let is_broken = matches!(hosts.cluster.mke, Mke::Installed(_) | Mke::Partial)
@@ -92,7 +92,7 @@ fn broken_mke(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
     };
     let hint = format!(
         "MKE may be starting: check again in a few minutes. If it stays down, {}",
-        restore_marker::finish_recovery(hosts).unwrap_or_else(|| catalogue.way_back())
+        restore_marker::way_back(hosts)
     );
     Some(CheckId::MkeHealth.error(None, cause, hint))
 }
