@@ -241,6 +241,15 @@ async fn finishes_a_recovery_that_was_interrupted_after_the_swarm_was_forced() {
     site.assert_nodes("m1 w1").await;
 }
 
+/// Forces a new swarm on `m1` without launchpad, and configures the pruning of `m2` and `m3`.
+async fn forced_by_hand(mut site: Site) -> Site {
+    site.on("m1", "docker swarm init --force-new-cluster").await;
+    settle().await;
+    site.hosts.retain(|name, _| !["m2", "m3"].contains(name));
+    site.cluster = "prune: true";
+    site
+}
+
 /// Returns the `recover` command that `output` names, with `--yes`.
 fn advised_recovery(output: &str) -> String {
     let (_, hint) = output.split_once("`launchpad recover").unwrap();
@@ -249,11 +258,7 @@ fn advised_recovery(output: &str) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn apply_and_roll_name_the_command_that_finishes_a_swarm_forced_by_hand() {
-    let mut site = with_one_survivor().await;
-    site.on("m1", "docker swarm init --force-new-cluster").await;
-    settle().await;
-    site.hosts.retain(|name, _| !["m2", "m3"].contains(name));
-    site.cluster = "prune: true";
+    let site = forced_by_hand(with_one_survivor().await).await;
 
     let apply = site.expect("apply", 1).await.stderr;
     site.expect_refusal("roll --reboot --yes", "[unfinished-recovery]")
@@ -266,11 +271,7 @@ async fn apply_and_roll_name_the_command_that_finishes_a_swarm_forced_by_hand() 
 #[tokio::test(start_paused = true)]
 async fn the_refusal_after_a_swarm_was_forced_by_hand_can_be_skipped() {
     const SKIP: &str = "--skip-check unfinished-recovery";
-    let mut site = with_one_survivor().await;
-    site.on("m1", "docker swarm init --force-new-cluster").await;
-    settle().await;
-    site.hosts.retain(|name, _| !["m2", "m3"].contains(name));
-    site.cluster = "prune: true";
+    let site = forced_by_hand(with_one_survivor().await).await;
 
     site.expect_refusal("apply", SKIP).await;
     site.expect_refusal("roll --reboot --yes", SKIP).await;
@@ -283,16 +284,17 @@ async fn the_refusal_after_a_swarm_was_forced_by_hand_can_be_skipped() {
 
 #[tokio::test(start_paused = true)]
 async fn a_run_that_skips_the_refusal_leaves_the_recovery_to_finish() {
-    let mut site = Site::installed(&["m1", "m2", "m3"], &["m4", "m5"]).await;
+    let site = Site::installed(&["m1", "m2", "m3"], &["m4", "m5"]).await;
     lose(&site, &["m2", "m3"]).await;
-    site.on("m1", "docker swarm init --force-new-cluster").await;
-    settle().await;
-    site.hosts = [("m1", ""), ("m4", ""), ("m5", "")].into();
-    site.cluster = "prune: true";
+    let mut site = forced_by_hand(site).await;
+    site.hosts.extend([("m4", ""), ("m5", "")]);
 
-    site.expect("apply --yes --skip-check unfinished-recovery", 1)
+    let ran = site
+        .expect("apply --yes --skip-check unfinished-recovery", 1)
         .await;
 
+    assert_has(&ran.stderr, "hint: see `launchpad status`");
+    assert_has(&site.expect("status", 1).await.stdout, "launchpad recover");
     let refusal = site.expect("plan", 1).await.stderr;
     site.expect(&advised_recovery(&refusal), 0).await;
     site.expect("apply", 0).await;

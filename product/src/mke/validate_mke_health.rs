@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use config::Suggest;
 use phase::{
     Context, Disruption, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
 };
@@ -122,8 +123,10 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         cx.wait_until(step.host, what, polling, || ping_all(cx, &api, &managers))
             .await
             .map_err(|failure| {
-                failure
-                    .or_hint("see `docker ps -a` and `docker logs ucp-controller` on that manager")
+                let status = cx.run.config.command_line(Suggest::Status);
+                failure.or_hint(format!(
+                    "see `{status}`, and `docker logs ucp-controller` on that manager"
+                ))
             })?;
         managers.iter().for_each(|id| report(cx, *id, "well"));
         mark_healthy(hosts);
