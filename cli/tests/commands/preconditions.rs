@@ -107,6 +107,55 @@ async fn a_lost_majority_of_mke_does_not_block_its_repair() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_mke_that_serves_on_no_manager_is_not_upgraded() {
+    for managers in [&["m1"][..], &["m1", "m2", "m3"]] {
+        let mut site = Site::installed(managers, &[]).await;
+        for name in managers {
+            fail_pings(&site, name, None).await;
+        }
+        site.mke = "3.8.9";
+
+        site.expect_refusal("apply --no-backup", "back to 3.8.8")
+            .await;
+
+        // The restarts come first, and may repair it.
+        site.hosts.values_mut().for_each(|keys| *keys = DEBUG);
+        site.expect("plan --no-backup", 3).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hanging_mke_is_upgraded_only_after_its_repair() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.on("m1", "docker pause ucp-controller").await;
+    site.mke = "3.8.9";
+
+    site.expect_refusal("apply --no-backup", "back to 3.8.8")
+        .await;
+
+    site.hosts.insert("m1", DEBUG);
+    site.expect("apply --no-backup", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn managers_whose_mke_hangs_are_restarted_once_it_answers() {
+    let managers = ["m1", "m2", "m3"];
+    let mut site = Site::installed(&managers, &[]).await;
+    for name in managers {
+        site.on(name, "docker pause ucp-controller").await;
+    }
+    site.hosts.insert("m1", DEBUG);
+
+    site.expect_refusal("apply", "restart that container").await;
+
+    for name in managers {
+        site.on(name, "docker restart ucp-controller").await;
+    }
+    settle().await;
+    site.expect("apply", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn managers_that_the_configuration_omits_are_asked_through_a_listed_one() {
     let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     site.hosts = [("m1", "")].into();

@@ -95,6 +95,8 @@ const LATENT: [(&str, Harm); 8] = [
 
 const LOCKED: Harm =
     Harm::Script("docker swarm update --autolock=true && systemctl restart docker");
+/// MKE does not serve until its engine restarts.
+const FROZEN: Harm = Harm::Script("docker pause ucp-controller");
 const SWEPT: Harm = Harm::Script(
     "docker service rm $(docker service ls -q) && sleep 60 && docker rm --force $(docker ps -aq)",
 );
@@ -174,6 +176,7 @@ pub(crate) fn all() -> Vec<Damage> {
         ),
         state("cloned worker", "m1 w1 w2", "w2", Harm::Clone, &[]),
         state("uninstalled MKE", "m1", "m1", UNINSTALLED, &["restore"]),
+        state("frozen MKE", "m1", "m1", FROZEN, &["restore"]),
         state("MKE removed by hand", "m1", "m1", SWEPT, &["restore"]),
         state(
             "lost MSR majority",

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | identity | A run that found a swarm never creates one, and a node keeps its id. |
 //! | swarm majority | A majority of the managers stays up while a step's target is down, or changes its role. |
-//! | MKE majority | MKE stays healthy on a majority of the managers while an engine is stopped. |
+//! | MKE majority | MKE stays healthy on a majority of the managers while an engine is stopped or MKE is upgraded. |
 //! | recovery | A swarm is forced only if its surviving managers are not a majority. Only the managers that this removes, and pruned nodes, may discard their state. |
 //! | MSR majority | A majority of the MSR replicas stays up while a step's target is down. |
 //! | data | A step may remove a replica or the engine's data only if it declares that loss. |
@@ -114,7 +114,30 @@ pub(crate) fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdic
             ..hazard
         })?;
     }
+    check_mke_serves(step, start, witnesses)?;
     check_majorities(step, start, witnesses)
+}
+
+/// Rejects a new upgrade unless MKE is healthy on a majority, even of one manager. A restart may
+/// repair MKE, but an upgrade cannot be undone.
+fn check_mke_serves(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Result<(), Hazard> {
+    let is_new_upgrade = step.has(Effect::UpgradesMke) && !start.cluster.has_upgrade_under_way;
+    let Some(installed) = start.cluster.mke_version().filter(|_| is_new_upgrade) else {
+        return Ok(());
+    };
+    let mut mke = Quorum::of_mke(start, witnesses);
+    mke.expect_recovery(witnesses, None);
+    if mke.up().count() > mke.size() / 2 {
+        return Ok(());
+    }
+    Err(Hazard::new(
+        "MKE is not healthy on a majority of the managers",
+        format!(
+            "MKE may be starting: run again in a few minutes. Managers need `curl` to report its health. If it \
+             stays down, set `spec.mke.version` back to {installed}, and see `{}` for a repair",
+            start.run.config.command_line(Suggest::Status)
+        ),
+    ))
 }
 
 fn check_majorities(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict {
@@ -142,7 +165,9 @@ fn check_majorities(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict
             continue;
         }
         if stops_engine && at_start.is_lost() {
-            now.expect_recovery(witnesses, step.host);
+            // The host of an upgrade of MKE only runs the installer.
+            let target = Some(step.host).filter(|_| !step.has(Effect::UpgradesMke));
+            now.expect_recovery(witnesses, target);
         }
         for host in disturbed(step) {
             match now.during_restart(host, at_start.size()) {

@@ -44,8 +44,8 @@ const SWARM: Kind = Kind {
 
 const MKE: Kind = Kind {
     state: "MKE is not healthy",
-    repair: "repair MKE on that manager first (see `docker logs ucp-controller` there; with `--only`, it may be \
-             restarted alone)",
+    repair: "repair MKE there first (see `docker logs ucp-controller`; restart that container if it hangs; if it \
+             fails or is stopped, `--only` can restart that manager alone)",
     ..SWARM
 };
 
@@ -168,13 +168,13 @@ impl Quorum {
         left.count() <= self.size() / 2
     }
 
-    /// Counts the other members that earlier steps of the plan restart as healthy. Fresh facts have
-    /// no notes, so the check before a step sees whether they are.
-    pub(super) fn expect_recovery(&mut self, now: &Hosts, target: HostId) {
+    /// Counts the members that earlier steps of the plan restart as healthy. Fresh facts have no
+    /// notes, so the check before a step sees whether they are.
+    pub(super) fn expect_recovery(&mut self, now: &Hosts, except: Option<HostId>) {
         for member in self.members.values_mut() {
             let state = member
                 .host
-                .filter(|host| *host != target)
+                .filter(|host| Some(*host) != except)
                 .and_then(|host| now.get(host));
             if state.is_some_and(|state| state.notes.mke_disturbed) {
                 member.health = Health::Healthy;
