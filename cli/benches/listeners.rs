@@ -26,18 +26,20 @@ use run::Run;
 
 /// Number of hosts in the installed cluster.
 const HOSTS: usize = 500;
-/// Number of bare hosts in the startup measurement.
-const STARTUP_HOSTS: usize = 1000;
+/// Number of bare hosts in the other measurements.
+const BARE_HOSTS: usize = 1000;
 /// Number of samples per measurement.
 const ROUNDS: usize = 3;
 /// The network latency of the installed hosts.
 const SCENARIO: &str = "network: {latency: 20ms}\n";
+/// The SSH keys that put a host behind a bastion.
+const BASTION: &str = "bastion: {address: 10.77.0.5, user: ops}";
 
 /// Measures the time and memory needed to open the listeners of many hosts.
 fn opening(home: &Path, figures: &mut Vec<Figure>) {
     let (mut seconds, mut megabytes) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        let fleet = Fleet::up(home, STARTUP_HOSTS, &[]);
+        let fleet = Fleet::up(home, BARE_HOSTS, &[]);
         seconds.push(fleet.opening);
         megabytes.push(fleet.peak());
     }
@@ -104,10 +106,27 @@ fn again(home: &Path, figures: &mut Vec<Figure>) {
     });
 }
 
+/// Compares `plan` through one bastion with `plan` on direct connections.
+fn bastion(home: &Path, figures: &mut Vec<Figure>) {
+    let seconds = |way: &str| {
+        let _fleet = Fleet::with_ssh(home, BARE_HOSTS, way, &["--time", "instant"]);
+        run::launchpad(home, &["plan", "-c", "fleet/launchpad.yaml"]).seconds
+    };
+    let ratios = (0..ROUNDS).map(|_| seconds(BASTION) / seconds(""));
+    figures.push(Figure {
+        name: "bastion-plan",
+        value: median(ratios.collect()),
+        unit: "×",
+        budget: 1.5,
+        about: "`plan` on 1000 hosts through one bastion, compared with direct connections",
+    });
+}
+
 fn main() -> ExitCode {
     let home = tempfile::tempdir().unwrap();
     let mut figures = Vec::new();
     opening(home.path(), &mut figures);
     again(home.path(), &mut figures);
+    bastion(home.path(), &mut figures);
     report("Simulated hosts behind sockets", &figures)
 }

@@ -19,7 +19,12 @@ pub(crate) struct Fleet {
 impl Fleet {
     /// Starts a fleet that stores its files in the `fleet` subdirectory of `home`.
     pub(crate) fn up(home: &Path, hosts: usize, arguments: &[&str]) -> Self {
-        fs::write(home.join("hosts.yaml"), config(hosts)).unwrap();
+        Self::with_ssh(home, hosts, "", arguments)
+    }
+
+    /// Like [`Fleet::up`], with further keys in the `ssh` block of each host.
+    pub(crate) fn with_ssh(home: &Path, hosts: usize, keys: &str, arguments: &[&str]) -> Self {
+        fs::write(home.join("hosts.yaml"), config(hosts, keys)).unwrap();
         let started = Instant::now();
         let mut process = Command::new(BINARY)
             .args(["fleet", "up", "-c", "hosts.yaml", "--directory", "fleet"])
@@ -59,12 +64,12 @@ impl Drop for Fleet {
     }
 }
 
-fn config(count: usize) -> String {
+fn config(count: usize, keys: &str) -> String {
     let hosts: String = (0..count)
         .map(|number| {
             let role = if number < 3 { "manager" } else { "worker" };
             let address = format!("10.77.{}.{}", 10 + number / 200, 1 + number % 200);
-            format!("  - {{role: {role}, ssh: {{address: {address}, user: ops}}}}\n")
+            format!("  - {{role: {role}, ssh: {{address: {address}, user: ops, {keys}}}}}\n")
         })
         .collect();
     format!(

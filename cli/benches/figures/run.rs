@@ -31,7 +31,9 @@ pub(crate) fn launchpad(home: &Path, arguments: &[&str]) -> Run {
         .spawn()
         .unwrap();
     let (ended, peak_megabytes) = wait_with_peak_memory(&mut child);
-    assert!(ended.success(), "{arguments:?}: {ended}");
+    // `plan` exits with 3 if it finds changes.
+    let is_done = matches!(ended.code(), Some(0 | 3));
+    assert!(is_done, "{arguments:?}: {ended}");
     Run {
         seconds: started.elapsed().as_secs_f64(),
         cpu_seconds: children_cpu() - before,

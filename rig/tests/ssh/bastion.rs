@@ -172,6 +172,20 @@ async fn hosts_share_bastion_connections() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn hosts_that_wait_for_a_bastion_connection_hold_no_handshake_permit() {
+    let pair = Pair::start();
+    let connector = SshConnector::new(SshOptions {
+        handshakes: 1,
+        ..pair.options("")
+    });
+    let connecting = (0..MANY).map(|_| connect(&connector, pair.endpoint()));
+
+    let connected = futures_util::future::try_join_all(connecting).await;
+
+    assert_eq!(connected.unwrap().len(), MANY);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn host_and_bastion_connections_close_on_drop() {
     let pair = Pair::start();
     let (port, count, open) = count_connections(pair.bastion.port).await;

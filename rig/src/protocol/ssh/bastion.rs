@@ -4,10 +4,14 @@
 //! Each connection carries many streams. When all connections are full, new ones are opened one at
 //! a time; if that fails, the existing connections are oversubscribed. Concurrent callers share a
 //! single connection attempt.
+//!
+//! A new connection to a bastion needs a handshake permit, like any other. No caller may therefore
+//! hold a permit while it waits for a slot.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
@@ -81,33 +85,32 @@ enum Next {
 }
 
 impl Bastion {
-    /// Opens a stream from the bastion to an address. Calls `connect` if a new connection to the
-    /// bastion is needed.
-    pub(super) async fn dial(
+    /// Opens a stream from the bastion to an address, and returns it with the result of `permit`.
+    ///
+    /// Calls `connect` if a new connection to the bastion is needed. `permit` is awaited only once
+    /// the stream has a slot. `limit` covers only the bastion's answer.
+    pub(super) async fn dial<P: Future>(
         self: &Arc<Self>,
-        host: &str,
-        port: u16,
+        (host, port): (&str, u16),
+        limit: Duration,
         connect: impl Fn() -> Connect,
-    ) -> Result<Box<dyn ByteStream>, BastionError> {
+        permit: impl Fn() -> P,
+    ) -> Result<(Box<dyn ByteStream>, P::Output), BastionError> {
         loop {
             let slot = self
                 .slot(&connect)
                 .await
                 .map_err(BastionError::Unreachable)?;
-            match slot.pooled.connection.dial_from(host, port).await {
-                Ok(stream) => return Ok(Box::new(Held::new(stream, slot))),
-                Err(DialFault::Full) if self.mark_full(&slot) => {}
-                Err(fault) => return Err(BastionError::Fault(fault)),
-            }
+            let permit = permit().await;
+            let opening = slot.pooled.connection.dial_from(host, port);
+            let fault = match tokio::time::timeout(limit, opening).await {
+                Ok(Ok(stream)) => return Ok((Box::new(Held::new(stream, slot)), permit)),
+                Ok(Err(DialFault::Full)) if self.mark_full(&slot) => continue,
+                Ok(Err(fault)) => fault,
+                Err(_elapsed) => DialFault::Failed(format!("no answer for {} s", limit.as_secs())),
+            };
+            return Err(BastionError::Fault(fault));
         }
-    }
-
-    /// Waits until a connection to the bastion is available.
-    pub(super) async fn wait_until_connected(
-        self: &Arc<Self>,
-        connect: &impl Fn() -> Connect,
-    ) -> Result<(), Arc<ConnectError>> {
-        self.slot(connect).await.map(drop)
     }
 
     /// Acquires a slot on one of the connections.
@@ -241,9 +244,7 @@ mod tests {
                 .boxed()
             })
         };
-        let mut all: Vec<_> = (0..20)
-            .map(|_| Box::pin(bastion.wait_until_connected(&connect)))
-            .collect();
+        let mut all: Vec<_> = (0..20).map(|_| Box::pin(bastion.slot(&connect))).collect();
         for waiting in &mut all {
             assert!(poll!(waiting).is_pending());
         }
@@ -251,11 +252,11 @@ mod tests {
         shut.notify_one();
 
         for waiting in all {
-            let error = waiting.await.unwrap_err();
+            let error = waiting.await.err().unwrap();
             assert!(matches!(*error, ConnectError::Refused { .. }));
         }
         assert_eq!(tries.load(Ordering::SeqCst), 1);
-        let mut later = Box::pin(bastion.wait_until_connected(&connect));
+        let mut later = Box::pin(bastion.slot(&connect));
         assert!(poll!(&mut later).is_pending());
         assert_eq!(tries.load(Ordering::SeqCst), 2);
     }

@@ -43,6 +43,7 @@ mod strictness;
 mod wire;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::future::ready;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -306,7 +307,11 @@ impl SshConnector {
     ) -> Result<Box<dyn ByteStream>, ConnectError> {
         let route = self.inner.route_to(bastion)?;
         let limit = self.inner.options.timeouts.connect;
-        self.inner.through(&route, host, port, limit).await
+        // The caller limits the handshakes of its own protocol.
+        let opening = self
+            .inner
+            .through(&route, (host, port), limit, || ready(()));
+        Ok(opening.await?.0)
     }
 
     /// Prepares the hosts of a route, in connection order.

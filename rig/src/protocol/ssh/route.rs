@@ -16,6 +16,7 @@ use super::quick_ack::QuickAck;
 use super::{Inner, Resolved, dial};
 use crate::connection::{ByteStream, ConnectError, Connection as _, SshEndpoint};
 use crate::protocol::console::{self, Console, NeedsTerminal, PROMPT_TIMEOUT};
+use crate::protocol::handshakes::HandshakePermit;
 use crate::protocol::target;
 
 /// A stream to the server.
@@ -24,6 +25,7 @@ struct Transport {
     /// The server's address, for direct connections only.
     address: Option<IpAddr>,
     proxy: Option<Running>,
+    permit: HandshakePermit,
 }
 
 /// Maximum number of jump hosts on a route.
@@ -112,15 +114,11 @@ impl Inner {
             true => None,
             false => Some(self.offer(resolved).await?),
         };
-        if let Some(before) = &route.before {
-            // Do not take a handshake permit until the bastion is connected.
-            self.wait_for(before).await?;
-        }
-        let _permit = self.handshakes.with(&resolved.target()).await;
         let Transport {
             stream,
             address,
             proxy,
+            permit: _permit,
         } = self.transport(route, console).await?;
         let limit = console.map_or(self.handshake_limit(resolved), |_| PROMPT_TIMEOUT);
         let set_up = self.set_up(stream, resolved, keys, address, limit);
@@ -145,15 +143,6 @@ impl Inner {
         configured.max(self.options.timeouts.handshake)
     }
 
-    /// Waits until a connection to a bastion is available.
-    async fn wait_for(self: &Arc<Self>, route: &Arc<Route>) -> Result<(), ConnectError> {
-        let bastion = self.bastions.bastion(&route.hop);
-        let there = bastion
-            .wait_until_connected(&|| self.connecting(route))
-            .await;
-        there.map_err(|source| route.failed(source))
-    }
-
     async fn transport(
         self: &Arc<Self>,
         route: &Route,
@@ -163,17 +152,20 @@ impl Inner {
         let limit = config
             .connect_timeout
             .unwrap_or(self.options.timeouts.connect);
+        let target = route.resolved.target();
+        let permit = || self.handshakes.with(&target);
         if let Some(before) = &route.before {
-            let (host, port) = (&config.host_name, config.port);
-            let stream = self.through(before, host, port, limit).await?;
+            let address = (&*config.host_name, config.port);
+            let (stream, permit) = self.through(before, address, limit, permit).await?;
             return Ok(Transport {
                 stream,
                 address: None,
                 proxy: None,
+                permit,
             });
         }
+        let permit = permit().await;
         if let Proxy::Command(command) = &config.proxy {
-            let target = route.resolved.target();
             if config.proxy_uses_fdpass {
                 let setting = "ProxyUseFdpass yes";
                 return Err(ConnectError::NeedsOpenSsh { target, setting });
@@ -184,6 +176,7 @@ impl Inner {
                 stream,
                 address: None,
                 proxy: Some(proxy),
+                permit,
             });
         }
         let stream = dial::dial(config, limit).await?;
@@ -191,26 +184,25 @@ impl Inner {
             address: stream.peer_addr().ok().map(|address| address.ip()),
             stream: Box::new(QuickAck(stream)),
             proxy: None,
+            permit,
         })
     }
 
-    /// Opens a stream to a host through a bastion.
-    pub(super) async fn through(
+    /// Opens a stream to a host through a bastion, and returns it with the result of `permit`.
+    pub(super) async fn through<P: Future>(
         self: &Arc<Self>,
         route: &Arc<Route>,
-        host: &str,
-        port: u16,
+        (host, port): (&str, u16),
         limit: Duration,
-    ) -> Result<Box<dyn ByteStream>, ConnectError> {
+        permit: impl Fn() -> P,
+    ) -> Result<(Box<dyn ByteStream>, P::Output), ConnectError> {
         let (bastion, target) = (route.hop.endpoint.address.clone(), target(host, port));
         let opener = self.bastions.bastion(&route.hop);
         let connect = || self.connecting(route);
-        let opening = opener.dial(host, port, connect);
-        let fault = match tokio::time::timeout(limit, opening).await {
-            Ok(Ok(stream)) => return Ok(stream),
-            Ok(Err(BastionError::Unreachable(source))) => return Err(route.failed(source)),
-            Ok(Err(BastionError::Fault(fault))) => fault,
-            Err(_elapsed) => DialFault::Failed(format!("no answer for {} s", limit.as_secs())),
+        let fault = match opener.dial((host, port), limit, connect, permit).await {
+            Ok(opened) => return Ok(opened),
+            Err(BastionError::Unreachable(source)) => return Err(route.failed(source)),
+            Err(BastionError::Fault(fault)) => fault,
         };
         Err(match fault {
             DialFault::Forbidden(reason) => ConnectError::ForwardingRefused {
