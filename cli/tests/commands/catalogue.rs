@@ -118,6 +118,22 @@ async fn the_configuration_of_another_cluster_neither_names_nor_removes_backups(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_configuration_with_another_name_finds_only_the_backups_that_it_made() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let first = Backup::of(&site, "backup").await;
+    site.name = "other";
+    let own = first.another(&site, "backup").await;
+    let own = own.file_name().unwrap().to_str().unwrap();
+
+    for line in ["backup list", "backup verify"] {
+        let found = first.expect(&site, line, 0).await.stdout;
+
+        assert_has(&found, own);
+        assert!(!found.contains(first.name()), "{line}: {found}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failed_install_of_msr_is_no_reason_to_move_its_backups_away() {
     let site = Site::installed(&["m1", "r1"], &[]).await;
     let backup = Backup::of(&site, "backup").await;

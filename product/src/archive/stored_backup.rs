@@ -46,7 +46,7 @@ pub const UNPROVED: &str = "unproved";
 /// What was backed up, when and why. Older manifests and file names give only the first four fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// The `metadata.name` of the cluster.
+    /// The name that the cluster has recorded, or else its `metadata.name`.
     pub name: String,
     /// The swarm id.
     pub cluster: String,
@@ -57,6 +57,9 @@ pub struct Origin {
     /// The name that `apply --rename` has given the cluster since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renamed_to: Option<String>,
+    /// The `metadata.name` of the run that made the backup, if the cluster had recorded another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub configured_name: Option<String>,
     #[serde(default)]
     pub reason: Reason,
     #[serde(default)]

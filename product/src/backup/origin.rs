@@ -20,13 +20,15 @@ pub fn origin(hosts: &Hosts, version: &str, reason: Reason) -> Origin {
         (node_id.clone(), address.to_owned())
     });
     let swarm = cluster.swarm_id.as_ref().and_then(Known::get);
+    // With the configuration of another cluster, this must not become one of its backups.
+    let name = cluster_name::wanted(hosts);
     Origin {
-        // With the configuration of another cluster, this must not become one of its backups.
-        name: cluster_name::wanted(hosts).to_owned(),
+        name: name.to_owned(),
         cluster: swarm.map_or("unknown", String::as_str).to_owned(),
         version: version.to_owned(),
         created: run.clock.now() as i64,
         renamed_to: None,
+        configured_name: (run.config.name != name).then(|| run.config.name.clone()),
         reason,
         condition: condition(hosts),
         managers: managers.collect(),

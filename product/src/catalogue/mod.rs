@@ -191,13 +191,13 @@ fn recognise<'b>(hosts: &Hosts, stored: &'b [StoredBackup]) -> Option<&'b Origin
 }
 
 /// Returns the backups that belong to the cluster `name` as far as manifests show, newest first:
-/// those with this name, and those of the same swarms.
+/// those with this name, those of the same swarms, and those that a configuration with this name made.
 pub fn of_name<'b>(stored: &'b [StoredBackup], name: &str) -> Vec<&'b StoredBackup> {
     let origins = stored.iter().map(|backup| &backup.origin);
     let named = origins.filter(|origin| origin.current_name() == name);
     let swarms: BTreeSet<&String> = named.flat_map(Origin::swarms).collect();
-    let related = stored.iter();
-    related
-        .filter(|backup| swarms.contains(&backup.origin.cluster))
-        .collect()
+    let is_related = |origin: &Origin| {
+        swarms.contains(&origin.cluster) || origin.configured_name.as_deref() == Some(name)
+    };
+    Vec::from_iter(stored.iter().filter(|backup| is_related(&backup.origin)))
 }
