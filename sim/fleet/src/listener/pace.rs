@@ -87,31 +87,31 @@ impl Simulation {
                     Ok(runtime) => runtime,
                     Err(error) => return drop(ready.send(Err(error))),
                 };
+                let jumps = Arc::new(Jumps {
+                    handle: runtime.handle().clone(),
+                    state: Mutex::new(State {
+                        is_real: pace == Pace::Real,
+                        ..State::default()
+                    }),
+                });
                 // Whoever has started it may be gone.
-                let _ = ready.send(Ok(runtime.handle().clone()));
+                let _ = ready.send(Ok(Arc::clone(&jumps)));
                 runtime.block_on(async {
                     tokio::select! {
                         _ = stopped => {}
-                        () = follow(ticks, pace) => {}
+                        () = follow(ticks, pace, jumps) => {}
                     }
                 });
                 runtime.shutdown_background();
             })?;
-        let handle = started
+        let jumps = started
             .await
             .unwrap_or_else(|_| Err(io::Error::other("the thread has ended")))?;
-        let jumps = Arc::new(Jumps {
-            handle: handle.clone(),
-            state: Mutex::new(State {
-                is_real: pace == Pace::Real,
-                ..State::default()
-            }),
-        });
         if pace != Pace::Real {
             jumps.change(|state| state.is_never = pace != Pace::Instant);
         }
         Ok(Self(Arc::new(Inner {
-            handle,
+            handle: jumps.handle.clone(),
             pace,
             jumps,
             _stop: stop,
@@ -130,7 +130,8 @@ impl Simulation {
         self.0.handle.spawn(work).await.map_err(io::Error::other)
     }
 
-    /// Runs something among the hosts whose waits take no time, whatever the pace is.
+    /// Runs something among the hosts whose waits take no time, whatever the pace is. Only these waits
+    /// advance the clock, so the result does not depend on the load of this machine.
     ///
     /// # Errors
     ///
@@ -204,8 +205,8 @@ fn ticks() -> watch::Receiver<Duration> {
     receiver
 }
 
-/// Lets the clock of the hosts follow the one outside.
-async fn follow(mut ticks: watch::Receiver<Duration>, pace: Pace) {
+/// Lets the clock of the hosts follow the one outside, except during [`Simulation::run_at_once`].
+async fn follow(mut ticks: watch::Receiver<Duration>, pace: Pace, jumps: Arc<Jumps>) {
     if pace == Pace::Real {
         drop(ticks);
         return std::future::pending().await;
@@ -213,7 +214,10 @@ async fn follow(mut ticks: watch::Receiver<Duration>, pace: Pace) {
     let mut seen = Duration::ZERO;
     while ticks.changed().await.is_ok() {
         let now = *ticks.borrow_and_update();
-        tokio::time::advance((now - seen) * pace.factor()).await;
+        // Otherwise, a stall of this thread would expire the timeouts of that work.
+        if !jumps.state().is_rushed {
+            tokio::time::advance((now - seen) * pace.factor()).await;
+        }
         seen = now;
     }
     std::future::pending().await

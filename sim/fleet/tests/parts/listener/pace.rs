@@ -67,6 +67,22 @@ async fn what_is_to_be_done_at_once_takes_no_time_at_any_pace() {
 }
 
 #[tokio::test]
+async fn a_stall_does_not_advance_the_clock_of_work_that_runs_at_once() {
+    for pace in [Pace::Real, Pace::Scaled(60), Pace::Instant] {
+        let simulation = Simulation::start(pace).await.unwrap();
+
+        let inside = simulation.run_at_once(async {
+            let start = Instant::now();
+            let stall = tokio::task::spawn_blocking(|| std::thread::sleep(20 * TICK));
+            stall.await.unwrap();
+            start.elapsed()
+        });
+
+        assert_eq!(inside.await.unwrap(), Duration::ZERO, "{pace:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_scaled_clock_is_so_many_times_as_fast() {
     let simulation = Simulation::start(Pace::Scaled(1000)).await.unwrap();
 
