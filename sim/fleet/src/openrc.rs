@@ -1,6 +1,6 @@
 //! OpenRC: services are scripts in `/etc/init.d`, runlevels are directories of links, and what runs
 //! is noted in `/run/openrc`. All of it is files of the host; the programs in `program::openrc` work
-//! on them. What they say is held against Debian 12 (`sim/conformance`, state `openrc`).
+//! on them. What they say is held against Debian 12 (`testing/conformance`, state `openrc`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -16,21 +16,21 @@ use crate::ids::HostId;
 use crate::network::{Condition, Site};
 use crate::packages::{DISTRIBUTION_KEY, Package, PackageFile, Relation, Repository, Signature};
 
-const DOCKER_SERVICE: &str = include_str!("../../../lab/files/docker.service");
+const DOCKER_SERVICE: &str = include_str!("../data/engine/docker.service");
 
-const DOCKER_SOCKET: &str = include_str!("../../../lab/files/docker.socket");
+const DOCKER_SOCKET: &str = include_str!("../data/engine/docker.socket");
 
-const CONTAINERD_SERVICE: &str = include_str!("../../../lab/files/containerd.service");
+const CONTAINERD_SERVICE: &str = include_str!("../data/engine/containerd.service");
 
-const ENGINE_POSTINST: &str = include_str!("../../../lab/files/docker-ee.postinst");
+const ENGINE_POSTINST: &str = include_str!("../data/engine/docker-ee.postinst");
 
-const ENGINE_PRERM: &str = include_str!("../../../lab/files/docker-ee.prerm");
+const ENGINE_PRERM: &str = include_str!("../data/engine/docker-ee.prerm");
 
-const ENGINE_POSTRM: &str = include_str!("../../../lab/files/docker-ee.postrm");
+const ENGINE_POSTRM: &str = include_str!("../data/engine/docker-ee.postrm");
 
-const CONTAINERD_POSTINST: &str = include_str!("../../../lab/files/containerd.io.postinst");
+const CONTAINERD_POSTINST: &str = include_str!("../data/engine/containerd.io.postinst");
 
-const CONTAINERD_PRERM: &str = include_str!("../../../lab/files/containerd.io.prerm");
+const CONTAINERD_PRERM: &str = include_str!("../data/engine/containerd.io.prerm");
 
 /// The script of the engine's service for other inits than systemd, and what the scripts of its package
 /// do with it, as debhelper has it (`dh_installinit`).

@@ -1,6 +1,6 @@
 //! `engine-control`: lets a test use the engine of a simulated host as that of a host outside the fleet.
 //!
-//! Windows has no such program. `sim/powershell/worker` runs it with `launchpad fleet exec`.
+//! Windows has no such program. `testing/powershell/worker` runs it with `launchpad fleet exec`.
 //!
 //! | arguments | effect |
 //! |---|---|

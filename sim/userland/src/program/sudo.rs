@@ -1,7 +1,7 @@
 //! `sudo`, as sudo.ws has it (1.9), and sudo-rs (0.2.13), which Ubuntu 26.04 has: what it is asked for, and
 //! what each says where it refuses. The rules are read beside, in `privilege`.
 //!
-//! What sudo-rs says was recorded with the published sudo-rs 0.2.13 (`sim/conformance`, state `uutils`).
+//! What sudo-rs says was recorded with the published sudo-rs 0.2.13 (`testing/conformance`, state `uutils`).
 
 use fleet::host::SudoRequirement;
 use futures_util::future::BoxFuture;

@@ -244,7 +244,7 @@ impl Docker<'_> {
     }
 
     /// Says why the engine refuses. Before version 25, the command had words of its own for what is
-    /// not there (rows of `sim/conformance/recorded/manager`, with 20.10).
+    /// not there (rows of `testing/conformance/recorded/manager`, with 20.10).
     fn in_words_of_client(&self, refusal: Refusal) -> Failure {
         if !refusal.is_missing() || build::major(&self.client_version()) >= 25 {
             return Failure::from(refusal);

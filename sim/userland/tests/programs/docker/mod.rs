@@ -45,9 +45,9 @@ impl Cluster {
     }
 }
 
-const START: &str = include_str!("../../../../../product/src/installer/start.sh");
+const START: &str = include_str!("../../../../../crates/product/src/installer/start.sh");
 
-const STATUS: &str = include_str!("../../../../../product/src/installer/status.sh");
+const STATUS: &str = include_str!("../../../../../crates/product/src/installer/status.sh");
 
 const STATE: &str = "docker info --format '{{.Swarm.LocalNodeState}} {{.Swarm.NodeID}} \
     {{if .Swarm.Cluster}}{{.Swarm.Cluster.ID}}{{end}} {{.Swarm.ControlAvailable}}'";

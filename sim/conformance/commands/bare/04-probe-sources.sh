@@ -1,4 +1,0 @@
-# from: probe-sources
-# script: configurer/src/scripts/probe_sources.sh
-# user: lab
-# args: 'https://registry-1.docker.io/v2/' 'https://repos.mirantis.com/ubuntu/gpg'

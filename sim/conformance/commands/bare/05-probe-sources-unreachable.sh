@@ -1,4 +1,0 @@
-# from: probe-sources
-# script: configurer/src/scripts/probe_sources.sh
-# user: lab
-# args: 'http://127.0.0.1:1/' 'https://nosuch.invalid/' 'https://repos.mirantis.com/nosuch'

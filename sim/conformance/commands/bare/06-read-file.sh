@@ -1,4 +1,0 @@
-# from: rig: read a file
-# script: rig/src/scripts/read_file.sh
-# user: root
-# args: '/etc/os-release'

@@ -1,3 +1,0 @@
-# from: install-mcr: share mounts
-# script: configurer/src/scripts/share_mounts.sh
-# user: root

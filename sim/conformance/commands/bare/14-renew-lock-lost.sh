@@ -1,4 +1,0 @@
-# from: lock: renew
-# script: product/src/run/scripts/renew_lock.sh
-# user: root
-# args: '0a1b2c3d'

@@ -1,4 +1,0 @@
-# from: install-mcr: fetch the key of the package repository
-# script: configurer/src/scripts/fetch_apt_key.sh
-# user: root
-# args: 'https://repos.mirantis.com/ubuntu/dists/jammy/Release' '/usr/share/keyrings/mirantis-archive-keyring.gpg'

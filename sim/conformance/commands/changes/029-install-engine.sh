@@ -1,4 +1,0 @@
-# from: install-mcr: install packages
-# script: rig/src/scripts/apt_install.sh
-# user: root
-# args: 'containerd.io' 'docker-ee-cli' 'docker-ee'

@@ -1,3 +1,0 @@
-# from: install-mcr: start the engine
-# script: configurer/src/scripts/start_engine.sh
-# user: root

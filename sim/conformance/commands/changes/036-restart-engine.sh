@@ -1,3 +1,0 @@
-# from: restart-mcr: restart the engine
-# script: configurer/src/scripts/restart_engine.sh
-# user: root

@@ -1,4 +1,0 @@
-# from: pull-mke-images: pull
-# script: configurer/src/scripts/pull_images.sh
-# user: root
-# args: '/run/launchpad/docker-config-0a1b2c3d' 'private.lab/mirantis/busybox:1'

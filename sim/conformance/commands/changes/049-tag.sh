@@ -1,4 +1,0 @@
-# from: pull-mke-images: docker tag
-# script: configurer/src/scripts/tag_images.sh
-# user: root
-# args: 'private.lab/mirantis/busybox:1' 'mirantis/busybox:2' 'mirantis/busybox:1' 'mirantis/busybox:3'

@@ -1,4 +1,0 @@
-# from: init-swarm: docker swarm init
-# script: product/src/swarm/scripts/init_swarm.sh
-# user: root
-# args: '10.77.1.1:2377' ''

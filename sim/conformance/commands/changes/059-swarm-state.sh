@@ -1,3 +1,0 @@
-# from: init-swarm: read the swarm membership
-# script: configurer/src/scripts/read_membership.sh
-# user: root

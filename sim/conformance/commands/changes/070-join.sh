@@ -1,5 +1,0 @@
-# from: join-workers: join the swarm
-# script: configurer/src/scripts/join_swarm.sh
-# user: root
-# host: w1
-# stdin: {"ListenAddr":"0.0.0.0:2377","AdvertiseAddr":"10.77.1.11:2377","RemoteAddrs":["10.77.1.1:2377"],"JoinToken":"{{worker-token}}"}

@@ -1,4 +1,0 @@
-# from: join-workers: read the swarm membership
-# script: configurer/src/scripts/read_membership.sh
-# user: root
-# host: w1

@@ -1,4 +1,0 @@
-# from: pull-mke-images: pull
-# script: configurer/src/scripts/pull_images.sh
-# user: root
-# args: '' 'mirantis/ucp-agent:3.8.8' 'mirantis/ucp-controller:3.8.8' 'mirantis/ucp-proxy:3.8.8'

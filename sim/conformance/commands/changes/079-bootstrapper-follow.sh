@@ -1,4 +1,0 @@
-# from: install-mke: follow the installer
-# script: product/src/installer/follow.sh
-# user: root
-# args: 'ucp'

@@ -1,4 +1,0 @@
-# from: install-mke: status of the installer
-# script: product/src/installer/status.sh
-# user: root
-# args: 'ucp'

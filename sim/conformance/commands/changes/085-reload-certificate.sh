@@ -1,3 +1,0 @@
-# from: install-mke-certificates: let MKE read its certificate again
-# script: product/src/mke/scripts/reload_certificate.sh
-# user: root

@@ -1,3 +1,0 @@
-# from: uninstall-mke: remove the containers and volumes
-# script: configurer/src/scripts/remove_mke_containers.sh
-# user: root

@@ -1,4 +1,0 @@
-# from: leave-swarm: docker swarm leave
-# script: configurer/src/scripts/leave_swarm.sh
-# user: root
-# host: w1

@@ -1,4 +1,0 @@
-# from: uninstall-mcr: remove the packages of the engine
-# script: rig/src/scripts/apt_remove.sh
-# user: root
-# args: 'purge' 'containerd.io' 'docker-ee' 'docker-ee-cli'

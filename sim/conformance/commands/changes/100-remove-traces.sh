@@ -1,4 +1,0 @@
-# from: uninstall-mcr: remove the engine's networks
-# script: configurer/src/scripts/remove_engine_traces.sh
-# user: root
-# args: '/var/lib/docker'

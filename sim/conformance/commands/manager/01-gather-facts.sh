@@ -1,4 +1,0 @@
-# from: gather-facts
-# script: product/src/facts/discover.sh
-# user: lab
-# args: 'launchpad-0a1b2c3d' 'detect' '443' '' 'ucp'

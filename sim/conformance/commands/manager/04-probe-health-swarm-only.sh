@@ -1,4 +1,0 @@
-# from: join-managers: ask the manager how it is
-# script: product/src/swarm/scripts/probe_manager.sh
-# user: root
-# args: ''

@@ -1,4 +1,0 @@
-# from: pull-mke-images: pull
-# script: configurer/src/scripts/pull_images.sh
-# user: root
-# args: '' 'mirantis/ucp:9.9.9' 'mirantis/nosuch:1'

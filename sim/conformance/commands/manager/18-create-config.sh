@@ -1,5 +1,0 @@
-# from: install-mke: docker config create
-# script: product/src/mke/scripts/create_config.sh
-# user: root
-# args: 'com.docker.ucp.config'
-# stdin: [auth]\n  sessions = 5\n

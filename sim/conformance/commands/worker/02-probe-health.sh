@@ -1,4 +1,0 @@
-# from: join-workers: ask how it is
-# script: product/src/swarm/scripts/probe_manager.sh
-# user: root
-# args: '443'

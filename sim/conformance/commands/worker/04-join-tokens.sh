@@ -1,3 +1,0 @@
-# from: join-managers: read the join tokens
-# script: product/src/swarm/scripts/read_join_tokens.sh
-# user: root

@@ -1,0 +1,3 @@
+# from: prepare-hosts: refresh the package index
+# script: crates/rig/src/scripts/apt_update.sh
+# user: root

@@ -1,0 +1,4 @@
+# from: prepare-hosts: install packages
+# script: crates/rig/src/scripts/apt_install.sh
+# user: root
+# args: 'apt-utils' 'socat'

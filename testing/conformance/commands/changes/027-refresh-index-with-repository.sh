@@ -1,0 +1,3 @@
+# from: install-mcr: refresh the package index
+# script: crates/rig/src/scripts/apt_update.sh
+# user: root

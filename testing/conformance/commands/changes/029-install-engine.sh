@@ -1,0 +1,4 @@
+# from: install-mcr: install packages
+# script: crates/rig/src/scripts/apt_install.sh
+# user: root
+# args: 'containerd.io' 'docker-ee-cli' 'docker-ee'

@@ -1,0 +1,3 @@
+# from: install-mcr: start the engine
+# script: crates/configurer/src/scripts/start_engine.sh
+# user: root

@@ -1,0 +1,4 @@
+# from: init-swarm: docker swarm init
+# script: crates/product/src/swarm/scripts/init_swarm.sh
+# user: root
+# args: '10.77.1.1:2377' '--nosuch'

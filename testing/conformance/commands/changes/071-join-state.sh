@@ -1,0 +1,4 @@
+# from: join-workers: read the swarm membership
+# script: crates/configurer/src/scripts/read_membership.sh
+# user: root
+# host: w1

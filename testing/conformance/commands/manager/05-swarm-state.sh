@@ -1,0 +1,3 @@
+# from: join-managers: read the swarm membership
+# script: crates/configurer/src/scripts/read_membership.sh
+# user: root

@@ -1,0 +1,4 @@
+# from: join-workers: join the swarm
+# script: crates/configurer/src/scripts/join_swarm.sh
+# user: root
+# stdin: {"ListenAddr":"0.0.0.0:2377","AdvertiseAddr":"10.77.1.11:2377","RemoteAddrs":["10.77.1.1:2377"],"JoinToken":"SWMTKN-1-x"}

@@ -1,0 +1,4 @@
+# from: rig: read a file
+# script: crates/rig/src/scripts/read_file.sh
+# user: root
+# args: '/var/lib/launchpad/owned.json'

@@ -1,0 +1,137 @@
+//! What runs cost on real hosts, beside another launchpad if `OTHER_LAUNCHPAD` names one: the figures
+//! of `docs/contributing/benchmarks.md`. It judges none of them: machines differ.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use futures_util::future::try_join_all;
+
+use super::{Flavour, Scene, smoke};
+use crate::lab::Host;
+use crate::lab::launchpad::Launchpad;
+use crate::recipe::host::USER;
+
+/// What asks a host for its facts.
+const DISCOVER: &str = include_str!("../../../../crates/product/src/facts/discover.sh");
+
+/// How often each thing is measured; the median counts.
+const TIMES: usize = 5;
+
+/// How often four bare hosts get a cluster.
+const INSTALLS: usize = 3;
+
+/// Takes the label away by which launchpad knows its nodes.
+const UNLABEL: &str = "docker node ls -q | xargs -P 4 -n 1 docker node update --label-rm \
+                       com.mirantis.launchpad.managed";
+
+/// Measures thirty hosts.
+pub(crate) async fn thirty(scene: &mut Scene) -> Result<()> {
+    let path = scene.save(&scene.lab.config())?;
+    let installed = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+    say(scene, "apply on bare hosts", installed.expect(0)?.took);
+
+    scene.lab.host("m1")?.sh(UNLABEL).await?;
+    let labelled = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+    let labelled = labelled.expect(0)?.text();
+    let took = labelled
+        .lines()
+        .find(|line| line.contains("Label nodes: done"));
+    scene.say(took.context("no node was labelled")?);
+
+    for (role, name) in [("manager", "m1"), ("worker", "w1")] {
+        let host = scene.lab.host(name)?.clone();
+        let spent = median(try_times(|| discover(&host)).await?);
+        say(scene, &format!("processor time of a {role}'s facts"), spent);
+    }
+    let own = scene.launchpad()?.clone();
+    let other = std::env::var_os("OTHER_LAUNCHPAD").map(PathBuf::from);
+    let other = other.map(|path| beside(scene, &path)).transpose()?;
+    if other.is_some() {
+        // The Go Launchpad takes an engine that its user may not ask for none, and MKE, too.
+        let joins = format!("usermod -aG docker {USER}");
+        try_join_all(scene.lab.hosts.iter().map(|host| host.sh(&joins))).await?;
+    }
+    // The other one wants the file before the word.
+    for words in [&["apply"][..], &["describe", "hosts"]] {
+        let args = [&words[..1], &["-c", path.as_str()], &words[1..]].concat();
+        let what = format!("{} with nothing to do", words.join(" "));
+        let took = median(try_times(|| time(&own, &args)).await?);
+        say(scene, &what, took);
+        if let Some(other) = &other {
+            let took = time(other, &args).await?;
+            say(scene, &format!("{what}, the other launchpad"), took);
+        }
+    }
+    Ok(())
+}
+
+/// Measures a fresh install of four hosts against what nobody can save: installing the packages of the
+/// engine.
+pub(crate) async fn four(scene: &mut Scene) -> Result<()> {
+    let names = ["m1", "m2", "m3", "w1"];
+    let (mut engines, mut clusters) = (Vec::new(), Vec::new());
+    for _ in 0..INSTALLS {
+        scene.start_hosts(&names, Flavour::Bare).await?;
+        let started = Instant::now();
+        try_join_all(scene.lab.hosts.iter().map(smoke::install_engine)).await?;
+        engines.push(started.elapsed());
+
+        scene.start_hosts(&names, Flavour::Bare).await?;
+        let path = scene.save(&scene.lab.config())?;
+        let installed = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+        let installed = installed.expect(0)?;
+        clusters.push(installed.took);
+        for line in installed.text().lines() {
+            if line.contains(": done in") && !line.contains("INFO  1") {
+                scene.say(line);
+            }
+        }
+    }
+    say(scene, "the engine alone on 4 bare hosts", median(engines));
+    say(scene, "apply on 4 bare hosts", median(clusters));
+    Ok(())
+}
+
+fn beside(scene: &Scene, binary: &Path) -> Result<Launchpad> {
+    let dir = scene.lab.dir();
+    Launchpad::new(binary, &dir.join("other-home"), &dir.join("other-output"))
+}
+
+fn say(scene: &Scene, what: &str, took: Duration) {
+    scene.say(format!("{what}: {:.2} s", took.as_secs_f64()));
+}
+
+async fn time(launchpad: &Launchpad, args: &[&str]) -> Result<Duration> {
+    Ok(launchpad.run(args).await?.expect(0)?.took)
+}
+
+/// Returns the processor time that the facts of a host cost it, without that of its engine.
+async fn discover(host: &Host) -> Result<Duration> {
+    let script = format!(
+        "cat >/tmp/discover <<'END OF SCRIPT'\n{DISCOVER}\nEND OF SCRIPT\n\
+         bash -c 'TIMEFORMAT=\"%U %S\"; time sh /tmp/discover mark detect 443 \"\" ucp >/dev/null' 2>&1\n\
+         rm /tmp/discover"
+    );
+    let printed = host.sh(&script).await?.stdout;
+    let spent = printed.split_whitespace().map(str::parse::<f64>);
+    let spent = spent.sum::<Result<f64, _>>();
+    Ok(Duration::from_secs_f64(
+        spent.with_context(|| printed.clone())?,
+    ))
+}
+
+async fn try_times<F: Future<Output = Result<Duration>>>(
+    mut measure: impl FnMut() -> F,
+) -> Result<Vec<Duration>> {
+    let mut all = Vec::new();
+    for _ in 0..TIMES {
+        all.push(measure().await?);
+    }
+    Ok(all)
+}
+
+fn median(mut all: Vec<Duration>) -> Duration {
+    all.sort_unstable();
+    all.get(all.len() / 2).copied().unwrap_or_default()
+}
