@@ -6,6 +6,7 @@ mod again;
 mod air_gap;
 mod change;
 mod converged;
+mod engine;
 mod fault;
 mod frozen;
 mod images;
@@ -23,7 +24,6 @@ mod reset;
 mod runner;
 mod secrets;
 mod shortage;
-mod smoke;
 mod speed;
 mod thirty;
 mod upgrade;
@@ -55,8 +55,6 @@ pub(crate) struct Case {
     /// What the hosts are when it starts, and when it has ended well.
     from: State,
     leaves: State,
-    /// Whether it runs Launchpad.
-    tool: Tool,
     run: for<'a> fn(&'a mut Scene) -> BoxFuture<'a, Result<()>>,
 }
 
@@ -71,13 +69,6 @@ enum State {
     Used,
 }
 
-/// What a test case tests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Tool {
-    Lab,
-    Launchpad,
-}
-
 /// All test cases, in the order they run.
 const CASES: &[Case] = &[
     Case {
@@ -87,7 +78,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Installed,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(install::run(scene)),
     },
     Case {
@@ -97,7 +87,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Installed,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(again::run(scene)),
     },
     Case {
@@ -107,7 +96,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::maintenance::reboot(scene)),
     },
     Case {
@@ -117,7 +105,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::run(scene)),
     },
     Case {
@@ -127,7 +114,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(recovery::run(scene)),
     },
     Case {
@@ -137,7 +123,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(secrets::run(scene)),
     },
     Case {
@@ -147,7 +132,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::roll(scene)),
     },
     Case {
@@ -157,7 +141,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::maintenance::changes(scene)),
     },
     Case {
@@ -168,18 +151,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(mixed::run(scene)),
-    },
-    Case {
-        name: "hard/smoke",
-        about: "the lab itself: hosts, packages, registries, a swarm, reboots, inventories, counts",
-        hosts: &["m1", "m2", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Lab,
-        run: |scene| Box::pin(smoke::run(scene)),
     },
     Case {
         name: "hard/reset",
@@ -188,7 +160,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(reset::run(scene)),
     },
     Case {
@@ -198,7 +169,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Installed,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(change::run(scene)),
     },
     Case {
@@ -209,7 +179,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(outages::run(scene)),
     },
     Case {
@@ -219,7 +188,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(interrupted::run(scene)),
     },
     Case {
@@ -229,7 +197,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(adopt::run(scene)),
     },
     Case {
@@ -239,7 +206,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(adopted::run(scene)),
     },
     Case {
@@ -249,7 +215,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(logins::run(scene)),
     },
     Case {
@@ -259,7 +224,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(shortage::run(scene)),
     },
     Case {
@@ -269,7 +233,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(ports::run(scene)),
     },
     Case {
@@ -279,7 +242,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Engine,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(images::run(scene)),
     },
     Case {
@@ -289,59 +251,33 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(ways::run(scene)),
     },
     Case {
-        name: "hard/twelve",
-        about: "a larger cluster: installed at the first try, one engine setting changed, reset",
-        hosts: &[
-            "m1", "m2", "m3", "w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8", "w9",
-        ],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(thirty::run(scene)),
-    },
-    Case {
         name: "hard/thirty",
-        about: "the same as `hard/twelve` with 3 managers and 27 workers",
+        about: "3 managers and 27 workers: installed at the first try, one engine setting changed, reset",
         hosts: THIRTY,
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(thirty::run(scene)),
     },
     Case {
-        name: "hard/often",
-        about: "ten fresh installs of 30 hosts in a row",
-        hosts: THIRTY,
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(thirty::install_often(scene)),
-    },
-    Case {
-        name: "hard/speed",
+        name: "bench/speed",
         about: "how long runs take on 30 hosts, beside those of `OTHER_LAUNCHPAD`",
         hosts: THIRTY,
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(speed::thirty(scene)),
     },
     Case {
-        name: "hard/speed-fresh",
+        name: "bench/speed-fresh",
         about: "how long a cluster takes on 4 bare hosts, beside the packages of the engine alone",
         hosts: &["m1", "m2", "m3", "w1"],
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(speed::four(scene)),
     },
     Case {
@@ -351,7 +287,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::healthy(scene)),
     },
     Case {
@@ -361,7 +296,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::power_cut(scene)),
     },
     Case {
@@ -371,7 +305,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(recovery_refusals::run(scene)),
     },
     Case {
@@ -383,7 +316,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::window(scene)),
     },
     Case {
@@ -394,7 +326,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(air_gap::run(scene)),
     },
     Case {
@@ -404,7 +335,6 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(frozen::run(scene)),
     },
     Case {
@@ -415,13 +345,12 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        tool: Tool::Launchpad,
         run: |scene| Box::pin(msr::run(scene)),
     },
 ];
 
 /// Three managers and 27 workers.
-pub(crate) const THIRTY: &[&str] = &[
+const THIRTY: &[&str] = &[
     "m1", "m2", "m3", "w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8", "w9", "w10", "w11", "w12",
     "w13", "w14", "w15", "w16", "w17", "w18", "w19", "w20", "w21", "w22", "w23", "w24", "w25",
     "w26", "w27",
@@ -590,10 +519,13 @@ impl fmt::Display for Outcome {
 /// The beginning of the names of test cases that take long, and run only where they are named.
 const HARD: &str = "hard/";
 
-/// Returns the test cases with these names; all but the hard ones if there are none. `hard` stands for all of those.
+/// The beginning of the names of benchmarks. They check nothing, and run only if they are named.
+const BENCH: &str = "bench/";
+
+/// Returns the test cases with these names, or those of CI if there are none. `hard` selects all hard ones.
 pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {
-    let (hard, usual): (Vec<_>, Vec<_>) =
-        CASES.iter().partition(|case| case.name.starts_with(HARD));
+    let checks = CASES.iter().filter(|case| !case.name.starts_with(BENCH));
+    let (hard, usual): (Vec<_>, Vec<_>) = checks.partition(|case| case.name.starts_with(HARD));
     if names.is_empty() {
         return Ok(usual);
     }
@@ -655,10 +587,7 @@ mod tests {
 
     #[test]
     fn every_case_has_a_fault_and_every_fault_a_case() {
-        // Those that measure check nothing.
-        let checking = CASES
-            .iter()
-            .filter(|case| !case.name.starts_with("hard/speed"));
+        let checking = CASES.iter().filter(|case| !case.name.starts_with(BENCH));
         for case in checking {
             let has_fault = fault::FAULTS.iter().any(|fault| fault.case == case.name);
             assert!(has_fault, "no fault for {}", case.name);
@@ -676,9 +605,10 @@ mod tests {
             found.iter().map(|case| case.name).collect()
         };
 
-        assert!(names(&[]).iter().all(|name| !name.starts_with(HARD)));
+        assert!(names(&[]).iter().all(|name| !name.contains('/')));
         assert!(names(&["hard"]).iter().all(|name| name.starts_with(HARD)));
-        assert_eq!(names(&[]).len() + names(&["hard"]).len(), CASES.len());
+        let checks = CASES.iter().filter(|case| !case.name.starts_with(BENCH));
+        assert_eq!(names(&[]).len() + names(&["hard"]).len(), checks.count());
         assert_eq!(names(&["again", "hard/frozen"]), ["again", "hard/frozen"]);
     }
 

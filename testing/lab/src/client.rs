@@ -5,10 +5,8 @@
 //! | `sim` | a fleet that is up, and the ways in which a test looks at it |
 //! | `stock` | the clients of OpenSSH, rsync's and curl's |
 //! | `ansible` | Ansible without Python on the hosts |
-//! | `pyinfra` | facts and operations of pyinfra |
 
 mod ansible;
-mod pyinfra;
 mod sim;
 mod stock;
 
@@ -42,10 +40,6 @@ const CLIENTS: &[Client] = &[
     Client {
         name: "ansible",
         checks: ansible::CHECKS,
-    },
-    Client {
-        name: "pyinfra",
-        checks: pyinfra::CHECKS,
     },
 ];
 

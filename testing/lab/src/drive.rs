@@ -75,7 +75,7 @@ enum Command {
     },
     /// Run clients that know nothing of it against the simulated fleet
     Clients {
-        /// Clients (stock, ansible, pyinfra); all if none is named
+        /// Clients (stock, ansible); all if none is named
         clients: Vec<String>,
         /// The binary to test instead of the one cargo has built
         #[arg(long)]

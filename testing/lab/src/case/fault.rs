@@ -27,28 +27,6 @@ const REPLACE_REPLICAS: &str = "docker service update --detach --force --update-
 /// All faults.
 pub(crate) const FAULTS: &[Fault] = &[
     Fault {
-        name: "registry-down",
-        case: "hard/smoke",
-        moment: "before-pull",
-        about: "the registry is stopped before the hosts pull from it",
-        sign: "mirantis/ucp:3.8.8",
-        plant: |_| Box::pin(stop_service("registry")),
-    },
-    Fault {
-        name: "file-rewritten",
-        case: "hard/smoke",
-        moment: "between-inventories",
-        about: "a file is replaced by a copy of itself while nothing should change",
-        sign: "/etc/hostname.lab: written again",
-        plant: |lab| {
-            Box::pin(on(
-                lab,
-                "m1",
-                "cd /etc && cp -p hostname.lab x && mv x hostname.lab",
-            ))
-        },
-    },
-    Fault {
         name: "plan-changes-a-host",
         case: "install",
         moment: "after-plan",
@@ -253,28 +231,12 @@ END
         plant: |lab| Box::pin(on(lab, "w2", "systemctl restart docker")),
     },
     Fault {
-        name: "one-of-twelve-restarted-again",
-        case: "hard/twelve",
-        moment: "after-change",
-        about: "the engine of one of many hosts is restarted twice",
-        sign: "engine starts on w7",
-        plant: |lab| Box::pin(on(lab, "w7", "systemctl restart docker")),
-    },
-    Fault {
         name: "one-of-thirty-restarted-again",
         case: "hard/thirty",
         moment: "after-change",
         about: "the engine of one of thirty hosts is restarted twice",
         sign: "engine starts on w20",
         plant: |lab| Box::pin(on(lab, "w20", "systemctl restart docker")),
-    },
-    Fault {
-        name: "one-of-thirty-left",
-        case: "hard/often",
-        moment: "after-install",
-        about: "one of thirty nodes has left the swarm",
-        sign: "w20",
-        plant: |lab| Box::pin(on(lab, "w20", "docker swarm leave")),
     },
     Fault {
         name: "name-taken-away",

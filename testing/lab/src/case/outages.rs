@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::interrupted::wait_for;
 use super::refusal::{Before, Refusal, refused};
-use super::{Scene, converged, smoke};
+use super::{Scene, converged, engine};
 use crate::command::Cmd;
 use crate::lab::inventory::{Ignored, ignored};
 use crate::lab::services::MKE_VERSIONS;
@@ -169,7 +169,7 @@ async fn stranger(scene: &mut Scene) -> Result<()> {
         .add_hosts(&[STRANGER.parse()?], Flavour::Bare)
         .await?;
     let host = scene.lab.host(STRANGER)?.clone();
-    smoke::install_engine(&host).await?;
+    engine::install(&host).await?;
     let address = host.ip.to_string();
     host.exec(["docker", "swarm", "init", "--advertise-addr", &address])
         .run()

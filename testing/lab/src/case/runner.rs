@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use futures_util::FutureExt;
 
-use super::{Case, Fault, Outcome, Scene, State, Tool, by_name};
+use super::{Case, Fault, Outcome, Scene, State, by_name};
 use crate::lab::{Lab, logs};
 
 /// Runs test cases one after the other, all of them, also when one has failed.
@@ -126,9 +126,7 @@ async fn set(scene: &mut Scene, case: &Case, launchpad: &Path, state: State) -> 
         return Ok(());
     }
     scene.start_hosts(case.hosts, case.flavour).await?;
-    if case.tool == Tool::Launchpad {
-        scene.use_launchpad(launchpad)?;
-    }
+    scene.use_launchpad(launchpad)?;
     if case.from == State::Installed {
         scene.say("installing the cluster that the test case starts from");
         scene.install().await?;

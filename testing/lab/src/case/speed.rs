@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 
-use super::{Flavour, Scene, smoke};
+use super::{Flavour, Scene, engine};
 use crate::lab::Host;
 use crate::lab::launchpad::Launchpad;
 use crate::recipe::host::USER;
@@ -74,7 +74,7 @@ pub(crate) async fn four(scene: &mut Scene) -> Result<()> {
     for _ in 0..INSTALLS {
         scene.start_hosts(&names, Flavour::Bare).await?;
         let started = Instant::now();
-        try_join_all(scene.lab.hosts.iter().map(smoke::install_engine)).await?;
+        try_join_all(scene.lab.hosts.iter().map(engine::install)).await?;
         engines.push(started.elapsed());
 
         scene.start_hosts(&names, Flavour::Bare).await?;

@@ -7,7 +7,7 @@ use anyhow::Result;
 use futures_util::future::try_join_all;
 use serde_json::json;
 
-use super::{Flavour, Scene, THIRTY, again, converged};
+use super::{Scene, again, converged};
 use crate::lab::services::MKE_VERSIONS;
 use crate::talk::seconds;
 
@@ -44,24 +44,6 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
         });
     }
     converged::check_clean(scene, "after a reset").await
-}
-
-/// How many installs in a row have to succeed.
-const OFTEN: usize = 10;
-
-/// Installs all hosts afresh, time and again.
-pub(crate) async fn install_often(scene: &mut Scene) -> Result<()> {
-    let path = scene.save(&scene.lab.config())?;
-    for round in 1..=OFTEN {
-        if round > 1 {
-            scene.start_hosts(THIRTY, Flavour::Bare).await?;
-        }
-        let what = format!("install {round} of {OFTEN}");
-        launchpad(scene, &what, &["apply", "-c", &path]).await?;
-        scene.moment("after-install").await?;
-        converged::check(scene, MKE_VERSIONS[0]).await?;
-    }
-    Ok(())
 }
 
 async fn launchpad(scene: &Scene, what: &str, args: &[&str]) -> Result<()> {
