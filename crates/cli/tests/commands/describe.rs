@@ -10,7 +10,6 @@ use insta::assert_snapshot;
 
 use crate::{CONFIG, Ran, bare, installed, run};
 
-#[path = "waiting.rs"]
 mod waiting;
 
 const REPORTS: [&str; 4] = [

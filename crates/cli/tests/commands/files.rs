@@ -4,6 +4,7 @@ use std::os::unix::fs::FileTypeExt as _;
 
 use super::site::assert_has;
 use super::*;
+use crate::harness::binary;
 
 /// Returns a home directory whose working directory has the given files.
 fn home_with(files: &[(&str, &[u8])]) -> tempfile::TempDir {
@@ -420,9 +421,9 @@ fn standard_streams_are_recognised_by_any_name() {
         let home = home_with(&[("log", b"earlier\n")]);
         let log = home.path().join("work/log");
         let appending = std::fs::File::options().append(true).open(&log).unwrap();
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_launchpad"));
+        let mut command = binary::launchpad(home.path());
         command.args("init --hosts 10.0.0.1 --user ops --force --output".split(' '));
-        command.arg(&log).env_clear().env("HOME", home.path());
+        command.arg(&log);
         match is_stdout {
             true => command.stdout(appending),
             false => command.stderr(appending),

@@ -4,7 +4,6 @@ use fleet::files::Credentials;
 
 use super::*;
 
-#[path = "images/directory.rs"]
 mod directory;
 
 /// Saves an installed cluster's images to a local archive, selecting names that contain `part`.

@@ -10,9 +10,7 @@ use secrecy::SecretString;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::*;
-
-#[path = "output.rs"]
-mod output;
+use crate::harness::{move_in, run_unjudged, world};
 
 /// Replies to prompts from a fixed list, and records the prompts.
 struct ScriptedReplies {
@@ -56,19 +54,8 @@ async fn init_on(
     let (stdout, stderr) = (Capture::default(), Capture::default());
     let work = home.path().join("work");
     std::fs::create_dir_all(&work).unwrap();
-    let setting = Setting {
-        environment: BTreeMap::new(),
-        home: Some(home.path().to_owned()),
-        current_dir: work,
-        config: None,
-        stdout: Stream::in_memory(stdout.clone()),
-        stderr: Stream::in_memory(stderr.clone()),
-        seed: 1,
-        signals: None,
-    };
-    let fleet = empty_fleet();
-    let mut world = simulate::world(&fleet, setting);
-    world.policy = cli::world::RunPolicy::REAL;
+    let mut world = world(&empty_fleet(), 1, &stdout, &stderr);
+    move_in(&mut world, home.path(), work);
     world.stdout.is_terminal = is_terminal;
     let asked = Arc::new(Mutex::new(Vec::new()));
     if !answers.is_empty() {
@@ -77,9 +64,7 @@ async fn init_on(
             asked: Arc::clone(&asked),
         });
     }
-    let words = std::iter::once("launchpad").chain(line.split(' '));
-    let words: Vec<OsString> = words.map(Into::into).collect();
-    let status = cli::run(world, words).await;
+    let status = run_unjudged(world, &Vec::from_iter(line.split(' '))).await;
     let asked = asked.lock().unwrap().clone();
     InitOutput {
         status,
@@ -341,22 +326,13 @@ async fn signal_during_a_prompt_writes_no_file() {
     std::fs::create_dir(home.path().join("work")).unwrap();
     let (sender, signals) = unbounded_channel();
     sender.send(2).unwrap();
-    let setting = Setting {
-        environment: BTreeMap::new(),
-        home: Some(home.path().to_owned()),
-        current_dir: home.path().join("work"),
-        config: None,
-        stdout: Stream::in_memory(Capture::default()),
-        stderr: Stream::in_memory(Capture::default()),
-        seed: 1,
-        signals: Some(signals),
-    };
     let (answer, waits) = std::sync::mpsc::channel();
-    let mut world = simulate::world(&empty_fleet(), setting);
+    let mut world = world(&empty_fleet(), 1, &Capture::default(), &Capture::default());
+    move_in(&mut world, home.path(), home.path().join("work"));
+    world.signals = signals;
     world.ask = Arc::new(BlockingPrompt(Mutex::new(waits)));
-    let words = ["launchpad", "init", "--output", "x.yaml"].map(OsString::from);
 
-    let status = cli::run(world, words.into()).await;
+    let status = run_unjudged(world, &["init", "--output", "x.yaml"]).await;
     drop(answer);
 
     assert_eq!(status, 130);

@@ -1,6 +1,7 @@
 //! Tests `migrate`, and the use of legacy configurations that have not been migrated.
 
 use super::*;
+use crate::harness::binary;
 
 /// A configuration in the 2020 format.
 const OLD: &str = "# our cluster
@@ -205,7 +206,7 @@ fn failed_write_keeps_the_original_file() {
             "-c",
             "trap '' XFSZ; ulimit -f 0; exec \"$0\" migrate --write",
         ])
-        .arg(env!("CARGO_BIN_EXE_launchpad"))
+        .arg(binary::BINARY)
         .current_dir(directory.path())
         .env("HOME", directory.path())
         .output()

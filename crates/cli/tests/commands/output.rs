@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::harness::{move_in, run_judged, world};
 use crate::*;
 
 fn json(ran: &Ran) -> Value {
@@ -140,25 +141,15 @@ async fn on_terminal(fleet: &Fleet, config: &str, line: &str) -> String {
     let home = tempfile::tempdir().unwrap();
     std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
     let screen = Capture::default();
-    let mut terminal = Stream::in_memory(screen.clone());
-    terminal.is_terminal = true;
-    let setting = Setting {
-        // Without live lines, as in a rehearsal.
-        environment: [("PASSWORD", PASSWORD), ("TERM", "dumb")]
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .into(),
-        home: Some(home.path().to_owned()),
-        current_dir: home.path().to_owned(),
-        config: None,
-        stdout: terminal.clone(),
-        stderr: terminal,
-        seed: 1,
-        signals: None,
-    };
-    let mut world = simulate::world(fleet, setting);
-    world.policy = cli::world::RunPolicy::REAL;
-    let line = format!("launchpad --color=never {line}");
-    cli::run(world, line.split(' ').map(Into::into).collect()).await;
+    let mut world = world(fleet, 1, &screen, &screen);
+    move_in(&mut world, home.path(), home.path());
+    (world.stdout.is_terminal, world.stderr.is_terminal) = (true, true);
+    // Without live lines, as in a rehearsal.
+    world.environment = [("PASSWORD", PASSWORD), ("TERM", "dumb")]
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .into();
+    let words = Vec::from_iter(["--color=never"].into_iter().chain(line.split(' ')));
+    run_judged(fleet, world, &words).await.unwrap();
     screen.text()
 }
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::*;
 
-#[path = "packages/history.rs"]
 mod history;
 
 const REPOSITORY: &str = "https://repos.mirantis.com";

@@ -1,12 +1,10 @@
 //! Tests saved plans and facts: `apply` runs exactly the reviewed plan, and a rehearsal can start
 //! from the facts of real hosts.
 
-#[path = "plan_text.rs"]
 mod plan_text;
 
-use std::process::Command;
-
 use super::*;
+use crate::harness::binary;
 
 /// Runs a command in the home directory of the previous command.
 async fn then(first: Ran, hosts: &Fleet, config: &str, line: &str) -> Ran {
@@ -115,10 +113,8 @@ async fn rehearses_a_change_from_saved_facts() {
     let facts = std::fs::read_to_string(home.join("facts.json")).unwrap();
     let newest = config.replace("  mcr:", "  update: {mcr: newest}\n  mcr:");
     std::fs::write(home.join("launchpad.yaml"), newest).unwrap();
-    let rehearsed = Command::new(env!("CARGO_BIN_EXE_launchpad"))
+    let rehearsed = binary::launchpad(saved.home.path())
         .args(["rehearse", "--from", "facts.json"])
-        .env_clear()
-        .env("HOME", saved.home.path())
         .env("PASSWORD", PASSWORD)
         .current_dir(&home)
         .output()

@@ -1,5 +1,6 @@
 //! Tests rehearsals that start from the facts of a cluster with MSR.
 
+use crate::harness::binary;
 use crate::site::{Site, assert_has};
 
 /// Returns the output of a successful `rehearse --from facts.json`.
@@ -7,11 +8,8 @@ fn rehearse(config: &str, facts: &str) -> String {
     let home = tempfile::tempdir().unwrap();
     std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
     std::fs::write(home.path().join("facts.json"), facts).unwrap();
-    let ran = std::process::Command::new(env!("CARGO_BIN_EXE_launchpad"))
+    let ran = binary::launchpad(home.path())
         .args(["rehearse", "--strict", "--from", "facts.json"])
-        .env_clear()
-        .env("HOME", home.path())
-        .current_dir(home.path())
         .output()
         .unwrap();
     let out = String::from_utf8(ran.stdout).unwrap();

@@ -1,6 +1,5 @@
 //! Tests MKE upgrades and the backups that precede them.
 
-#[path = "upgrade_hops.rs"]
 mod hops;
 
 use std::collections::BTreeMap;

@@ -1,11 +1,10 @@
 //! Tests simulated clusters with Windows workers.
 
-use std::process::Command;
-
 use fleet::HostId;
 use fleet::windows::Shell;
 
 use super::*;
+use crate::harness::binary;
 
 const WORKER: HostId = HostId(1);
 
@@ -320,10 +319,8 @@ async fn rehearses_a_change_on_a_simulated_copy_of_the_worker() {
     );
 
     let saved = run(&fleet, &changed, "plan --facts facts.json").await;
-    let rehearsed = Command::new(env!("CARGO_BIN_EXE_launchpad"))
+    let rehearsed = binary::launchpad(saved.home.path())
         .args(["rehearse", "--strict", "--from", "facts.json"])
-        .env_clear()
-        .env("HOME", saved.home.path())
         .env("PASSWORD", PASSWORD)
         .current_dir(saved.home.path().join("work"))
         .output()

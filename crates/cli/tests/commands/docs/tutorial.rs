@@ -1,25 +1,24 @@
 //! Types the commands of docs/tutorial.md, and generates the output that the page shows.
 //!
 //! Hosts are in the same process and in virtual time. The `fleet` commands are therefore parsed as
-//! usual, but act on the hosts directly; `crates/cli/tests/fleet.rs` tests their sockets.
+//! usual, but act on the hosts directly; `tests/processes/fleet.rs` tests their sockets.
 //!
 //! Words after the language of a `console` block apply to its last command: `status=N` is the exit
 //! status (default: 0), `tail=N` shows only the last lines, and `picture=FILE` draws the
 //! timeline of the run.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::path::PathBuf;
 
 use cli::World;
-use cli::simulate::{self, Setting};
-use cli::world::{Capture, Stream};
+use cli::world::Capture;
 use config::{Secrets, Source};
 use fleet::Fleet;
 use fleet::scenario::Scenario;
 use regex::Regex;
 
 use super::{assert_up_to_date, picture, read, root};
+use crate::harness::{move_in, run_judged, world};
 use crate::site::settle;
 use crate::{EPOCH, empty_fleet};
 
@@ -173,31 +172,17 @@ impl Shell {
 
     async fn launchpad(&self, words: &[&str]) -> (u8, String) {
         let output = Capture::default();
-        let mut world = self.world(&output);
-        let words: Vec<OsString> = words.iter().map(Into::into).collect();
-        let judge = simulate::judge(&self.fleet, &mut world);
-        let status = cli::run(world, words).await;
-        let violations = judge.verdict().await;
-        assert!(violations.is_empty(), "{violations:#?}\n{}", output.text());
+        let status = run_judged(&self.fleet, self.world(&output), &words[1..]).await;
+        let status = status.unwrap_or_else(|broken| panic!("{broken}{}", output.text()));
         (status, output.text())
     }
 
     /// Returns a world whose output streams are one terminal.
     fn world(&self, output: &Capture) -> World {
-        let mut terminal = Stream::in_memory(output.clone());
-        terminal.is_terminal = true;
-        let setting = Setting {
-            environment: self.environment.clone(),
-            home: Some(self.home.path().to_owned()),
-            current_dir: self.directory.clone(),
-            config: None,
-            stdout: terminal.clone(),
-            stderr: terminal,
-            seed: self.count,
-            signals: None,
-        };
-        let mut world = simulate::world(&self.fleet, setting);
-        world.policy = cli::world::RunPolicy::REAL;
+        let mut world = world(&self.fleet, self.count, output, output);
+        move_in(&mut world, self.home.path(), &self.directory);
+        (world.stdout.is_terminal, world.stderr.is_terminal) = (true, true);
+        world.environment = self.environment.clone();
         world
     }
 }

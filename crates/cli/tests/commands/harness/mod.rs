@@ -1,0 +1,66 @@
+//! The harness: every test that runs launchpad does so through this module.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `ran`, `transcript` | a command in a temporary home directory, and its output |
+//! | `fixtures` | the cluster that most tests use |
+//! | `binary` | the binary as a process |
+
+pub(crate) mod binary;
+pub(crate) mod fixtures;
+pub(crate) mod ran;
+mod transcript;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use cli::World;
+use cli::simulate::{self, Setting};
+use cli::world::{Capture, RunPolicy, Stream};
+use fleet::Fleet;
+
+/// Returns the world of a rehearsal on `fleet`, without variables, input or a home directory.
+/// `seed` selects the id of the run.
+pub(crate) fn world(fleet: &Fleet, seed: u64, stdout: &Capture, stderr: &Capture) -> World {
+    let setting = Setting {
+        environment: BTreeMap::new(),
+        home: None,
+        current_dir: "/".into(),
+        config: None,
+        stdout: Stream::in_memory(stdout.clone()),
+        stderr: Stream::in_memory(stderr.clone()),
+        seed,
+        signals: None,
+    };
+    simulate::world(fleet, setting)
+}
+
+/// Gives a world a home and a working directory, and turns rehearsal mode off.
+pub(crate) fn move_in(world: &mut World, home: &Path, current_dir: impl Into<PathBuf>) {
+    world.home = Some(home.to_owned());
+    world.current_dir = current_dir.into();
+    world.policy = RunPolicy::REAL;
+}
+
+/// Runs launchpad with these arguments, and returns its exit status. Fails with one line for each
+/// invariant that the run has broken.
+pub(crate) async fn run_judged(
+    fleet: &Fleet,
+    mut world: World,
+    words: &[&str],
+) -> Result<u8, String> {
+    let judge = simulate::judge(fleet, &mut world);
+    let status = run_unjudged(world, words).await;
+    let violations = judge.verdict().await;
+    let line = |violation| format!("broken invariant: {violation}\n");
+    match violations.is_empty() {
+        true => Ok(status),
+        false => Err(violations.iter().map(line).collect()),
+    }
+}
+
+/// Like [`run_judged`], for tests that kill the run, need no hosts, or ask the judge themselves.
+pub(crate) async fn run_unjudged(world: World, words: &[&str]) -> u8 {
+    let line = ["launchpad"].iter().chain(words);
+    cli::run(world, line.map(Into::into).collect()).await
+}

@@ -1,0 +1,303 @@
+//! The damaged states of a cluster. The matrix runs every command in each of them.
+
+use std::time::Duration;
+
+use fleet::build::HostSpec;
+use fleet::scenario::{Scenario, What};
+use fleet::{Fleet, HostId};
+
+use crate::EPOCH;
+use crate::loops::cluster::{block_on_simulated, settle};
+
+#[derive(Debug, Clone)]
+pub(crate) struct Damage {
+    pub(crate) name: String,
+    /// The hosts of the cluster: managers (`m`), workers (`w`) and replicas of MSR (`r`).
+    pub(crate) hosts: &'static str,
+    pub(crate) victims: &'static str,
+    pub(crate) harm: Harm,
+    /// The commands of the matrix for which the manual promises a repair.
+    pub(crate) repaired_by: &'static [&'static str],
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Harm {
+    /// A script on the victim.
+    Script(&'static str),
+    /// The content of daemon.json, which the engine has not read yet.
+    Pending(&'static str),
+    /// The availability of the victim's node.
+    Availability(&'static str),
+    PowerOff,
+    /// The host is off, and the configuration omits it.
+    Lost,
+    /// Like `Lost`. After the loss of the third host, the first was forced to be the only manager.
+    Forced,
+    /// The host was reinstalled; its old node is still in the swarm.
+    Reinstall,
+    /// The host has a copy of the swarm state of the host before it.
+    Clone,
+    /// The `do` of a scenario's event that does not end.
+    Fault(String),
+}
+
+pub(crate) const STOPPED: Harm = Harm::Script("systemctl stop docker.socket docker.service");
+
+/// What an administrator may have done to a worker by hand.
+pub(crate) const HISTORIES: [(&str, Harm); 5] = [
+    ("paused", Harm::Availability("pause")),
+    ("drained", Harm::Availability("drain")),
+    (
+        "held packages",
+        Harm::Script("apt-mark hold docker-ee docker-ee-cli"),
+    ),
+    (
+        "second source",
+        Harm::Script(
+            "echo 'deb [signed-by=/etc/apt/own.gpg] https://repos.mirantis.com/ubuntu jammy stable-25.0' \
+         >/etc/apt/sources.list.d/docker.list",
+        ),
+    ),
+    (
+        "dead proxy",
+        Harm::Script(
+            "mkdir -p /etc/apt/apt.conf.d; echo 'Acquire::https::Proxy \"http://gone.example.com:3128\";' \
+         >/etc/apt/apt.conf.d/95proxy",
+        ),
+    ),
+];
+
+/// Changes that take effect only at the next start of an engine.
+const LATENT: [(&str, Harm); 8] = [
+    (
+        "data-root",
+        Harm::Pending(r#"{"data-root": "/srv/docker"}"#),
+    ),
+    (
+        "userns-remap",
+        Harm::Pending(r#"{"userns-remap": "default"}"#),
+    ),
+    ("unknown key", Harm::Pending(r#"{"no-such-key": true}"#)),
+    ("live-restore", Harm::Pending(r#"{"live-restore": true}"#)),
+    (
+        "hosts key",
+        Harm::Pending(r#"{"hosts": ["unix:///run/other.sock"]}"#),
+    ),
+    ("invalid JSON", Harm::Pending("{")),
+    (
+        "disabled unit",
+        Harm::Script("systemctl disable docker.socket docker.service"),
+    ),
+    (
+        "autolock",
+        Harm::Script("docker swarm update --autolock=true"),
+    ),
+];
+
+const LOCKED: Harm =
+    Harm::Script("docker swarm update --autolock=true && systemctl restart docker");
+/// MKE does not serve until its engine restarts.
+const FROZEN: Harm = Harm::Script("docker pause ucp-controller");
+const SWEPT: Harm = Harm::Script(
+    "docker service rm $(docker service ls -q) && sleep 60 && docker rm --force $(docker ps -aq)",
+);
+
+const UNINSTALLED: Harm = Harm::Script(
+    "docker run --rm -v /var/run/docker.sock:/var/run/docker.sock mirantis/ucp:3.8.8 \
+     uninstall-ucp --id $(docker info --format '{{.Swarm.Cluster.ID}}')",
+);
+
+const THREE: &str = "m1 m2 m3";
+const PAIR: &str = "m1 w1";
+
+/// Returns all states. Those without victims are healthy.
+pub(crate) fn all() -> Vec<Damage> {
+    let state = |name: &str, hosts, victims, harm, repaired_by| Damage {
+        name: name.to_owned(),
+        hosts,
+        victims,
+        harm,
+        repaired_by,
+    };
+    let mut all = vec![
+        state("healthy", "m1 m2 m3 w1 r1", "", STOPPED, &[]),
+        state("healthy single manager", "m1", "", STOPPED, &[]),
+        state(
+            "stopped manager",
+            THREE,
+            "m3",
+            STOPPED,
+            &["apply", "apply setting", "apply engine", "restore"],
+        ),
+        state(
+            "stopped worker",
+            PAIR,
+            "w1",
+            STOPPED,
+            &["apply", "apply setting", "apply engine", "restore"],
+        ),
+        state("locked manager", THREE, "m3", LOCKED, &[]),
+        state("lost manager", THREE, "m3", Harm::Lost, &["apply"]),
+        state("lost worker", PAIR, "w1", Harm::Lost, &["apply"]),
+        state(
+            "lost majority",
+            THREE,
+            "m2 m3",
+            Harm::PowerOff,
+            &["recover"],
+        ),
+        state(
+            "swarm forced by hand",
+            THREE,
+            "m2 m3",
+            Harm::Forced,
+            &["recover", "restore"],
+        ),
+        state("lost replica", "m1 r1 r2 r3", "r3", Harm::Lost, &["apply"]),
+        state(
+            "reinstalled manager",
+            THREE,
+            "m3",
+            Harm::Reinstall,
+            &["apply", "apply setting", "apply engine"],
+        ),
+        state(
+            "reinstalled worker",
+            PAIR,
+            "w1",
+            Harm::Reinstall,
+            &["apply", "apply setting", "apply engine"],
+        ),
+        state(
+            "reinstalled cluster",
+            "m1",
+            "m1",
+            Harm::Reinstall,
+            &["restore", "restore --swarm"],
+        ),
+        state("cloned worker", "m1 w1 w2", "w2", Harm::Clone, &[]),
+        state("uninstalled MKE", "m1", "m1", UNINSTALLED, &["restore"]),
+        state("frozen MKE", "m1", "m1", FROZEN, &["restore"]),
+        state("MKE removed by hand", "m1", "m1", SWEPT, &["restore"]),
+        state(
+            "lost MSR majority",
+            "m1 r1 r2 r3",
+            "r2 r3",
+            Harm::Lost,
+            &["apply --repair-msr"],
+        ),
+        state(
+            "data-root on a worker",
+            PAIR,
+            "w1",
+            LATENT[0].1.clone(),
+            &[],
+        ),
+    ];
+    all.extend(LATENT.map(|(name, harm)| state(name, "m1", "m1", harm, &[])));
+    all.extend(HISTORIES.map(|(name, harm)| state(name, PAIR, "w1", harm, &[])));
+    let faults = lasting_faults().into_iter();
+    all.extend(faults.map(|name| state(&name, THREE, "m3", Harm::Fault(name.clone()), &[])));
+    all
+}
+
+/// Returns every fault of scenarios that strikes one host and can last. `api-answers` makes MKE unhealthy.
+fn lasting_faults() -> Vec<String> {
+    // Only serde lists the variants.
+    let error = serde_json::from_str::<What>("\"\"")
+        .unwrap_err()
+        .to_string();
+    let names = error.split('`').skip(3).step_by(2).map(str::to_owned);
+    let lasts = |name: &String| {
+        block_on_simulated(async {
+            let fleet = hosts::fleet(1, EPOCH);
+            for (name, last) in [("m1", 1), ("m2", 2)] {
+                fleet
+                    .add_host(&HostSpec::new(name, [10, 0, 0, last].into()))
+                    .unwrap();
+            }
+            if fault(name, "null").apply(&fleet).is_ok() || fault(name, "m2").apply(&fleet).is_err()
+            {
+                return false;
+            }
+            tokio::time::sleep(Duration::from_secs(600)).await;
+            fleet.world(|world| world.struck.iter().any(|one| one.ended.is_none()))
+        })
+    };
+    let found: Vec<String> = names.filter(lasts).collect();
+    assert!(found.iter().any(|name| name == "api-answers"), "{found:?}");
+    found
+}
+
+fn fault(name: &str, host: &str) -> Scenario {
+    let keys = "for: 24h, from: m1, trouble: refused, path: /_ping";
+    Scenario::parse(&format!("events: [{{do: {name}, host: {host}, {keys}}}]")).unwrap()
+}
+
+impl Harm {
+    /// Damages a host of a fleet whose first host is a manager, and whose addresses count from 10.0.0.1.
+    pub(crate) async fn inflict(&self, fleet: &Fleet, victim: HostId) {
+        let name = fleet.host(victim, |host| host.name.clone());
+        let (host, script) = match self {
+            Self::Script(script) => (victim, (*script).to_owned()),
+            Self::Pending(text) => (
+                victim,
+                format!("mkdir -p /etc/docker; echo '{text}' >/etc/docker/daemon.json"),
+            ),
+            Self::Availability(value) => (
+                HostId(0),
+                format!("docker node update --availability {value} {name}"),
+            ),
+            Self::PowerOff | Self::Lost => return fleet.power_off(victim),
+            Self::Forced => {
+                fleet.power_off(victim);
+                if victim != HostId(2) {
+                    return;
+                }
+                settle().await;
+                let force = "docker swarm init --force-new-cluster \
+                     --advertise-addr $(docker info --format '{{.Swarm.NodeAddr}}')";
+                (HostId(0), force.to_owned())
+            }
+            Self::Fault(what) => {
+                if what == "api-answers" {
+                    tokio::spawn(end_with_mke(fleet.clone(), victim));
+                }
+                return fault(what, &name).apply(fleet).unwrap();
+            }
+            Self::Reinstall => {
+                let spare = hosts::fleet(u64::MAX - victim.0 as u64, EPOCH);
+                let spec = HostSpec::new(&name, [10, 0, 0, victim.0 as u8 + 1].into());
+                return reinstall(fleet, victim, &spare, spare.add_host(&spec).unwrap());
+            }
+            Self::Clone => {
+                let path = "/var/lib/docker/swarm/docker-state.json";
+                let state = fleet
+                    .host(HostId(victim.0 - 1), |host| host.files.text(path))
+                    .unwrap();
+                (
+                    victim,
+                    format!(
+                        "docker swarm leave && echo '{state}' >{path} && systemctl restart docker"
+                    ),
+                )
+            }
+        };
+        assert_eq!(fleet.run_script(host, &script).await, 0, "{script}");
+    }
+}
+
+/// Ends a fault of MKE when that installation is removed.
+async fn end_with_mke(fleet: Fleet, victim: HostId) {
+    while fleet.world(|world| world.swarm(0).find_service("ucp-agent").is_ok()) {
+        tokio::time::sleep(Duration::from_secs(5)).await;
+    }
+    fleet.strike(victim, fleet::fault::Blow::Undo).await;
+}
+
+/// Replaces a host with the bare host `fresh` of another fleet.
+pub(crate) fn reinstall(fleet: &Fleet, victim: HostId, spare: &Fleet, fresh: HostId) {
+    fleet.power_off(victim);
+    let fresh = spare.world(|world| world.hosts.remove(fresh.0));
+    fleet.world(|world| world.hosts[victim.0] = fresh);
+}

@@ -1,0 +1,351 @@
+//! A disaster trial: destroys a part of a cluster, runs `status`, and then does only what the hints
+//! say. Scheduled jobs run in between. The cluster must be healthy, with its data, in six commands.
+
+use std::time::Duration;
+
+use fleet::HostId;
+use rand::rngs::SmallRng;
+use rand::seq::{IndexedRandom as _, SliceRandom as _};
+use rand::{Rng as _, SeedableRng as _};
+use serde_json::Value;
+
+use crate::loops::cluster::{Ran, block_on_simulated, settle};
+use crate::loops::estate::{Estate, MANAGERS, REPLICA};
+use crate::loops::event::Event;
+use crate::loops::trial::must_succeed;
+
+/// Counts every command but the first `status` and the last.
+const MAX_COMMANDS: usize = 6;
+
+const PLANT: &str = "echo a | docker config create kept - && echo b | docker secret create kept -";
+const HAS_PLANTED: &str = "docker config inspect kept && docker secret inspect kept";
+const UNINSTALL: &str = "docker run --rm -v /var/run/docker.sock:/var/run/docker.sock mirantis/ucp:3.8.8 \
+    uninstall-ucp --id $(docker info --format '{{.Swarm.Cluster.ID}}')";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Disaster {
+    /// This many of the three managers are gone.
+    Managers(usize),
+    AllHosts,
+    MkeRemoved,
+    MkeStopped,
+    FailedUpgrade,
+    InterruptedRestore,
+    MsrLost,
+}
+
+const DISASTERS: [Disaster; 10] = [
+    Disaster::Managers(1),
+    Disaster::Managers(2),
+    Disaster::Managers(3),
+    Disaster::Managers(3),
+    Disaster::AllHosts,
+    Disaster::MkeRemoved,
+    Disaster::MkeStopped,
+    Disaster::FailedUpgrade,
+    Disaster::InterruptedRestore,
+    Disaster::MsrLost,
+];
+
+#[derive(Debug, Clone, Copy)]
+struct Scenario {
+    disaster: Disaster,
+    /// Whether hosts come back bare, instead of staying off.
+    are_wiped: bool,
+    has_msr: bool,
+    has_swarm_backup: bool,
+}
+
+/// The next step that launchpad has named.
+#[derive(Debug, Default)]
+struct Hint {
+    id: Option<String>,
+    text: String,
+}
+
+struct Trial {
+    estate: Estate,
+    rng: SmallRng,
+    commands: usize,
+    /// Whether a scheduled `apply` has created a swarm, which no restore replaces.
+    has_new_swarm: bool,
+}
+
+pub(crate) fn run(seed: u64) -> Result<(), String> {
+    let mut rng = SmallRng::seed_from_u64(seed);
+    let disaster = *DISASTERS.choose(&mut rng).unwrap();
+    let scenario = Scenario {
+        disaster,
+        are_wiped: rng.random(),
+        has_msr: rng.random_ratio(1, 3) || disaster == Disaster::MsrLost,
+        has_swarm_backup: rng.random(),
+    };
+    block_on_simulated(async {
+        let mut trial = Trial {
+            estate: Estate::new(seed, scenario.has_msr),
+            rng,
+            commands: 0,
+            has_new_swarm: false,
+        };
+        let result = trial.run(scenario).await;
+        result.map_err(|why| format!("{scenario:?}\n{}\n{why}", trial.estate.history.join("\n")))
+    })
+}
+
+impl Trial {
+    async fn run(&mut self, scenario: Scenario) -> Result<(), String> {
+        let estate = &mut self.estate;
+        must_succeed(&estate.launchpad("apply").await?)?;
+        settle().await;
+        estate.on(MANAGERS[0], PLANT).await?;
+        let data = estate.data().await?;
+        let backup = match scenario.has_swarm_backup {
+            true => "backup --swarm --yes",
+            false => "backup",
+        };
+        let backup = estate.launchpad(backup).await?;
+        must_succeed(&backup)?;
+        settle().await;
+        self.strike(scenario, &backup).await?;
+
+        self.follow_hints().await?;
+
+        if self.estate.data().await? != data {
+            return Err("MKE or MSR has lost its data".to_owned());
+        }
+        let has_survivor = !matches!(
+            scenario.disaster,
+            Disaster::Managers(3) | Disaster::AllHosts
+        );
+        if has_survivor || scenario.has_swarm_backup && !self.has_new_swarm {
+            self.estate.on(self.estate.manager(), HAS_PLANTED).await?;
+        }
+        Ok(())
+    }
+
+    async fn strike(&mut self, scenario: Scenario, backup: &Ran) -> Result<(), String> {
+        let (estate, rng) = (&mut self.estate, &mut self.rng);
+        let mut victims = match scenario.disaster {
+            Disaster::Managers(_) => MANAGERS.to_vec(),
+            Disaster::AllHosts => estate.listed.clone(),
+            Disaster::MsrLost => vec![REPLICA],
+            _ => Vec::new(),
+        };
+        match scenario.disaster {
+            Disaster::Managers(count) => {
+                victims.shuffle(rng);
+                victims.truncate(count);
+            }
+            Disaster::MkeRemoved => estate.on(MANAGERS[0], UNINSTALL).await?,
+            Disaster::MkeStopped => {
+                estate
+                    .on(MANAGERS[0], "docker service rm ucp-agent")
+                    .await?;
+                settle().await;
+                for manager in MANAGERS {
+                    estate
+                        .on(manager, "docker stop ucp-controller ucp-proxy")
+                        .await?;
+                }
+            }
+            Disaster::FailedUpgrade => {
+                estate.mke = "3.8.12".to_owned();
+                let how = ["bootstrapper-fails", "bootstrapper-dies"]
+                    .choose(rng)
+                    .unwrap();
+                let point = ["pulled", "deployed"].choose(rng).unwrap();
+                let signals = Event::parse(&format!("do: {how}, point: {point}"))
+                    .prepare(&estate.fleet, (HostId(0), 1));
+                estate.launchpad_with("apply", signals).await?;
+                estate.fleet.set_bootstrapper_faults(Default::default());
+            }
+            Disaster::InterruptedRestore => {
+                let file = backup.printed.lines().find(|line| line.starts_with('/'));
+                let flags: &[&str] = match scenario.has_msr {
+                    true => &["", "--msr", "--only-msr"],
+                    false => &[""],
+                };
+                let restore = format!(
+                    "restore {} --yes {}",
+                    file.unwrap(),
+                    flags.choose(rng).unwrap()
+                );
+                let (send, signals) = tokio::sync::mpsc::unbounded_channel();
+                let delay = Duration::from_secs(rng.random_range(10..150));
+                let interrupt = tokio::spawn(async move {
+                    tokio::time::sleep(delay).await;
+                    // The second signal does not wait for the running step.
+                    let _ = (send.send(2), send.send(2));
+                });
+                estate.launchpad_with(&restore, Some(signals)).await?;
+                interrupt.abort();
+            }
+            Disaster::AllHosts | Disaster::MsrLost => {}
+        }
+        for victim in victims {
+            estate.lose(victim, scenario.are_wiped);
+        }
+        // Installers that an interrupted run has left end meanwhile.
+        tokio::time::sleep(Duration::from_secs(300)).await;
+        Ok(())
+    }
+
+    async fn follow_hints(&mut self) -> Result<(), String> {
+        while let Some(hint) = self.status().await? {
+            let mut next = Some(self.act(&hint, None)?);
+            while let Some(line) = next {
+                self.run_scheduled_job().await?;
+                self.count()?;
+                let ran = self.estate.launchpad(&line).await?;
+                next = self.after(&line, &ran)?;
+            }
+            settle().await;
+            self.run_scheduled_job().await?;
+        }
+        Ok(())
+    }
+
+    fn count(&mut self) -> Result<(), String> {
+        self.commands += 1;
+        match self.commands > MAX_COMMANDS {
+            true => Err(format!("it takes more than {MAX_COMMANDS} commands")),
+            false => Ok(()),
+        }
+    }
+
+    /// Returns the hint of the first problem that needs attention.
+    async fn status(&mut self) -> Result<Option<Hint>, String> {
+        let ran = self.estate.launchpad("status --output json").await?;
+        // Warnings precede the document.
+        let document = &ran.printed[ran.printed.find("{\n").unwrap_or_default()..];
+        let status: Value =
+            serde_json::from_str(document).map_err(|error| format!("{error}:\n{}", ran.printed))?;
+        let problems = status["problems"].as_array().unwrap().iter();
+        let is_error = |problem: &Value| problem["level"] == "error";
+        let found = problems
+            .map(|problem| (is_error(problem), Hint::of(problem)))
+            .find(|(is_error, hint)| {
+                *is_error || hint.id.is_some() || hint.text.contains("`launchpad plan")
+            });
+        let Some((_, hint)) = found else {
+            return Ok(None);
+        };
+        if self.commands > 0 {
+            self.count()?;
+        }
+        Ok(Some(hint))
+    }
+
+    /// Returns the command that follows `line`, or `None` if it has done its work.
+    fn after(&mut self, line: &str, ran: &Ran) -> Result<Option<String>, String> {
+        let events = ran.event_log.lines();
+        let events =
+            Vec::from_iter(events.map(|line| serde_json::from_str::<Value>(line).unwrap()));
+        let of_kind =
+            |kind: &'static str| events.iter().filter(move |event| event["event"] == kind);
+        let hint = match ran.status {
+            0 => return Ok(None),
+            // The plan is applied, unless it warns of a loss that a restore avoids.
+            3 => {
+                let mut warnings = of_kind("warning").map(Hint::of);
+                match warnings.find(|hint| hint.text.contains("`launchpad restore")) {
+                    Some(hint) => hint,
+                    None => return Ok(Some("apply".to_owned())),
+                }
+            }
+            _ => {
+                let failed = of_kind("failed").next();
+                Hint::of(&failed.ok_or_else(|| ran.printed.clone())?["failure"])
+            }
+        };
+        let next = self.act(&hint, Some(line));
+        next.map(Some)
+            .map_err(|why| format!("{why}\n{}", ran.printed))
+    }
+
+    /// Does what a hint asks of a person, and returns the command that it names. After such an action,
+    /// that may also be the `failed` one.
+    fn act(&mut self, hint: &Hint, failed: Option<&str>) -> Result<String, String> {
+        let estate = &mut self.estate;
+        estate.history.push(format!("  {hint:?}"));
+        let mut may_repeat = true;
+        match hint.id.as_deref() {
+            Some("host-lost") => {
+                estate.replace_lost(None);
+                estate.prunes = true;
+            }
+            Some("managers-lost" | "replicas-lost") => {
+                estate.replace_lost(hint.word_after("swarm address "))
+            }
+            Some("old-node") => estate.prunes = true,
+            Some("other-mke-release") => {
+                estate.mke = hint
+                    .word_after("`spec.mke.version` to ")
+                    .unwrap()
+                    .to_owned();
+            }
+            _ => may_repeat = false,
+        }
+        let command = hint.command().or(failed.filter(|_| may_repeat));
+        let command = command.ok_or("the hint names no command that changes anything")?;
+        let asks = ["restore", "recover"]
+            .iter()
+            .any(|name| command.starts_with(name));
+        Ok(match asks && !command.contains("--yes") {
+            true => format!("{command} --yes"),
+            false => command.to_owned(),
+        })
+    }
+
+    async fn run_scheduled_job(&mut self) -> Result<(), String> {
+        if !self.rng.random_ratio(1, 4) {
+            return Ok(());
+        }
+        let job = ["apply", "backup --keep 1"].choose(&mut self.rng).unwrap();
+        let swarms = |estate: &Estate| estate.fleet.world(|world| world.engines.swarms.len());
+        let before = swarms(&self.estate);
+        self.estate.history.push("scheduled:".to_owned());
+        self.estate.launchpad(job).await?;
+        self.has_new_swarm |= swarms(&self.estate) > before;
+        settle().await;
+        Ok(())
+    }
+}
+
+impl Hint {
+    fn of(problem: &Value) -> Self {
+        Self {
+            id: problem["id"].as_str().map(str::to_owned),
+            text: problem["hint"].as_str().unwrap_or_default().to_owned(),
+        }
+    }
+
+    /// Returns the first suggested command that does more than show something.
+    fn command(&self) -> Option<&str> {
+        let quoted = self.text.split('`').skip(1).step_by(2);
+        let mut commands = quoted.filter_map(|text| text.strip_prefix("launchpad "));
+        commands.find(|command| match command.split(' ').next() {
+            Some("exec") => command.ends_with("leave"),
+            Some("check" | "backup" | "status" | "describe") => false,
+            _ => true,
+        })
+    }
+
+    fn word_after(&self, text: &str) -> Option<&str> {
+        self.text.split_once(text)?.1.split([',', ' ']).next()
+    }
+}
+
+#[test]
+fn an_empty_mke_is_noticed() {
+    block_on_simulated(async {
+        let mut estate = Estate::new(1, false);
+        must_succeed(&estate.launchpad("apply").await.unwrap()).unwrap();
+        let before = estate.data().await.unwrap();
+
+        estate.on(MANAGERS[0], UNINSTALL).await.unwrap();
+        must_succeed(&estate.launchpad("apply").await.unwrap()).unwrap();
+
+        assert_ne!(estate.data().await.unwrap(), before);
+    });
+}

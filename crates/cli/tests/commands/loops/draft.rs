@@ -1,0 +1,134 @@
+//! A configuration that a trial builds and then changes.
+
+use rand::Rng as _;
+use rand::rngs::SmallRng;
+use rand::seq::{IndexedRandom as _, SliceRandom as _};
+use serde_json::{Value, json};
+
+use crate::loops::cluster::SECRET;
+
+/// The DNS name of the load balancer in front of the managers.
+pub(crate) const BALANCER: &str = "mke.example.com";
+
+/// A simulated host. It remains in the fleet after it is removed from the configuration.
+#[derive(Clone)]
+pub(crate) struct Machine {
+    pub(crate) name: String,
+    pub(crate) address: String,
+    pub(crate) role: &'static str,
+}
+
+#[derive(Clone)]
+pub(crate) struct Draft {
+    pub(crate) rng: SmallRng,
+    pub(crate) document: Value,
+    /// All hosts, including those that have been removed from the configuration.
+    pub(crate) machines: Vec<Machine>,
+    /// The address of the damaged host, if any.
+    pub(crate) damaged: Option<String>,
+    /// Whether launchpad may refuse the changes even on a healthy cluster.
+    pub(crate) may_be_refused: bool,
+}
+
+impl Draft {
+    /// Generates a random cluster, with its hosts in random order.
+    pub(crate) fn new(mut rng: SmallRng) -> Self {
+        let counts = [
+            ("manager", &[1, 2, 3, 3, 3, 3, 3, 5][..]),
+            ("worker", &[2, 2, 3]),
+            ("msr", &[0, 0, 0, 0, 1, 3]),
+        ];
+        let counts = counts.map(|(role, counts)| (role, *counts.choose(&mut rng).unwrap()));
+        let document = json!({
+            "apiVersion": "launchpad.mirantis.com/mke/v1.6",
+            "kind": "mke",
+            "metadata": {"name": "trial"},
+            "spec": {
+                "hosts": [],
+                "mcr": {"channel": "stable-25.0"},
+                "mke": {
+                    "version": "3.8.8",
+                    "adminUsername": "admin",
+                    "adminPassword": SECRET,
+                    "installFlags": [format!("--san={BALANCER}")],
+                },
+            },
+        });
+        let mut draft = Self {
+            rng,
+            document,
+            machines: Vec::new(),
+            damaged: None,
+            may_be_refused: false,
+        };
+        for (role, count) in counts {
+            (0..count).for_each(|_| drop(draft.add(role)));
+        }
+        let hosts = draft.document["spec"]["hosts"].as_array_mut().unwrap();
+        hosts.shuffle(&mut draft.rng);
+        draft
+    }
+
+    pub(crate) fn hosts(&mut self) -> &mut Vec<Value> {
+        self.document["spec"]["hosts"].as_array_mut().unwrap()
+    }
+
+    /// Returns whether a host is in the configuration.
+    pub(crate) fn lists(&self, machine: &Machine) -> bool {
+        let mut hosts = self.document["spec"]["hosts"].as_array().unwrap().iter();
+        hosts.any(|host| host["ssh"]["address"] == *machine.address)
+    }
+
+    pub(crate) fn count(&mut self, role: &str) -> usize {
+        self.hosts()
+            .iter()
+            .filter(|host| host["role"] == role)
+            .count()
+    }
+
+    /// Adds a bare host at a random position, and returns its address.
+    pub(crate) fn add(&mut self, role: &'static str) -> String {
+        let number = self.machines.len() + 1;
+        let address = format!("10.0.0.{number}");
+        self.machines.push(Machine {
+            name: format!("{role}{number}"),
+            address: address.clone(),
+            role,
+        });
+        if role == "msr" {
+            self.msr();
+        }
+        let count = self.hosts().len();
+        let position = self.rng.random_range(0..=count);
+        let host = json!({"role": role, "ssh": {"address": address, "user": "ubuntu"}});
+        self.hosts().insert(position, host);
+        address
+    }
+
+    /// Returns `spec.msr`, creating it if necessary.
+    pub(crate) fn msr(&mut self) -> &mut Value {
+        let msr = &mut self.document["spec"]["msr"];
+        if msr.is_null() {
+            *msr = json!({"version": "2.9.27", "replicaIDs": "sequential"});
+        }
+        msr
+    }
+
+    /// Returns the index of a random host. If a host is damaged, it is chosen half of the time.
+    pub(crate) fn pick(&mut self) -> usize {
+        let damaged = self.damaged.clone().filter(|_| self.rng.random_bool(0.5));
+        let is_damaged = |host: &Value| host["ssh"]["address"].as_str() == damaged.as_deref();
+        let count = self.hosts().len();
+        let position = self.hosts().iter().position(is_damaged);
+        position.unwrap_or_else(|| self.rng.random_range(0..count))
+    }
+
+    /// Removes a host from the configuration, and enables `prune`.
+    pub(crate) fn remove(&mut self, position: usize) -> Machine {
+        let host = self.hosts().remove(position);
+        self.document["spec"]["cluster"]["prune"] = json!(true);
+        let mut machines = self.machines.iter();
+        let machine = machines.find(|one| host["ssh"]["address"] == *one.address);
+        machine.unwrap().clone()
+    }
+}

@@ -1,0 +1,260 @@
+//! Runs every command that changes a cluster in every damaged state.
+//!
+//! A cell passes if the command succeeds within the invariants, or refuses before any change. A
+//! refusal fails if the manual promises a repair, and on a healthy cluster unless the manual
+//! documents it. `MATRIX=TEXT,…` selects the cells whose name (`roll --reboot / autolock`) contains a text.
+
+use fleet::snapshot::differences;
+use fleet::{Fleet, HostId};
+use serde_json::{Value, json};
+
+use crate::loops::careless::toy_command;
+use crate::loops::changes::fleet_of;
+use crate::loops::cluster::{self, Ran, SECRET, block_on_simulated, settle};
+use crate::loops::damage::{self, Damage, Harm};
+use crate::loops::draft::Machine;
+use crate::loops::in_parallel;
+use crate::loops::mutation::NEWER_CHANNEL;
+use crate::loops::trial::{check_run, must_succeed};
+
+const TOY: &str = "toy";
+
+/// The uses of commands that have several. A word without dashes is a change of the configuration.
+/// Any other command with `--dry-run` runs with its required arguments.
+const USES: &[&str] = &[
+    TOY,
+    "apply",
+    "apply setting",
+    "apply engine",
+    "apply release",
+    "apply --repair-msr",
+    "roll --reboot",
+    "backup",
+    "backup --swarm",
+    "restore",
+    "restore --swarm",
+    "restore --msr",
+    "restore --only-msr",
+];
+
+/// The commands that refuse a healthy cluster, with the words of the manual.
+const DOCUMENTED: &[(&str, &str)] = &[
+    ("recover", "refuses if the reachable hosts"),
+    (
+        "restore --swarm",
+        "`--swarm` never replaces an existing swarm",
+    ),
+];
+
+const MANUAL: &str = include_str!("../../../../../docs/guides/recovery.md");
+
+#[test]
+fn every_command_succeeds_or_refuses_in_every_state() {
+    let selection = std::env::var("MATRIX").unwrap_or_default();
+    let commands = commands();
+
+    let rows = in_parallel(damage::all(), |damage| {
+        let applies = |command: &&String| !command.ends_with("-msr") || damage.hosts.contains('r');
+        let cells = commands.iter().filter(applies);
+        let cells = cells.map(|command| (command.as_str(), format!("{command} / {}", damage.name)));
+        let cells = cells.filter(|(_, name)| selection.split(',').any(|text| name.contains(text)));
+        run_row(&damage, cells)
+    });
+
+    let cells: Vec<_> = rows.into_iter().flatten().collect();
+    assert!(!cells.is_empty(), "`MATRIX` selects no cell");
+    let failures = cells.iter().filter_map(|(name, result)| {
+        let why = result.as_ref().err()?;
+        Some((name, format!("=== {name}: {why}\n")))
+    });
+    let (names, details): (Vec<_>, String) = failures.unzip();
+    assert!(
+        names.is_empty(),
+        "{details}\n{} of {} cells failed: {names:#?}",
+        names.len(),
+        cells.len()
+    );
+}
+
+fn commands() -> Vec<String> {
+    let mut all = Vec::from_iter(USES.iter().map(ToString::to_string));
+    for command in cli::definition().get_subcommands() {
+        let name = command.get_name();
+        let has_plan = command
+            .get_arguments()
+            .any(|one| one.get_long() == Some("dry-run"));
+        if has_plan && !USES.iter().any(|one| one.split(' ').next() == Some(name)) {
+            all.push(name.to_owned());
+        }
+    }
+    all
+}
+
+/// Runs named cells. They share a cluster until a command starts a step.
+fn run_row<'a>(
+    damage: &Damage,
+    cells: impl Iterator<Item = (&'a str, String)>,
+) -> Vec<(String, Result<(), String>)> {
+    let (mut cells, mut results) = (cells.peekable(), Vec::new());
+    while cells.peek().is_some() {
+        block_on_simulated(async {
+            let scene = Scene::new(damage).await;
+            for (command, name) in cells.by_ref() {
+                let result = scene.run_cell(command).await;
+                let is_untouched = result.as_ref().is_ok_and(|ran| !has_steps(ran));
+                results.push((name, result.map(drop)));
+                if !is_untouched {
+                    break;
+                }
+            }
+        });
+    }
+    results
+}
+
+fn has_steps(ran: &Ran) -> bool {
+    ran.event_log.contains(r#""event":"step-started""#)
+}
+
+/// A damaged cluster, with a backup from before the damage.
+struct Scene<'a> {
+    damage: &'a Damage,
+    fleet: Fleet,
+    document: Value,
+    backups: tempfile::TempDir,
+    backup: String,
+}
+
+impl<'a> Scene<'a> {
+    async fn new(damage: &'a Damage) -> Self {
+        let machines = damage
+            .hosts
+            .split(' ')
+            .zip(1..)
+            .map(|(name, number)| Machine {
+                name: name.to_owned(),
+                address: format!("10.0.0.{number}"),
+                role: match &name[..1] {
+                    "m" => "manager",
+                    "w" => "worker",
+                    _ => "msr",
+                },
+            });
+        let machines: Vec<Machine> = machines.collect();
+        let mut scene = Self {
+            damage,
+            fleet: fleet_of(1, &machines),
+            document: document(&machines),
+            backups: tempfile::tempdir().unwrap(),
+            backup: String::new(),
+        };
+        must_succeed(&scene.run("apply").await.unwrap()).unwrap();
+        let backup = scene.run("backup --swarm").await.unwrap();
+        must_succeed(&backup).unwrap();
+        let file = backup.printed.lines().find(|line| line.starts_with('/'));
+        scene.backup = file.unwrap().to_owned();
+        for victim in damage.victims.split_whitespace() {
+            let id = machines.iter().position(|one| one.name == victim).unwrap();
+            damage.harm.inflict(&scene.fleet, HostId(id)).await;
+            let hosts = scene.document["spec"]["hosts"].as_array_mut().unwrap();
+            let is_omitted = matches!(damage.harm, Harm::Lost | Harm::Forced);
+            hosts.retain(|host| !is_omitted || host["name"] != victim);
+        }
+        settle().await;
+        scene
+    }
+
+    /// Requires that a command without checks is refused if `apply` refuses to restart the engines.
+    async fn compare_toy(&self) -> Result<Ran, String> {
+        let apply = self.run("plan setting").await?;
+        let (config, amend) = (self.document.to_string(), Box::new(toy_command));
+        let toy = cluster::run_amended(&self.fleet, config, &["plan"], None, Some(amend)).await?;
+        let is_healthy = self.damage.victims.is_empty();
+        match (apply.status == 1 || is_healthy) && toy.status != apply.status {
+            true => Err(format!("apply:\n{}\ntoy:\n{}", apply.printed, toy.printed)),
+            false => Ok(toy),
+        }
+    }
+
+    async fn run_cell(&self, command: &str) -> Result<Ran, String> {
+        if command == TOY {
+            return self.compare_toy().await;
+        }
+        let (before, starts) = (self.fleet.snapshots(), self.fleet.starts());
+        let ran = self.run(command).await?;
+        if ran.status == 0 {
+            return Ok(ran);
+        }
+        let mut changes = differences(&before, &self.fleet.snapshots());
+        changes.retain(|line| !line.contains("file /run/launchpad"));
+        let is_documented = |(one, words): &(&str, &str)| *one == command && MANUAL.contains(words);
+        let why = if has_steps(&ran) && (!changes.is_empty() || starts != self.fleet.starts()) {
+            changes.truncate(5);
+            format!("it failed after changes or restarts: {changes:#?}")
+        } else if self.damage.repaired_by.contains(&command) {
+            "it refused, but the manual promises a repair".to_owned()
+        } else if self.damage.victims.is_empty() && !DOCUMENTED.iter().any(is_documented) {
+            "it refused a healthy cluster".to_owned()
+        } else {
+            return Ok(ran);
+        };
+        Err(format!("{why}\n{}", ran.printed))
+    }
+
+    async fn run(&self, command: &str) -> Result<Ran, String> {
+        let (mut document, mut words) = (self.document.clone(), Vec::new());
+        let spec = &mut document["spec"];
+        for word in command.split(' ') {
+            match word {
+                "setting" => {
+                    for host in spec["hosts"].as_array_mut().unwrap() {
+                        host["mcrConfig"] = json!({"debug": true});
+                    }
+                }
+                "engine" => spec["mcr"]["channel"] = json!(NEWER_CHANNEL),
+                "release" => spec["mke"]["version"] = json!("3.8.12"),
+                word => words.push(word),
+            }
+        }
+        let lost = match self.damage.victims {
+            "" => "m3".to_owned(),
+            victims => victims.replace(' ', ","),
+        };
+        let definition = cli::definition();
+        for argument in definition
+            .find_subcommand(words[0])
+            .unwrap()
+            .get_arguments()
+        {
+            match argument.get_id().as_str() {
+                "yes" => words.push("--yes"),
+                "force" if !argument.is_hide_set() => words.push("--force"),
+                "backup_dir" => {
+                    words.extend(["--backup-dir", self.backups.path().to_str().unwrap()])
+                }
+                "lost" => words.extend(["--lost", &lost]),
+                "file" if argument.is_required_set() => words.push(&self.backup),
+                _ => {}
+            }
+        }
+        let ran = cluster::run(&self.fleet, document.to_string(), &words, None).await?;
+        check_run(&self.fleet, &ran).map(|()| ran)
+    }
+}
+
+fn document(machines: &[Machine]) -> Value {
+    let host = |one: &Machine| {
+        let ssh = json!({"address": one.address, "user": "ubuntu"});
+        json!({"name": one.name, "role": one.role, "ssh": ssh})
+    };
+    let mut spec = json!({
+        "hosts": Vec::from_iter(machines.iter().map(host)),
+        "cluster": {"prune": true},
+        "mcr": {"channel": "stable-25.0"},
+        "mke": {"version": "3.8.8", "adminUsername": "admin", "adminPassword": SECRET},
+    });
+    if machines.iter().any(|one| one.role == "msr") {
+        spec["msr"] = json!({"version": "2.9.28", "replicaIDs": "sequential"});
+    }
+    json!({"apiVersion": "launchpad.mirantis.com/mke/v1.6", "kind": "mke", "spec": spec})
+}

@@ -1,0 +1,119 @@
+//! Random trials on simulated hosts. Every run must satisfy the invariants in
+//! `rehearsal::judge`.
+//!
+//! Each seed produces one trial of each kind:
+//!
+//! - `trial`: runs a command on three managers and a worker, and injects one fault. Rerunning the
+//!   command must converge to the result of a fault-free run.
+//! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
+//! - `disasters`: damages a cluster, and then does only what the hints of `status` say.
+//! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
+//! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.
+//! - `hops`: injects one fault into `apply --multi-hop`. Every eleventh seed only.
+//!
+//! Set `SIMULATE_SEEDS=FROM..TO` to override the default seeds; `./dev simulate --seeds N` does
+//! this for you. A failed trial prints its seed and its random choices.
+
+mod careless;
+mod changes;
+mod cluster;
+mod damage;
+mod disasters;
+mod draft;
+mod estate;
+mod event;
+mod good;
+mod hops;
+mod ignored;
+mod judge;
+mod matrix;
+mod mutation;
+mod openrc;
+mod recovery;
+mod regressions;
+mod roll;
+mod trial;
+mod uutils;
+mod windows;
+
+use std::ops::Range;
+
+/// Number of seeds that `cargo test` runs. `./dev check` continues from here.
+const SEEDS: u64 = 20;
+
+fn seeds() -> Range<u64> {
+    let Ok(text) = std::env::var("SIMULATE_SEEDS") else {
+        return 0..SEEDS;
+    };
+    let (from, to) = text.split_once("..").unwrap_or(("0", &text));
+    from.parse().unwrap()..to.parse().unwrap()
+}
+
+#[test]
+fn whatever_happens_the_same_command_converges() {
+    run_trials(trial::run);
+}
+
+#[test]
+fn whatever_changes_the_invariants_hold() {
+    run_trials(changes::run);
+}
+
+#[test]
+fn whatever_is_lost_the_hints_lead_home() {
+    run_trials(disasters::run);
+}
+
+#[test]
+fn whatever_interrupts_a_recovery_the_cluster_survives() {
+    run_trials(recovery::run);
+}
+
+#[test]
+fn whatever_interrupts_a_roll_no_command_runs_twice() {
+    run_trials(roll::run);
+}
+
+#[test]
+fn whatever_interrupts_a_multi_hop_upgrade_it_continues() {
+    run_trials(hops::run);
+}
+
+fn run_trials(trial: fn(u64) -> Result<(), String>) {
+    let failures = in_parallel(seeds().collect(), |seed| {
+        let why = trial(seed).err()?;
+        Some(format!(
+            "seed {seed}: {why}\nagain: ./dev simulate --seed {seed}"
+        ))
+    });
+    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    assert!(
+        failures.is_empty(),
+        "{} of {} trials failed:\n\n{}",
+        failures.len(),
+        seeds().count(),
+        failures.join("\n\n")
+    );
+}
+
+/// Processes the items on all processors, and returns the results in any order.
+fn in_parallel<T: Send, R: Send>(items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
+    let queue = std::sync::Mutex::new(items.into_iter());
+    let next = || queue.lock().unwrap().next();
+    let count = std::thread::available_parallelism().map_or(2, usize::from);
+    std::thread::scope(|scope| {
+        let spawn = |_| {
+            let builder = std::thread::Builder::new().stack_size(64 << 20);
+            builder
+                .spawn_scoped(scope, || {
+                    Vec::from_iter(std::iter::from_fn(next).map(&work))
+                })
+                .unwrap()
+        };
+        let threads: Vec<_> = (0..count).map(spawn).collect();
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().unwrap())
+            .collect()
+    })
+}

@@ -1,0 +1,469 @@
+//! Regression tests for bugs that the random trials found.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use fleet::HostId;
+use fleet::engine::swarm::objects::Kind;
+use fleet::fault::{Blow, Verdict, When};
+use fleet::snapshot::{Snapshot, differences};
+use fleet::world::World;
+
+use crate::loops::cluster::{
+    Cluster, Machine, Ran, Site, WITH_WINDOWS, block_on_simulated, settle,
+};
+use crate::loops::damage::Harm;
+use crate::loops::event::{Event, Fault, Work};
+use crate::loops::recovery::{self, Command};
+use crate::loops::trial;
+
+const OPEN_RC: Site = Site {
+    machines: [Machine::OpenRc; 4],
+    ..Site::PLAIN
+};
+
+async fn installed() -> (Cluster, Ran) {
+    let cluster = Site::PLAIN.build();
+    let ran = cluster.run(&["apply"], None).await.unwrap();
+    assert_eq!(ran.status, 0, "{}", ran.printed);
+    (cluster, ran)
+}
+
+/// Returns the result of a fault-free command, and a snapshot of the hosts afterwards.
+async fn reference(words: &[&str], from_installed: bool) -> (Ran, Snapshot) {
+    let cluster = if from_installed {
+        installed().await.0
+    } else {
+        Site::PLAIN.build()
+    };
+    cluster.fleet.forget_counts();
+    let ran = cluster.run(words, None).await.unwrap();
+    assert_eq!(ran.status, 0, "{}", ran.printed);
+    tokio::time::sleep(Duration::from_secs(120)).await;
+    (ran, cluster.fleet.snapshots())
+}
+
+#[test]
+fn dissolving_a_new_swarm_costs_no_majority() {
+    let event = Event::parse("do: fail-command, status: 1");
+    let fault = Fault::At(HostId(0), "read the swarm membership", event);
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+}
+
+#[test]
+fn a_probe_that_overlaps_with_its_retry_leaves_nothing_behind() {
+    let event = Event::parse("do: restart-sshd");
+    let fault = Fault::At(HostId(1), "probe repositories and registries", event);
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+}
+
+/// With the delays of this site, the run kills the probe of `m2`, and quits while those of the other
+/// managers still run.
+#[test]
+fn probes_that_outlive_a_second_ctrl_c_leave_nothing_behind() {
+    let site = Site {
+        seed: 558,
+        order: [2, 0, 3, 1],
+        machines: WITH_WINDOWS,
+        uses_win_rm: true,
+        ..Site::PLAIN
+    };
+    let fault = Fault::At(
+        HostId(1),
+        "probe repositories and registries",
+        Event::Abort(2),
+    );
+
+    assert_passes(trial::trial(&site, Work::Install, fault));
+}
+
+#[test]
+fn a_lost_connection_leaves_no_container_of_the_installer() {
+    let event = Event::parse("do: restart-sshd");
+    let fault = Fault::At(HostId(0), "ask the MKE installer for install", event);
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+}
+
+#[test]
+fn an_engine_that_stays_down_ends_the_wait_for_an_upgrade() {
+    let event = Event::parse("do: kill-engine");
+    let fault = Fault::At(HostId(0), "follow", event);
+
+    assert_passes(trial::trial(&OPEN_RC, Work::Release, fault));
+}
+
+#[test]
+fn partial_install_does_not_block_the_next_install() {
+    for point in ["stored", "deployed", "finished"] {
+        let faults = BTreeMap::from([
+            ("UCP_SIM_AT".to_owned(), point.to_owned()),
+            ("UCP_SIM_FAIL".to_owned(), "no".to_owned()),
+        ]);
+
+        let (first, second) = block_on_simulated(async {
+            let cluster = Site::PLAIN.build();
+            cluster.fleet.set_bootstrapper_faults(faults);
+            let first = cluster.run(&["apply"], None).await.unwrap();
+            cluster.fleet.set_bootstrapper_faults(BTreeMap::new());
+            (first, cluster.run(&["apply"], None).await.unwrap())
+        });
+
+        assert_eq!(first.status, 1, "{point}: {}", first.printed);
+        assert_eq!(second.status, 0, "{point}: {}", second.printed);
+    }
+}
+
+/// Runs `reset` with a fault injected into one command, and asserts that it exits with `status`. A
+/// second reset must then leave the hosts in the same state as a fault-free reset.
+fn assert_reset_recovers(host: HostId, title: &str, trouble: &Verdict, status: u8) {
+    let reset = ["reset", "--force"];
+    let (ran, expected) = block_on_simulated(reference(&reset, true));
+    let number = ran.number_of(host, title);
+
+    let (first, second, found) = block_on_simulated(async {
+        let (cluster, _) = installed().await;
+        cluster.fleet.forget_counts();
+        cluster.fleet.plan_verdict(host, number, trouble.clone());
+        let first = cluster.run(&reset, None).await.unwrap();
+        cluster.fleet.forget_faults();
+        let second = cluster.run(&reset, None).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(120)).await;
+        let found = differences(&expected, &cluster.fleet.snapshots());
+        (first, second, found)
+    });
+
+    assert_eq!(first.status, status, "{title}: {}", first.printed);
+    assert_eq!(second.status, 0, "{title}: {}", second.printed);
+    assert_eq!(found, Vec::<String>::new(), "{title}");
+}
+
+fn failure() -> Verdict {
+    Verdict::Fail {
+        status: 1,
+        said: "no".to_owned(),
+    }
+}
+
+#[test]
+fn reset_resumes_after_failing_between_managers() {
+    assert_reset_recovers(HostId(0), "docker swarm leave", &failure(), 1);
+}
+
+#[test]
+fn reset_resumes_after_its_last_command_fails() {
+    assert_reset_recovers(HostId(3), "tidy up", &failure(), 1);
+}
+
+#[test]
+fn reset_survives_a_disconnect_during_engine_removal() {
+    for title in [
+        "remove the packages of the engine",
+        "let systemd read its units again",
+    ] {
+        assert_reset_recovers(HostId(3), title, &Verdict::LoseAfter, 0);
+    }
+}
+
+#[test]
+fn reset_survives_an_engine_restart_while_a_node_leaves() {
+    for (host, title) in [
+        (3, "docker swarm leave"),
+        (3, "read the swarm membership"),
+        (0, "docker swarm leave"),
+        (0, "read the swarm membership"),
+        (0, "docker rm --force ucp"),
+        (1, "docker swarm leave"),
+    ] {
+        let reset = ["reset", "--force"];
+        let (ran, _) = block_on_simulated(reference(&reset, true));
+        let number = ran.number_of(HostId(host), title);
+
+        let ran = block_on_simulated(async {
+            let (cluster, _) = installed().await;
+            cluster.fleet.forget_counts();
+            let when = When::Command(HostId(host), number);
+            cluster
+                .fleet
+                .plan_blow(HostId(host), when, Blow::KillEngine);
+            cluster.run(&reset, None).await.unwrap()
+        });
+
+        assert_eq!(ran.status, 0, "{host} {title}: {}", ran.printed);
+    }
+}
+
+#[test]
+fn install_survives_a_dropped_connection() {
+    let (ran, _) = block_on_simulated(reference(&["apply"], false));
+    for (host, title) in [
+        (0, "acquire the run lock"),
+        (0, "docker rm --force ucp"),
+        (0, "follow the MKE installer"),
+        (0, "release the run lock"),
+        (1, "join the swarm"),
+        (3, "install packages"),
+        (3, "write /var/lib/launchpad/owned.json"),
+    ] {
+        let number = ran.number_of(HostId(host), title);
+        for trouble in [Verdict::LoseBefore, Verdict::LoseAfter] {
+            let ran = block_on_simulated(async {
+                let cluster = Site::PLAIN.build();
+                cluster
+                    .fleet
+                    .plan_verdict(HostId(host), number, trouble.clone());
+                cluster.run(&["apply"], None).await.unwrap()
+            });
+
+            assert_eq!(ran.status, 0, "{title}, {trouble:?}: {}", ran.printed);
+            assert!(
+                !ran.printed.contains("could not be given back"),
+                "{}",
+                ran.printed
+            );
+        }
+    }
+}
+
+#[test]
+fn query_is_retried_if_its_response_is_lost() {
+    let (ran, _) = block_on_simulated(reference(&["apply"], false));
+    let number = ran.number_of(HostId(0), "read the swarm membership");
+
+    let ran = block_on_simulated(async {
+        let cluster = Site::PLAIN.build();
+        cluster
+            .fleet
+            .plan_verdict(HostId(0), number, Verdict::LoseAfter);
+        cluster.run(&["apply"], None).await.unwrap()
+    });
+
+    assert_eq!(ran.status, 0, "{}", ran.printed);
+    assert!(ran.event_log.contains("look again"), "{}", ran.printed);
+}
+
+#[test]
+fn lock_survives_a_short_network_outage() {
+    let (ran, _) = block_on_simulated(reference(&["apply"], false));
+    let number = ran.number_of(HostId(0), "renew the run lock");
+
+    let ran = block_on_simulated(async {
+        let cluster = Site::PLAIN.build();
+        let gap = Blow::Unplug(Some(Duration::from_secs(1)));
+        let when = When::Command(HostId(0), number);
+        cluster.fleet.plan_blow(HostId(0), when, gap);
+        cluster.run(&["apply"], None).await.unwrap()
+    });
+
+    assert_eq!(ran.status, 0, "{}", ran.printed);
+}
+
+#[test]
+fn ownership_record_survives_a_temporarily_full_disk() {
+    let (ran, expected) = block_on_simulated(reference(&["apply"], false));
+    let number = ran.number_of(HostId(0), "start the MKE installer");
+
+    let found = block_on_simulated(async {
+        let cluster = Site::PLAIN.build();
+        let full = Blow::FillDisk(Some(Duration::from_secs(400)));
+        cluster
+            .fleet
+            .plan_blow(HostId(0), When::Command(HostId(0), number), full);
+        cluster.run(&["apply"], None).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(600)).await;
+        cluster.fleet.forget_faults();
+        let second = cluster.run(&["apply"], None).await.unwrap();
+        assert_eq!(second.status, 0, "{}", second.printed);
+        tokio::time::sleep(Duration::from_secs(120)).await;
+        let found = differences(&expected, &cluster.fleet.snapshots()).into_iter();
+        found
+            .filter(|line| line.contains("owned.json"))
+            .collect::<Vec<String>>()
+    });
+
+    assert_eq!(found, Vec::<String>::new());
+}
+
+#[test]
+fn lock_lost_in_a_reboot_is_reported() {
+    let ran = block_on_simulated(async {
+        let cluster = Site::PLAIN.build();
+        cluster
+            .fleet
+            .plan_blow(HostId(0), When::At(Duration::from_secs(60)), Blow::Reboot);
+        cluster.run(&["apply"], None).await.unwrap()
+    });
+
+    assert_eq!(ran.status, 1, "{}", ran.printed);
+    let told = "10.0.0.11: the host has rebooted";
+    assert!(ran.printed.contains(told), "{}", ran.printed);
+}
+
+#[test]
+fn reattaching_to_a_killed_installer_does_not_block_the_next_install() {
+    let has_stored_state = |world: &World| {
+        let swarm = world.engines.swarms.first();
+        swarm.is_some_and(|swarm| swarm.find_object(Kind::Config, "ucp-cluster-state").is_ok())
+    };
+    for (site, event) in [
+        (OPEN_RC, "host: m1, do: kill-engine"),
+        (Site::PLAIN, "host: m1, do: freeze, for: 55s"),
+    ] {
+        let fault = Fault::When(has_stored_state, Event::parse(event));
+
+        assert_passes(trial::trial(&site, Work::Install, fault));
+    }
+}
+
+#[test]
+fn reset_removes_dependencies_after_an_interrupted_removal_of_packages() {
+    let is_half_removed = |world: &World| {
+        let has = |name| world.hosts[3].packages.get(name).is_some();
+        !has("docker-ee") && has("cri-dockerd-ee")
+    };
+    let fault = Fault::When(is_half_removed, Event::parse("host: w1, do: cut"));
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Reset, fault));
+}
+
+#[test]
+fn recover_finishes_its_interrupted_restore() {
+    let fault = Fault::At(
+        HostId(1),
+        "remove the containers and volumes of MKE",
+        Event::Abort(1),
+    );
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::Recover,
+        HostId(1),
+        fault,
+    ));
+}
+
+#[test]
+fn recover_does_not_rely_on_the_health_check_alone() {
+    let event = Event::parse("do: api-answers, path: /_ping, status: 200, for: 5m");
+    let fault = Fault::At(HostId(0), "docker swarm init", event);
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::Recover,
+        HostId(0),
+        fault,
+    ));
+}
+
+#[test]
+fn an_upgrade_that_was_killed_between_two_agents_succeeds_after_a_restore() {
+    let has_second_agent =
+        |world: &World| world.swarm(0).find_service("ucp-worker-agent-y").is_ok();
+    let fault = || Fault::When(has_second_agent, Event::parse("host: m1, do: kill-engine"));
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Release, fault()));
+    assert_passes(crate::loops::hops::trial(&Site::PLAIN, fault()));
+}
+
+/// OpenRC does not start a killed engine again.
+#[test]
+fn restore_starts_a_killed_engine() {
+    let fault = Fault::At(
+        HostId(0),
+        "remove the containers and volumes of MKE",
+        Event::parse("do: kill-engine"),
+    );
+
+    assert_passes(recovery::trial(
+        &OPEN_RC,
+        Command::Restore,
+        HostId(0),
+        fault,
+    ));
+}
+
+/// On Windows workers, MKE has services of other names.
+#[test]
+fn restore_replaces_the_agents_of_windows_workers() {
+    let mut site = Site::PLAIN;
+    site.machines[3] = Machine::Windows;
+    let fault = Fault::At(HostId(0), "docker pull", Event::Abort(1));
+
+    assert_passes(recovery::trial(
+        &site,
+        Command::RestoreSwarm,
+        HostId(0),
+        fault,
+    ));
+}
+
+#[test]
+fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
+    let event = Event::parse("do: fail-command, status: 1");
+    let fault = Fault::At(HostId(1), "docker swarm init", event);
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::RestoreSwarm,
+        HostId(0),
+        fault,
+    ));
+}
+
+#[test]
+fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
+    let fault = Fault::At(HostId(1), "remove a node from the swarm", Event::Abort(2));
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::RestoreSwarm,
+        HostId(0),
+        fault,
+    ));
+}
+
+#[test]
+fn a_repeated_restore_finishes_a_swarm_that_has_no_marker_yet() {
+    let event = Event::parse("do: fail-command, status: 1");
+    let fault = Fault::At(HostId(1), "change nodes of the swarm", event);
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::RestoreSwarm,
+        HostId(0),
+        fault,
+    ));
+}
+
+/// Such a swarm lists its old managers, as one that `restore --swarm` has not finished does.
+#[test]
+fn restore_backs_up_the_mke_of_a_swarm_that_was_forced_by_hand() {
+    let backups = tempfile::tempdir().unwrap();
+    let directory = format!("--backup-dir={}", backups.path().display());
+
+    let ran = block_on_simulated(async {
+        let (mut cluster, _) = installed().await;
+        let words = ["backup", "--swarm", "--yes", &directory];
+        let backup = cluster.run(&words, None).await.unwrap().printed;
+        let file = backup.lines().find(|line| line.starts_with('/')).unwrap();
+        for lost in [1, 2] {
+            Harm::Forced.inflict(&cluster.fleet, HostId(lost)).await;
+        }
+        cluster.order = vec![0, 3];
+        settle().await;
+        let words = ["restore", file, "--swarm", "--yes", &directory];
+        cluster.run(&words, None).await.unwrap()
+    });
+
+    assert_passes(trial::must_succeed(&ran));
+    let is_backup = |event: &str| {
+        event.contains(r#""event":"step-started""#) && event.contains("back-up-current-mke")
+    };
+    assert!(ran.event_log.lines().any(is_backup), "{}", ran.printed);
+}
+
+fn assert_passes(result: Result<(), String>) {
+    result.unwrap_or_else(|why| panic!("{why}"));
+}

@@ -1,0 +1,314 @@
+//! A fault trial: runs a command without a fault, then with one, then again until it recovers.
+
+use std::time::Duration;
+
+use fleet::Fleet;
+use fleet::scenario::What;
+use fleet::snapshot::{Snapshot, differences};
+use fleet::traffic::Kind;
+use rehearsal::Watch;
+
+use crate::loops::cluster::{
+    Cluster, FIRST_RELEASE, Ran, SECRET, Site, block_on_simulated, is_scratch, settle,
+};
+use crate::loops::event::{self, Event, Fault, Plan, Undisturbed, Work};
+
+/// Maximum number of reruns allowed for the command to succeed.
+pub(crate) const TRIES: usize = 3;
+
+/// Maximum duration of a leader election. No manager responds until a new leader is elected.
+const ELECTION: Duration = Duration::from_secs(21);
+
+/// Runs the trial for a seed.
+pub(crate) fn run(seed: u64) -> Result<(), String> {
+    let (rng, site, work) = event::draw(seed);
+    trial(&site, work, Fault::Drawn(rng))
+}
+
+pub(crate) fn trial(site: &Site, work: Work, fault: Fault) -> Result<(), String> {
+    let (cluster, undisturbed, expected) = block_on_simulated(undisturbed(site, work))
+        .map_err(|why| format!("{work:?} without a fault: {why}"))?;
+    let plan = fault.plan(site, &cluster.fleet, &undisturbed);
+    block_on_simulated(disturbed(site, work, &plan, &expected))
+        .map_err(|why| format!("{work:?} on {site:?}\n{plan}\n{why}"))
+}
+
+/// Returns a cluster in the start state for `work`.
+async fn prepared(site: &Site, work: Work) -> Result<Cluster, String> {
+    let mut cluster = site.build();
+    if work != Work::Install {
+        let ran = cluster.run(&["apply"], None).await?;
+        must_succeed(&ran)?;
+        // MKE is still starting containers when the command ends.
+        settle().await;
+    }
+    cluster.is_changed = work == Work::Change;
+    if work == Work::Upgrade {
+        cluster.channel = cluster.newer_channel;
+    }
+    if work == Work::Release {
+        cluster.mke = "3.8.12";
+    }
+    cluster.fleet.forget_counts();
+    Ok(cluster)
+}
+
+async fn undisturbed(site: &Site, work: Work) -> Result<(Cluster, Undisturbed, Snapshot), String> {
+    let cluster = prepared(site, work).await?;
+    dry_run(&cluster, work).await?;
+    let started = cluster.fleet.elapsed();
+    let ran = cluster.run(work.words(), None).await?;
+    must_succeed(&ran)?;
+    let run = Undisturbed {
+        ran,
+        counts: cluster.counts(),
+        length: cluster.fleet.elapsed() - started,
+    };
+    settle().await;
+    check_run(&cluster.fleet, &run.ran)?;
+    let snapshots = cluster.fleet.snapshots();
+    Ok((cluster, run, snapshots))
+}
+
+/// Checks that a dry run changes nothing, and that its exit status reports any pending changes.
+async fn dry_run(cluster: &Cluster, work: Work) -> Result<(), String> {
+    let before = cluster.fleet.snapshots();
+    let words: &[&str] = match work {
+        Work::Reset => &["reset", "--dry-run"],
+        Work::Install | Work::Again | Work::Change | Work::Upgrade | Work::Release => &["plan"],
+    };
+    let ran = cluster.run(words, None).await?;
+    let expected = if work == Work::Again { 0 } else { 3 };
+    if ran.status != expected {
+        let status = ran.status;
+        return Err(format!(
+            "a dry run ended with status {status}:\n{}",
+            ran.printed
+        ));
+    }
+    let changed = differences(&before, &cluster.fleet.snapshots());
+    let sent = cluster.fleet.sent();
+    let changes = sent.iter().filter(|one| one.kind == Kind::Change).count();
+    cluster.fleet.forget_counts();
+    if changed.is_empty() && changes == 0 {
+        return Ok(());
+    }
+    Err(format!(
+        "a dry run sent {changes} changes and changed:\n{}",
+        changed.join("\n")
+    ))
+}
+
+async fn disturbed(
+    site: &Site,
+    work: Work,
+    plan: &Plan,
+    expected: &Snapshot,
+) -> Result<(), String> {
+    let cluster = prepared(site, work).await?;
+    let signals = plan.prepare(&cluster.fleet);
+    let watch = Watch::start(&cluster.fleet, 443);
+    let backups = tempfile::tempdir().unwrap();
+    let directory = format!("--backup-dir={}", backups.path().display());
+    let mut words = work.words().to_vec();
+    words.extend((work == Work::Release).then_some(directory.as_str()));
+    let first = cluster.run(&words, signals).await?;
+    let backup = first.backup_of(FIRST_RELEASE).map(str::to_owned);
+    check_run(&cluster.fleet, &first)?;
+    if plan.event == Event::Nothing || must_survive(plan, &first) {
+        must_succeed(&first)?;
+    }
+    check_api(&cluster, work, plan, &watch, &first)?;
+    plan.end(&cluster.fleet).await;
+    let mut last = first;
+    for _ in 0..TRIES {
+        last = cluster.run(work.words(), None).await?;
+        check_run(&cluster.fleet, &last)?;
+        if last.status == 0 {
+            break;
+        }
+        if last.advises_restore() {
+            let backup = backup.ok_or("the upgrade has made no backup")?;
+            return restore_and_upgrade(cluster, &backup).await;
+        }
+        tokio::time::sleep(Duration::from_secs(120)).await;
+    }
+    must_succeed(&last)?;
+    settle().await;
+    let did_nothing = last.printed.contains("Plan: nothing to do");
+    let found: Vec<String> = differences(expected, &cluster.fleet.snapshots())
+        .into_iter()
+        .filter(|line| !is_left_by_another_leader(line) && !has_another_salt(line))
+        // MKE names its backup records randomly, and the MSR member list is renumbered on each
+        // change.
+        .filter(|line| {
+            !line.contains(" config ucp-backup-") && !line.contains(" config dtr-members-")
+        })
+        // An unreleased lock remains until a later run with pending changes takes it over.
+        .filter(|line| !(did_nothing && line.contains("file /run/launchpad/lock")))
+        .collect();
+    if !found.is_empty() {
+        return Err(format!(
+            "the hosts are not as after an undisturbed run (-, +):\n{}\n{}",
+            found.join("\n"),
+            last.printed
+        ));
+    }
+    nothing_to_do(&cluster, work).await
+}
+
+/// Follows the hint for an upgrade that the vendor's installer refuses to continue.
+async fn restore_and_upgrade(mut cluster: Cluster, backup: &str) -> Result<(), String> {
+    let restore = (FIRST_RELEASE, &["restore", backup, "--yes"][..]);
+    for (release, words) in [restore, (cluster.mke, Work::Release.words())] {
+        cluster.mke = release;
+        let ran = cluster.run(words, None).await?;
+        check_run(&cluster.fleet, &ran)?;
+        must_succeed(&ran)?;
+        settle().await;
+    }
+    nothing_to_do(&cluster, Work::Release).await
+}
+
+/// Returns whether the run must survive its fault. A single dropped connection must not fail a run,
+/// unless it interrupts a user's hook.
+fn must_survive(plan: &Plan, ran: &Ran) -> bool {
+    let drops = [
+        What::LoseCommand,
+        What::LoseAnswer,
+        What::Cut,
+        What::CutAfter,
+    ];
+    let is_dropped = matches!(&plan.event, Event::Strike(event) if drops.contains(&event.what));
+    is_dropped && !ran.printed.contains("hook 1 could not be run")
+}
+
+/// Returns whether a difference is caused only by a change of leader. The leader stores the run
+/// lock and pulls the bootstrapper image. The lock may be on any manager, provided it was released.
+fn is_left_by_another_leader(line: &str) -> bool {
+    let lock = ["file /run/launchpad:", "file /run/launchpad/last-run:"];
+    let is_lock = lock.iter().any(|one| line.contains(one));
+    is_lock || (line.starts_with('+') && line.contains(" image docker.io/mirantis/ucp:"))
+}
+
+/// Returns whether a node differs only in the digest of MKE's flags, which depends on the random id
+/// of the swarm.
+fn has_another_salt(line: &str) -> bool {
+    let without_digest = |text: &str| {
+        let (start, rest) = text.split_once("installed.mke-flags\": \"")?;
+        Some(format!("{start}{}", rest.split_once('"')?.1))
+    };
+    let sides = line.split_once(" node: ");
+    let sides = sides.and_then(|(_, sides)| sides.split_once(" -> "));
+    sides.is_some_and(|(old, new)| {
+        without_digest(old).is_some_and(|old| Some(old) == without_digest(new))
+    })
+}
+
+/// Checks that another run changes nothing.
+async fn nothing_to_do(cluster: &Cluster, work: Work) -> Result<(), String> {
+    cluster.fleet.forget_counts();
+    let ran = cluster.run(work.words(), None).await?;
+    must_succeed(&ran)?;
+    let sent = cluster.fleet.sent();
+    let changes = sent.iter().filter(|one| one.kind == Kind::Change).count();
+    if changes > 0 {
+        return Err(format!(
+            "a run with nothing to do sent {changes} changes:\n{}",
+            ran.printed
+        ));
+    }
+    Ok(())
+}
+
+pub(crate) fn must_succeed(ran: &Ran) -> Result<(), String> {
+    if ran.status == 0 {
+        return Ok(());
+    }
+    Err(format!(
+        "it ended with status {}:\n{}",
+        ran.status, ran.printed
+    ))
+}
+
+/// Returns whether changes concern only temporary directories of apt probes, and none is left. A probe
+/// that has lost its connection overlaps with its retry, so the audit of each sees the other's directory.
+fn is_about_removed_scratch(fleet: &Fleet, changes: &[String]) -> bool {
+    changes.iter().all(|line| is_scratch(line))
+        && !fleet.snapshots().keys().any(|key| is_scratch(key))
+}
+
+/// Checks the conditions that must hold after every run, with or without faults.
+pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
+    let unknown = fleet.not_simulated();
+    if !unknown.is_empty() {
+        return Err(format!("not simulated: {unknown:?}"));
+    }
+    let mut breaches = fleet.breaches();
+    breaches.retain(|breach| !is_about_removed_scratch(fleet, &breach.changes));
+    if !breaches.is_empty() {
+        return Err(format!(
+            "a command that only looks has changed something: {breaches:#?}"
+        ));
+    }
+    for (what, text) in [
+        ("what was printed", &ran.printed),
+        ("the events", &ran.event_log),
+    ] {
+        if text.contains(SECRET) {
+            return Err(format!("the password is in {what}"));
+        }
+    }
+    if ran.printed.contains("panicked") {
+        return Err(format!("it panicked:\n{}", ran.printed));
+    }
+    Ok(())
+}
+
+/// Checks that launchpad never takes down the MKE API or more than one manager at a time. Outages
+/// caused by injected host faults or by `reset` are exempt.
+fn check_api(
+    cluster: &Cluster,
+    work: Work,
+    plan: &Plan,
+    watch: &Watch,
+    ran: &Ran,
+) -> Result<(), String> {
+    let is_blow = matches!(&plan.event, Event::Strike(event) if !event.is_of_command());
+    let is_ours = !is_blow && work != Work::Reset;
+    let most = cluster.fleet.quorum().most_managers_down;
+    if is_ours && most > 1 {
+        return Err(format!(
+            "{most} managers were away at the same time:\n{}",
+            ran.printed
+        ));
+    }
+    let outages = watch.outages();
+    let whole = outages
+        .iter()
+        .find(|outage| outage.host.is_none() && outage.lasted > ELECTION);
+    // Installs are exempt because the API is not up yet. MKE upgrades are exempt because the
+    // vendor's tool controls the order.
+    let keeps_api = !matches!(work, Work::Install | Work::Release);
+    match whole.filter(|_| is_ours && keeps_api) {
+        Some(outage) => Err(format!(
+            "no manager answered for {outage:?}:\n{}",
+            ran.printed
+        )),
+        None => Ok(()),
+    }
+}
+
+/// A fixed fault that is always tested, whereas most seeds pick a random command to disrupt.
+#[test]
+fn install_converges_after_a_lost_response() {
+    let fault = Fault::At(
+        fleet::HostId(0),
+        "install packages",
+        Event::parse("do: lose-answer"),
+    );
+
+    let result = trial(&Site::PLAIN, Work::Install, fault);
+
+    assert_eq!(result, Ok(()));
+}

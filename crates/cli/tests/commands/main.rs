@@ -1,0 +1,115 @@
+//! Runs whole commands in process through `cli::run`, with an injected `World` and simulated hosts.
+
+#![cfg(feature = "fleet")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::expect_used,
+    reason = "tests"
+)]
+
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cli::world::{Ask, Capture};
+use fleet::build::HostSpec;
+use fleet::host::Sshd;
+use fleet::traffic::Kind;
+use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
+
+use crate::harness::fixtures::*;
+use crate::harness::ran::*;
+
+mod access;
+mod addresses;
+mod adoption;
+mod apply;
+mod backup;
+mod backup_files;
+mod backup_proof;
+mod basics;
+mod beliefs;
+mod bundle;
+mod catalogue;
+mod check;
+mod check_cluster;
+mod cleanups;
+mod client_config;
+mod cluster_name;
+mod damaged;
+mod describe;
+mod disks;
+mod docs;
+mod drains;
+mod engine_storage;
+mod exec;
+mod failed_queries;
+mod files;
+mod flags;
+mod harness;
+mod hints;
+mod images;
+mod inactive_workers;
+mod init;
+mod install_settings;
+mod kubernetes;
+mod labels;
+mod loops;
+mod losses;
+mod maintenance_hooks;
+mod migrate;
+mod mke_certificates;
+mod msr;
+mod msr_data;
+mod names;
+mod next_steps;
+mod notify;
+mod only;
+mod outages;
+mod output;
+mod packages;
+mod pinned;
+mod pipelines;
+mod planted_secrets;
+mod ports;
+mod preconditions;
+mod pruned;
+mod readiness;
+mod recordings;
+mod recover;
+mod recover_evidence;
+mod recovery_guide;
+mod registries;
+mod reset;
+mod restarts;
+mod restore;
+mod restore_msr;
+mod restore_removal;
+mod reviewed;
+mod roles;
+mod roll;
+mod runs;
+mod saved_facts;
+mod secret_files;
+mod settings;
+mod site;
+mod skip_check;
+mod status;
+mod support_bundle;
+mod tidy;
+mod undo;
+mod unread;
+mod unusual;
+mod upgrade;
+mod upgrade_mke;
+mod upgrade_recovery;
+mod validate;
+mod vendor;
+mod windows;
+mod winrm;
+mod workloads;

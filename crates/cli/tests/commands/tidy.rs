@@ -1,0 +1,448 @@
+//! Enforces repository rules that the compiler cannot check: crate and module dependencies, use of
+//! the clock, and file names. Violations are reported with their file and line.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// Each crate's directory, and the workspace crates that it may depend on. Tests may use any crate.
+const MAY_USE: &[(&str, &[&str])] = &[
+    ("crates/endpoint", &[]),
+    ("crates/textfile", &[]),
+    ("crates/config", &["endpoint", "textfile"]),
+    ("crates/rig", &["endpoint", "textfile"]),
+    ("crates/configurer", &["config", "rig"]),
+    ("crates/phase", &[]),
+    ("crates/product", &["config", "rig", "configurer", "phase"]),
+    ("crates/report", &["localfile", "phase"]),
+    ("crates/localfile", &["textfile"]),
+    (
+        "crates/backups",
+        &["config", "localfile", "phase", "product", "textfile"],
+    ),
+    ("sim/fake-mke", &[]),
+    ("sim/fleet", &["fake-mke", "winrm-host"]),
+    ("sim/userland", &["fleet", "fake-mke"]),
+    ("sim/winland", &["rig", "configurer", "fleet"]),
+    ("sim/hosts", &["rig", "fleet", "userland", "winland"]),
+    (
+        "crates/cli",
+        &[
+            "backups",
+            "localfile",
+            "config",
+            "rig",
+            "configurer",
+            "phase",
+            "product",
+            "report",
+            "textfile",
+            "fake-mke",
+            "fleet",
+            "hosts",
+            "rehearsal",
+        ],
+    ),
+    (
+        "sim/rehearsal",
+        &[
+            "config",
+            "rig",
+            "phase",
+            "product",
+            "report",
+            "fleet",
+            "hosts",
+            "localfile",
+        ],
+    ),
+    ("testing/conformance", &[]),
+    ("sim/winrm-host", &[]),
+    ("testing/lab", &["conformance"]),
+    ("testing/lab/ucp", &["fake-mke"]),
+];
+
+/// File names that are too vague.
+const VAGUE: &[&str] = &["util", "utils", "common", "helper", "helpers", "misc"];
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// Returns the files that git tracks, or `None` outside a checkout.
+fn tracked_files() -> Option<Vec<PathBuf>> {
+    let mut git = std::process::Command::new("git");
+    let output = git.args(["ls-files", "-z"]).current_dir(root()).output();
+    let names = String::from_utf8(output.ok()?.stdout).unwrap();
+    (!names.is_empty()).then(|| names.split_terminator('\0').map(PathBuf::from).collect())
+}
+
+/// Lists the source files of all crates. This is the fallback for source archives without git data.
+fn files_of_crates() -> Vec<PathBuf> {
+    let directories =
+        |folder| ["src", "tests", "commands"].map(|name| Path::new(folder).join(name));
+    let mut open: Vec<_> = MAY_USE
+        .iter()
+        .flat_map(|(folder, _)| directories(folder))
+        .collect();
+    let mut found = Vec::new();
+    while let Some(path) = open.pop() {
+        match std::fs::read_dir(root().join(&path)) {
+            Ok(entries) => open.extend(entries.map(|entry| path.join(entry.unwrap().file_name()))),
+            Err(_) => found.push(path),
+        }
+    }
+    found
+}
+
+/// Returns the source files that have one of the given extensions.
+fn files(extensions: &[&str]) -> BTreeMap<PathBuf, String> {
+    let has_extension = |path: &PathBuf| {
+        let extension = path.extension().unwrap_or_default();
+        extensions.iter().any(|one| extension == *one)
+    };
+    // A tracked file may have been deleted.
+    let read = |path| Some((std::fs::read_to_string(root().join(&path)).ok()?, path));
+    let paths = tracked_files().unwrap_or_else(files_of_crates);
+    let found = paths.into_iter().filter(has_extension).filter_map(read);
+    let found: BTreeMap<_, _> = found.map(|(text, path)| (path, text)).collect();
+    assert!(
+        !found.is_empty(),
+        "no file was found below {}",
+        root().display()
+    );
+    found
+}
+
+/// Returns the lines of a source file before its test module, numbered from 1.
+fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    text.lines()
+        .enumerate()
+        .map(|(index, line)| (index + 1, line))
+        .take_while(|(_, line)| *line != "#[cfg(test)]")
+}
+
+fn is_test(path: &Path) -> bool {
+    path.components().any(|part| {
+        matches!(part.as_os_str().to_str(), Some("tests" | "benches"))
+            || part.as_os_str() == "tests.rs"
+    })
+}
+
+#[test]
+fn crates_use_only_allowed_dependencies() {
+    for (name, may_use) in MAY_USE {
+        let manifest = std::fs::read_to_string(root().join(name).join("Cargo.toml")).unwrap();
+        let dependencies = manifest.split("[dev-dependencies]").next().unwrap();
+        for (folder, _) in MAY_USE {
+            let other = folder.rsplit('/').next().unwrap_or_default();
+            let is_named = |line: &str| {
+                line.strip_prefix(other)
+                    .is_some_and(|rest| rest.starts_with(".workspace") || rest.starts_with(" = "))
+            };
+            let uses = dependencies.lines().any(is_named);
+            assert!(
+                !uses || may_use.contains(&other),
+                "{name} may not use {other}"
+            );
+        }
+    }
+}
+
+#[test]
+fn modules_use_only_lower_layers() {
+    assert_layered("sim/fleet/src");
+    assert_layered("crates/product/src");
+    assert_layered("crates/config/src");
+}
+
+/// Checks a crate's imports against the module table in its `lib.rs`, which lists the lowest layer
+/// first.
+fn assert_layered(sources: &str) {
+    let page = std::fs::read_to_string(root().join(sources).join("lib.rs")).unwrap();
+    let rows = page.lines().filter_map(|line| line.strip_prefix("//! | "));
+    let names = rows.filter_map(|row| row.split(" | ").next());
+    let order: Vec<&str> = names
+        .flat_map(|names| names.split('`').skip(1).step_by(2))
+        .collect();
+    let place = |name: &str| order.iter().position(|one| *one == name);
+    let is_name = |one: char| one.is_alphanumeric() || one == '_';
+
+    for (path, text) in files(&["rs"]) {
+        let Ok(inner) = path.strip_prefix(sources) else {
+            continue;
+        };
+        let own = inner.iter().next().unwrap().to_str().unwrap();
+        let own = own.trim_end_matches(".rs");
+        // Unit tests may use any layer, whether they are inline or in a file of their own.
+        if own == "lib" || is_test(&path) {
+            continue;
+        }
+        let own_place = place(own).unwrap_or_else(|| panic!("lib.rs does not list `{own}`"));
+        for (number, line) in code(&text).filter(|(_, line)| !line.trim().starts_with("//")) {
+            for used in line.split("crate::").skip(1) {
+                let (names, count) = match used.strip_prefix('{') {
+                    Some(group) => (group, usize::MAX),
+                    None => (used, 1),
+                };
+                for name in names.split(", ").take(count) {
+                    let used = name.split(|one| !is_name(one)).next().unwrap();
+                    assert!(
+                        place(used).is_none_or(|used| used <= own_place),
+                        "{}:{number}: `{own}` uses `{used}`, which is listed below it",
+                        path.display()
+                    );
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn production_code_has_no_fixed_sleeps() {
+    // These files implement polling, retries, the lock heartbeat and deadlines.
+    let may_wait = [
+        "crates/phase/src/wait.rs",
+        "crates/phase/src/lock.rs",
+        "crates/phase/src/manager.rs",
+        "crates/rig/src/protocol/ssh/dial.rs",
+        "crates/rig/src/retry.rs",
+    ];
+    for (path, text) in files(&["rs"]) {
+        let shown = path.display().to_string();
+        // Simulated hosts sleep in virtual time, which costs nothing.
+        let is_simulated = ["sim", "crates/cli/src/simulate"]
+            .iter()
+            .any(|folder| path.starts_with(folder));
+        let may = is_simulated || may_wait.contains(&shown.as_str());
+        if is_test(&path) || path.starts_with("testing/lab") || may {
+            continue;
+        }
+        for (number, line) in code(&text) {
+            assert!(
+                !line.contains("thread::sleep") && !line.contains("time::sleep("),
+                "{shown}:{number}: wait for a condition instead: {line}"
+            );
+        }
+    }
+}
+
+#[test]
+fn clock_and_environment_are_injected() {
+    for (path, text) in files(&["rs"]) {
+        if is_test(&path) || path.starts_with("testing/lab") || path.starts_with("crates/cli") {
+            continue;
+        }
+        for (number, line) in code(&text) {
+            let reads = [
+                "SystemTime::now",
+                "Timestamp::now",
+                "std::time::Instant",
+                "env::var",
+            ]
+            .iter()
+            .any(|word| line.contains(word));
+            let shown = path.display();
+            assert!(
+                !reads,
+                "{shown}:{number}: clock and environment are handed in: {line}"
+            );
+        }
+    }
+}
+
+#[test]
+fn files_have_specific_names_and_a_module_comment() {
+    for (path, text) in files(&["rs"]) {
+        let shown = path.display();
+        let stem = path.file_stem().unwrap().to_str().unwrap();
+        assert!(!VAGUE.contains(&stem), "{shown}: name it for what it does");
+        assert!(text.starts_with("//!"), "{shown} does not say what it is");
+    }
+}
+
+/// Only image phases may special-case Windows, because MKE has separate Windows images.
+#[test]
+fn only_image_phases_check_for_windows() {
+    for (path, text) in files(&["rs"]) {
+        let shown = path.display().to_string();
+        if !text.contains("impl Phase<MkeDomain>")
+            || !path.starts_with("crates/product/src")
+            || shown.ends_with("_images.rs")
+        {
+            continue;
+        }
+        for (number, line) in code(&text) {
+            assert!(
+                !line.contains("is_windows"),
+                "{shown}:{number}: add a field to `configurer::Capabilities`: {line}"
+            );
+        }
+    }
+}
+
+#[test]
+fn distribution_names_appear_only_in_the_family_table() {
+    let names =
+        ["ubuntu", "debian", "rhel", "centos", "rocky", "sles"].map(|id| format!("\"{id}\""));
+    for (path, text) in files(&["rs", "sh"]) {
+        let is_concerned =
+            path.starts_with("crates/configurer/src") || path.starts_with("crates/product/src");
+        if !is_concerned || path.ends_with("crates/configurer/src/family.rs") {
+            continue;
+        }
+        for (number, line) in code(&text) {
+            let names_one =
+                names.iter().any(|name| line.contains(name)) || line.contains("ID_LIKE=");
+            assert!(
+                !names_one,
+                "{}:{number}: make it data of a row in crates/configurer/src/family.rs: {line}",
+                path.display()
+            );
+        }
+    }
+}
+
+/// A copied script would go stale when the original changes, so the recording would test old code.
+#[test]
+fn recordings_contain_no_copies_of_scripts() {
+    let beginning = |text: &str, count| -> String {
+        let lines = text.lines().filter(|line| !line.is_empty()).take(count);
+        lines.map(|line| format!("{line}\n")).collect()
+    };
+    let (commands, scripts): (Vec<_>, Vec<_>) = files(&["sh"])
+        .into_iter()
+        .partition(|(path, _)| path.starts_with("testing/conformance/commands"));
+    assert!(!commands.is_empty());
+    for (command, text) in &commands {
+        let text = beginning(text, usize::MAX);
+        for (script, source) in &scripts {
+            assert!(
+                !text.contains(&beginning(source, 5)),
+                "{}: put a line `# script: {}` in the place of the text",
+                command.display(),
+                script.display()
+            );
+        }
+    }
+}
+
+/// Returns the matching lines in the code of launchpad itself, as `path:number: line`.
+fn product_lines(pattern: &str, except: &[&str]) -> Vec<String> {
+    let pattern = regex::Regex::new(pattern).unwrap();
+    let mut found = Vec::new();
+    for (path, text) in files(&["rs"]) {
+        if is_test(&path) || !(path.starts_with("crates") || path.starts_with("sim/rehearsal")) {
+            continue;
+        }
+        let lines = code(&text)
+            .filter(|(_, line)| !line.trim().starts_with("//") && pattern.is_match(line));
+        found.extend(lines.map(|(number, line)| format!("{}:{number}: {line}", path.display())));
+    }
+    found.retain(|line| !except.iter().any(|part| line.contains(part)));
+    found
+}
+
+#[test]
+fn hints_have_no_hand_written_commands() {
+    let program = cli::definition();
+    let names = Vec::from_iter(program.get_subcommands().map(clap::Command::get_name)).join("|");
+    let except = [
+        // Help, documentation, and comments in generated files.
+        "crates/cli/src/arguments",
+        "code/page.rs",
+        "starter/write.rs",
+        "listeners/files.rs",
+        // These name a command, and do not suggest it.
+        "`launchpad {}` on this cluster",
+        "as a plan of `launchpad",
+        // These need no flags, and `report` cannot use `config`.
+        "launchpad report {id}",
+        "`launchpad runs`",
+    ];
+
+    let found = product_lines(
+        &format!(r#"([`"]|: |run )launchpad ({names})\b|`launchpad [{{\\]"#),
+        &except,
+    );
+
+    assert!(found.is_empty(), "use `config::Suggest`: {found:#?}");
+}
+
+#[test]
+fn only_sys_modules_depend_on_the_local_system() {
+    let pattern = r"std::os::|\b(rustix|nix|unix|windows_permissions|winapi_util)::|net::\{?Unix|cfg.*(unix|windows|target_os)|process_group";
+    let except = [
+        "/src/sys",
+        "crates/cli/src/real/unix/",
+        "crates/cli/src/real/windows/",
+        // These declare the modules that only some systems have.
+        "crates/cli/src/real/mod.rs",
+        "crates/cli/src/simulate/mod.rs",
+        "crates/rig/src/protocol.rs",
+    ];
+
+    let found = product_lines(pattern, &except);
+
+    assert!(found.is_empty(), "move it to `sys`: {found:#?}");
+}
+
+#[test]
+fn messages_have_no_embedded_hints() {
+    let renderers = [
+        "crates/cli/src/error.rs",
+        "crates/cli/src/world.rs",
+        "crates/cli/src/arguments/help.rs",
+    ];
+
+    let found = product_lines(r"\\n  hint: |^ +hint: [a-z]+ [a-z]+ .*`", &renderers);
+
+    assert!(
+        found.is_empty(),
+        "use `CliError::hint` or `say_with_hint`: {found:#?}"
+    );
+}
+
+/// Commands in the documentation are pasted, too. Only the words before the first placeholder or argument are checked.
+#[test]
+fn suggested_commands_and_flags_exist() {
+    let suggestion = r#"`launchpad ([a-z][^`"]*)"#;
+    let suggestion = regex::Regex::new(suggestion).unwrap();
+    let mut program = cli::definition();
+    program.build();
+    let (mut checked, mut wrong) = (0, Vec::new());
+
+    let all = files(&["rs", "md"]);
+    for (path, text) in all.iter().filter(|(path, _)| !is_test(path)) {
+        for (number, line) in code(text) {
+            for found in suggestion.captures_iter(line) {
+                checked += 1;
+                if let Some(word) = unknown_word(&program, &found[1]) {
+                    wrong.push(format!("{}:{number}: {word}", path.display()));
+                }
+            }
+        }
+    }
+
+    assert!(checked > 100, "{checked}");
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// Returns the first word of a command line that is neither a subcommand nor a flag of it.
+fn unknown_word<'l>(mut command: &clap::Command, line: &'l str) -> Option<&'l str> {
+    let is_plain = |word: &&str| word.chars().all(|c| c.is_ascii_lowercase() || c == '-');
+    let mut words = line.split_whitespace().take_while(is_plain);
+    words.find_map(|word| {
+        if let Some(inner) = command.find_subcommand(word) {
+            command = inner;
+            return None;
+        }
+        let Some(flag) = word.strip_prefix("--").filter(|flag| !flag.is_empty()) else {
+            return Some(command.is_subcommand_required_set().then_some(word));
+        };
+        let is_known = command.get_arguments().any(|one| {
+            one.get_long() == Some(flag)
+                || one.get_all_aliases().is_some_and(|all| all.contains(&flag))
+        });
+        (!is_known).then_some(Some(word))
+    })?
+}

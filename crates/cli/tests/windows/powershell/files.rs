@@ -1,0 +1,100 @@
+//! Test cases for writing, reading, removing, uploading and downloading files.
+
+use rig::files::{FileSpec, Written};
+use rig::transfer::{LocalFile, TransferError, UploadTarget, Uploaded};
+use secrecy::SecretString;
+
+use crate::powershell::worker::{SCRATCH, Worker, script};
+
+async fn upload(worker: &Worker, content: &[u8], path: &str) -> Result<Uploaded, TransferError> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, content).unwrap();
+    let target = UploadTarget {
+        path,
+        name: "name.bin",
+        mode: "0644",
+        elevated: false,
+    };
+    let file = LocalFile::look(file.path()).await.unwrap();
+    worker.host.files().upload(&file, &target).await
+}
+
+fn all_bytes(length: usize) -> Vec<u8> {
+    (0..=255).cycle().take(length).collect()
+}
+
+pub(crate) async fn files_are_written_read_and_removed(worker: &Worker) {
+    let (files, path) = (worker.host.files(), format!("{SCRATCH}\\it's [\u{e4}].txt"));
+    for (text, expected) in [
+        ("", Written::Changed),
+        ("\u{e4}\r\n\n", Written::Changed),
+        ("\u{e4}\r\n\n", Written::Unchanged),
+    ] {
+        let (spec, text) = (FileSpec::root(&path, "0600"), SecretString::from(text));
+        assert_eq!(files.write(&spec, &text).await.unwrap(), expected);
+    }
+    assert_eq!(worker.read(&path).await.unwrap(), "\u{e4}\r\n\n".as_bytes());
+
+    files.remove(&[r"C:\none", &path, SCRATCH]).await.unwrap();
+
+    assert_eq!(worker.read(&path).await, None);
+}
+
+pub(crate) async fn files_are_uploaded_and_downloaded(worker: &Worker) {
+    let (files, path) = (worker.host.files(), format!(r"{SCRATCH}\name.bin"));
+    let content = all_bytes(100_000);
+    for (content, to, written) in [
+        (&[][..], format!(r"{SCRATCH}\"), Written::Changed),
+        (&content, SCRATCH.to_owned(), Written::Changed),
+        (&content, path.clone(), Written::Unchanged),
+    ] {
+        let uploaded = upload(worker, content, &to).await.unwrap();
+        assert_eq!((uploaded.written, &uploaded.path), (written, &path));
+    }
+
+    let mut copy = Vec::new();
+    files.download(&path, &mut copy, false).await.unwrap();
+    assert!(copy == content);
+    for name in [r"..\x.txt", "log 12:30.txt", "nul.txt"] {
+        let receive = script("receive_file").args([SCRATCH, name, "0644", "0"]);
+        let receive = receive.stdin("keep\n");
+        worker.fails(receive, 1, "is not a valid file name").await;
+    }
+    for (path, told) in [
+        (r"C:\none", r"there is no C:\none"),
+        (SCRATCH, "is not a file"),
+    ] {
+        worker.fails(script("send_file").arg(path), 44, told).await;
+    }
+}
+
+pub(crate) async fn corrupt_content_is_rejected(worker: &Worker) {
+    let path = format!(r"{SCRATCH}\damaged");
+    let write = script("write_file").args([&path, "0644", "", &rig::hash::sha256("whole")]);
+    worker
+        .fails(write.stdin("who"), 1, "arrived incomplete")
+        .await;
+    let receive = script("receive_file").args([&path, "", "0644", "5"]);
+    worker
+        .fails(receive.stdin("send\n"), 1, "arrived incomplete")
+        .await;
+
+    assert_eq!(worker.read(&path).await, None);
+}
+
+pub(crate) async fn input_larger_than_the_window_does_not_block(worker: &Worker) {
+    let (path, text) = (
+        format!(r"{SCRATCH}\large"),
+        "0123456789abcdef".repeat(1 << 19),
+    );
+
+    let uploaded = upload(worker, text.as_bytes(), &path).await.unwrap();
+    // The script exits without reading its input.
+    let (spec, text) = (FileSpec::root(&path, "0644"), SecretString::from(text));
+    let written = worker.host.files().write(&spec, &text).await.unwrap();
+
+    assert_eq!(
+        (uploaded.written, written),
+        (Written::Changed, Written::Unchanged)
+    );
+}
