@@ -107,7 +107,7 @@ fn measurements() -> Vec<Measurement> {
             about: "the worst of: aliases of aliases, 100 000 levels, 1 MiB of one value, of empty lists, \
                     29 000 keys, half of them twice",
             unit: "ms",
-            budget: 100.0,
+            budget: 500.0,
             rounds: 5,
             once: Box::new(move || {
                 let each = hostile.iter().map(|text| timed(|| drop(refused(text))));

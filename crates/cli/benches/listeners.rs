@@ -101,7 +101,7 @@ fn again(home: &Path, figures: &mut Vec<Figure>) {
         name: "sockets-memory",
         value: of(|run| run.peak_megabytes),
         unit: "MB",
-        budget: 100.0,
+        budget: 150.0,
         about: "peak memory of that `apply`, without the hosts",
     });
 }

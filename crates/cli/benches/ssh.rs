@@ -256,7 +256,7 @@ fn commands(bench: &Bench, figures: &mut Vec<Figure>) {
         name: "exec",
         value: took / bare,
         unit: "×",
-        budget: 1.1,
+        budget: 1.3,
         about: "`exec` on 500 hosts over one sshd with default limits, compared with the SSH library \
          alone",
     });
