@@ -446,3 +446,36 @@ fn unknown_word<'l>(mut command: &clap::Command, line: &'l str) -> Option<&'l st
         (!is_known).then_some(Some(word))
     })?
 }
+
+/// Returns the words after `keyword` in the stages of `./dev check full`.
+fn words_of_stages(keyword: &str) -> Vec<String> {
+    let stages = std::fs::read_to_string(root().join(".ci/stages")).unwrap();
+    let lines = stages.lines().map(str::trim);
+    let values = lines.filter_map(|line| line.strip_prefix(keyword));
+    Vec::from_iter(values.flat_map(str::split_whitespace).map(str::to_owned))
+}
+
+#[test]
+fn stages_cover_only_paths_that_exist() {
+    let mut paths = words_of_stages("covers ");
+    assert!(!paths.is_empty());
+
+    paths.retain(|path| !root().join(path).exists());
+
+    assert_eq!(paths, [""; 0]);
+}
+
+#[test]
+fn each_hard_case_of_the_lab_is_in_one_stage() {
+    let cases = std::fs::read_to_string(root().join("testing/lab/src/case.rs")).unwrap();
+    let name = regex::Regex::new(r#"name: "(hard/[^"]+)""#).unwrap();
+    let mut cases = Vec::from_iter(name.captures_iter(&cases).map(|found| found[1].to_owned()));
+    let mut staged = words_of_stages("runs ");
+
+    staged.retain(|word| word.starts_with("hard/"));
+
+    staged.sort();
+    cases.sort();
+    assert!(!cases.is_empty());
+    assert_eq!(staged, cases);
+}

@@ -1,4 +1,4 @@
-//! `launchpad.exe`, on Windows or under Wine. `./dev check platforms windows` also runs the ignored
+//! `launchpad.exe`, on Windows or under Wine. `./dev platform windows` also runs the ignored
 //! tests, with `FLEET` set to the directory of a fleet for `cluster.yaml`.
 
 use std::path::{Path, PathBuf};

@@ -11,5 +11,5 @@
 
 #[cfg(windows)]
 mod executable;
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 mod powershell;

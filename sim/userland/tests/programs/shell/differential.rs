@@ -155,19 +155,3 @@ proptest::proptest! {
         proptest::prop_assert_eq!(ours.status, real(&text).status, "{}", text);
     }
 }
-
-/// `cargo test --release -p fleet -- --ignored --nocapture a_script_is_run_in`
-#[tokio::test(start_paused = true)]
-#[ignore = "prints how long a script takes"]
-async fn a_script_is_run_in() {
-    let (fleet, host) = testing::fleet();
-    let part = "x=$((x + 1)); if [ \"$x\" -gt 5 ]; then y=${x#1}; case $y in a*) :;; *) z=b$y;; esac; fi\n";
-    let script = part.repeat(100);
-    let words = ["sh", "-c", script.as_str()];
-    testing::run_with(&fleet, host, &words, "").await;
-    let started = std::time::Instant::now();
-    for _ in 0..100 {
-        testing::run_with(&fleet, host, &words, "").await;
-    }
-    println!("100 lines: {:?}", started.elapsed() / 100);
-}

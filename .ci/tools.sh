@@ -1,0 +1,215 @@
+# Installs what `./dev` and its checks need. On Debian or Ubuntu, these functions install what is missing if they may.
+# Otherwise, they say what to install, and exit.
+
+say() { printf '==> %s\n' "$*" >&2; }
+
+# A machine that was never asked for packages knows of none.
+refresh_packages() {
+    if [ "$(id -u)" = 0 ]; then
+        apt-get update -q >/dev/null || true
+    elif sudo -n true 2>/dev/null; then
+        sudo -n apt-get update -q >/dev/null || true
+    fi
+}
+
+# Installs packages of Debian or Ubuntu, or says what to install.
+install_packages() {
+    if ! command -v apt-get >/dev/null; then
+        say "install the equivalent of these Debian packages, then run this again: $*"
+        exit 1
+    fi
+    sudo=
+    if [ "$(id -u)" != 0 ]; then
+        if ! sudo -n true 2>/dev/null; then
+            say "run: sudo apt-get install $*"
+            exit 1
+        fi
+        sudo="sudo -n"
+    fi
+    say "installing $*"
+    $sudo apt-get update -q >/dev/null
+    $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "$@" >/dev/null
+}
+
+# The oldest Rust that builds this.
+rust_version() { sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml; }
+
+has_rust() {
+    have=$(cargo --version 2>/dev/null | cut -d' ' -f2) || return 1
+    [ -n "$have" ] && [ "$(printf '%s\n' "$(rust_version)" "$have" | sort -V | head -n 1)" = "$(rust_version)" ]
+}
+
+need_rust() {
+    PATH=$PATH:$HOME/.cargo/bin
+    export PATH
+    has_rust && return 0
+    if ! command -v rustup >/dev/null && command -v apt-get >/dev/null; then
+        refresh_packages
+        if apt-cache show rustup >/dev/null 2>&1; then
+            install_packages rustup
+        fi
+    fi
+    if command -v rustup >/dev/null; then
+        say "installing Rust $(rust_version)"
+        rustup toolchain install "$(rust_version)" --profile default >/dev/null
+        RUSTUP_TOOLCHAIN=$(rust_version)
+        export RUSTUP_TOOLCHAIN
+        has_rust && return 0
+    fi
+    say "install Rust $(rust_version) or newer with rustup (https://rustup.rs), then run this again"
+    exit 1
+}
+
+need_build() {
+    missing=
+    command -v cc >/dev/null || missing="$missing build-essential"
+    # Cargo and pip download over HTTPS.
+    [ -e /etc/ssl/certs/ca-certificates.crt ] || ! command -v apt-get >/dev/null || missing="$missing ca-certificates"
+    # shellcheck disable=SC2086
+    [ -z "$missing" ] || install_packages $missing
+    need_rust
+}
+
+need_tests() {
+    need_build
+    missing=
+    # The tests of SSH run a private sshd, an agent, and the stock client.
+    [ -x /usr/sbin/sshd ] || missing="$missing openssh-server"
+    command -v ssh-keygen >/dev/null || missing="$missing openssh-client"
+    # It is the ProxyCommand in the tests of logins.
+    command -v python3 >/dev/null || missing="$missing python3"
+    # A test opens backups with it.
+    command -v gpg >/dev/null || missing="$missing gnupg"
+    command -v pgrep >/dev/null || missing="$missing procps"
+    # shellcheck disable=SC2086
+    [ -z "$missing" ] || install_packages $missing
+}
+
+# Installs a command of cargo that is missing.
+need_cargo() {
+    cargo "$1" --version >/dev/null 2>&1 && return 0
+    say "installing cargo-$1"
+    # Built without optimisation: that takes half of the time, and nobody waits for it afterwards.
+    cargo install --quiet --locked --debug "cargo-$1"
+}
+
+# Installs the clients that the fleet is tested with: packages of Debian, and an environment of Python below the
+# folder of cargo.
+need_clients() {
+    missing=
+    command -v ssh-copy-id >/dev/null || missing="$missing openssh-client"
+    for program in rsync curl; do
+        command -v "$program" >/dev/null || missing="$missing $program"
+    done
+    command -v script >/dev/null || missing="$missing bsdutils"
+    # shellcheck disable=SC2086
+    [ -z "$missing" ] || install_packages $missing
+    need_python_tools clients testing/lab/src/client/requirements.txt
+}
+
+# Installs what a file requires of Python below the folder of cargo, and puts its commands first.
+need_python_tools() {
+    venv=${CARGO_TARGET_DIR:-$PWD/target}/$1
+    wanted=$2
+    if ! cmp -s "$wanted" "$venv/installed.txt"; then
+        python3 -c 'import venv, ensurepip' 2>/dev/null || install_packages python3-venv
+        say "installing $(grep -v '^#' "$wanted" | tr '\n' ' ')"
+        python3 -m venv --clear "$venv"
+        "$venv/bin/python3" -m pip install --quiet --disable-pip-version-check -r "$wanted"
+        cp "$wanted" "$venv/installed.txt"
+    fi
+    PATH=$venv/bin:$PATH
+    export PATH
+}
+
+# usage: need_conda DIRECTORY PACKAGE...
+# Installs packages of conda-forge below the folder of cargo, and sets `prefix` to their directory.
+need_conda() {
+    prefix=$(realpath -m "${CARGO_TARGET_DIR:-target}/$1")
+    shift
+    [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ] || return 0
+    if ! command -v micromamba >/dev/null; then
+        say "install micromamba (https://mamba.readthedocs.io), then run this again"
+        exit 1
+    fi
+    say "installing $*"
+    rm -rf "$prefix"
+    micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "$@"
+    echo "$*" >"$prefix/installed"
+}
+
+# Sets PWSH, unless it names a PowerShell already.
+need_powershell() {
+    [ -z "${PWSH:-}" ] || return 0
+    need_conda powershell powershell=7.6
+    # Not bin/pwsh, which is a wrapper that needs the PATH of the environment.
+    export PWSH="$prefix/powershell/pwsh"
+}
+
+# Sets KUBERNETES_RELEASES to a directory with the control planes.
+need_kubernetes() {
+    command -v setpriv >/dev/null || install_packages util-linux
+    need_conda kubernetes/1.20 kubernetes-server=1.20 kubernetes-client=1.20 etcd
+    need_conda kubernetes/1.34 kubernetes-server=1.34 kubernetes-client=1.34 etcd kubernetes-node=1.34
+    export KUBERNETES_RELEASES="${prefix%/*}"
+}
+
+need_deny() {
+    need_rust
+    ! cargo deny --version >/dev/null 2>&1 || return 0
+    need_conda deny cargo-deny=0.19
+    export PATH="$prefix/bin:$PATH"
+}
+
+# Installs what links for old systems, in an environment of Python of its own.
+need_packaging() {
+    missing=
+    command -v dpkg-deb >/dev/null || missing="$missing dpkg"
+    command -v rpmbuild >/dev/null || missing="$missing rpm"
+    # shellcheck disable=SC2086
+    [ -z "$missing" ] || install_packages $missing
+    need_python_tools packaging packaging/requirements.txt
+}
+
+# Installs rustfmt and clippy, which minimal toolchains do not have.
+need_check_tools() {
+    need_tests
+    if ! cargo fmt --version >/dev/null 2>&1 || ! cargo clippy --version >/dev/null 2>&1; then
+        rustup component add rustfmt clippy
+    fi
+}
+
+need_mingw() {
+    command -v x86_64-w64-mingw32-gcc >/dev/null || install_packages gcc-mingw-w64-x86-64-win32
+}
+
+# usage: need_platform_tools PLATFORM
+need_platform_tools() {
+    need_check_tools
+    need_packaging
+    missing=
+    command -v file >/dev/null || missing="$missing file"
+    command -v git >/dev/null || missing="$missing git"
+    case $1 in
+        windows)
+            need_mingw
+            command -v wine >/dev/null || missing="$missing wine wine64"
+            ;;
+        arm64)
+            command -v qemu-aarch64 >/dev/null || missing="$missing qemu-user"
+            [ -e /usr/aarch64-linux-gnu/lib/libc.so.6 ] || missing="$missing libc6-arm64-cross"
+            ;;
+        glibc) need_conda platforms/glibc sysroot_linux-64=2.17 ;;
+    esac
+    # shellcheck disable=SC2086
+    [ -z "$missing" ] || install_packages $missing
+    command -v rustup >/dev/null && return 0
+    say "install rustup (https://rustup.rs), then run this again"
+    exit 1
+}
+
+# Builds the binaries as `./dev test` does. Without the tests, cargo would choose other features of the shared
+# dependencies, and build most crates a second time.
+build_as_tested() {
+    cargo build --quiet --profile test --workspace --bins --tests
+}
