@@ -5,21 +5,15 @@ on:
     branches: [main]
 permissions:
   contents: read
-env:
-  CARGO_INCREMENTAL: "0"
 jobs:
   linux:
-    strategy:
-      fail-fast: false
-      matrix:
-        command: [check, check platforms]
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/setup
       # The lab needs root.
-      - run: sudo --preserve-env env "PATH=$PATH" ./dev ${{ matrix.command }}
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run
   native:
     strategy:
       fail-fast: false
@@ -29,5 +23,6 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
       - run: ./dev check native
         shell: bash
