@@ -6,6 +6,7 @@
 
 use std::future::Future;
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ const STACK: usize = 64 << 20;
 pub enum Pace {
     /// As fast as outside.
     Real,
-    /// So many times as fast.
+    /// So many times as fast while the hosts wait, and as fast as outside while they compute.
     Scaled(u32),
     /// Waits take no time: the clock jumps while somebody waits for a host, and goes as outside
     /// while no command runs or one waits for its input.
@@ -78,8 +79,11 @@ impl Simulation {
             .name("hosts".to_owned())
             .stack_size(STACK)
             .spawn(move || {
+                let was_idle = Arc::new(AtomicBool::new(false));
+                let parked = Arc::clone(&was_idle);
                 let mut builder = Builder::new_current_thread();
                 let built = builder
+                    .on_thread_park(move || parked.store(true, Ordering::Relaxed))
                     .enable_time()
                     .start_paused(pace != Pace::Real)
                     .build();
@@ -99,7 +103,7 @@ impl Simulation {
                 runtime.block_on(async {
                     tokio::select! {
                         _ = stopped => {}
-                        () = follow(ticks, pace, jumps) => {}
+                        () = follow(ticks, pace, &jumps, &was_idle) => {}
                     }
                 });
                 runtime.shutdown_background();
@@ -206,7 +210,14 @@ fn ticks() -> watch::Receiver<Duration> {
 }
 
 /// Lets the clock of the hosts follow the one outside, except during [`Simulation::run_at_once`].
-async fn follow(mut ticks: watch::Receiver<Duration>, pace: Pace, jumps: Arc<Jumps>) {
+///
+/// Only waiting is scaled. Otherwise, a slow or loaded machine would expire the timeouts on the hosts.
+async fn follow(
+    mut ticks: watch::Receiver<Duration>,
+    pace: Pace,
+    jumps: &Jumps,
+    was_idle: &AtomicBool,
+) {
     if pace == Pace::Real {
         drop(ticks);
         return std::future::pending().await;
@@ -214,9 +225,14 @@ async fn follow(mut ticks: watch::Receiver<Duration>, pace: Pace, jumps: Arc<Jum
     let mut seen = Duration::ZERO;
     while ticks.changed().await.is_ok() {
         let now = *ticks.borrow_and_update();
-        // Otherwise, a stall of this thread would expire the timeouts of that work.
+        let passed = now - seen;
+        let waited = match was_idle.swap(false, Ordering::Relaxed) {
+            // Anything longer is a stall.
+            true => passed.min(2 * TICK),
+            false => Duration::ZERO,
+        };
         if !jumps.state().is_rushed {
-            tokio::time::advance((now - seen) * pace.factor()).await;
+            tokio::time::advance(passed + waited * (pace.factor() - 1)).await;
         }
         seen = now;
     }

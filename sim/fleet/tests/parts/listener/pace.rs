@@ -83,6 +83,25 @@ async fn a_stall_does_not_advance_the_clock_of_work_that_runs_at_once() {
 }
 
 #[tokio::test]
+async fn a_scaled_clock_does_not_scale_the_time_that_hosts_compute() {
+    let outside = Instant::now();
+    let simulation = Simulation::start(Pace::Scaled(1000)).await.unwrap();
+
+    let inside = simulation.run(async {
+        let start = Instant::now();
+        for _ in 0..20 {
+            std::thread::sleep(TICK);
+            tokio::task::yield_now().await;
+        }
+        start.elapsed()
+    });
+
+    // The first tick may include a wait from before the work.
+    let inside = inside.await.unwrap();
+    assert!(inside <= outside.elapsed() + 2 * TICK * 1000, "{inside:?}");
+}
+
+#[tokio::test]
 async fn a_scaled_clock_is_so_many_times_as_fast() {
     let simulation = Simulation::start(Pace::Scaled(1000)).await.unwrap();
 
