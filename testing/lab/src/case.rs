@@ -58,6 +58,13 @@ pub(crate) struct Case {
     run: for<'a> fn(&'a mut Scene) -> BoxFuture<'a, Result<()>>,
 }
 
+impl Case {
+    /// Returns whether the test case belongs to `./dev check full`.
+    pub(crate) fn is_hard(&self) -> bool {
+        self.name.starts_with(HARD)
+    }
+}
+
 /// What a set of hosts is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -525,7 +532,7 @@ const BENCH: &str = "bench/";
 /// Returns the test cases with these names, or those of CI if there are none. `hard` selects all hard ones.
 pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {
     let checks = CASES.iter().filter(|case| !case.name.starts_with(BENCH));
-    let (hard, usual): (Vec<_>, Vec<_>) = checks.partition(|case| case.name.starts_with(HARD));
+    let (hard, usual): (Vec<_>, Vec<_>) = checks.partition(|case| case.is_hard());
     if names.is_empty() {
         return Ok(usual);
     }

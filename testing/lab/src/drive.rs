@@ -15,7 +15,7 @@ use crate::command::Cmd;
 use crate::lab::{self, Flavour, Lab, Name, PREFIX};
 use crate::machine::{engine, tools};
 use crate::paths::Paths;
-use crate::recipe;
+use crate::recipe::{self, Systems};
 use crate::recordings::{self, Selection, Writes};
 use crate::talk::Talk;
 
@@ -87,7 +87,7 @@ enum Command {
     Status,
     /// Print a launchpad.yaml for the running hosts
     Config,
-    /// Build the images only
+    /// Only build the images that the test cases of CI need
     Images,
 }
 
@@ -125,9 +125,13 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
             launchpad,
         } => {
             let cases = case::select(&cases)?;
+            let systems = match cases.iter().any(|case| case.is_hard()) {
+                true => Systems::All,
+                false => Systems::Ubuntu,
+            };
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, talk, keep).await?;
+                let (lab, _dir) = fresh(&paths, systems, talk, keep).await?;
                 case::run_all(lab, &cases, &launchpad).await
             };
             let after = if keep { After::Keep } else { After::Remove };
@@ -138,7 +142,7 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
             let faults = case::select_faults(&faults)?;
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, talk, false).await?;
+                let (lab, _dir) = fresh(&paths, Systems::All, talk, false).await?;
                 case::run_faults(lab, &faults, &launchpad).await
             };
             let outcomes = until_signal(&paths, talk, work, After::Remove).await?;
@@ -154,7 +158,7 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
             let selection = Selection::read(&paths.root, &recordings)?;
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, talk, false).await?;
+                let (lab, _dir) = fresh(&paths, Systems::All, talk, false).await?;
                 recordings::run(lab, &selection, writes, &launchpad).await
             };
             let report = until_signal(&paths, talk, work, After::Remove).await?;
@@ -164,7 +168,7 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
         Command::Status => status().await,
         Command::Config => {
             let dir = standing(&paths);
-            let images = images(&paths, Talk::new()).await?;
+            let images = images(&paths, Systems::Ubuntu, Talk::new()).await?;
             let lab = Lab::attach(talk, &paths, images, &dir).await?;
             if lab.hosts.is_empty() {
                 bail!("no hosts run: start some with `lab up`");
@@ -173,8 +177,8 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Command::Images => {
-            images(&paths, talk).await?;
-            talk.say("all images are ready");
+            images(&paths, Systems::Ubuntu, talk).await?;
+            talk.say("the images are ready");
             Ok(ExitCode::SUCCESS)
         }
         Command::Clients { .. } | Command::List => Ok(ExitCode::SUCCESS),
@@ -203,14 +207,18 @@ fn lock() -> Result<File> {
     Ok(file)
 }
 
-async fn images(paths: &Paths, talk: Talk) -> Result<recipe::Images> {
+async fn images(paths: &Paths, systems: Systems, talk: Talk) -> Result<recipe::Images> {
     tools::ensure(talk).await?;
     engine::ensure(paths, talk).await?;
-    recipe::ensure(paths, talk).await
+    recipe::ensure(paths, systems, talk).await
 }
 
 async fn up(paths: &Paths, talk: Talk, hosts: &[Name], image: Flavour) -> Result<()> {
-    let images = images(paths, talk).await?;
+    let systems = match image {
+        Flavour::Bare | Flavour::Engine => Systems::Ubuntu,
+        Flavour::Rocky | Flavour::Sles => Systems::All,
+    };
+    let images = images(paths, systems, talk).await?;
     let dir = standing(paths);
     remove(&dir)?;
     private_directory(&dir)?;
@@ -224,8 +232,13 @@ async fn up(paths: &Paths, talk: Talk, hosts: &[Name], image: Flavour) -> Result
 }
 
 /// Starts a lab for test cases, with its keys in a directory that is removed with it.
-async fn fresh(paths: &Paths, talk: Talk, keep: bool) -> Result<(Lab, Option<tempfile::TempDir>)> {
-    let images = images(paths, talk).await?;
+async fn fresh(
+    paths: &Paths,
+    systems: Systems,
+    talk: Talk,
+    keep: bool,
+) -> Result<(Lab, Option<tempfile::TempDir>)> {
+    let images = images(paths, systems, talk).await?;
     if keep {
         let dir = standing(paths);
         remove(&dir)?;

@@ -137,11 +137,13 @@ impl Lab {
     /// Starts fresh hosts at the same time and waits until each lets its user in.
     pub(crate) async fn add_hosts(&mut self, names: &[Name], flavour: Flavour) -> Result<()> {
         let started = Instant::now();
+        let rpm = self.images.rpm.as_ref();
+        let rpm = rpm.context("only hard test cases can have hosts with rpm");
         let image = match flavour {
             Flavour::Bare => &self.images.bare,
             Flavour::Engine => &self.images.engine,
-            Flavour::Rocky => &self.images.rocky,
-            Flavour::Sles => &self.images.sles,
+            Flavour::Rocky => &rpm?.rocky,
+            Flavour::Sles => &rpm?.sles,
         };
         let key = self.public_key()?;
         let hosts: Vec<Host> = names

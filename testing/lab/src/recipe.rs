@@ -13,4 +13,4 @@ pub(crate) mod rpm_host;
 pub(crate) mod rpms;
 pub(crate) mod services;
 
-pub(crate) use images::{Images, ensure};
+pub(crate) use images::{Images, Systems, ensure};

@@ -6,8 +6,7 @@ use anyhow::{Result, bail};
 use futures_util::future::BoxFuture;
 
 use super::secrets::ADMIN_PASSWORD;
-use crate::command::Cmd;
-use crate::lab::{Lab, PREFIX};
+use crate::lab::Lab;
 
 /// A fault and the moment of the test case at which it is planted.
 pub(crate) struct Fault {
@@ -442,13 +441,5 @@ END
 /// Runs a script on a host.
 async fn on(lab: &mut Lab, host: &str, script: &'static str) -> Result<()> {
     lab.host(host)?.sh(script).await?;
-    Ok(())
-}
-
-async fn stop_service(name: &str) -> Result<()> {
-    Cmd::new("docker")
-        .args(["stop", &format!("{PREFIX}-{name}")])
-        .run()
-        .await?;
     Ok(())
 }

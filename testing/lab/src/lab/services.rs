@@ -111,10 +111,12 @@ fn repositories(images: &Images, engines: Engines) -> Cmd {
     let mut run = service("repositories", REPOSITORIES, &names)
         .args(["-v", &mount(&images.packages.repository(), "/www/ubuntu")])
         .args(["-v", &mount(&images.archive.dir, "/www/archive")])
-        .args(["-v", &mount(&images.rpms.archive(), "/www/rpm-archive")])
         .args(["-v", &mount(&images.keys.tls(), "/tls")]);
-    for (vendor, dir) in images.rpms.products(engines) {
-        run = run.args(["-v", &mount(&dir, &format!("/www/{vendor}"))]);
+    if let Some(rpms) = images.rpm.as_ref().map(|rpm| &rpm.repositories) {
+        run = run.args(["-v", &mount(&rpms.archive(), "/www/rpm-archive")]);
+        for (vendor, dir) in rpms.products(engines) {
+            run = run.args(["-v", &mount(&dir, &format!("/www/{vendor}"))]);
+        }
     }
     run.args([images.services.as_str(), "nginx"])
 }

@@ -24,23 +24,37 @@ pub(crate) struct Images {
     pub(crate) keys: Keys,
     pub(crate) packages: Packages,
     pub(crate) archive: Archive,
-    pub(crate) rpms: Rpms,
     /// The image of a host as it comes from the distribution.
     pub(crate) bare: String,
     /// The image of a host with the engine of the older channel.
     pub(crate) engine: String,
-    /// The image of a host that is Rocky Linux.
-    pub(crate) rocky: String,
-    /// The image of a host that is SLES.
-    pub(crate) sles: String,
+    /// `None` for [`Systems::Ubuntu`].
+    pub(crate) rpm: Option<RpmImages>,
     /// The image of the services.
     pub(crate) services: String,
     /// The files of the fake MKE, with their paths in its images.
     pub(crate) ucp: Vec<(PathBuf, String)>,
 }
 
+/// The repositories and hosts of the systems with rpm.
+#[derive(Clone, Debug)]
+pub(crate) struct RpmImages {
+    pub(crate) repositories: Rpms,
+    /// The image of a host that is Rocky Linux.
+    pub(crate) rocky: String,
+    /// The image of a host that is SLES.
+    pub(crate) sles: String,
+}
+
+/// The systems to build images for. Those with rpm take a third of the time, and CI does not use them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Systems {
+    Ubuntu,
+    All,
+}
+
 /// Makes what is missing.
-pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<Images> {
+pub(crate) async fn ensure(paths: &Paths, systems: Systems, talk: Talk) -> Result<Images> {
     let cache = Cache::new(paths.cache());
     let keys = keys::ensure(&cache).await?;
     let (base, packages, ucp) = tokio::try_join!(
@@ -63,6 +77,9 @@ pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<Images> {
         services::make(&services, paths, &base, talk).await
     };
     let make_rpm_hosts = async {
+        if systems == Systems::Ubuntu {
+            return Ok(None);
+        }
         let rpms = rpms::ensure(&cache, paths, &keys, &base, &packages, talk).await?;
         let image = async |system: &System| {
             let id = system.id(&base.id, &keys, &rpms);
@@ -72,9 +89,13 @@ pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<Images> {
             anyhow::Ok(id.image())
         };
         let (rocky, sles) = tokio::try_join!(image(&rpm_host::ROCKY), image(&rpm_host::SLES))?;
-        anyhow::Ok((rpms, rocky, sles))
+        anyhow::Ok(Some(RpmImages {
+            repositories: rpms,
+            rocky,
+            sles,
+        }))
     };
-    let (archive, (), (), (rpms, rocky, sles)) = tokio::try_join!(
+    let (archive, (), (), rpm) = tokio::try_join!(
         archive::ensure(&cache, paths, &keys, &base, talk),
         make_hosts,
         make_services,
@@ -84,9 +105,7 @@ pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<Images> {
         keys,
         packages,
         archive,
-        rpms,
-        rocky,
-        sles,
+        rpm,
         bare: hosts.bare.image(),
         engine: hosts.engine.image(),
         services: services.image(),
