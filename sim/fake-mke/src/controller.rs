@@ -32,15 +32,13 @@ pub struct Site {
 }
 
 /// The API of one manager.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Controller {
     site: Site,
     seed: Seed,
     /// The number of tokens and ids created so far.
     serial: u64,
     sessions: Sessions,
-    /// A digest of the password once it has been verified, because verification is slow by design.
-    verified: Option<[u8; 32]>,
 }
 
 /// How a request goes on.
@@ -152,7 +150,6 @@ impl Controller {
             seed,
             serial: 0,
             sessions: Sessions::default(),
-            verified: None,
         }
     }
 
@@ -245,12 +242,8 @@ impl Controller {
         }
     }
 
-    fn accepts(&mut self, password: &str) -> bool {
-        let digest = mac(&self.seed.0, &[b"login ", password.as_bytes()]);
-        if self.verified.is_none() && self.site.state.password.fits(password) {
-            self.verified = Some(digest);
-        }
-        self.verified.is_some_and(|known| is_equal(&known, &digest))
+    fn accepts(&self, password: &str) -> bool {
+        self.site.state.password.fits(password)
     }
 
     fn log_in(&mut self, body: &[u8]) -> Answer {

@@ -28,6 +28,15 @@ pub struct Machine {
     mailbox: Mailbox,
     operation: Option<Pin<Box<dyn Future<Output = End> + Send>>>,
     format: Format,
+    history: Option<History>,
+}
+
+/// Everything that a machine was given. A future cannot be cloned, but it can be replayed.
+#[derive(Clone)]
+struct History {
+    command: Command,
+    world: World,
+    inputs: Vec<(Duration, Input)>,
 }
 
 impl Machine {
@@ -46,7 +55,40 @@ impl Machine {
             mailbox,
             operation: Some(operation),
             format,
+            history: None,
         }
+    }
+
+    /// Like [`new`](Self::new), but keeps all inputs for [`try_clone`](Self::try_clone).
+    pub fn with_history(command: Command, world: World) -> Self {
+        let machine = Self::new(command.clone(), world.clone());
+        let inputs = Vec::new();
+        Self {
+            history: Some(History {
+                command,
+                world,
+                inputs,
+            }),
+            ..machine
+        }
+    }
+
+    /// Returns a machine in the same state. Returns `None` if this one is running without a history.
+    pub fn try_clone(&self) -> Option<Self> {
+        if self.operation.is_none() {
+            return Some(Self {
+                mailbox: Mailbox::new(false),
+                operation: None,
+                format: self.format,
+                history: None,
+            });
+        }
+        let history = self.history.clone()?;
+        let mut clone = Self::with_history(history.command, history.world);
+        for (now, input) in history.inputs {
+            clone.step(now, input);
+        }
+        Some(clone)
     }
 
     /// Returns the form in which lines are to be printed.
@@ -58,6 +100,9 @@ impl Machine {
     ///
     /// A machine that has ended ends again, with status 70: its adapter is at fault.
     pub fn step(&mut self, now: Duration, input: Input) -> Step {
+        if let Some(history) = &mut self.history {
+            history.inputs.push((now, input.clone()));
+        }
         self.mailbox.put(now, input);
         if let Format::Terminal(seconds) = &mut self.format {
             *seconds = now.as_secs();

@@ -3,6 +3,8 @@
 //! The world is behind one lock that is never held across an `await`. The shell, the programs and the
 //! service manager are a crate above this one: [`Userland`] starts them, and a [`Launch`] says what with.
 
+mod checkpoint;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,6 +15,7 @@ use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use tokio::time::Instant;
 
+pub use self::checkpoint::Checkpoint;
 use crate::cut::Cut;
 use crate::engine::Engines;
 use crate::environment::Environment;
@@ -39,6 +42,8 @@ struct Inner {
     world: Mutex<World>,
     seed: u64,
     started: Instant,
+    /// The time that had elapsed at `started`. It is zero unless the fleet comes from a checkpoint.
+    age: Duration,
     /// Seconds since 1970 at the start.
     epoch: Duration,
     userland: &'static dyn Userland,
@@ -74,6 +79,7 @@ impl Fleet {
                 }),
                 seed,
                 started: Instant::now(),
+                age: Duration::ZERO,
                 epoch,
                 userland,
             }),
@@ -136,7 +142,7 @@ impl Fleet {
 
     /// Returns the time since the start of the fleet.
     pub fn elapsed(&self) -> Duration {
-        self.inner.started.elapsed()
+        self.inner.age + self.inner.started.elapsed()
     }
 
     /// Returns the time since 1970, by the clock of a host.

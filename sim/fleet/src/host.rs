@@ -94,7 +94,7 @@ pub struct Route {
 }
 
 /// A host.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Host {
     /// Its name in the fleet, and its host name.
     pub name: String,

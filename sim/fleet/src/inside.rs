@@ -15,7 +15,7 @@ use crate::process::{Pid, Signal};
 const FIRST: usize = 1 << 40;
 
 /// All hosts in containers.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Insides {
     all: BTreeMap<HostId, Inside>,
     /// How many there ever were.
@@ -23,7 +23,7 @@ pub struct Insides {
 }
 
 /// A host in a container.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Inside {
     /// The host that it is on; itself if it is gone.
     outside: HostId,
@@ -84,6 +84,11 @@ impl Shared {
 }
 
 impl Insides {
+    /// Returns whether no container has a host in it.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
     /// Adds a host in a container of another one.
     pub(crate) fn add(&mut self, outside: HostId, mut host: Host, shared: Vec<Shared>) -> HostId {
         self.made += 1;

@@ -104,6 +104,6 @@ pub mod world;
 
 pub use daemon::seam::{Quorum, Starts};
 pub use engine::build::Build;
-pub use handle::Fleet;
+pub use handle::{Checkpoint, Fleet};
 pub use ids::HostId;
 pub use world::NotSimulated;

@@ -105,7 +105,7 @@ impl Wall {
 }
 
 /// The ports of a host.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Ports {
     /// What the firewall keeps out.
     pub wall: Wall,

@@ -124,7 +124,7 @@ impl Ended {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 struct State {
     killed: Option<Signal>,
     is_stopped: bool,
@@ -307,7 +307,7 @@ pub struct Process {
 }
 
 /// The processes of a host.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Processes {
     last: u32,
     table: BTreeMap<Pid, Process>,
@@ -329,6 +329,14 @@ impl Processes {
     /// Returns all processes by id.
     pub fn all(&self) -> &BTreeMap<Pid, Process> {
         &self.table
+    }
+
+    /// Gives each process a control of its own. A clone shares them with the original.
+    pub(crate) fn unshare(&mut self) {
+        for process in self.table.values_mut() {
+            let state = Mutex::new(process.control.state().clone());
+            process.control = Arc::new(Control { state });
+        }
     }
 
     /// Adds a process that no task stands for: what the system runs. It ends when it is killed.

@@ -3,7 +3,7 @@
 use std::task::{Context, Waker};
 
 /// The tasks that wait for a state to change; kept beside it, behind the same lock.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Wakers(Vec<Waker>);
 
 impl Wakers {

@@ -35,6 +35,7 @@ async fn site_with(profile: &str, channel: &str) -> Fleet {
     hosts.add_archive();
     hosts.add_engine_repository("https://repos.mirantis.com", channel);
     hosts.add_registry("docker.io");
+    shrink_images(&hosts);
     install_engine(&hosts, CONNECTED[0], channel).await;
     cut_off(&hosts);
     hosts

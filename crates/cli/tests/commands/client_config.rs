@@ -32,13 +32,15 @@ fn bare_managers() -> Fleet {
 }
 
 async fn managers() -> Fleet {
-    let fleet = bare_managers();
-    let ran = run(&fleet, &three(), "apply").await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // Wait for MKE to restart the proxies on new managers once their certificates include all SANs.
-    tokio::time::sleep(Duration::from_secs(60)).await;
-    fleet.forget_counts();
-    fleet
+    shared((), async || {
+        let fleet = bare_managers();
+        let ran = run(&fleet, &three(), "apply").await;
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        // Wait for MKE to restart the proxies on new managers once their certificates include all SANs.
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        fleet.forget_counts();
+        fleet
+    })
 }
 
 fn bundle(home: &Path) -> PathBuf {

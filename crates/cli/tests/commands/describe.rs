@@ -8,6 +8,7 @@ use fleet::fault::{Blow, When};
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
+use crate::harness::shared::shared_with;
 use crate::{CONFIG, Ran, bare, installed, run};
 
 mod waiting;
@@ -21,19 +22,22 @@ const REPORTS: [&str; 4] = [
 
 /// Returns an installed cluster of three managers and a worker, and its configuration.
 async fn three_managers() -> (Fleet, String) {
-    let hosts = bare();
-    let mut config = CONFIG.to_owned();
-    for last in [2, 3] {
-        let mut spec = HostSpec::new(&format!("m{last}"), [10, 77, 1, last].into());
-        "lab".clone_into(&mut spec.login);
-        hosts.add_host(&spec).unwrap();
-        let host = format!("  - role: manager\n    ssh: {{address: 10.77.1.{last}, user: lab}}\n");
-        config = config.replace("  mcr:", &format!("{host}  mcr:"));
-    }
-    let ran = run(&hosts, &config, "apply").await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    tokio::time::sleep(Duration::from_secs(120)).await;
-    (hosts, config)
+    shared_with((), async || {
+        let hosts = bare();
+        let mut config = CONFIG.to_owned();
+        for last in [2, 3] {
+            let mut spec = HostSpec::new(&format!("m{last}"), [10, 77, 1, last].into());
+            "lab".clone_into(&mut spec.login);
+            hosts.add_host(&spec).unwrap();
+            let host =
+                format!("  - role: manager\n    ssh: {{address: 10.77.1.{last}, user: lab}}\n");
+            config = config.replace("  mcr:", &format!("{host}  mcr:"));
+        }
+        let ran = run(&hosts, &config, "apply").await;
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        tokio::time::sleep(Duration::from_secs(120)).await;
+        (hosts, config)
+    })
 }
 
 pub(super) async fn strike(hosts: &Fleet, host: usize, blow: Blow) {

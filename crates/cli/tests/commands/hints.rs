@@ -1,7 +1,7 @@
 //! Tests that the commands in hints are valid, and work if they are pasted.
 
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex};
 
 use config::{KeptFlags, Suggest};
 use fleet::fault::{Blow, When};
@@ -28,7 +28,10 @@ fn suggested(ran: &Ran) -> Vec<String> {
 }
 
 fn parse(line: &str) -> clap::ArgMatches {
-    let parsed = cli::definition().try_get_matches_from(rig::shell::split(line).unwrap());
+    // Building it takes longer than many commands.
+    static PROGRAM: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| cli::definition().into());
+    let words = rig::shell::split(line).unwrap();
+    let parsed = PROGRAM.lock().unwrap().try_get_matches_from_mut(words);
     parsed.unwrap_or_else(|error| panic!("the hint `{line}` is invalid: {error}"))
 }
 

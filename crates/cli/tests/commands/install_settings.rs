@@ -26,11 +26,7 @@ async fn assert_quiet(site: &Site) {
 
 /// Returns a cluster that is installed with [`FIRST`].
 async fn installed(names: &[&'static str], spare: &[&'static str]) -> Site {
-    let mut site = Site::bare(names, spare);
-    site.edits = vec![(PLAIN, FIRST)];
-    site.expect("apply", 0).await;
-    settle().await;
-    site
+    Site::installed_with(names, spare, &[(PLAIN, FIRST)]).await
 }
 
 #[tokio::test(start_paused = true)]

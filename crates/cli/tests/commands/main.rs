@@ -12,18 +12,17 @@ use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
-use cli::world::{Ask, Capture};
+use cli::world::Capture;
 use fleet::build::HostSpec;
 use fleet::host::Sshd;
-use fleet::traffic::Kind;
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
 use crate::harness::fixtures::*;
 use crate::harness::ran::*;
+use crate::harness::shared::{shared, shared_with};
 
 mod access;
 mod addresses;

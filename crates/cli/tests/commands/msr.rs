@@ -8,6 +8,7 @@ use insta::assert_snapshot;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tokio::sync::mpsc::unbounded_channel;
 
+use crate::harness::shared::shared;
 use crate::site::{Site, assert_has};
 use crate::{Given, PASSWORD, Ran, bare, run, run_words, sent};
 
@@ -51,15 +52,17 @@ pub(crate) fn hosts() -> Fleet {
 }
 
 pub(crate) async fn installed() -> Fleet {
-    let fleet = hosts();
-    fleet.keep_command_lines();
-    let ran = run(&fleet, CONFIG, "apply").await;
-    let has_it = |words: &Vec<String>| words.iter().any(|word| word.contains(PASSWORD));
-    assert!(!fleet.command_lines().iter().any(has_it));
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert!(!ran.stderr.contains(PASSWORD), "{}", ran.stderr);
-    fleet.forget_counts();
-    fleet
+    shared((), async || {
+        let fleet = hosts();
+        fleet.keep_command_lines();
+        let ran = run(&fleet, CONFIG, "apply").await;
+        let has_it = |words: &Vec<String>| words.iter().any(|word| word.contains(PASSWORD));
+        assert!(!fleet.command_lines().iter().any(has_it));
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        assert!(!ran.stderr.contains(PASSWORD), "{}", ran.stderr);
+        fleet.forget_counts();
+        fleet
+    })
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,6 +7,7 @@ use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
 use crate::cleanups::assert_succeeds;
+use crate::harness::shared::shared;
 use crate::msr::{CONFIG, hosts, installed, status};
 use crate::{run, sent};
 
@@ -26,19 +27,21 @@ fn with_replicas(count: u8) -> String {
 
 /// Installs a cluster with MSR on the first `replicas` MSR hosts. The others join as workers.
 async fn cluster(replicas: usize) -> Fleet {
-    let fleet = hosts();
-    let mut config = CONFIG.replace("role: msr", "role: worker ").replacen(
-        "role: worker ",
-        "role: msr",
-        replicas,
-    );
-    if replicas == 0 {
-        let (without_msr, _) = config.split_once("  msr:\n").unwrap();
-        config = without_msr.replace("mke+msr", "mke");
-    }
-    let ran = run(&fleet, &config, "apply").await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    fleet
+    shared(replicas, async || {
+        let fleet = hosts();
+        let mut config = CONFIG.replace("role: msr", "role: worker ").replacen(
+            "role: worker ",
+            "role: msr",
+            replicas,
+        );
+        if replicas == 0 {
+            let (without_msr, _) = config.split_once("  msr:\n").unwrap();
+            config = without_msr.replace("mke+msr", "mke");
+        }
+        let ran = run(&fleet, &config, "apply").await;
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        fleet
+    })
 }
 
 /// Makes the installer on a host fail at the given stage, until `REMOVE_FAULT` is run.

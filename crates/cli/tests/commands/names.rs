@@ -103,7 +103,7 @@ async fn identical_failures_of_named_hosts_are_reported_once() {
 
 #[tokio::test(start_paused = true)]
 async fn bundle_source_can_be_selected_by_name() {
-    let fleet = installed().await;
+    let fleet = installed_with_small_images().await;
 
     let ran = run(&fleet, &named(), "bundle --from DB1").await;
 

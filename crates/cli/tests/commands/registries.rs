@@ -203,14 +203,16 @@ async fn msr_hosts_log_in_to_the_registry_of_msr() {
 
 /// Returns a cluster that was installed from a private registry, and its configuration.
 async fn installed_with_login() -> (Fleet, String) {
-    let hosts = bare();
-    hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
-    hosts.add_private_registry(REGISTRY, "ann", "s3cret-of-ann");
-    let config = config().replace("stable-20.10", "stable-25.0");
-    let ran = run_with(&hosts, &config, "apply", &LOGIN).await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    hosts.forget_counts();
-    (hosts, config)
+    shared_with((), async || {
+        let hosts = bare();
+        hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
+        hosts.add_private_registry(REGISTRY, "ann", "s3cret-of-ann");
+        let config = config().replace("stable-20.10", "stable-25.0");
+        let ran = run_with(&hosts, &config, "apply", &LOGIN).await;
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        hosts.forget_counts();
+        (hosts, config)
+    })
 }
 
 /// Removes the installer from the manager, as the kubelet does if the disk fills up.

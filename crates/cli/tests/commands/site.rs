@@ -24,25 +24,31 @@ pub(crate) struct Site {
 impl Site {
     /// Installs a cluster on the hosts in `names`, and leaves the `spare` hosts bare.
     pub(crate) async fn installed(names: &[&'static str], spare: &[&'static str]) -> Self {
-        let site = Self::bare(names, spare);
-        site.expect("apply", 0).await;
-        settle().await;
-        site
+        Self::installed_with(names, spare, &[]).await
+    }
+
+    /// Like [`Site::installed`], with text replacements for the configuration.
+    pub(crate) async fn installed_with(
+        names: &[&'static str],
+        spare: &[&'static str],
+        edits: &[(&'static str, &'static str)],
+    ) -> Self {
+        let edited = |site| Self {
+            edits: edits.to_vec(),
+            ..site
+        };
+        let fleet = shared((names, spare, edits), async || {
+            let site = edited(Self::bare(names, spare));
+            site.expect("apply", 0).await;
+            settle().await;
+            site.fleet
+        });
+        edited(Self::on_fleet(fleet, names, spare))
     }
 
     /// Returns bare hosts, and a configuration with those in `names`.
     pub(crate) fn bare(names: &[&'static str], spare: &[&'static str]) -> Self {
-        let site = Self {
-            fleet: empty_fleet(),
-            names: [names, spare].concat(),
-            hosts: names.iter().map(|name| (*name, "")).collect(),
-            name: "toy",
-            channel: "stable-25.0",
-            mke: "3.8.8",
-            msr: "2.9.27",
-            cluster: "",
-            edits: Vec::new(),
-        };
+        let site = Self::on_fleet(empty_fleet(), names, spare);
         for name in &site.names {
             site.fleet.add_host(&spec(name)).unwrap();
         }
@@ -52,6 +58,20 @@ impl Site {
         }
         site.fleet.add_registry("docker.io");
         site
+    }
+
+    fn on_fleet(fleet: Fleet, names: &[&'static str], spare: &[&'static str]) -> Self {
+        Self {
+            fleet,
+            names: [names, spare].concat(),
+            hosts: names.iter().map(|name| (*name, "")).collect(),
+            name: "toy",
+            channel: "stable-25.0",
+            mke: "3.8.8",
+            msr: "2.9.27",
+            cluster: "",
+            edits: Vec::new(),
+        }
     }
 
     pub(crate) fn config(&self) -> String {

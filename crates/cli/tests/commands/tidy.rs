@@ -479,3 +479,21 @@ fn each_hard_case_of_the_lab_is_in_one_stage() {
     assert!(!cases.is_empty());
     assert_eq!(staged, cases);
 }
+
+/// The profile turns them off by default, so one in another crate would never run.
+#[test]
+fn crates_with_debug_assertions_enable_them() {
+    let manifest = std::fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    for (path, text) in files(&["rs"]) {
+        let name = path.iter().nth(1).unwrap().display();
+        let has_assertion = ["debug_assert!", "debug_assert_", "cfg(debug_assertions"]
+            .iter()
+            .any(|word| text.contains(word));
+        let is_enabled = manifest.contains(&format!("\n{name} = {{ debug-assertions = true }}"));
+        assert!(
+            !has_assertion || is_enabled || path.ends_with("tidy.rs"),
+            "{}",
+            path.display()
+        );
+    }
+}

@@ -14,33 +14,36 @@ async fn cluster(profile: &str) -> (Fleet, String) {
 
 /// Like [`cluster`], with engines from the given channel.
 async fn cluster_of(profile: &str, channel: &str) -> (Fleet, String) {
-    let fleet = empty_fleet();
-    let mut hosts = String::new();
-    for last in 1..=WORKERS + 1 {
-        let (role, name) = match last {
-            1 => ("manager", "m1".to_owned()),
-            _ => ("worker", format!("w{}", last - 1)),
-        };
-        let mut spec = HostSpec::new(&name, [10, 77, 1, last].into());
-        spec.login = "lab".to_owned();
-        profile.clone_into(&mut spec.profile);
-        fleet.add_host(&spec).unwrap();
-        hosts += &format!("  - {{role: {role}, ssh: {{address: 10.77.1.{last}, user: lab}}}}\n");
-    }
-    fleet.add_archive();
-    for channel in [channel, "stable-25.0"] {
-        fleet.add_engine_repository(REPOSITORY, channel);
-    }
-    fleet.add_registry("docker.io");
-    let (start, rest) = CONFIG.split_once("  - role: manager").unwrap();
-    let (_, end) = rest.split_once("  mcr:").unwrap();
-    let config = format!("{start}{hosts}  mcr:{end}").replace("stable-20.10", channel);
-    let ran = run(&fleet, &config, "apply").await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // Wait until MKE stops updating the new node objects, to avoid update conflicts.
-    tokio::time::sleep(Duration::from_secs(60)).await;
-    fleet.forget_counts();
-    (fleet, config)
+    shared_with((profile, channel), async || {
+        let fleet = empty_fleet();
+        let mut hosts = String::new();
+        for last in 1..=WORKERS + 1 {
+            let (role, name) = match last {
+                1 => ("manager", "m1".to_owned()),
+                _ => ("worker", format!("w{}", last - 1)),
+            };
+            let mut spec = HostSpec::new(&name, [10, 77, 1, last].into());
+            spec.login = "lab".to_owned();
+            profile.clone_into(&mut spec.profile);
+            fleet.add_host(&spec).unwrap();
+            hosts +=
+                &format!("  - {{role: {role}, ssh: {{address: 10.77.1.{last}, user: lab}}}}\n");
+        }
+        fleet.add_archive();
+        for channel in [channel, "stable-25.0"] {
+            fleet.add_engine_repository(REPOSITORY, channel);
+        }
+        fleet.add_registry("docker.io");
+        let (start, rest) = CONFIG.split_once("  - role: manager").unwrap();
+        let (_, end) = rest.split_once("  mcr:").unwrap();
+        let config = format!("{start}{hosts}  mcr:{end}").replace("stable-20.10", channel);
+        let ran = run(&fleet, &config, "apply").await;
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        // Wait until MKE stops updating the new node objects, to avoid update conflicts.
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        fleet.forget_counts();
+        (fleet, config)
+    })
 }
 
 async fn on_manager(hosts: &Fleet, script: &str) -> u8 {

@@ -9,6 +9,7 @@ use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
 use crate::backup::backups;
+use crate::harness::shared::shared;
 use crate::site::{Site, settle};
 use crate::{END, Given, Ran, bare, run, run_in, run_words, sent};
 
@@ -41,12 +42,14 @@ async fn installed(version: &str) -> Fleet {
 
 /// Like [`installed`], with the given configuration.
 async fn installed_as(config: &str) -> Fleet {
-    let fleet = bare();
-    fleet.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
-    let ran = run(&fleet, config, "apply").await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    fleet.forget_counts();
-    fleet
+    shared(config, async || {
+        let fleet = bare();
+        fleet.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
+        let ran = run(&fleet, config, "apply").await;
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        fleet.forget_counts();
+        fleet
+    })
 }
 
 async fn version(fleet: &Fleet) -> String {

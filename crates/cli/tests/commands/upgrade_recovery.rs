@@ -9,23 +9,27 @@ use insta::assert_snapshot;
 
 use crate::backup::backups;
 use crate::cleanups::fail_installers_at;
+use crate::harness::shared::shared_with;
 use crate::{CONFIG, bare, run, run_in};
 
 /// Returns a cluster with MKE 3.8.8, and a configuration that upgrades it.
 async fn cluster(managers: u8) -> (Fleet, String) {
-    let hosts = bare();
-    hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
-    let mut config = CONFIG.replace("stable-20.10", "stable-25.0");
-    for last in 2..=managers {
-        let mut spec = HostSpec::new(&format!("m{last}"), [10, 77, 1, last].into());
-        "lab".clone_into(&mut spec.login);
-        hosts.add_host(&spec).unwrap();
-        let host = format!("  - {{role: manager, ssh: {{address: 10.77.1.{last}, user: lab}}}}");
-        config = config.replace("  mcr:", &format!("{host}\n  mcr:"));
-    }
-    let ran = run(&hosts, &config, "apply").await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    (hosts, config.replace("3.8.8", "3.8.12"))
+    shared_with(managers, async || {
+        let hosts = bare();
+        hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
+        let mut config = CONFIG.replace("stable-20.10", "stable-25.0");
+        for last in 2..=managers {
+            let mut spec = HostSpec::new(&format!("m{last}"), [10, 77, 1, last].into());
+            "lab".clone_into(&mut spec.login);
+            hosts.add_host(&spec).unwrap();
+            let host =
+                format!("  - {{role: manager, ssh: {{address: 10.77.1.{last}, user: lab}}}}");
+            config = config.replace("  mcr:", &format!("{host}\n  mcr:"));
+        }
+        let ran = run(&hosts, &config, "apply").await;
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        (hosts, config.replace("3.8.8", "3.8.12"))
+    })
 }
 
 #[tokio::test(start_paused = true)]

@@ -17,6 +17,8 @@ use crate::ids::HostId;
 #[derive(Debug, Default)]
 pub(crate) struct Actors {
     pub(crate) all: BTreeMap<(HostId, String), Actor>,
+    /// Whether new processes keep their inputs, which a checkpoint needs.
+    pub(crate) keep_history: bool,
 }
 
 /// A process of MKE.
@@ -47,7 +49,7 @@ impl std::fmt::Debug for Actor {
 }
 
 /// What a process waits for.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum Pending {
     Start,
     Look(Vec<Part>),
@@ -56,6 +58,7 @@ pub(crate) enum Pending {
 }
 
 /// What a controller serves.
+#[derive(Clone)]
 pub(crate) struct Serving {
     pub(crate) controller: Controller,
     pub(crate) site: Site,
@@ -77,7 +80,7 @@ impl Serving {
 }
 
 /// What clusters keep of Kubernetes, by their swarms.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Clusters {
     pub(crate) all: BTreeMap<usize, Cluster>,
     /// What runs in each of them.
@@ -85,7 +88,7 @@ pub(crate) struct Clusters {
 }
 
 /// The Kubernetes of a cluster.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Cluster {
     /// The config with the state of the cluster: another one belongs to another installation.
     pub(crate) state: String,

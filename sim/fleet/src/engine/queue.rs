@@ -69,7 +69,7 @@ pub(crate) enum Event {
 }
 
 /// What is due when.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Queue {
     due: BTreeMap<(Duration, u64), Event>,
     count: u64,

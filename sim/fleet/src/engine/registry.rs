@@ -37,6 +37,8 @@ pub struct Registry {
     pub pulls_left: Option<u32>,
     /// Whether it pretends to hold every image of MKE, whatever its version.
     pub has_all_of_mke: bool,
+    /// A limit for the layers of those images, in bytes. Tests set it to keep archives small.
+    pub largest_layer: u64,
     /// Whether it is one that somebody runs for themselves.
     pub own: Option<Own>,
     /// The images of MKE that clients from outside have asked for, by repository and tag.
@@ -99,6 +101,7 @@ impl Default for Registry {
             round_trip: Duration::from_millis(60),
             pulls_left: None,
             has_all_of_mke: false,
+            largest_layer: u64::MAX,
             own: None,
             handed: BTreeMap::new(),
         }
@@ -435,7 +438,11 @@ impl Registry {
 
     /// Returns an image of MKE, as far as the registry has it.
     fn mke(&self, reference: &Reference, tag: &str) -> Option<Image> {
-        let image = image_of_mke(&reference.path, tag).filter(|_| self.has_all_of_mke)?;
+        let mut image = image_of_mke(&reference.path, tag).filter(|_| self.has_all_of_mke)?;
+        for layer in &mut image.layers {
+            layer.size = layer.size.min(self.largest_layer);
+            layer.compressed = layer.compressed.min(self.largest_layer);
+        }
         // The vendor publishes MSR 2.10 only in its own registry.
         let is_msr = reference.path.starts_with("mirantis/dtr");
         if reference.domain == "docker.io" && is_msr && tag.starts_with("2.10.") {

@@ -7,6 +7,7 @@ use fleet::build::HostSpec;
 use fleet::traffic::Kind;
 
 use super::ran::{Given, run, run_words};
+use super::shared::shared;
 
 /// An arbitrary start time for the simulated clock.
 pub(crate) const EPOCH: Duration = Duration::from_secs(1_795_000_000);
@@ -51,7 +52,19 @@ pub(crate) fn bare_of(profile: &str) -> Fleet {
 
 /// Returns a cluster installed from `CONFIG`, with its command counters reset.
 pub(crate) async fn installed() -> Fleet {
-    let fleet = bare();
+    shared((), async || install(bare()).await)
+}
+
+/// Like [`installed`], after [`shrink_images`].
+pub(crate) async fn installed_with_small_images() -> Fleet {
+    shared((), async || {
+        let fleet = bare();
+        shrink_images(&fleet);
+        install(fleet).await
+    })
+}
+
+async fn install(fleet: Fleet) -> Fleet {
     let ran = run(&fleet, CONFIG, "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     fleet.forget_counts();
@@ -60,7 +73,20 @@ pub(crate) async fn installed() -> Fleet {
 
 /// Returns a fleet without hosts.
 pub(crate) fn empty_fleet() -> Fleet {
-    hosts::fleet(1, EPOCH)
+    fleet_with_seed(1)
+}
+
+/// Returns a fleet without hosts. The seed selects ids and delays.
+pub(crate) fn fleet_with_seed(seed: u64) -> Fleet {
+    let fleet = hosts::fleet(seed, EPOCH);
+    fleet.allow_checkpoints();
+    fleet
+}
+
+/// Limits the layers of MKE's and MSR's images to 1 MB. Saving and hashing them at their real size
+/// takes many seconds.
+pub(crate) fn shrink_images(fleet: &Fleet) {
+    fleet.world(|world| world.engines.registries.registry("docker.io").largest_layer = 1_000_000);
 }
 
 /// Runs a script as root on all hosts, and returns its stdout.

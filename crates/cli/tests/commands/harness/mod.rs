@@ -4,11 +4,13 @@
 //! |---|---|
 //! | `ran`, `transcript` | a command in a temporary home directory, and its output |
 //! | `fixtures` | the cluster that most tests use |
+//! | `shared` | installs that run once for many tests |
 //! | `binary` | the binary as a process |
 
 pub(crate) mod binary;
 pub(crate) mod fixtures;
 pub(crate) mod ran;
+pub(crate) mod shared;
 mod transcript;
 
 use std::collections::BTreeMap;

@@ -21,7 +21,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
-use crate::EPOCH;
+use crate::fleet_with_seed;
 use crate::loops::careless::{Careless, PHASES};
 use crate::loops::cluster::{self, Ran, block_on_simulated, settle};
 use crate::loops::damage::{HISTORIES, Harm, STOPPED};
@@ -265,7 +265,7 @@ fn spec_of(machine: &Machine) -> HostSpec {
 
 /// Returns bare hosts, and all external services that a mutation can refer to.
 pub(crate) fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
-    let fleet = hosts::fleet(seed, EPOCH);
+    let fleet = fleet_with_seed(seed);
     let mut managers = Vec::new();
     for machine in machines {
         let host = fleet.add_host(&spec_of(machine)).unwrap();

@@ -1,5 +1,6 @@
 //! A simulated four-host cluster, and helpers that run commands against it.
 
+use std::cell::OnceCell;
 use std::io::Cursor;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -7,12 +8,14 @@ use std::time::Duration;
 use cli::world::Capture;
 use fleet::build::HostSpec;
 use fleet::host::Init;
-use fleet::{Fleet, HostId};
+use fleet::{Checkpoint, Fleet, HostId};
 use phase::{Envelope, Sink};
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::EPOCH;
+use crate::harness::shared::{checkpoint, restore};
 use crate::harness::{self, run_judged};
+use crate::loops::trial::must_succeed;
+use crate::{empty_fleet, fleet_with_seed};
 
 /// A secret that must not appear in any output.
 pub(crate) const SECRET: &str = "correct-horse-battery";
@@ -117,6 +120,7 @@ impl Ran {
 }
 
 /// The cluster under test, and the settings for its configuration.
+#[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) fleet: Fleet,
     /// The order of the hosts in the configuration.
@@ -197,10 +201,47 @@ impl Site {
     }
 }
 
+/// The installed cluster of a site. A trial needs it twice, and installs it once.
+pub(crate) struct Installed {
+    pub(crate) site: Site,
+    saved: OnceCell<(Cluster, Checkpoint)>,
+}
+
+impl Installed {
+    pub(crate) fn on(site: &Site) -> Self {
+        Self {
+            site: *site,
+            saved: OnceCell::new(),
+        }
+    }
+
+    /// Returns a cluster that no command has used since the install.
+    pub(crate) async fn cluster(&self) -> Result<Cluster, String> {
+        if self.saved.get().is_none() {
+            let mut cluster = self.site.build();
+            must_succeed(&cluster.run(&["apply"], None).await?)?;
+            // MKE is still starting containers when the command ends.
+            settle().await;
+            cluster.fleet.forget_counts();
+            // The supervisor of OpenRC is a running process, which a checkpoint cannot hold.
+            if self.site.machines.contains(&Machine::OpenRc) {
+                return Ok(cluster);
+            }
+            let saved = checkpoint(std::mem::replace(&mut cluster.fleet, empty_fleet())).await;
+            self.saved.get_or_init(|| (cluster, saved));
+        }
+        let (cluster, saved) = self.saved.get().unwrap();
+        Ok(Cluster {
+            fleet: restore(saved),
+            ..cluster.clone()
+        })
+    }
+}
+
 impl Cluster {
     /// Returns four bare hosts with the given operating systems.
     pub(crate) fn with(seed: u64, order: &[usize], machines: [Machine; 4]) -> Self {
-        let fleet = hosts::fleet(seed, EPOCH);
+        let fleet = fleet_with_seed(seed);
         for ((name, last), machine) in HOSTS.into_iter().zip(machines) {
             let mut spec = HostSpec::new(name, [10, 0, 0, last].into());
             match machine {

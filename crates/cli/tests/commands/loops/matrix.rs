@@ -4,10 +4,13 @@
 //! refusal fails if the manual promises a repair, and on a healthy cluster unless the manual
 //! documents it. `MATRIX=TEXT,…` selects the cells whose name (`roll --reboot / autolock`) contains a text.
 
+use std::collections::BTreeMap;
+
 use fleet::snapshot::differences;
 use fleet::{Fleet, HostId};
 use serde_json::{Value, json};
 
+use crate::harness::shared::shared_with;
 use crate::loops::careless::toy_command;
 use crate::loops::changes::fleet_of;
 use crate::loops::cluster::{self, Ran, SECRET, block_on_simulated, settle};
@@ -141,18 +144,24 @@ impl<'a> Scene<'a> {
                 },
             });
         let machines: Vec<Machine> = machines.collect();
+        let document = document(&machines);
+        let (fleet, files) =
+            shared_with(damage.hosts, async || backed_up(&machines, &document).await);
+        let backups = tempfile::tempdir().unwrap();
+        for (name, content) in &files {
+            localfile::private::recreate_file(&backups.path().join(name), content).unwrap();
+        }
+        let name = files
+            .keys()
+            .find(|name| name.ends_with(".tar.gpg"))
+            .unwrap();
         let mut scene = Self {
             damage,
-            fleet: fleet_of(1, &machines),
-            document: document(&machines),
-            backups: tempfile::tempdir().unwrap(),
-            backup: String::new(),
+            fleet,
+            document,
+            backup: backups.path().join(name).display().to_string(),
+            backups,
         };
-        must_succeed(&scene.run("apply").await.unwrap()).unwrap();
-        let backup = scene.run("backup --swarm").await.unwrap();
-        must_succeed(&backup).unwrap();
-        let file = backup.printed.lines().find(|line| line.starts_with('/'));
-        scene.backup = file.unwrap().to_owned();
         for victim in damage.victims.split_whitespace() {
             let id = machines.iter().position(|one| one.name == victim).unwrap();
             damage.harm.inflict(&scene.fleet, HostId(id)).await;
@@ -240,6 +249,24 @@ impl<'a> Scene<'a> {
         let ran = cluster::run(&self.fleet, document.to_string(), &words, None).await?;
         check_run(&self.fleet, &ran).map(|()| ran)
     }
+}
+
+/// Installs a cluster, and returns it with the files of a backup.
+async fn backed_up(machines: &[Machine], document: &Value) -> (Fleet, BTreeMap<String, Vec<u8>>) {
+    let (fleet, backups) = (fleet_of(1, machines), tempfile::tempdir().unwrap());
+    let directory = format!("--backup-dir={}", backups.path().display());
+    for words in [&["apply"][..], &["backup", "--swarm", "--yes", &directory]] {
+        let ran = cluster::run(&fleet, document.to_string(), words, None)
+            .await
+            .unwrap();
+        must_succeed(&ran).and(check_run(&fleet, &ran)).unwrap();
+    }
+    let read = |entry: std::fs::DirEntry| {
+        let name = entry.file_name().into_string().unwrap();
+        (name, std::fs::read(entry.path()).unwrap())
+    };
+    let entries = backups.path().read_dir().unwrap();
+    (fleet, entries.map(Result::unwrap).map(read).collect())
 }
 
 fn document(machines: &[Machine]) -> Value {

@@ -39,7 +39,7 @@ mod windows;
 use std::ops::Range;
 
 /// Number of seeds that `cargo test` runs. `./dev check` continues from here.
-const SEEDS: u64 = 20;
+const SEEDS: u64 = 10;
 
 fn seeds() -> Range<u64> {
     let Ok(text) = std::env::var("SIMULATE_SEEDS") else {

@@ -7,7 +7,7 @@ use fleet::HostId;
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 
-use crate::loops::cluster::{Cluster, HOSTS, Ran, Site, block_on_simulated, settle};
+use crate::loops::cluster::{Cluster, HOSTS, Installed, Ran, Site, block_on_simulated, settle};
 use crate::loops::damage::reinstall;
 use crate::loops::event::{self, Fault, Undisturbed};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
@@ -66,8 +66,9 @@ pub(crate) fn trial(
     survivor: HostId,
     fault: Fault,
 ) -> Result<(), String> {
+    let installed = Installed::on(site);
     let counted = block_on_simulated(async {
-        let trial = Trial::new(site, command, survivor).await?;
+        let trial = Trial::new(&installed, command, survivor).await?;
         let started = trial.cluster.fleet.elapsed();
         let ran = trial.run(None).await?;
         must_succeed(&ran)?;
@@ -82,7 +83,7 @@ pub(crate) fn trial(
         counted.map_err(|why| format!("{command:?} on {site:?} without a fault: {why}"))?;
     let plan = fault.plan(site, &trial.cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
-        let trial = Trial::new(site, command, survivor).await?;
+        let trial = Trial::new(&installed, command, survivor).await?;
         let fleet = &trial.cluster.fleet;
         trial.run(plan.prepare(fleet)).await?;
         plan.end(fleet).await;
@@ -92,12 +93,14 @@ pub(crate) fn trial(
 }
 
 impl Trial {
-    async fn new(site: &Site, command: Command, survivor: HostId) -> Result<Self, String> {
-        let cluster = site.build();
+    async fn new(
+        installed: &Installed,
+        command: Command,
+        survivor: HostId,
+    ) -> Result<Self, String> {
+        let (site, cluster) = (&installed.site, installed.cluster().await?);
         let backups = tempfile::tempdir().unwrap();
         let directory = format!("--backup-dir={}", backups.path().display());
-        must_succeed(&cluster.run(&["apply"], None).await?)?;
-        settle().await;
         assert_eq!(cluster.fleet.run_script(survivor, PLANT).await, 0);
         let id = cluster.fleet.world(|world| world.swarm(0).id.clone());
         let swarm = (command == Command::RestoreSwarm).then_some("--swarm");
@@ -209,7 +212,8 @@ impl Trial {
 #[test]
 fn one_failed_query_does_not_interrupt_the_removal_of_mke() {
     let (manager, removal) = (HostId(0), "remove the containers and volumes of MKE");
-    let new_trial = || Trial::new(&Site::PLAIN, Command::Restore, manager);
+    let installed = Installed::on(&Site::PLAIN);
+    let new_trial = || Trial::new(&installed, Command::Restore, manager);
     let undisturbed = block_on_simulated(async { new_trial().await?.run(None).await });
     // The query that lists the containers.
     let number = undisturbed.unwrap().number_of(manager, removal) - 1;

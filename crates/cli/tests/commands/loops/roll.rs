@@ -6,7 +6,7 @@ use std::time::Duration;
 use fleet::HostId;
 use fleet::host::Power;
 
-use crate::loops::cluster::{Cluster, HOSTS, Ran, Site, block_on_simulated, settle};
+use crate::loops::cluster::{Cluster, HOSTS, Installed, Ran, block_on_simulated};
 use crate::loops::event::{self, Fault, Undisturbed};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
 
@@ -21,8 +21,9 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         return Ok(());
     }
     let (rng, ref site, _) = event::draw(seed);
+    let installed = Installed::on(site);
     let counted = block_on_simulated(async {
-        let cluster = installed(site).await?;
+        let cluster = installed.cluster().await?;
         let started = cluster.fleet.elapsed();
         let ran = roll(&cluster, None, true).await?;
         let run = Undisturbed {
@@ -35,7 +36,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (cluster, run) = counted.map_err(|why| format!("without a fault: {why}"))?;
     let plan = Fault::Drawn(rng).plan(site, &cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
-        let cluster = installed(site).await?;
+        let cluster = installed.cluster().await?;
         let signals = plan.prepare(&cluster.fleet);
         roll(&cluster, signals, false).await?;
         plan.end(&cluster.fleet).await;
@@ -44,14 +45,6 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         repeat_until_done(&cluster, &ROLL).await
     });
     disturbed.map_err(|why| format!("roll on {site:?}\n{plan}\n{why}"))
-}
-
-async fn installed(site: &Site) -> Result<Cluster, String> {
-    let cluster = site.build();
-    must_succeed(&cluster.run(&["apply"], None).await?)?;
-    settle().await;
-    cluster.fleet.forget_counts();
-    Ok(cluster)
 }
 
 /// Rolls all hosts, and checks how often each has run the command and whether it has rebooted.

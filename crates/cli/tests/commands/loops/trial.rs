@@ -9,7 +9,7 @@ use fleet::traffic::Kind;
 use rehearsal::Watch;
 
 use crate::loops::cluster::{
-    Cluster, FIRST_RELEASE, Ran, SECRET, Site, block_on_simulated, is_scratch, settle,
+    Cluster, FIRST_RELEASE, Installed, Ran, SECRET, Site, block_on_simulated, is_scratch, settle,
 };
 use crate::loops::event::{self, Event, Fault, Plan, Undisturbed, Work};
 
@@ -26,22 +26,20 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
 }
 
 pub(crate) fn trial(site: &Site, work: Work, fault: Fault) -> Result<(), String> {
-    let (cluster, undisturbed, expected) = block_on_simulated(undisturbed(site, work))
+    let installed = Installed::on(site);
+    let (cluster, undisturbed, expected) = block_on_simulated(undisturbed(&installed, work))
         .map_err(|why| format!("{work:?} without a fault: {why}"))?;
     let plan = fault.plan(site, &cluster.fleet, &undisturbed);
-    block_on_simulated(disturbed(site, work, &plan, &expected))
+    block_on_simulated(disturbed(&installed, work, &plan, &expected))
         .map_err(|why| format!("{work:?} on {site:?}\n{plan}\n{why}"))
 }
 
 /// Returns a cluster in the start state for `work`.
-async fn prepared(site: &Site, work: Work) -> Result<Cluster, String> {
-    let mut cluster = site.build();
-    if work != Work::Install {
-        let ran = cluster.run(&["apply"], None).await?;
-        must_succeed(&ran)?;
-        // MKE is still starting containers when the command ends.
-        settle().await;
-    }
+async fn prepared(installed: &Installed, work: Work) -> Result<Cluster, String> {
+    let mut cluster = match work {
+        Work::Install => installed.site.build(),
+        _ => installed.cluster().await?,
+    };
     cluster.is_changed = work == Work::Change;
     if work == Work::Upgrade {
         cluster.channel = cluster.newer_channel;
@@ -49,12 +47,14 @@ async fn prepared(site: &Site, work: Work) -> Result<Cluster, String> {
     if work == Work::Release {
         cluster.mke = "3.8.12";
     }
-    cluster.fleet.forget_counts();
     Ok(cluster)
 }
 
-async fn undisturbed(site: &Site, work: Work) -> Result<(Cluster, Undisturbed, Snapshot), String> {
-    let cluster = prepared(site, work).await?;
+async fn undisturbed(
+    installed: &Installed,
+    work: Work,
+) -> Result<(Cluster, Undisturbed, Snapshot), String> {
+    let cluster = prepared(installed, work).await?;
     dry_run(&cluster, work).await?;
     let started = cluster.fleet.elapsed();
     let ran = cluster.run(work.words(), None).await?;
@@ -100,12 +100,12 @@ async fn dry_run(cluster: &Cluster, work: Work) -> Result<(), String> {
 }
 
 async fn disturbed(
-    site: &Site,
+    installed: &Installed,
     work: Work,
     plan: &Plan,
     expected: &Snapshot,
 ) -> Result<(), String> {
-    let cluster = prepared(site, work).await?;
+    let cluster = prepared(installed, work).await?;
     let signals = plan.prepare(&cluster.fleet);
     let watch = Watch::start(&cluster.fleet, 443);
     let backups = tempfile::tempdir().unwrap();

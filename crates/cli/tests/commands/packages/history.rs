@@ -8,10 +8,12 @@ const WORKER: HostId = HostId(1);
 
 /// Returns an installed cluster whose repository also has the channel `stable-25.0`.
 async fn upgradable(profile: &str) -> Fleet {
-    let hosts = bare_of(profile);
-    hosts.add_engine_repository(REPOSITORY, "stable-25.0");
-    succeeds(&hosts, CONFIG, "apply").await;
-    hosts
+    shared(profile, async || {
+        let hosts = bare_of(profile);
+        hosts.add_engine_repository(REPOSITORY, "stable-25.0");
+        succeeds(&hosts, CONFIG, "apply").await;
+        hosts
+    })
 }
 
 async fn succeeds(hosts: &Fleet, config: &str, line: &str) -> Ran {

@@ -8,6 +8,7 @@ use fleet::host::ApiAnswer;
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
+use crate::harness::shared::shared;
 use crate::site::{assert_has, settle};
 use crate::{Given, Ran, bare, run, run_words, sent};
 
@@ -40,17 +41,19 @@ fn newest() -> String {
 
 /// Returns the cluster of [`OLD`] and a spare host, without the channel of the second hop.
 async fn without_channel() -> Fleet {
-    let fleet = bare();
-    for (name, last) in [("r1", 21), ("w2", 12)] {
-        let mut spec = HostSpec::new(name, [10, 77, 1, last].into());
-        "lab".clone_into(&mut spec.login);
-        fleet.add_host(&spec).unwrap();
-    }
-    fleet.add_engine_repository(config::REPO_URL, "stable-29.8.0");
-    fleet.add_registry("registry.mirantis.com");
-    let ran = run(&fleet, OLD, "apply").await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    fleet
+    shared((), async || {
+        let fleet = bare();
+        for (name, last) in [("r1", 21), ("w2", 12)] {
+            let mut spec = HostSpec::new(name, [10, 77, 1, last].into());
+            "lab".clone_into(&mut spec.login);
+            fleet.add_host(&spec).unwrap();
+        }
+        fleet.add_engine_repository(config::REPO_URL, "stable-29.8.0");
+        fleet.add_registry("registry.mirantis.com");
+        let ran = run(&fleet, OLD, "apply").await;
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        fleet
+    })
 }
 
 async fn installed() -> Fleet {

@@ -103,8 +103,12 @@ pub(crate) fn launch(world: &mut World, host: HostId, id: &str, is_msr: bool, no
         environment,
         seed,
     };
+    let machine = match world.engines.actors.keep_history {
+        true => Machine::with_history(command, around),
+        false => Machine::new(command, around),
+    };
     let actor = Actor {
-        machine: Machine::new(command, around),
+        machine,
         operation,
         started: now,
         run,

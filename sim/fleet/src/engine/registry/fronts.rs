@@ -20,7 +20,7 @@ const AUTHORITY: &str = "Registries of the fleet";
 const SEED: u64 = 0x0072_6567_6973_7472;
 
 /// What registries show to clients that are no engines of the fleet.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Fronts {
     authority: Option<Identity>,
     /// Names besides their own, by which they are reached.
