@@ -14,7 +14,10 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - id: list
-        run: echo "names=$(./dev check full --list | jq --raw-input --null-input --compact-output '[inputs]')" >>"$GITHUB_OUTPUT"
+        run: |
+          names=$(./dev check full --list | jq --raw-input --null-input --compact-output '[inputs]')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+        shell: bash
   full:
     needs: stages
     strategy:
@@ -25,6 +28,9 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The stage `git` lets cargo fetch from this clone.
+          fetch-depth: 0
       - uses: ./.github/actions/setup
       # The lab and the kubelet need root.
       - run: sudo --preserve-env env "PATH=$PATH" ./dev check full ${{ matrix.stage }}
