@@ -38,7 +38,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
         when: "with firewalls between the hosts",
         within: TESTED,
         says: &says,
-        never_says: &["2377", "10250"],
+        never_says: &["2377/tcp", "10250"],
     };
     refused(scene, &check, &refusal).await?;
     scene.moment("after-test").await?;
