@@ -109,7 +109,7 @@ fn again(home: &Path, figures: &mut Vec<Figure>) {
 /// Compares `plan` through one bastion with `plan` on direct connections.
 fn bastion(home: &Path, figures: &mut Vec<Figure>) {
     let seconds = |way: &str| {
-        let _fleet = Fleet::with_ssh(home, BARE_HOSTS, way, &["--time", "instant"]);
+        let _fleet = Fleet::with_ssh(home, BARE_HOSTS, way, &[]);
         run::launchpad(home, &["plan", "-c", "fleet/launchpad.yaml"]).seconds
     };
     let ratios = (0..ROUNDS).map(|_| seconds(BASTION) / seconds(""));
