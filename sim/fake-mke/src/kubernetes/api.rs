@@ -153,9 +153,9 @@ impl Kubernetes {
             key: node.name.clone(),
             fields: vec![("metadata.name", node.name.clone())],
             labels: node.all_labels(),
-            document: node.document(minor),
+            document: Box::new(move || node.document(minor)),
         });
-        list::answer(&kind, self.revision, items.collect(), query)
+        list::answer(&kind, self.revision, items, query)
     }
 
     fn list_pods(&self, namespace: Option<&str>, query: &Query) -> Result<Answer, Failure> {
@@ -164,8 +164,10 @@ impl Kubernetes {
             version: "v1",
             fields: POD_FIELDS,
         };
-        let pods = self.pods.values();
-        let pods = pods.filter(|pod| namespace.is_none_or(|namespace| pod.namespace == namespace));
+        let rest = self.pods.range(query.start()?.unwrap_or_default()..);
+        let pods = rest
+            .map(|(_, pod)| pod)
+            .filter(|pod| namespace.is_none_or(|namespace| pod.namespace == namespace));
         let items = pods.filter_map(|pod| {
             Some(Item {
                 key: pod.key(),
@@ -176,10 +178,10 @@ impl Kubernetes {
                     ("status.phase", pod.phase.name().to_owned()),
                 ],
                 labels: pod.labels(self.workloads.get(&pod.workload)?),
-                document: self.pod_document(pod)?,
+                document: Box::new(move || self.pod_document(pod).unwrap_or_default()),
             })
         });
-        list::answer(&kind, self.revision, items.collect(), query)
+        list::answer(&kind, self.revision, items, query)
     }
 
     fn list_controllers(&self, kind: Kind, name: &str, query: &Query) -> Result<Answer, Failure> {
@@ -188,12 +190,14 @@ impl Kubernetes {
             key: one.key(),
             fields: Vec::new(),
             labels: one.labels.clone(),
-            document: json!({
-                "metadata": {
-                    "name": one.name, "namespace": one.namespace,
-                    "uid": super::pod::uid(name, &one.name, std::time::Duration::ZERO),
-                },
-                "spec": { "replicas": one.replicas },
+            document: Box::new(move || {
+                json!({
+                    "metadata": {
+                        "name": one.name, "namespace": one.namespace,
+                        "uid": super::pod::uid(name, &one.name, std::time::Duration::ZERO),
+                    },
+                    "spec": { "replicas": one.replicas },
+                })
             }),
         });
         let kind = list::Kind {
@@ -201,7 +205,7 @@ impl Kubernetes {
             version: "apps/v1",
             fields: &[],
         };
-        list::answer(&kind, self.revision, items.collect(), query)
+        list::answer(&kind, self.revision, items, query)
     }
 
     fn list_budgets(
@@ -226,9 +230,9 @@ impl Kubernetes {
                 ("metadata.namespace", kept.budget.namespace.clone()),
             ],
             labels: std::collections::BTreeMap::new(),
-            document: self.budget_document(kept, version),
+            document: Box::new(move || self.budget_document(kept, version)),
         });
-        list::answer(&kind, self.revision, items.collect(), query)
+        list::answer(&kind, self.revision, items, query)
     }
 
     pub(super) fn pod_document(&self, pod: &Pod) -> Option<Value> {

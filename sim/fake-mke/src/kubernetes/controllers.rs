@@ -1,5 +1,6 @@
 //! What happens by itself: kubelets are missed, pods start and end, and others take their places.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::node::SILENCE;
@@ -37,6 +38,7 @@ impl Kubernetes {
         self.replace();
         self.schedule();
         self.start_containers();
+        self.reconciled = self.revision;
     }
 
     fn miss_kubelets(&mut self) {
@@ -58,6 +60,9 @@ impl Kubernetes {
             if since + SILENCE + TOLERATION <= self.now {
                 lost.push(name);
             }
+        }
+        if lost.is_empty() {
+            return;
         }
         let pods = self.pods.values();
         let tolerates = |pod: &Pod| {
@@ -86,9 +91,12 @@ impl Kubernetes {
             let node = pod.node.as_ref();
             let is_lost = node.is_some_and(|node| !self.nodes.contains_key(node));
             let has_ended = pod.end.is_some_and(|end| end.over <= self.now);
-            let workload = self.workloads.get(&pod.workload);
-            let is_held = workload.is_some_and(|one| one.has_finalizer);
-            is_lost || has_ended && !is_held && self.is_cared_for(pod)
+            let is_held = || {
+                self.workloads
+                    .get(&pod.workload)
+                    .is_some_and(|one| one.has_finalizer)
+            };
+            is_lost || has_ended && !is_held() && self.is_cared_for(pod)
         };
         let gone: Vec<String> = self
             .pods
@@ -103,9 +111,7 @@ impl Kubernetes {
 
     /// Creates the pods that workloads miss.
     fn replace(&mut self) {
-        let workloads = self.workloads.values();
-        let kept = workloads.filter(|one| !self.ending.contains(&one.namespace));
-        for workload in kept.cloned().collect::<Vec<_>>() {
+        for workload in self.incomplete() {
             let own = workload.key();
             let pods = self.pods.values().filter(|pod| pod.workload == own);
             match workload.kind {
@@ -126,10 +132,11 @@ impl Kubernetes {
                     }
                 }
                 Kind::DaemonSet => {
-                    let taken: Vec<&String> = pods.filter_map(|pod| pod.node.as_ref()).collect();
+                    let taken: BTreeSet<&String> =
+                        pods.filter_map(|pod| pod.node.as_ref()).collect();
                     let nodes = self.nodes.values();
                     let missing = nodes.filter(|node| node.fits(workload.place));
-                    let missing = missing.filter(|node| !taken.contains(&&node.name));
+                    let missing = missing.filter(|node| !taken.contains(&node.name));
                     for node in missing.map(|node| node.name.clone()).collect::<Vec<_>>() {
                         self.create(&workload, None, Some(node));
                     }
@@ -138,6 +145,25 @@ impl Kubernetes {
                 Kind::Job | Kind::RunningJob | Kind::Nothing => {}
             }
         }
+    }
+
+    /// Returns the workloads that may lack pods.
+    fn incomplete(&self) -> Vec<Workload> {
+        let mut active: BTreeMap<&str, usize> = BTreeMap::new();
+        let pods = Vec::from_iter(self.pods.values().filter(|pod| pod.end.is_none()));
+        for run in pods.chunk_by(|one, next| one.workload == next.workload) {
+            *active.entry(&run[0].workload).or_default() += run.len();
+        }
+        let lacks_pods = |(key, one): &(&String, &Workload)| {
+            let is_complete =
+                one.kind == Kind::ReplicaSet && active.get(key.as_str()) == Some(&one.replicas);
+            !is_complete && !self.ending.contains(&one.namespace)
+        };
+        self.workloads
+            .iter()
+            .filter(lacks_pods)
+            .map(|(_, one)| one.clone())
+            .collect()
     }
 
     /// Shows the pods of files, on the nodes that have them.
@@ -213,11 +239,11 @@ impl Kubernetes {
                 .nodes
                 .values()
                 .filter(|node| node.takes(workload.place));
-            let count = |name: &str| {
-                let pods = self.pods.values();
-                pods.filter(|pod| pod.node.as_deref() == Some(name)).count()
-            };
-            let Some(node) = nodes.min_by_key(|node| count(&node.name)) else {
+            let mut load: BTreeMap<&String, usize> = BTreeMap::new();
+            for node in self.pods.values().filter_map(|pod| pod.node.as_ref()) {
+                *load.entry(node).or_default() += 1;
+            }
+            let Some(node) = nodes.min_by_key(|node| load.get(&node.name)) else {
                 continue;
             };
             let node = node.name.clone();
@@ -233,11 +259,25 @@ impl Kubernetes {
         let pods = self.pods.values();
         let started = pods.filter(|pod| {
             let is_due = pod.ready_at.is_some_and(|at| at <= self.now);
-            pod.phase == Phase::Pending && is_due && self.is_cared_for(pod)
+            pod.phase == Phase::Pending
+                && is_due
+                && self.is_cared_for(pod)
+                && !self.lacks_volume(pod)
         });
         for pod in started.map(Pod::key).collect::<Vec<_>>() {
             self.change(&pod, |pod| pod.phase = Phase::Running);
         }
+    }
+
+    /// Returns whether another node has attached the volume of a pod.
+    fn lacks_volume(&self, pod: &Pod) -> bool {
+        let holds = |other: &Pod| {
+            other.workload == pod.workload
+                && other.phase == Phase::Running
+                && other.node != pod.node
+        };
+        let workload = self.workloads.get(&pod.workload);
+        workload.is_some_and(|one| one.shares_volume) && self.pods.values().any(holds)
     }
 
     /// Starts the containers of a node again: they have ended with its engine.

@@ -44,7 +44,7 @@ impl Query {
     }
 
     /// Returns the key after which the list goes on.
-    fn start(&self) -> Result<Option<String>, Failure> {
+    pub(super) fn start(&self) -> Result<Option<String>, Failure> {
         let Some(token) = self.value("continue") else {
             return Ok(None);
         };
@@ -83,15 +83,15 @@ fn decode(text: &str) -> String {
 }
 
 /// Something that can be in a list.
-pub(super) struct Item {
+pub(super) struct Item<'a> {
     /// Its place in the list.
     pub(super) key: String,
     /// What field selectors can ask for.
     pub(super) fields: Vec<(&'static str, String)>,
     /// Its labels.
     pub(super) labels: BTreeMap<String, String>,
-    /// What the API shows.
-    pub(super) document: Value,
+    /// Returns what the API shows. Only called for the items of the requested chunk.
+    pub(super) document: Box<dyn FnOnce() -> Value + 'a>,
 }
 
 /// What a list is of.
@@ -104,10 +104,10 @@ pub(super) struct Kind<'a> {
 
 /// Answers with the items that an address asks for. Chunks that follow show the items of their own
 /// time: the real server keeps those of the first for five minutes.
-pub(super) fn answer(
+pub(super) fn answer<'a>(
     kind: &Kind<'_>,
     revision: u64,
-    items: Vec<Item>,
+    items: impl Iterator<Item = Item<'a>>,
     query: &Query,
 ) -> Result<Answer, Failure> {
     if query.value("watch").is_some() {
@@ -120,8 +120,7 @@ pub(super) fn answer(
     }
     let labels = requirements(query.value("labelSelector"))?;
     let (limit, start) = (query.limit()?, query.start()?);
-    let mut chosen = items;
-    chosen.retain(|item| {
+    let mut left = items.filter(|item| {
         let field = |name: &str| item.fields.iter().find(|(own, _)| *own == name);
         let is_after = start.as_ref().is_none_or(|start| item.key > *start);
         let has_fields = fields.iter().all(|one| {
@@ -138,17 +137,22 @@ pub(super) fn answer(
         is_after && has_fields && has_labels
     });
     let mut metadata = json!({ "resourceVersion": revision.to_string() });
-    if limit > 0 && chosen.len() > limit {
-        let left = chosen.split_off(limit);
+    let chosen = Vec::from_iter(
+        left.by_ref()
+            .take(if limit > 0 { limit } else { usize::MAX }),
+    );
+    if left.next().is_some() {
         let last = chosen.last().map(|item| item.key.as_str());
         let token = json!({ "v": "meta.k8s.io/v1", "rv": revision, "start": last }).to_string();
         metadata["continue"] = json!(BASE64_URL_SAFE_NO_PAD.encode(token));
         // Behind a selector, the server does not know how many are left.
         if fields.is_empty() && labels.is_empty() {
-            metadata["remainingItemCount"] = json!(left.len());
+            metadata["remainingItemCount"] = json!(1 + left.count());
         }
     }
-    let documents = chosen.into_iter().map(|item| without_kind(item.document));
+    let documents = chosen
+        .into_iter()
+        .map(|item| without_kind((item.document)()));
     let list = json!({
         "kind": format!("{}List", kind.name), "apiVersion": kind.version, "metadata": metadata,
         "items": documents.collect::<Vec<_>>(),
@@ -165,7 +169,7 @@ fn without_kind(mut document: Value) -> Value {
     document
 }
 
-/// A part of a selector, like `spec.nodeName=w1`, `app in (a,b)` or `app`.
+/// A part of a selector, like `spec.nodeName=w1`, `app in (a,b)`, `app` or `!app`.
 struct Requirement<'a> {
     name: &'a str,
     /// Empty if any value matches.
@@ -196,6 +200,7 @@ fn requirements(selector: Option<&str>) -> Result<Vec<Requirement<'_>>, Failure>
             None => match part.split_once('=') {
                 Some((name, value)) => (name, value.strip_prefix('=').or(Some(value)), true),
                 None if !part.contains([' ', '!', '(', ')']) => (part, None, true),
+                None if part.starts_with('!') => (&part[1..], None, false),
                 None => return Err(Failure::not_simulated(&format!("the selector `{part}`"))),
             },
         };

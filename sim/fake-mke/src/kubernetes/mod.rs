@@ -82,6 +82,9 @@ pub struct Kubernetes {
     now: Duration,
     /// The number of the last change: `resourceVersion`.
     revision: u64,
+    /// The revision at which the controllers last had nothing to do.
+    #[serde(default)]
+    reconciled: u64,
     /// The nodes, by name.
     nodes: BTreeMap<String, Node>,
     /// The pods, by namespace and name.
@@ -107,6 +110,7 @@ impl Kubernetes {
         Self {
             now,
             revision: 1,
+            reconciled: 0,
             nodes: BTreeMap::new(),
             pods: BTreeMap::new(),
             workloads: system.map(|one| (one.key(), one)).collect(),
@@ -121,8 +125,11 @@ impl Kubernetes {
     /// Lets time pass, then takes note of the members of the swarm.
     pub fn observe(&mut self, now: Duration, members: &[Member]) {
         self.advance(now);
+        let before = self.nodes.clone();
         self.join(members);
-        self.reconcile();
+        if self.nodes != before || self.revision != self.reconciled {
+            self.reconcile();
+        }
     }
 
     /// Creates a workload and its pods.
@@ -148,16 +155,44 @@ impl Kubernetes {
         self.reconcile();
     }
 
-    /// Returns the ReplicaSets and StatefulSets that have a ready pod, as `NAMESPACE/NAME`.
-    pub fn available(&self) -> std::collections::BTreeSet<String> {
-        let is_replicated = |key: &String| {
-            let kind = self.workloads.get(key).map(|one| one.kind);
-            matches!(kind, Some(Kind::ReplicaSet | Kind::StatefulSet))
+    /// Returns the workload of a pod, if that pod is the only ready one of a ReplicaSet or StatefulSet.
+    pub fn served_only_by(&self, namespace: &str, name: &str) -> Option<String> {
+        let pod = self.pods.get(&key(namespace, name))?;
+        let kind = self.workloads.get(&pod.workload)?.kind;
+        let serves =
+            |one: &&Pod| one.workload == pod.workload && one.end.is_none() && self.is_ready(one);
+        let is_last = self.pods.values().filter(serves).eq([pod]);
+        (is_last && matches!(kind, Kind::ReplicaSet | Kind::StatefulSet))
+            .then(|| pod.workload.clone())
+    }
+
+    /// Returns the ready and the desired number of pods of each workload that keeps its pods running,
+    /// except those of MKE, by `NAMESPACE/NAME`.
+    pub fn replicas(&self) -> BTreeMap<String, (usize, usize)> {
+        let size = |(key, one): (&String, &Workload)| {
+            let desired = match one.kind {
+                _ if one.namespace == SYSTEM || self.upstream.is_some() => return None,
+                Kind::ReplicaSet | Kind::StatefulSet => one.replicas,
+                Kind::DaemonSet => self
+                    .nodes
+                    .values()
+                    .filter(|node| node.fits(one.place))
+                    .count(),
+                Kind::Job | Kind::RunningJob | Kind::Nothing | Kind::File => return None,
+            };
+            Some((key.clone(), (0, desired)))
         };
-        let pods = self.pods.values();
-        let ready = pods.filter(|pod| pod.end.is_none() && self.is_ready(pod));
-        let keys = ready.map(|pod| &pod.workload);
-        keys.filter(|key| is_replicated(key)).cloned().collect()
+        let mut all = BTreeMap::from_iter(self.workloads.iter().filter_map(size));
+        for pod in self
+            .pods
+            .values()
+            .filter(|pod| pod.end.is_none() && self.is_ready(pod))
+        {
+            if let Some((ready, _)) = all.get_mut(&pod.workload) {
+                *ready += 1;
+            }
+        }
+        all
     }
 
     /// Creates or replaces a disruption budget.

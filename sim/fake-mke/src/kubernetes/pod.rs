@@ -105,6 +105,10 @@ impl Pod {
         if workload.has_empty_dir {
             volumes.push(json!({ "name": "scratch", "emptyDir": {} }));
         }
+        if workload.shares_volume {
+            let claim = json!({ "claimName": workload.name });
+            volumes.push(json!({ "name": "data", "persistentVolumeClaim": claim }));
+        }
         let mut spec = json!({
             "containers": [{ "name": workload.name, "image": format!("{}:latest", workload.name) }],
             "terminationGracePeriodSeconds": workload.grace.as_secs(),

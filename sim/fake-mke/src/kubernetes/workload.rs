@@ -43,6 +43,9 @@ pub struct Workload {
     pub nodes: Vec<String>,
     /// Whether a pod loses data of an `emptyDir` with its node.
     pub has_empty_dir: bool,
+    /// Whether its pods share a `ReadWriteOnce` volume, which only one node can attach at a time.
+    #[serde(default)]
+    pub shares_volume: bool,
     /// Whether a pod that has ended stays until somebody removes its finalizer. Nobody does.
     pub has_finalizer: bool,
     /// Whether its pods require the first of `nodes`, and tolerate that it is cordoned.
@@ -79,6 +82,7 @@ impl Workload {
             labels: BTreeMap::from([("app".to_owned(), name.to_owned())]),
             nodes: Vec::new(),
             has_empty_dir: false,
+            shares_volume: false,
             has_finalizer: false,
             is_pinned: false,
             grace: Duration::from_secs(30),

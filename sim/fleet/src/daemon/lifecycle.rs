@@ -13,6 +13,7 @@ use super::{process, volume};
 use crate::engine::container::{Container, MountKind, Restart, Spec, State, Status, Stream};
 use crate::engine::image::{Behaviour, Reference};
 use crate::engine::queue::Event;
+use crate::engine::swarm::node::Availability;
 use crate::engine::{Volume, build, names};
 use crate::ids::HostId;
 use crate::process::Signal;
@@ -140,7 +141,7 @@ pub fn start(world: &mut World, host: HostId, text: &str, now: Duration) -> Resu
         Status::Created | Status::Restarting | Status::Exited => {}
     }
     let image = container.image_id.clone();
-    let planned = free_ports(world, host, &id, now);
+    let planned = attach(world, host, container).and_then(|()| free_ports(world, host, &id, now));
     let planned = planned.and_then(|()| process::plan(world, host, &id, now));
     let program = planned.inspect_err(|refusal| {
         change(world, host, &id, |container| {
@@ -178,6 +179,27 @@ pub fn refusal_status(message: &str) -> u8 {
         false if has("permission denied") || has("is a directory") => 126,
         false => 128,
     }
+}
+
+/// Fails for a container on an overlay network of a drained node: the attachment is a task, which
+/// such a node does not get (seen with Docker 26.1).
+fn attach(world: &World, host: HostId, container: &Container) -> Result<(), Refusal> {
+    let Some(own) = &world.engine(host).membership else {
+        return Ok(());
+    };
+    let swarm = world.swarm(own.swarm);
+    let node = swarm.nodes.get(&own.node);
+    let mut networks = swarm
+        .managers()
+        .filter_map(|one| world.engine(one.host).networks.get(&container.spec.network));
+    if node.is_some_and(|node| node.availability == Availability::Drain)
+        && networks.any(|network| network.driver == "overlay")
+    {
+        let text = "attaching to network failed, make sure your network options are correct and \
+                    check manager logs: context deadline exceeded";
+        return Err(Refusal::new(500, text));
+    }
+    Ok(())
 }
 
 /// Fails where a port of the host belongs to another container already, or to a controller of MKE.

@@ -22,6 +22,8 @@ pub enum Halt {
     Asked,
     /// It is killed; its containers go on.
     Killed,
+    /// Its host shuts down, and asks the containers to end.
+    Shutdown,
     /// Its host has no power any more.
     PowerCut,
 }
@@ -88,9 +90,11 @@ pub fn start(
         membership.from = later;
         let membership = membership.clone();
         let told = world.build(version).version;
+        let labels = world.engine(host).settings.label_map();
         let swarm = world.swarm_mut(membership.swarm);
         if let Some(node) = swarm.nodes.get_mut(&membership.node) {
             told.clone_into(&mut node.engine_version);
+            node.engine_labels = labels;
         }
         let is_manager = swarm.managers().any(|node| node.id == membership.node);
         let key = swarm.settings.unlock_key.clone().filter(|_| is_manager);
@@ -196,7 +200,7 @@ fn halt_container(world: &mut World, host: HostId, id: &str, status: u8, now: Du
         one.task.clone()
     });
     if let Some(Some(task)) = task {
-        crate::daemon::swarm::service::container_ended(world, host, &task, status.max(1), now);
+        super::swarm::service::engine_stopped(world, host, &task, status, now);
     }
 }
 
@@ -216,7 +220,8 @@ pub(crate) fn time_to_stop(world: &World, host: HostId) -> Duration {
 /// It is over at once: whoever asks for it gently has waited `time_to_stop` before.
 pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
     let engine = world.engine_mut(host);
-    if !engine.is_running && how != Halt::PowerCut {
+    let ends_host = matches!(how, Halt::Shutdown | Halt::PowerCut);
+    if !engine.is_running && !ends_host {
         return;
     }
     engine.is_running = false;
@@ -225,7 +230,7 @@ pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
     let ends = match how {
         Halt::Asked => !live_restore,
         Halt::Killed => false,
-        Halt::PowerCut => true,
+        Halt::Shutdown | Halt::PowerCut => true,
     };
     if ends {
         let ids: Vec<String> = world.engine(host).containers.keys().cloned().collect();
@@ -237,7 +242,7 @@ pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
             halt_container(world, host, &id, status, now);
         }
     }
-    if how == Halt::PowerCut {
+    if ends_host {
         links::forget(world, host);
     }
     if let Some(membership) = world.engine(host).membership.clone() {

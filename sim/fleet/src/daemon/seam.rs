@@ -83,6 +83,11 @@ pub fn kill(fleet: &Fleet, host: HostId) {
     halt(fleet, host, Halt::Killed);
 }
 
+/// Ends the engine and the containers of a host that shuts down.
+pub fn shut_down(fleet: &Fleet, host: HostId) {
+    halt(fleet, host, Halt::Shutdown);
+}
+
 /// Takes the power of a host away.
 pub(crate) fn lose_power(fleet: &Fleet, host: HostId) {
     halt(fleet, host, Halt::PowerCut);

@@ -81,6 +81,14 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// Returns the labels by their names.
+    pub(crate) fn label_map(&self) -> std::collections::BTreeMap<String, String> {
+        let pairs = self.labels.iter().filter_map(|one| one.split_once('='));
+        pairs
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect()
+    }
+
     /// Makes them those of an engine on Windows.
     pub(crate) fn move_to_windows(&mut self, files: &Files) {
         if self.data_root == DATA_ROOT {

@@ -52,6 +52,7 @@ pub const OMITTED_WHEN_EMPTY: &[&str] = &[
     "ServerErrors",
     "Health",
     "Constraints",
+    "MaxReplicas",
     "Err",
     "ContainerStatus",
 ];

@@ -26,6 +26,9 @@ pub struct WorkloadSpec {
     /// Whether its pods have data in an `emptyDir`.
     #[serde(default)]
     pub empty_dir: bool,
+    /// Whether its pods share a `ReadWriteOnce` volume.
+    #[serde(default)]
+    pub shared_volume: bool,
     /// Whether its pods have a finalizer that nobody removes.
     #[serde(default)]
     pub finalizer: bool,
@@ -93,6 +96,7 @@ impl WorkloadSpec {
             replicas: self.replicas.unwrap_or(plain.replicas),
             nodes,
             has_empty_dir: self.empty_dir,
+            shares_volume: self.shared_volume,
             has_finalizer: self.finalizer,
             grace: self.grace.map_or(plain.grace, |time| time.0),
             ends_in: self.ends_in.map_or(plain.ends_in, |time| time.0),

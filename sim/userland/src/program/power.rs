@@ -132,6 +132,7 @@ fn go_down(invocation: &Invocation, verb: &str, delay: Duration, record: Option<
         if record.is_some() && fleet.host(host, |host| host.files.text(SCHEDULE)) != record {
             return;
         }
+        fleet::daemon::seam::shut_down(&fleet, host);
         match is_reboot {
             true => fleet.reboot(host).await,
             false => fleet.power_off(host),

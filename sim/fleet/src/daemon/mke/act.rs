@@ -300,6 +300,7 @@ fn service_spec(world: &World, swarm: usize, spec: &ServiceSpec) -> Spec {
             delay: Duration::from_secs(15),
             monitor: Duration::from_secs(1),
             starts_first: false,
+            pauses: false,
         },
         ..Spec::default()
     }

@@ -1,6 +1,6 @@
 //! The Kubernetes of each cluster: `fake-mke` decides, the swarm says who is a member.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use fake_mke::engine::Refusal;
@@ -59,6 +59,17 @@ pub fn objects(world: &World, swarm: usize) -> Vec<String> {
     cluster.map_or_else(Vec::new, |cluster| cluster.kubernetes.objects())
 }
 
+/// Returns [`Kubernetes::replicas`] for the Kubernetes of a swarm.
+pub fn replicas(
+    world: &mut World,
+    swarm: usize,
+    now: Duration,
+) -> BTreeMap<String, (usize, usize)> {
+    members_changed(world, swarm, now);
+    let cluster = world.engines.clusters.all.get(&swarm);
+    cluster.map_or_else(BTreeMap::new, |cluster| cluster.kubernetes.replicas())
+}
+
 /// Makes sure that the installation of MKE on a swarm has its own Kubernetes.
 fn begin(world: &mut World, swarm: usize) -> Result<(), Refusal> {
     let mut configs = world.swarm(swarm).configs.values();
@@ -114,10 +125,14 @@ pub(crate) fn answer(
         return Err(Refusal::new(500, "etcdserver: no leader"));
     }
     let (answer, outages) = with(world, host, now, |kubernetes| {
-        let before = (call.request.method == "POST").then(|| kubernetes.available());
+        let path = Vec::from_iter(call.request.path.split('/'));
+        let at_risk = |kubernetes: &Kubernetes| match path[..] {
+            [.., namespace, "pods", name, "eviction"] => kubernetes.served_only_by(namespace, name),
+            _ => None,
+        };
+        let before = at_risk(kubernetes);
         let answer = kubernetes.answer(call);
-        let outages = before.map(|before| &before - &kubernetes.available());
-        (answer, outages.unwrap_or_default())
+        (answer, before.filter(|_| at_risk(kubernetes).is_none()))
     })?;
     let swarm = managed(world, host)?;
     world.swarm_mut(swarm).outages.extend(outages);

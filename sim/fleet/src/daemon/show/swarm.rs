@@ -67,18 +67,24 @@ pub fn node(world: &World, host: HostId, swarm: &Swarm, node: &Node, now: Durati
                 "NanoCPUs": i64::from(machine.processors) * 1_000_000_000,
                 "MemoryBytes": machine.memory_kib * 1024,
             },
-            "Engine": map! {
-                "EngineVersion": &node.engine_version,
-                "Plugins": vec![
-                    map! { "Type": "Network", "Name": "bridge" },
-                    map! { "Type": "Network", "Name": "overlay" },
-                    map! { "Type": "Volume", "Name": "local" },
-                ],
-            },
+            "Engine": engine(node),
             "TLSInfo": map! { "TrustRoot": "", "CertIssuerSubject": "", "CertIssuerPublicKey": "" },
         },
         "Status": Value::Map(status),
         "ManagerStatus": manager,
+    }
+}
+
+fn engine(node: &Node) -> Value {
+    let plugins = vec![
+        map! { "Type": "Network", "Name": "bridge" },
+        map! { "Type": "Network", "Name": "overlay" },
+        map! { "Type": "Volume", "Name": "local" },
+    ];
+    let (version, labels) = (&node.engine_version, &node.engine_labels);
+    match labels.is_empty() {
+        true => map! { "EngineVersion": version, "Plugins": plugins },
+        false => map! { "EngineVersion": version, "Labels": labels, "Plugins": plugins },
     }
 }
 
@@ -111,6 +117,9 @@ fn spec(spec: &service::Spec) -> Value {
     }
     container.push(("Isolation".to_owned(), Value::from("default")));
     let mode = match spec.replicas {
+        Some(count) if spec.is_job => {
+            map! { "ReplicatedJob": map! { "MaxConcurrent": count, "TotalCompletions": count } }
+        }
         Some(count) => map! { "Replicated": map! { "Replicas": count } },
         None => map! { "Global": map! {} },
     };
@@ -123,9 +132,9 @@ fn spec(spec: &service::Spec) -> Value {
             "RestartPolicy": map! {
                 "Condition": condition.map_or("any", |(name, _)| name),
                 "Delay": nanoseconds(spec.restart_delay),
-                "MaxAttempts": 0,
+                "MaxAttempts": spec.max_attempts,
             },
-            "Placement": map! { "Constraints": spec.constraints.clone() },
+            "Placement": map! { "Constraints": spec.constraints.clone(), "MaxReplicas": spec.max_per_node },
             "ForceUpdate": spec.force,
             "Runtime": "container",
         },
@@ -133,12 +142,25 @@ fn spec(spec: &service::Spec) -> Value {
         "UpdateConfig": map! {
             "Parallelism": spec.update.parallelism,
             "Delay": nanoseconds(spec.update.delay),
-            "FailureAction": "continue",
+            "FailureAction": if spec.update.pauses { "pause" } else { "continue" },
             "Monitor": nanoseconds(spec.update.monitor),
             "MaxFailureRatio": 0,
             "Order": if spec.update.starts_first { "start-first" } else { "stop-first" },
         },
-        "EndpointSpec": map! { "Mode": "vip" },
+        "EndpointSpec": endpoint(spec),
+    }
+}
+
+fn endpoint(spec: &service::Spec) -> Value {
+    let port = |(published, target): &(u64, u64)| {
+        map! {
+            "Protocol": "tcp", "TargetPort": *target, "PublishedPort": *published,
+            "PublishMode": "host",
+        }
+    };
+    match spec.host_ports.as_slice() {
+        [] => map! { "Mode": "vip" },
+        ports => map! { "Mode": "vip", "Ports": ports.iter().map(port).collect::<Value>() },
     }
 }
 

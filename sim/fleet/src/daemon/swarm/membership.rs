@@ -118,6 +118,7 @@ fn new_node(
         labels: BTreeMap::new(),
         address,
         port,
+        engine_labels: world.engine(host).settings.label_map(),
         engine_version: world.build(&world.engine(host).version).version,
         joined: now,
         updated: now,

@@ -5,6 +5,7 @@
 //! | [`raft`] | who takes part, who leads |
 //! | [`node`], [`objects`], [`service`] | changing nodes, configs and secrets, services |
 //! | `tasks` | how a task comes to run, and how it ends |
+//! | `schedule` | replacing tasks, and choosing their nodes |
 //! | `reconcile` | which tasks there should be |
 //! | [`membership`] | joining and leaving |
 //! | [`recovery`] | forcing a new cluster |
@@ -17,6 +18,7 @@ pub mod objects;
 pub mod raft;
 pub(crate) mod reconcile;
 pub mod recovery;
+mod schedule;
 pub mod service;
 pub(crate) mod tasks;
 

@@ -1,17 +1,15 @@
 //! Which tasks there should be.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rand::Rng as _;
 
-use super::{at, tasks};
+use super::{at, schedule, service, tasks};
 use crate::daemon::lifecycle;
-use crate::engine::names;
-use crate::engine::queue::Event;
 use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::Availability;
-use crate::engine::swarm::service::{Restart, Service, Task, TaskState, Update};
+use crate::engine::swarm::service::{Service, Task, TaskState, Update};
 use crate::ids::HostId;
 use crate::world::World;
 
@@ -23,15 +21,13 @@ pub(crate) fn run(world: &mut World, swarm: usize, now: Duration) {
         // The next leader looks.
         return;
     }
+    receive_reports(world, swarm, now);
     stop_unwanted(world, swarm, now);
-    let services: Vec<Service> = world.swarm(swarm).services.values().cloned().collect();
-    for service in services {
+    let services = world.swarm(swarm).services.values();
+    for service in Vec::from_iter(services.filter(|one| one.update.is_some()).cloned()) {
         roll(world, swarm, &service, now);
-        match service.spec.replicas {
-            None => fill_nodes(world, swarm, &service, now),
-            Some(count) => fill_slots(world, swarm, &service, count, now),
-        }
     }
+    schedule::fill(world, swarm, now);
     for (host, container) in forget_old(world, swarm) {
         let how = lifecycle::Removal {
             is_forced: true,
@@ -39,6 +35,25 @@ pub(crate) fn run(world: &mut World, swarm: usize, now: Duration) {
         };
         // One that is gone already needs no end.
         let _ = lifecycle::remove(world, host, &container, how, now);
+    }
+}
+
+/// Ends the tasks that stopped with their engine, once its node reports again.
+fn receive_reports(world: &mut World, swarm: usize, now: Duration) {
+    let state = world.swarm(swarm);
+    let report = |task: &Task| {
+        let status = task.unreported?;
+        let node = state.nodes.get(task.node.as_ref()?)?;
+        let due = node.ready_at.max(node.reports_at);
+        node.silent_since
+            .is_none()
+            .then(|| (task.id.clone(), node.host, status, due))
+    };
+    for (id, host, status, due) in Vec::from_iter(state.tasks.values().filter_map(report)) {
+        match now < due {
+            true => at(world, swarm, due),
+            false => service::container_ended(world, host, &id, status, now),
+        }
     }
 }
 
@@ -100,9 +115,25 @@ fn end(state: &Swarm, task: &Task, now: Duration) -> Option<End> {
     if !task.should_run {
         return Some(End::AtOnce);
     }
+    let count = state
+        .services
+        .get(&task.service)
+        .and_then(|one| one.spec.replicas);
+    if task.slot > count {
+        return Some(End::AtOnce);
+    }
     let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
     match (state.services.get(&task.service), node) {
         (Some(_), None) if task.node.is_none() => None,
+        (_, Some(node))
+            if task.unreported.is_some()
+                && node.silent_since.is_some()
+                && node.state(now) == "down" =>
+        {
+            Some(End::AtOnce)
+        }
+        // The orchestrator of jobs ignores changes of nodes.
+        (Some(service), Some(_)) if service.spec.is_job => None,
         (Some(service), Some(node)) => match node.availability {
             Availability::Pause => None,
             _ if service.fits(node) => None,
@@ -118,7 +149,7 @@ fn roll(world: &mut World, swarm: usize, service: &Service, now: Duration) {
     let Some(update) = service
         .update
         .clone()
-        .filter(|update| update.completed.is_none())
+        .filter(|update| update.completed.is_none() && !update.is_paused)
     else {
         return;
     };
@@ -127,7 +158,7 @@ fn roll(world: &mut World, swarm: usize, service: &Service, now: Duration) {
     let of_service = |task: &&Task| task.service == service.id && task.should_run;
     let is_there = |task: &&Task| {
         let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
-        node.is_some_and(|node| node.is_ready(now))
+        task.state == TaskState::Pending || node.is_some_and(|node| node.is_ready(now))
     };
     let tasks: Vec<&Task> = state
         .tasks
@@ -146,11 +177,31 @@ fn roll(world: &mut World, swarm: usize, service: &Service, now: Duration) {
         .iter()
         .filter(|task| task.generation == service.generation)
         .collect();
+    let has_failed = |task: &&&Task| matches!(task.state, TaskState::Failed | TaskState::Rejected);
+    if rolling.pauses && new.iter().any(has_failed) {
+        return set_update(
+            world,
+            swarm,
+            service,
+            Update {
+                is_paused: true,
+                ..update
+            },
+        );
+    }
     let unsettled = new.iter().filter(|task| !settled(task)).count();
     if old.is_empty() {
         let has_all = tasks.len() >= state.replicas(service, now).1;
         if unsettled == 0 && has_all {
-            finish(world, swarm, service, now);
+            set_update(
+                world,
+                swarm,
+                service,
+                Update {
+                    completed: Some(now),
+                    ..update
+                },
+            );
         } else {
             at(
                 world,
@@ -173,177 +224,14 @@ fn roll(world: &mut World, swarm: usize, service: &Service, now: Duration) {
         tasks::stop(world, swarm, task, now);
     }
     let next = now + rolling.delay;
-    if let Some(service) = world.swarm_mut(swarm).services.get_mut(&service.id) {
-        service.update = Some(Update { next, ..update });
-    }
+    set_update(world, swarm, service, Update { next, ..update });
     at(world, swarm, now + Duration::from_secs(1));
 }
 
-fn finish(world: &mut World, swarm: usize, service: &Service, now: Duration) {
-    let services = &mut world.swarm_mut(swarm).services;
-    let update = services
-        .get_mut(&service.id)
-        .and_then(|one| one.update.as_mut());
-    if let Some(update) = update {
-        update.completed = Some(now);
+fn set_update(world: &mut World, swarm: usize, service: &Service, update: Update) {
+    if let Some(service) = world.swarm_mut(swarm).services.get_mut(&service.id) {
+        service.update = Some(update);
     }
-}
-
-/// Returns whether a task that is over is not to be replaced, or only later.
-fn holds_back(service: &Service, last: &Task, now: Duration) -> Option<Duration> {
-    let never = Duration::MAX;
-    if last.generation < service.generation {
-        return None;
-    }
-    let wait = match (last.state, service.spec.restart) {
-        (TaskState::Complete | TaskState::Failed | TaskState::Rejected, Restart::None)
-        | (TaskState::Complete, Restart::OnFailure) => return Some(never),
-        (TaskState::Complete | TaskState::Failed | TaskState::Rejected, _) => {
-            last.since + service.spec.restart_delay
-        }
-        _ => return None,
-    };
-    (wait > now).then_some(wait)
-}
-
-/// Gives every node that should have a task one.
-fn fill_nodes(world: &mut World, swarm: usize, service: &Service, now: Duration) {
-    let state = world.swarm(swarm);
-    let mut last: BTreeMap<&str, &Task> = BTreeMap::new();
-    let mut busy = BTreeSet::new();
-    for task in state
-        .tasks
-        .values()
-        .filter(|task| task.service == service.id)
-    {
-        let Some(node) = task.node.as_deref() else {
-            continue;
-        };
-        if !task.state.is_over() {
-            busy.insert(node);
-        }
-        let newest = last.entry(node).or_insert(task);
-        if task.created >= newest.created {
-            *newest = task;
-        }
-    }
-    let mut wanted = Vec::new();
-    let mut later = None;
-    for node in state.nodes.values() {
-        if busy.contains(node.id.as_str()) || !service.wants(node, now) {
-            continue;
-        }
-        if node.availability != Availability::Active {
-            continue;
-        }
-        match last
-            .get(node.id.as_str())
-            .and_then(|last| holds_back(service, last, now))
-        {
-            None => wanted.push(node.id.clone()),
-            Some(wait) if wait < Duration::MAX => later = later.max(Some(wait)),
-            Some(_) => {}
-        }
-    }
-    if let Some(later) = later {
-        at(world, swarm, later);
-    }
-    for node in wanted {
-        add(world, swarm, service, Some(node), None, now);
-    }
-}
-
-/// Gives every number of a service a task, on the nodes with the fewest of them.
-fn fill_slots(world: &mut World, swarm: usize, service: &Service, count: u64, now: Duration) {
-    for slot in 1..=count {
-        let state = world.swarm(swarm);
-        let of_slot = |task: &&Task| task.service == service.id && task.slot == Some(slot);
-        let tasks: Vec<&Task> = state.tasks.values().filter(of_slot).collect();
-        let is_lost = |task: &&&Task| {
-            let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
-            node.is_none_or(|node| node.state(now) == "down")
-        };
-        let lives = |task: &&&Task| task.should_run && !task.state.is_over() && !is_lost(task);
-        if tasks.iter().any(|task| lives(&task)) {
-            continue;
-        }
-        let newest = tasks.iter().max_by_key(|task| task.created);
-        if let Some(wait) = newest.and_then(|task| holds_back(service, task, now)) {
-            if wait < Duration::MAX {
-                at(world, swarm, wait);
-            }
-            continue;
-        }
-        // Only its node can tell a new leader that a task has failed.
-        let failed = newest.filter(|task| task.should_run);
-        let node = failed.and_then(|task| state.nodes.get(task.node.as_ref()?));
-        if let Some(report) = node.map(|node| node.reports_at).filter(|at| now < *at) {
-            at(world, swarm, report);
-            continue;
-        }
-        // The scheduler compares the tasks of this service first, and then all tasks.
-        let mut load: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-        for task in state.tasks.values().filter(|task| !task.state.is_over()) {
-            let node = task.node.as_deref().unwrap_or_default();
-            let (own, all) = load.entry(node).or_default();
-            *own += usize::from(task.service == service.id);
-            *all += 1;
-        }
-        let nodes = state
-            .nodes
-            .values()
-            .filter(|node| service.wants(node, now) && node.availability == Availability::Active);
-        // It skips nodes that have not reported to a new leader (seen with Docker 20.10).
-        let (known, unknown): (Vec<_>, Vec<_>) = nodes.partition(|node| now >= node.reports_at);
-        let load_of = |id: &&String| load.get(id.as_str()).copied().unwrap_or_default();
-        if let Some(node) = known.iter().map(|node| &node.id).min_by_key(load_of) {
-            add(world, swarm, service, Some(node.clone()), Some(slot), now);
-        } else if let Some(first) = unknown.iter().map(|node| node.reports_at).min() {
-            at(world, swarm, first);
-        }
-    }
-    let state = world.swarm(swarm);
-    let surplus: Vec<String> = state
-        .tasks
-        .values()
-        .filter(|task| task.service == service.id && task.slot.is_some_and(|slot| slot > count))
-        .filter(|task| !task.state.is_over())
-        .map(|task| task.id.clone())
-        .collect();
-    for task in surplus {
-        tasks::stop(world, swarm, &task, now);
-    }
-}
-
-fn add(
-    world: &mut World,
-    swarm: usize,
-    service: &Service,
-    node: Option<String>,
-    slot: Option<u64>,
-    now: Duration,
-) {
-    let id = names::swarm_id(&mut world.rng);
-    let delay = Duration::from_millis(world.rng.random_range(100..900));
-    let task = Task {
-        id: id.clone(),
-        service: service.id.clone(),
-        node,
-        slot,
-        generation: service.generation,
-        image: service.spec.image.clone(),
-        should_run: true,
-        lingers: None,
-        state: TaskState::Assigned,
-        since: now,
-        created: now,
-        error: String::new(),
-        container: None,
-        exit_code: 0,
-    };
-    world.swarm_mut(swarm).tasks.insert(id.clone(), task);
-    let event = Event::Task { swarm, task: id };
-    world.engines.queue.put(now + delay, event);
 }
 
 /// Forgets tasks that are over, but for the last few of each place; returns their containers.

@@ -5,11 +5,29 @@ use std::time::Duration;
 use fake_mke::engine::Refusal;
 
 use crate::daemon::swarm;
-use crate::engine::image::Reference;
+use crate::engine::image::{Behaviour, Reference};
 use crate::engine::names;
 use crate::engine::swarm::service::{Service, Spec, TaskState, Update};
 use crate::ids::HostId;
 use crate::world::World;
+
+/// Records that the container of a task has ended with its engine. The managers list the task as
+/// running until its node reports again, or is down.
+pub(crate) fn engine_stopped(world: &mut World, host: HostId, id: &str, status: u8, now: Duration) {
+    let engine = world.engine(host);
+    let Some(swarm) = engine.membership.as_ref().map(|one| one.swarm) else {
+        return;
+    };
+    let task = world.swarm(swarm).tasks.get(id);
+    let image = task.and_then(|task| engine.images.find(&task.image));
+    if image.is_some_and(|local| local.image.behaviour == Behaviour::Mke) {
+        // The fake MKE derives the progress of its agents from their tasks.
+        container_ended(world, host, id, status.max(1), now);
+    } else if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) {
+        task.unreported = Some(status);
+        swarm::soon(world, swarm, now);
+    }
+}
 
 /// Takes note that the container of a task has ended.
 pub(crate) fn container_ended(
@@ -25,6 +43,7 @@ pub(crate) fn container_ended(
     let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) else {
         return;
     };
+    task.unreported = None;
     if task.state.is_over() {
         return;
     }
@@ -115,6 +134,7 @@ pub fn update(
                 started: now,
                 completed: None,
                 next: now,
+                is_paused: false,
             });
         }
     }

@@ -143,7 +143,7 @@ fn fail(
     if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) {
         task.error.clone_from(&refusal.message);
     }
-    swarm::at(world, swarm, now + Duration::from_secs(5));
+    swarm::soon(world, swarm, now);
 }
 
 fn container_spec(world: &World, swarm: usize, task: &Task, service: &Service) -> Spec {

@@ -158,10 +158,8 @@ impl Swarm {
         if let Some(found) = services.find(|service| service.spec.name == text) {
             return Ok(found);
         }
-        let mut alike = self
-            .services
-            .values()
-            .filter(|one| one.id.starts_with(text));
+        let from = self.services.range(text.to_owned()..).map(|(_, one)| one);
+        let mut alike = from.take_while(|one| one.id.starts_with(text));
         let first = alike
             .next()
             .filter(|_| !text.is_empty() && alike.next().is_none());
@@ -227,19 +225,27 @@ impl Swarm {
         most
     }
 
+    /// Returns the tasks by the id of their service.
+    pub fn tasks_by_service(&self) -> BTreeMap<&str, Vec<&Task>> {
+        let mut grouped = BTreeMap::<_, Vec<_>>::new();
+        for task in self.tasks.values() {
+            grouped.entry(task.service.as_str()).or_default().push(task);
+        }
+        grouped
+    }
+
+    /// Returns whether the managers count a task as running.
+    pub fn is_running(&self, task: &Task, now: Duration) -> bool {
+        let node = task.node.as_ref().and_then(|id| self.nodes.get(id));
+        task.should_run
+            && task.state == TaskState::Running
+            && node.is_some_and(|node| node.state(now) != "down")
+    }
+
     /// Returns how many tasks of a service run, and how many there should be.
     pub fn replicas(&self, service: &Service, now: Duration) -> (usize, usize) {
-        let tasks = self
-            .tasks
-            .values()
-            .filter(|task| task.service == service.id);
-        let is_there = |node: &Option<String>| {
-            let node = node.as_ref().and_then(|id| self.nodes.get(id));
-            node.is_some_and(|node| node.state(now) != "down")
-        };
-        let running = tasks.filter(|task| {
-            task.should_run && task.state == TaskState::Running && is_there(&task.node)
-        });
+        let tasks = self.tasks.values();
+        let running = tasks.filter(|task| task.service == service.id && self.is_running(task, now));
         let wanted = match service.spec.replicas {
             Some(replicas) => usize::try_from(replicas).unwrap_or(usize::MAX),
             None => {

@@ -30,6 +30,8 @@ pub struct Node {
     pub port: u16,
     /// The version of its engine.
     pub engine_version: String,
+    /// The labels of its engine.
+    pub engine_labels: BTreeMap<String, String>,
     /// When it joined.
     pub joined: Duration,
     /// When it was changed last.
@@ -138,10 +140,11 @@ impl Node {
             "node.role" => Some(if self.is_manager { "manager" } else { "worker" }),
             "node.platform.os" => Some(self.system()),
             "node.platform.arch" => Some("x86_64"),
-            name => name
-                .strip_prefix("node.labels.")
-                .and_then(|label| self.labels.get(label))
-                .map(String::as_str),
+            name => match name.split_once(".labels.") {
+                Some(("node", label)) => self.labels.get(label).map(String::as_str),
+                Some(("engine", label)) => self.engine_labels.get(label).map(String::as_str),
+                _ => None,
+            },
         };
         (own.is_some_and(|own| own.eq_ignore_ascii_case(value))) == wants
     }

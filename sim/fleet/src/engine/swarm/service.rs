@@ -29,12 +29,20 @@ pub struct Spec {
     pub networks: Vec<String>,
     /// How many tasks there are: none for one on every node.
     pub replicas: Option<u64>,
+    /// Whether its tasks run to completion.
+    pub is_job: bool,
+    /// The maximum number of tasks on a node, or 0 for no limit.
+    pub max_per_node: u64,
+    /// The ports in host mode, as (published, target).
+    pub host_ports: Vec<(u64, u64)>,
     /// Which nodes get tasks.
     pub constraints: Vec<String>,
     /// When tasks that have ended are replaced.
     pub restart: Restart,
     /// After which time.
     pub restart_delay: Duration,
+    /// The maximum number of replacements in a slot, or 0 for no limit.
+    pub max_attempts: u64,
     /// The time until the first health check. A task is `starting` until then.
     pub healthy_after: Duration,
     /// How tasks are replaced by those of another specification.
@@ -73,6 +81,8 @@ pub struct Rolling {
     pub monitor: Duration,
     /// Whether the new one is there before the old one goes.
     pub starts_first: bool,
+    /// Whether a failed task pauses the update.
+    pub pauses: bool,
 }
 
 impl Default for Rolling {
@@ -82,6 +92,7 @@ impl Default for Rolling {
             delay: Duration::ZERO,
             monitor: Duration::from_secs(5),
             starts_first: false,
+            pauses: true,
         }
     }
 }
@@ -116,6 +127,8 @@ pub struct Update {
     pub completed: Option<Duration>,
     /// When the next tasks may be replaced.
     pub(crate) next: Duration,
+    /// Whether a failed task has paused it.
+    pub is_paused: bool,
 }
 
 impl Update {
@@ -123,6 +136,7 @@ impl Update {
     pub(crate) fn state(&self) -> &'static str {
         match self.completed {
             Some(_) => "completed",
+            None if self.is_paused => "paused",
             None => "updating",
         }
     }
@@ -159,11 +173,19 @@ pub struct Task {
     pub(crate) container: Option<String>,
     /// The status with which that has ended.
     pub(crate) exit_code: u8,
+    /// The exit status of its container, until the node has reported it to the managers.
+    pub unreported: Option<u8>,
+    /// The number of replacements in its slot since the last update.
+    pub(crate) restarts: u64,
+    /// The end of its restart delay. Until then, its desired state is `ready`.
+    pub starts_at: Duration,
 }
 
 /// How a task is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TaskState {
+    /// No node can take it.
+    Pending,
     /// It has a node.
     Assigned,
     /// Its image is being pulled.
@@ -186,6 +208,7 @@ impl TaskState {
     /// Returns its name.
     pub fn name(self) -> &'static str {
         match self {
+            Self::Pending => "pending",
             Self::Assigned => "assigned",
             Self::Preparing => "preparing",
             Self::Starting => "starting",

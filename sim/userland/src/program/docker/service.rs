@@ -12,7 +12,7 @@ use fleet::daemon::swarm::service;
 use fleet::engine::image::{Reference, without_digest};
 use fleet::engine::names;
 use fleet::engine::swarm::Swarm;
-use fleet::engine::swarm::service::{RESTARTS, Rolling, Service, Spec, Task};
+use fleet::engine::swarm::service::{RESTARTS, Restart, Rolling, Service, Spec, Task, TaskState};
 use fleet::engine::value::{Value, map};
 
 const COLUMNS: &[(&str, &str)] = &[
@@ -48,6 +48,9 @@ const CREATE: &[Flag] = &[
     Flag::value("constraint"),
     Flag::value("restart-condition"),
     Flag::value("restart-delay"),
+    Flag::value("restart-max-attempts"),
+    Flag::value("replicas-max-per-node"),
+    Flag::value("publish").short('p'),
     Flag::value("health-cmd"),
     Flag::value("health-interval"),
     Flag::value("update-parallelism"),
@@ -68,6 +71,8 @@ const UPDATE: &[Flag] = &[
     Flag::value("constraint-add"),
     Flag::value("constraint-rm"),
     Flag::value("args"),
+    Flag::value("restart-condition"),
+    Flag::value("restart-max-attempts"),
     Flag::value("update-parallelism"),
     Flag::value("update-delay"),
     Flag::value("update-order"),
@@ -118,13 +123,14 @@ impl Docker<'_> {
                     .filter(|one| filters.iter().all(|(name, value)| fits(one, name, value)))
                     .collect();
                 found.sort_by(|one, other| one.spec.name.cmp(&other.spec.name));
+                let mut tasks = swarm.tasks_by_service();
                 let rows = found.into_iter().map(|one| {
-                    let (running, wanted) = swarm.replicas(one, now);
+                    let tasks = tasks.remove(one.id.as_str()).unwrap_or_default();
                     map! {
                         "ID": names::short(&one.id),
                         "Name": &one.spec.name,
                         "Mode": mode(one),
-                        "Replicas": format!("{running}/{wanted}"),
+                        "Replicas": replicas(swarm, one, &tasks, now),
                         "Image": without_digest(&one.spec.image),
                         "Ports": "",
                     }
@@ -155,12 +161,14 @@ impl Docker<'_> {
             .engine(|world, host, now| {
                 let swarm = world.swarm(managed(world, host)?);
                 let mut rows = Vec::new();
+                let mut all = swarm.tasks_by_service();
                 for name in &flags.rest {
-                    let id = swarm.find_service(name)?.id.clone();
-                    let of_service = swarm.tasks.values().filter(|task| task.service == id);
-                    let mut tasks: Vec<&Task> = of_service
-                        .filter(|task| filters.iter().all(|(_, value)| value == desired(task)))
-                        .collect();
+                    let id = swarm.find_service(name)?.id.as_str();
+                    let mut tasks = all.remove(id).unwrap_or_default();
+                    tasks.retain(|task| {
+                        let state = desired(swarm, task, now);
+                        filters.is_empty() || filters.iter().any(|(_, value)| value == state)
+                    });
                     tasks.sort_by_key(|task| (task.slot, std::cmp::Reverse(task.created)));
                     rows.extend(
                         tasks
@@ -219,20 +227,14 @@ impl Docker<'_> {
                     "replicas can only be used with replicated or replicated-job mode",
                 ));
             }
-            ("replicated", count) => Some(number(count.unwrap_or("1"))?),
+            ("replicated" | "replicated-job", count) => Some(number(count.unwrap_or("1"))?),
             (mode, _) => return Err(unknown(format!("the mode {mode}"))),
         };
         let name = flags.value("name").map(str::to_owned).unwrap_or_else(|| {
             self.invocation
                 .world(|world| names::container_name(&mut world.rng))
         });
-        let condition = flags.value("restart-condition").unwrap_or("any");
-        let restart = RESTARTS.iter().find(|(known, _)| *known == condition);
-        let restart = restart.ok_or_else(|| {
-            said(format!(
-                "invalid argument \"{condition}\" for \"--restart-condition\" flag"
-            ))
-        })?;
+        let (restart, max_attempts) = restart_policy(flags, &Spec::default())?;
         let mounts = flags.all("mount");
         Ok(Spec {
             name,
@@ -249,7 +251,15 @@ impl Docker<'_> {
             networks: flags.all("network"),
             replicas,
             constraints: flags.all("constraint"),
-            restart: restart.1,
+            is_job: flags.value("mode") == Some("replicated-job"),
+            max_per_node: flags.value("replicas-max-per-node").map_or(Ok(0), number)?,
+            host_ports: flags
+                .all("publish")
+                .iter()
+                .map(|text| host_port(text))
+                .collect::<Result<_, _>>()?,
+            restart,
+            max_attempts,
             restart_delay: match flags.value("restart-delay") {
                 Some(text) => span(text)?,
                 None => Duration::from_secs(5),
@@ -275,6 +285,7 @@ impl Docker<'_> {
             })
             .await?;
         let update = rolling(&flags, old.update)?;
+        let policy = restart_policy(&flags, &old)?;
         let image = match flags.value("image") {
             Some(image) => Some(self.with_digest(image.to_owned()).await?),
             None => None,
@@ -284,6 +295,7 @@ impl Docker<'_> {
                 let swarm = managed(world, host)?;
                 let change = |spec: &mut Spec| {
                     change(spec, &flags, replicas, update);
+                    (spec.restart, spec.max_attempts) = policy;
                     if let Some(image) = image {
                         spec.image = image;
                     }
@@ -354,17 +366,20 @@ impl Docker<'_> {
             return Ok(0);
         }
         loop {
-            let (running, wanted, is_updating) = self
+            let (running, wanted, update) = self
                 .engine(|world, host, now| {
                     let swarm = world.swarm(managed(world, host)?);
                     let service = swarm.find_service(id)?;
                     let (running, wanted) = swarm.replicas(service, now);
-                    let update = service.update.as_ref();
-                    let is_updating = update.is_some_and(|one| one.completed.is_none());
-                    Ok((running, wanted, is_updating))
+                    Ok((running, wanted, service.update.clone()))
                 })
                 .await?;
-            if running >= wanted && !is_updating {
+            if update.as_ref().is_some_and(|one| one.is_paused) {
+                return Err(said(
+                    "service update paused: update paused due to failure or early termination of a task",
+                ));
+            }
+            if running >= wanted && update.is_none_or(|one| one.completed.is_some()) {
                 break;
             }
             self.wait().await;
@@ -400,6 +415,33 @@ fn change(spec: &mut Spec, flags: &Flags, replicas: Option<u64>, update: Rolling
         spec.force += 1;
     }
     spec.update = update;
+}
+
+/// Returns the restart condition and the maximum number of attempts.
+fn restart_policy(flags: &Flags, old: &Spec) -> Result<(Restart, u64), Failure> {
+    let condition = |text: &str| {
+        let found = RESTARTS.iter().find(|(known, _)| *known == text);
+        let invalid = || {
+            said(format!(
+                "invalid argument \"{text}\" for \"--restart-condition\" flag"
+            ))
+        };
+        found.map(|found| found.1).ok_or_else(invalid)
+    };
+    let restart = flags
+        .value("restart-condition")
+        .map_or(Ok(old.restart), condition)?;
+    let attempts = flags.value("restart-max-attempts");
+    Ok((restart, attempts.map_or(Ok(old.max_attempts), number)?))
+}
+
+/// Parses `mode=host,published=8080,target=80`.
+fn host_port(text: &str) -> Result<(u64, u64), Failure> {
+    let field = |name| text.split(',').find_map(|part| part.strip_prefix(name));
+    match (field("mode="), field("published="), field("target=")) {
+        (Some("host"), Some(published), Some(target)) => Ok((number(published)?, number(target)?)),
+        _ => Err(unknown(format!("the port {text}"))),
+    }
 }
 
 fn rolling(flags: &Flags, old: Rolling) -> Result<Rolling, Failure> {
@@ -456,6 +498,7 @@ fn span(text: &str) -> Result<Duration, Failure> {
 
 fn mode(service: &Service) -> &'static str {
     match service.spec.replicas {
+        Some(_) if service.spec.is_job => "replicated job",
         Some(_) => "replicated",
         None => "global",
     }
@@ -470,11 +513,36 @@ fn fits(service: &Service, filter: &str, value: &str) -> bool {
     }
 }
 
-fn desired(task: &Task) -> &'static str {
-    if task.should_run && !task.state.is_over() {
-        "running"
-    } else {
+/// Returns the column `REPLICAS`. A global service counts only the tasks that it still has.
+fn replicas(swarm: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> String {
+    let count =
+        |applies: &dyn Fn(&Task) -> bool| tasks.iter().filter(|task| applies(task)).count() as u64;
+    let (spec, running) = (&service.spec, count(&|task| swarm.is_running(task, now)));
+    let scheduled = || count(&|task| task.should_run && !task.state.is_over());
+    let wanted = spec.replicas.unwrap_or_else(scheduled);
+    match spec.max_per_node {
+        _ if spec.is_job => {
+            let done = count(&|task| task.state == TaskState::Complete);
+            format!(
+                "{running}/{} ({done}/{wanted} completed)",
+                wanted.saturating_sub(done)
+            )
+        }
+        0 => format!("{running}/{wanted}"),
+        most => format!("{running}/{wanted} (max {most} per node)"),
+    }
+}
+
+fn desired(swarm: &Swarm, task: &Task, now: Duration) -> &'static str {
+    let service = swarm.services.get(&task.service);
+    if task.should_run && service.is_some_and(|one| one.spec.is_job) {
+        "complete"
+    } else if !task.should_run || task.state.is_over() {
         "shutdown"
+    } else if now < task.starts_at {
+        "ready"
+    } else {
+        "running"
     }
 }
 
@@ -497,7 +565,7 @@ pub(super) fn task_row(swarm: &Swarm, task: &Task, now: Duration, flags: &Flags)
         "Name": task.short_name(service),
         "Image": if is_whole { &task.image } else { without_digest(&task.image) },
         "Node": node.map_or("", |node| if resolves { &node.host_name } else { &node.id }),
-        "DesiredState": capital(desired(task)),
+        "DesiredState": capital(desired(swarm, task, now)),
         "CurrentState": state,
         "Error": error,
         "Ports": "",

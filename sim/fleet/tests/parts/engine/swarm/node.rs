@@ -18,6 +18,7 @@ fn example(id: &str, host: usize, is_manager: bool) -> Node {
         labels: BTreeMap::new(),
         address: format!("10.0.0.{host}"),
         port: 2377,
+        engine_labels: BTreeMap::new(),
         engine_version: "25.0.9".to_owned(),
         joined: Duration::ZERO,
         updated: Duration::ZERO,
