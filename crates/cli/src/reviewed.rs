@@ -201,7 +201,7 @@ impl Reviewed {
         let omitted: Vec<_> = steps.filter(is_omitted).collect();
         let first = omitted.iter().take(MAX_LISTED_STEPS);
         let lines: String = first
-            .map(|step| format!("\n  {}: {}", step.host, step.what))
+            .map(|step| format!("\n  {}: {}", step.subject(), step.what))
             .collect();
         (!omitted.is_empty()).then(|| {
             format!(
@@ -299,7 +299,7 @@ impl Consent for Reviewed {
                 true => "values differ from the plan",
                 false => "not in the plan",
             };
-            format!("{difference}: {}: {}", step.host, step.what)
+            format!("{difference}: {}: {}", step.subject(), step.what)
         };
         failure.causes = first.map(line).collect();
         if new.len() > MAX_LISTED_STEPS {

@@ -269,6 +269,7 @@ pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedS
         phase: phase.to_owned(),
         host: roster.name(step.host).to_owned(),
         target: step.target_name(roster),
+        node_name: step.node_name.clone(),
         what: step.change.what.clone(),
         why: step.why.clone(),
         disruption: step.disruption,

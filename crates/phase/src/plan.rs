@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::effect::{Effect, Need};
 use crate::roster::HostId;
-use crate::step::{Disruption, HOST, Loss, NODE, Step, StepKind};
+use crate::step::{CLUSTER, Disruption, HOST, Loss, NODE, Step, StepKind};
 use crate::warning::Warning;
 
 /// The plan of one phase.
@@ -111,6 +111,9 @@ pub struct PlannedStep {
     /// `cluster`, `node:<id>` or `host:<name>`. Empty in files from releases that predate targets.
     #[serde(default)]
     pub target: String,
+    /// The name of the target, if it is a node. Absent in files from earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_name: Option<String>,
     /// The change, as an imperative phrase.
     pub what: String,
     /// The reason for the change.
@@ -176,6 +179,14 @@ impl PlannedStep {
 
     pub fn has(&self, effect: Effect) -> bool {
         self.effects.contains(&effect)
+    }
+
+    /// Names the target for people. Unlike the executing host, it does not change with the leader.
+    pub fn subject(&self) -> &str {
+        match self.changes_host() {
+            true => &self.host,
+            false => self.node_name.as_deref().unwrap_or(CLUSTER),
+        }
     }
 
     /// Returns the id of the target, if it is a node.

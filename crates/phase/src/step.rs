@@ -16,6 +16,8 @@ pub struct Step<C> {
     /// The host that executes the step.
     pub host: HostId,
     pub target: Target,
+    /// The name of the target for people, if it is a node.
+    pub node_name: Option<String>,
     /// The phase-specific change. Its `Display` output is an imperative phrase.
     pub change: C,
     /// The reason, as a phrase ("the engine is not installed").
@@ -67,6 +69,7 @@ impl<C> Step<C> {
         Self {
             host,
             target: Target::Host,
+            node_name: None,
             change,
             why: why.into(),
             disruption,
@@ -128,9 +131,10 @@ impl<C> Step<C> {
         self
     }
 
-    /// Sets the target to the node with this id.
+    /// Sets the target to the node with this id and name.
     #[must_use]
-    pub fn for_node(mut self, id: impl Into<String>) -> Self {
+    pub fn for_node(mut self, id: impl Into<String>, name: impl Into<String>) -> Self {
+        self.node_name = Some(name.into());
         self.target = Target::Node(id.into());
         self
     }
@@ -178,6 +182,7 @@ impl<C> Step<C> {
         Step {
             host: self.host,
             target: self.target.clone(),
+            node_name: self.node_name.clone(),
             change,
             why: self.why.clone(),
             disruption: self.disruption,
@@ -197,11 +202,13 @@ impl<C> Step<C> {
         match &self.target {
             Target::Host => format!("{HOST}{}", roster.name(self.host)),
             Target::Node(id) => format!("{NODE}{id}"),
-            Target::Cluster => "cluster".to_owned(),
+            Target::Cluster => CLUSTER.to_owned(),
         }
     }
 }
 
+/// The target of a step that changes the whole cluster.
+pub const CLUSTER: &str = "cluster";
 /// Prefix of host targets.
 pub(crate) const HOST: &str = "host:";
 /// Prefix of node targets.

@@ -101,7 +101,7 @@ impl Titles {
 pub struct PhaseState {
     pub id: String,
     pub status: PhaseStatus,
-    /// Step counts by host.
+    /// Step counts by [subject](PlannedStep::subject).
     pub hosts: BTreeMap<String, HostSteps>,
     /// Whether all planned steps have succeeded. The phase itself ends later, when the last host has
     /// passed it.
@@ -149,7 +149,7 @@ pub struct RunningStep {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndedStep {
     pub phase: String,
-    pub host: String,
+    pub subject: String,
     /// The description of the step, or the phase id if its start event is missing.
     pub what: String,
     pub duration_ms: u64,
@@ -399,7 +399,8 @@ impl Fold {
                 .collect()
         };
         busy.extend(self.held.iter().map(|(host, held)| Busy::held(host, held)));
-        let hosts: BTreeSet<&str> = busy.iter().map(|busy| busy.host).collect();
+        let executing = self.steps.keys().map(|(_, host)| host.as_str());
+        let hosts: BTreeSet<&str> = busy.iter().map(|busy| busy.host).chain(executing).collect();
         let retries = self.retries.iter();
         let retries = retries.filter(|(host, _)| !hosts.contains(host.as_str()));
         busy.extend(retries.map(|(host, retry)| Busy::retry(host, retry)));
@@ -435,7 +436,7 @@ impl Fold {
         let retry = self.retries.get(&running.step.host);
         let retry = retry.map(|retry| retry.progress.as_str());
         Busy {
-            host: &running.step.host,
+            host: running.step.subject(),
             what: &running.step.what,
             progress: retry.or(running.progress.as_deref()),
             since_ms: running.since_ms,
@@ -515,7 +516,11 @@ impl Fold {
     fn add_steps(&mut self, plan: &PlanReport) {
         for step in &plan.steps {
             let phase = self.phase_mut(&step.phase);
-            phase.hosts.entry(step.host.clone()).or_default().planned += 1;
+            phase
+                .hosts
+                .entry(step.subject().to_owned())
+                .or_default()
+                .planned += 1;
         }
     }
 
@@ -538,7 +543,7 @@ impl Fold {
             self.drained.insert(step.host.clone(), step.phase.clone());
         }
         let phase = self.phase_mut(&step.phase);
-        let steps = phase.hosts.entry(step.host.clone()).or_default();
+        let steps = phase.hosts.entry(step.subject().to_owned()).or_default();
         // A follow-up plan may have more steps than the plan that was displayed.
         steps.planned = steps.planned.max(steps.done + 1);
         let running = RunningStep {
@@ -552,16 +557,20 @@ impl Fold {
 
     fn end_step(&mut self, phase: &str, host: &str, ok: bool, duration_ms: u64) {
         let (end, is_planned) = (self.at_ms, self.counts.plans > 0);
+        let started = self.steps.remove(&(phase.to_owned(), host.to_owned()));
+        let subject = started
+            .as_ref()
+            .map_or(host, |it| it.step.subject())
+            .to_owned();
         let state = self.phase_mut(phase);
         state.worked.add(end.saturating_sub(duration_ms), end);
-        let steps = state.hosts.entry(host.to_owned()).or_default();
+        let steps = state.hosts.entry(subject.clone()).or_default();
         steps.done += usize::from(ok);
         steps.failed |= !ok;
         state.is_complete = is_planned && state.hosts.values().all(|steps| steps.is_complete());
         self.counts.steps_done += u64::from(ok);
         self.counts.steps_failed += u64::from(!ok);
         self.retries.remove(host);
-        let started = self.steps.remove(&(phase.to_owned(), host.to_owned()));
         let returns =
             |it: &RunningStep| recorded_effects(&it.step).contains(&Effect::ReturnsToService);
         if ok && started.as_ref().is_some_and(returns) {
@@ -569,7 +578,7 @@ impl Fold {
         }
         let ended = EndedStep {
             phase: phase.to_owned(),
-            host: host.to_owned(),
+            subject,
             what: started.map_or_else(|| phase.to_owned(), |running| running.step.what),
             duration_ms,
         };

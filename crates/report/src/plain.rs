@@ -160,7 +160,9 @@ fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
         } => vec![phase_finished(fold, phase, *ok, *duration_ms)],
         Event::StepStarted { step } => vec![Line::info(printable(&format!(
             "{}: {} ({})",
-            step.host, step.what, step.why
+            step.subject(),
+            step.what,
+            step.why
         )))],
         Event::StepFinished {
             phase,
@@ -284,7 +286,9 @@ fn planned(fold: &Fold, plan: &PlanReport) -> Vec<Line> {
         let title = fold.titles.of(&step.phase);
         let text = format!(
             "planned: {title}: {}: {}{disruption} ({})",
-            step.host, step.what, step.why
+            step.subject(),
+            step.what,
+            step.why
         );
         lines.push(Line::new(Level::Debug, printable(&text)));
     }
@@ -338,11 +342,8 @@ struct HostCounts {
 impl HostCounts {
     fn of(fold: &Fold, phase: &str) -> Self {
         let mut counts = Self::default();
-        for steps in fold
-            .phase(phase)
-            .into_iter()
-            .flat_map(|it| it.hosts.values())
-        {
+        let subjects = fold.phase(phase).into_iter().flat_map(|it| &it.hosts);
+        for (_, steps) in subjects.filter(|(subject, _)| *subject != phase::step::CLUSTER) {
             *match steps.done {
                 _ if steps.failed => &mut counts.failed,
                 0 => &mut counts.not_started,
@@ -381,13 +382,17 @@ fn has_failed(fold: &Fold, phase: &str) -> bool {
 
 fn step_finished(fold: &Fold, phase: &str, host: &str, ok: bool, duration_ms: u64) -> Line {
     let what = fold.ended_step.as_ref().map_or(phase, |step| &step.what);
+    let subject = fold.ended_step.as_ref().map_or(host, |step| &step.subject);
     let took = Elapsed(duration_ms);
     let (level, how) = if ok {
         (Level::Info, "done in")
     } else {
         (Level::Error, "failed after")
     };
-    Line::new(level, printable(&format!("{host}: {how} {took}: {what}")))
+    Line::new(
+        level,
+        printable(&format!("{subject}: {how} {took}: {what}")),
+    )
 }
 
 fn cleaned_up(title: &str, host: &str, ok: bool) -> Line {

@@ -112,7 +112,11 @@ fn slowest(fold: &Fold, ended: &Ended) -> Vec<Line> {
         .iter()
         .map(|step| {
             let title = fold.titles.of(&step.phase);
-            format!("{title} on {} {}", step.host, Elapsed(step.duration_ms))
+            let took = Elapsed(step.duration_ms);
+            match step.subject.as_str() {
+                phase::step::CLUSTER => format!("{title} {took}"),
+                host => format!("{title} on {host} {took}"),
+            }
         })
         .collect();
     let hosts: Vec<String> = fold

@@ -73,7 +73,7 @@ impl Phase<MkeDomain> for DemoteNodes {
             let why = "the host is not configured as a manager";
             let loss = format!("the manager role of `{name}`, and its copy of the cluster's state");
             let step = Step::new(hosts.cluster.leader?, change, why, Disruption::Destroy);
-            let step = step.for_node(node).doing([Effect::Demotes]);
+            let step = step.for_node(node, name).doing([Effect::Demotes]);
             Some(step.losing(LossKind::ManagerRole, loss))
         });
         Plan::steps_or_skip(steps.collect(), "no node needs to be demoted")

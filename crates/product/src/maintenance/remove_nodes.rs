@@ -143,7 +143,7 @@ impl Phase<MkeDomain> for RemoveNodes {
                 None => "it is not in the configuration",
             };
             let step = Step::new(leader, change, why, Disruption::Destroy);
-            let step = step.for_node(id).losing(kind, loss);
+            let step = step.for_node(id, &node.hostname).losing(kind, loss);
             match step.change.is_down {
                 true => step,
                 false => step

@@ -107,7 +107,7 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
             let why = "it is not on any configured host";
             let step = Step::new(leader, change, why, Disruption::Destroy)
                 .needing([Need::MsrLogin])
-                .for_node(id);
+                .for_node(id, format!("replica {id}"));
             step.losing(LossKind::MsrReplica, format!("the MSR replica {id}"))
         });
         Plan::steps_or_skip(steps.collect(), "no replica needs to be removed")

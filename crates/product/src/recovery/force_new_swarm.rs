@@ -153,7 +153,7 @@ fn finish(hosts: &Hosts) -> Option<Step<Force>> {
     };
     let why = "a new swarm was forced, but it still lists the old managers";
     let step = Step::new(hosts.cluster.leader?, change, why, Disruption::Destroy);
-    Some(step.for_node(first))
+    Some(step.for_node(first, "old managers"))
 }
 
 /// Forces a new raft group on a manager, and returns its facts once it leads. The swarm keeps its id,

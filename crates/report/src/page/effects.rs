@@ -31,7 +31,11 @@ fn write_disturbance(page: &mut Markup, history: &History) {
     let groups = alike(history.work.iter().filter(disturbing), |work| {
         let step = &work.step;
         let hop = history.hop_at(work.from_ms);
-        (&step.host, &step.what, (&step.phase, step.disruption, hop))
+        (
+            step.subject(),
+            &step.what,
+            (&step.phase, step.disruption, hop),
+        )
     });
     if groups.is_empty() {
         page.tags("<p>No engine was restarted, and nothing was removed.</p>\n</section>\n");
@@ -171,7 +175,7 @@ fn write_slowest(page: &mut Markup, history: &History) {
         let took = Elapsed(took(work)).to_string();
         page.row(&[
             &took,
-            &step.host,
+            step.subject(),
             &step.what,
             history.fold.titles.of(&step.phase),
         ]);
@@ -201,18 +205,14 @@ pub(super) fn write_plan(page: &mut Markup, history: &History) {
         page.table(&["Phase", "What", "Hosts", "Why", "Effect"]);
         let groups = alike(&plan.steps, |step| {
             (
-                &step.host,
+                step.subject(),
                 &step.what,
                 (&step.phase, &step.why, step.disruption),
             )
         });
         for group in groups.iter().take(MAX_ROWS) {
             let step = group.members[0];
-            let hosts = group
-                .members
-                .iter()
-                .map(|step| step.host.as_str())
-                .collect();
+            let hosts = group.members.iter().map(|step| step.subject()).collect();
             page.row(&[
                 history.fold.titles.of(&step.phase),
                 &group.what,

@@ -243,7 +243,7 @@ impl History {
                 });
                 phases.len() - 1
             });
-            phases[place].hosts.insert(&work.step.host);
+            phases[place].hosts.extend(disturbed(&work.step));
             phases[place].periods.extend([self.period(work)]);
         }
         phases
@@ -517,9 +517,8 @@ pub(crate) fn changes(step: &PlannedStep) -> bool {
 
 /// Returns all hosts that a step disrupts.
 pub(crate) fn disturbed(step: &PlannedStep) -> impl Iterator<Item = &str> {
-    std::iter::once(&step.host)
-        .chain(&step.also)
-        .map(String::as_str)
+    let first = step.node_name.as_ref().unwrap_or(&step.host);
+    std::iter::once(first).chain(&step.also).map(String::as_str)
 }
 
 /// Drops the bulky parts of a step. A change that is only a name, such as `drain`, is kept.

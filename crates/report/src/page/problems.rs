@@ -130,12 +130,14 @@ pub(super) fn write_left(page: &mut Markup, history: &History) {
     }
     let mut done: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     for work in history.work.iter().filter(|work| work.ok == Some(true)) {
-        *done.entry((&work.step.phase, &work.step.host)).or_default() += 1;
+        *done
+            .entry((&work.step.phase, work.step.subject()))
+            .or_default() += 1;
     }
     let mut phases: Vec<&str> = Vec::new();
     let mut left: BTreeMap<&str, (usize, BTreeSet<&str>)> = BTreeMap::new();
     for step in &plan.steps {
-        if let Some(more) = done.get_mut(&(step.phase.as_str(), step.host.as_str()))
+        if let Some(more) = done.get_mut(&(step.phase.as_str(), step.subject()))
             && *more > 0
         {
             *more -= 1;
@@ -146,7 +148,7 @@ pub(super) fn write_left(page: &mut Markup, history: &History) {
             (0, BTreeSet::new())
         });
         *steps += 1;
-        hosts.insert(&step.host);
+        hosts.insert(step.subject());
     }
     if phases.is_empty() {
         return;

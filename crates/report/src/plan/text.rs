@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use phase::fold::some;
 use phase::plan::Edit;
-use phase::step::REQUESTED;
+use phase::step::{CLUSTER, REQUESTED};
 use phase::{Disruption, Effect, PlanReport, PlannedStep, StepKind, Warning};
 use serde_json::Value;
 
@@ -142,9 +142,7 @@ impl Page<'_> {
             if std::mem::replace(why, &step.why) != step.why {
                 self.painted(indent, Tone::Faint, &format!("why: {why}"));
             }
-            if !step.also.is_empty() {
-                let others: Vec<&str> = step.also.iter().map(String::as_str).collect();
-                let text = format!("also on: {}", some(&others));
+            if let Some(text) = disrupted_hosts(step) {
                 self.painted(indent, Tone::Normal, &text);
             }
             for edit in &step.edits {
@@ -236,6 +234,18 @@ impl Page<'_> {
     }
 }
 
+/// Names the hosts that a step disrupts, other than its subject.
+fn disrupted_hosts(step: &PlannedStep) -> Option<String> {
+    let mut hosts = Vec::from_iter(step.also.iter().map(String::as_str));
+    if step.target != CLUSTER {
+        return (!hosts.is_empty()).then(|| format!("also on: {}", some(&hosts)));
+    }
+    hosts.push(&step.host);
+    hosts.sort_by(|one, other| phase::natural_order(one, other));
+    // The manager that a swarm is forced on decides which state survives.
+    (hosts.len() > 1 || step.has(Effect::ForcesSwarm)).then(|| format!("on: {}", some(&hosts)))
+}
+
 /// Names hosts. Of a large group, a few examples say as much as five, and leave room for the step.
 fn sample(hosts: &[&str]) -> String {
     match hosts.len() {
@@ -277,7 +287,7 @@ fn merged<'a>(steps: impl Iterator<Item = &'a PlannedStep>, detail: Detail) -> V
                 groups.push(Group { step, hosts });
                 groups.len() - 1
             });
-        groups[place].hosts.push(&step.host);
+        groups[place].hosts.push(step.subject());
     }
     groups
 }
