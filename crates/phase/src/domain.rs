@@ -90,8 +90,13 @@ pub trait Domain: Send + Sync + Sized + 'static {
         true
     }
 
-    /// Returns whether a host of the cluster is currently out of service.
-    fn is_down(cluster: &Self::Cluster, facts: &Self::Facts) -> bool;
+    /// Returns whether one of `hosts` is currently out of service.
+    fn is_down(hosts: &Hosts<Self>, host: HostId) -> bool;
+
+    /// Returns the hint for hosts that are `down`, if the product knows how to bring them back.
+    fn way_back(_hosts: &Hosts<Self>, _down: &[HostId]) -> Option<String> {
+        None
+    }
 
     /// Returns the step's witnesses: the hosts whose facts determine whether it is safe. The list
     /// is empty if the step cannot endanger a quorum. Steps with witnesses run one at a time, and

@@ -85,7 +85,7 @@ pub(crate) fn fold_to_end<D: Domain>(
         if let Scope::EachHost(rollout) = &scope {
             folded
                 .blocked
-                .extend(blocked(phase.title(), roster, rollout, &down, &steps));
+                .extend(folding.blocked(phase.title(), rollout, &down, &steps));
         } else {
             let all = &mut folding.all;
             all.cluster = Arc::new(D::summarise(&all.run, &all.states));
@@ -167,6 +167,44 @@ impl<D: Domain> Folding<'_, D> {
         self.is_needed |= step.disruption > Disruption::None && !step.is_incidental;
         planned
     }
+
+    /// Returns a failure if a rollout needs to change healthy hosts, but hosts that are down and
+    /// will not be repaired already use up its unavailability limit.
+    fn blocked(
+        &self,
+        title: &str,
+        rollout: &Rollout,
+        down: &[HostId],
+        steps: &[PlannedStep],
+    ) -> Option<Failure> {
+        let window = rollout.window(self.roster.len())?;
+        let changed: BTreeSet<&str> = steps
+            .iter()
+            .filter(|step| step.disruption > Disruption::None)
+            .map(|step| step.host.as_str())
+            .collect();
+        let (repaired, lost): (Vec<HostId>, Vec<HostId>) = down
+            .iter()
+            .filter(|host| rollout.includes(**host))
+            .partition(|host| changed.contains(self.roster.name(**host)));
+        if lost.len() < window || changed.len() == repaired.len() {
+            return None;
+        }
+        let message = format!(
+            "{title}: {} down ({}), and at most {window} may be unavailable at the same time",
+            hosts_are(lost.len()),
+            some(&Vec::from_iter(
+                lost.iter().map(|host| self.roster.name(*host))
+            )),
+        );
+        let way_back = D::way_back(self.start, &lost);
+        let way_back = way_back
+            .as_deref()
+            .unwrap_or("bring them back, remove them from the configuration");
+        Some(Failure::new(message).hint(format!(
+            "{way_back}, or raise `--concurrency`; nothing was changed"
+        )))
+    }
 }
 
 /// Returns the phases that have no steps, deduplicated because a repair may list a phase twice.
@@ -192,45 +230,8 @@ fn resized<D: Domain>(before: &Hosts<D>, after: &Hosts<D>) -> Vec<Resize> {
 
 /// Returns the hosts that are down, including unreachable ones.
 pub(crate) fn down<D: Domain>(roster: &Roster, hosts: &Hosts<D>) -> Vec<HostId> {
-    let is_down = |host: &HostId| {
-        let facts = hosts.facts_of(*host);
-        facts.is_none_or(|facts| D::is_down(&hosts.cluster, facts))
-    };
+    let is_down = |host: &HostId| hosts.get(*host).is_none() || D::is_down(hosts, *host);
     roster.ids().filter(is_down).collect()
-}
-
-/// Returns a failure if a rollout needs to change healthy hosts, but hosts that are down and will
-/// not be repaired already use up its unavailability limit.
-fn blocked(
-    title: &str,
-    roster: &Roster,
-    rollout: &Rollout,
-    down: &[HostId],
-    steps: &[PlannedStep],
-) -> Option<Failure> {
-    let window = rollout.window(roster.len())?;
-    let changed: BTreeSet<&str> = steps
-        .iter()
-        .filter(|step| step.disruption > Disruption::None)
-        .map(|step| step.host.as_str())
-        .collect();
-    let (repaired, lost): (Vec<&str>, Vec<&str>) = down
-        .iter()
-        .filter(|host| rollout.includes(**host))
-        .map(|host| roster.name(*host))
-        .partition(|name| changed.contains(name));
-    if lost.len() < window || changed.len() == repaired.len() {
-        return None;
-    }
-    let message = format!(
-        "{title}: {} down ({}), and at most {window} may be unavailable at the same time",
-        hosts_are(lost.len()),
-        some(&lost),
-    );
-    Some(Failure::new(message).hint(
-        "bring them back, remove them from the configuration, or raise `--concurrency`; nothing \
-         was changed",
-    ))
 }
 
 /// Returns `1 host is` or `5 hosts are`.

@@ -358,6 +358,10 @@ impl<D: Domain> Walker<'_, D> {
             states,
         };
         let result = self.run_phase(cx, index, None, &mut hosts).await;
+        // The phase may have repaired hosts that were down.
+        for host in hosts.ids().filter(|host| !D::is_down(&hosts, *host)) {
+            self.window.leave(host);
+        }
         {
             let mut state = lock(&self.state);
             state.known.extend(hosts.states.clone());
@@ -428,7 +432,7 @@ impl<D: Domain> Walker<'_, D> {
         }
         if let Some((host, rollout)) = alone {
             // With `max_unavailable` set, the last step has already waited for the host to recover.
-            let is_up = || !D::is_down(&hosts.cluster, &hosts[host].facts);
+            let is_up = || !D::is_down(hosts, host);
             if rollout.max_unavailable.is_some() || is_up() {
                 self.window.leave(host);
             }

@@ -90,8 +90,8 @@ impl Domain for Toy {
         Cluster { formed }
     }
 
-    fn is_down(_: &Cluster, facts: &Facts) -> bool {
-        facts.down
+    fn is_down(hosts: &Hosts<Self>, host: HostId) -> bool {
+        hosts[host].facts.down
     }
 
     fn witnesses(_: &AnyStep, _: &Hosts<Self>) -> Vec<HostId> {

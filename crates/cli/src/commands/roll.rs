@@ -7,6 +7,7 @@ use config::{Reads, Suggest};
 use phase::event::NextCommand;
 use phase::{Ending, HostId, Mode};
 use product::commands::roll::roll;
+use product::maintenance::hooks::IDLE_COMMAND;
 use product::maintenance::roll::Remaining;
 use product::maintenance::shutdown_words;
 use product::run::{Job, RollJob, Run, RunInputs};
@@ -148,7 +149,23 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
         reboot: true,
         ..RollWork::default()
     };
+    let idle = RollWork {
+        program: vec![IDLE_COMMAND.to_owned()],
+        ..RollWork::default()
+    };
+    let repeated = [
+        &remaining.failed,
+        &remaining.unrebooted,
+        &remaining.untouched,
+    ];
+    let mut rolled = remaining.out_of_service.clone();
+    rolled.retain(|id| !repeated.iter().any(|hosts| hosts.contains(id)));
     let groups = [
+        (
+            "These hosts were rolled, but are still out of service. Correct the cause; to run their hooks again",
+            &rolled,
+            &idle,
+        ),
         (
             "The command has not succeeded on these hosts. Check them; to run it there again",
             &remaining.failed,

@@ -13,6 +13,7 @@ use crate::commands::route;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::drain::workloads;
 use crate::facts::{Facts, NodeState, Notes};
+use crate::maintenance::hooks;
 use crate::mke::inspect_mke;
 use crate::msr;
 use crate::msr::health::Answer;
@@ -79,10 +80,18 @@ impl Domain for MkeDomain {
         run.may_change(host)
     }
 
-    /// A host is down if its engine does not respond, or the managers cannot reach its node.
-    fn is_down(cluster: &Cluster, facts: &Facts) -> bool {
-        let node = facts.node_id().and_then(|id| cluster.nodes.get(id));
-        facts.is_unresponsive() || node.is_some_and(|node| node.state == NodeState::Down)
+    /// A host is down if its engine does not respond, if the managers cannot reach its node, or if
+    /// its hooks have not returned it to service.
+    fn is_down(hosts: &Hosts, host: HostId) -> bool {
+        let facts = &hosts[host].facts;
+        let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
+        facts.is_unresponsive()
+            || node.is_some_and(|node| node.state == NodeState::Down)
+            || hooks::is_pending(hosts, host)
+    }
+
+    fn way_back(hosts: &Hosts, down: &[HostId]) -> Option<String> {
+        hooks::way_back(hosts, down)
     }
 
     fn announce(start: &Hosts, steps: &mut [phase::PlannedStep]) {

@@ -23,6 +23,9 @@ pub struct Notes {
     /// Whether this run made a change that may affect the health of MKE.
     #[serde(skip)]
     pub mke_disturbed: bool,
+    /// Whether the hooks that an earlier run left pending have run.
+    #[serde(skip)]
+    pub has_completed_hooks: bool,
     /// Whether the host has joined the swarm.
     #[serde(skip)]
     pub has_joined: bool,

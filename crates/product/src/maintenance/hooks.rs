@@ -22,6 +22,9 @@ use crate::swarm::node_changes::Change;
 const PENDING: &str =
     "the hooks of `maintenance.after` have not completed, so the host may still be out of service";
 
+/// A command that changes nothing on Linux and Windows. A `roll` with it completes pending hooks.
+pub const IDLE_COMMAND: &str = "hostname";
+
 /// The hooks on one side of a downtime.
 #[derive(Debug, Serialize)]
 pub struct Hooks {
@@ -81,6 +84,8 @@ enum Stage {
     /// The `before` hooks have not succeeded.
     Leaving,
     Out,
+    /// The run has given up, and has warned of it.
+    Reported,
 }
 
 fn with_open<T>(run: &Run, access: impl FnOnce(&mut BTreeMap<HostId, Stage>) -> T) -> T {
@@ -155,6 +160,10 @@ pub(super) async fn undo(
 
 /// Predicts that the `after` hooks of a host remove the label of its node.
 pub(super) fn predict_end(id: HostId, hosts: &mut Hosts) {
+    // A phase that sees only this host cannot update the managers' list of nodes.
+    if is_pending(hosts, id) {
+        hosts[id].notes.has_completed_hooks = true;
+    }
     let Some(node) = hosts[id].facts.node_id().map(str::to_owned) else {
         return;
     };
@@ -167,6 +176,33 @@ pub(super) fn predict_end(id: HostId, hosts: &mut Hosts) {
             listed.labels.remove(LABEL_PENDING_HOOKS);
         }
     }
+}
+
+/// Returns whether an earlier run has left a host out of service, and this one has not returned it.
+pub(crate) fn is_pending(hosts: &Hosts, id: HostId) -> bool {
+    hosts.cluster.pending_hooks.contains(&id) && !hosts[id].notes.has_completed_hooks
+}
+
+/// Returns the hint for those hosts in `down` that wait for their hooks, if there are any.
+pub(crate) fn way_back(hosts: &Hosts, down: &[HostId]) -> Option<String> {
+    let pending = down
+        .iter()
+        .filter(|id| hosts.cluster.pending_hooks.contains(id));
+    let only = &Vec::from_iter(pending.map(|id| hosts.run.name(*id)));
+    let options = &["--", IDLE_COMMAND].map(str::to_owned);
+    (!only.is_empty()).then(|| {
+        format!(
+            "`hooks.maintenance.after` has not completed on {} (node label `{LABEL_PENDING_HOOKS}`): \
+             correct the cause and run `{}`",
+            phase::fold::some(only),
+            hosts.run.config.command_line(Suggest::Roll { only, options })
+        )
+    })
+}
+
+/// Returns the hosts that this run has taken out of service, and whose hooks have not returned them.
+pub(super) fn unfinished(run: &Run) -> Vec<HostId> {
+    with_open(run, |open| open.keys().copied().collect())
 }
 
 /// Warns about the hosts whose `after` hooks an earlier run has not completed.
@@ -196,7 +232,9 @@ impl Closing<MkeDomain> for ReportPendingHooks {
         id: HostId,
         _: &HostState<MkeDomain>,
     ) -> Result<(), Failure> {
-        if with_open(&cx.run, |open| open.remove(&id)).is_some() {
+        let report =
+            |stage: &mut Stage| std::mem::replace(stage, Stage::Reported) != Stage::Reported;
+        if with_open(&cx.run, |open| open.get_mut(&id).is_some_and(report)) {
             cx.warn(Some(id), PENDING, Some(&hint(&cx.run)));
         }
         Ok(())

@@ -65,6 +65,8 @@ fn test_hosts(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
         (
             hosts.run.changes_role(*id, facts),
             hosts.run.is_manager(*id),
+            // Such a host is out of service already.
+            !hosts.cluster.pending_hooks.contains(id),
             facts.swarm.is_leader,
         )
     };

@@ -21,6 +21,7 @@ use crate::drain::DrainScope;
 use crate::engine::restart;
 use crate::facts::{EngineState, Facts, Health, SwarmState, UnitState};
 use crate::host::reboot::reboot;
+use crate::maintenance::hooks;
 use crate::maintenance::roll_aftermath::{self, Shutdowns};
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::msr;
@@ -290,6 +291,9 @@ impl Progress {
 /// The selected hosts on which a run has not finished its work.
 #[derive(Debug, Default)]
 pub struct Remaining {
+    /// The hooks have not returned the host to service, so it counts against the limit. It may be in
+    /// another list, too.
+    pub out_of_service: Vec<HostId>,
     /// The command has not started. Without a command: the reboot is not confirmed.
     pub untouched: Vec<HostId>,
     /// The command has failed, or its result is unknown.
@@ -306,7 +310,10 @@ pub struct Remaining {
 
 impl Remaining {
     pub fn of(run: &Run) -> Self {
-        let mut remaining = Self::default();
+        let mut remaining = Self {
+            out_of_service: hooks::unfinished(run),
+            ..Self::default()
+        };
         for id in run.ids().filter(|id| run.may_change(*id)) {
             match Progress::of(run, id) {
                 Stage::Untouched => remaining.untouched.push(id),
