@@ -85,7 +85,7 @@ async fn unfinished_hooks_run_before_the_next_host_is_changed() {
 
     site.expect("apply", 1).await;
     let plan = site.expect("plan", 3).await;
-    let roll = site.expect("roll --dry-run --only w1 --reboot", 3).await;
+    let roll = site.expect("roll --dry-run --only m1 --reboot", 3).await;
     let status = run(&site.fleet, &site.config(), "status").await;
     site.expect("apply", 1).await;
     assert_eq!(logs(&site), ["", "before after after"]);
@@ -169,4 +169,34 @@ async fn the_plan_shows_the_hooks_of_one_manager_before_its_reboot() {
     let plan = site.expect("roll --dry-run --reboot", 3).await.stdout;
 
     assert_has(plan.split_once("$ leave").unwrap().1, "reboot the host");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_with_unfinished_hooks_counts_against_the_limit_until_the_printed_commands_return_it()
+ {
+    let site = site(&["m1", "w1", "w2"]).await;
+    site.on("w1", "touch /tmp/after").await;
+
+    let failed = site
+        .expect(
+            "roll --yes --only worker --concurrency 1 --sudo -- mkdir /once",
+            1,
+        )
+        .await;
+    for line in ["roll --yes --only w2 -- true", "apply --only w2"] {
+        let refused = site.expect_refusal(line, "1 host is down (w1)").await;
+        assert_has(&refused.stderr, "`com.mirantis.launchpad.pending-hooks`");
+        assert_has(&refused.stderr, "`--concurrency`");
+    }
+    site.expect("roll --dry-run --only w2 --concurrency 2 -- true", 3)
+        .await;
+    assert_eq!(log(&site, "w2"), "");
+    site.on("w1", "rm /tmp/after").await;
+    let commands = crate::roll::suggested(&failed);
+    for line in &commands {
+        site.expect(line, 0).await;
+    }
+
+    assert_has(&commands[0], "--only w1 ");
+    assert_eq!(logs(&site), ["before after", "before after before after"]);
 }

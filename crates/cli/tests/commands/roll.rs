@@ -45,7 +45,7 @@ async fn assert_patched(site: &Site, names: &[&str], times: usize) {
 }
 
 /// Returns the arguments of the commands that a run has suggested.
-fn suggested(ran: &Ran) -> Vec<String> {
+pub(super) fn suggested(ran: &Ran) -> Vec<String> {
     let lines = ran.stderr.lines();
     lines
         .filter_map(|line| line.strip_prefix("  launchpad "))
