@@ -46,6 +46,9 @@ pub(crate) struct Reviewed {
     pub(crate) titles: Titles,
     /// Absent in files written by earlier releases.
     pins: Option<Pins>,
+    /// Whether the plan has named the risks to workloads. False in files of earlier releases.
+    #[serde(default)]
+    pub(crate) lists_risks: bool,
     /// The command line to suggest for creating a new plan.
     #[serde(skip)]
     again: String,
@@ -93,6 +96,7 @@ impl Reviewed {
             cluster: run.config.name.clone(),
             workers: DrainSettings::of(run),
             pins: Some(Pins::new(&plan)),
+            lists_risks: true,
             plan,
             titles,
             again: String::new(),
@@ -108,7 +112,8 @@ impl Reviewed {
     pub(crate) fn check(&self, run: &Run) -> Result<(), CliError> {
         // The other ids only exempt warnings, which may be newer than the plan.
         let skipped = run.inputs.skipped_checks.iter().flatten();
-        let mut skipped = skipped.filter(|id| CheckId::is_skippable_id(id));
+        let only_warns = |id: &str| !self.lists_risks && id == CheckId::LocalVolume.as_str();
+        let mut skipped = skipped.filter(|id| CheckId::is_skippable_id(id) && !only_warns(id));
         if let Some(id) = skipped.find(|id| !self.skipped_checks().contains(id)) {
             let message = format!("the plan was created without `--skip-check {id}`");
             let hint = format!("review a new one: `{}`", self.again);

@@ -31,8 +31,24 @@ impl<D: Domain> Clone for Hop<D> {
     }
 }
 
-/// The permission to change a host. It is dropped when the last step ends, or a step fails.
-pub type Admission = Box<dyn Send + Sync>;
+/// The permission for the consecutive steps of one host. It is dropped when the last step ends, or a
+/// step fails.
+#[async_trait]
+pub trait Admission<D: Domain>: Send + Sync {
+    /// Observes what `step` is about to disrupt. Must not change hosts.
+    async fn before(&mut self, _cx: &Context<D>, _step: &AnyStep, _hosts: &Hosts<D>) {}
+
+    /// Enforces the postconditions of the effects of the steps so far. An error fails `step`, but
+    /// does not run its cleanup, because its own work is complete.
+    async fn after(&mut self, _cx: &Context<D>, _step: &AnyStep) -> Result<(), Failure> {
+        Ok(())
+    }
+}
+
+impl<D: Domain> Admission<D> for () {}
+
+/// The id of the failure of a step after which the host is in service, but its workloads are not.
+pub const WORKLOAD_DOWN: &str = "workload-down";
 
 /// The product-specific types and rules that the manager is generic over.
 #[async_trait]
@@ -149,8 +165,14 @@ pub trait Domain: Send + Sync + Sized + 'static {
         _cx: &Context<Self>,
         _steps: &[AnyStep],
         _hosts: &Hosts<Self>,
-    ) -> Result<Admission, Failure> {
+    ) -> Result<Box<dyn Admission<Self>>, Failure> {
         Ok(Box::new(()))
+    }
+
+    /// Reports what the steps of a run have left down, however the run has ended. An error fails the
+    /// run. Must not change hosts.
+    async fn conclude(_cx: &Context<Self>, _hosts: &Hosts<Self>) -> Result<(), Failure> {
+        Ok(())
     }
 
     /// Returns whether no other step may run at the same time as this one.

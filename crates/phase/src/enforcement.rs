@@ -21,11 +21,16 @@ impl<D: Domain> Context<D> {
     /// # Errors
     ///
     /// Otherwise returns the failure. If the check can be skipped, its hint names the flag.
-    pub fn enforce(&self, host: HostId, failure: Failure) -> Result<(), Failure> {
+    pub fn enforce(
+        &self,
+        host: impl Into<Option<HostId>>,
+        failure: Failure,
+    ) -> Result<(), Failure> {
         match verdict::<D>(&self.run, failure) {
             Verdict::Stop(failure) => Err(failure),
             Verdict::Warn(failure) => {
-                let warning = Warning::from(failure.on_host(self.roster.name(host)));
+                let name = host.into().map(|host| self.roster.name(host));
+                let warning = Warning::from(name.into_iter().fold(failure, Failure::on_host));
                 self.emit(warning.into());
                 Ok(())
             }

@@ -159,6 +159,14 @@ struct Outcome<D: Domain> {
 }
 
 impl<D: Domain> Outcome<D> {
+    /// Returns `cx` with the hosts and the configuration of the last stage.
+    fn context(&self, cx: &Context<D>) -> Context<D> {
+        Context {
+            roster: self.roster.clone(),
+            ..cx.with_run(&self.report.hosts.run)
+        }
+    }
+
     fn new(run: Arc<D::Run>, roster: Roster) -> Self {
         Self {
             report: RunReport {
@@ -279,6 +287,10 @@ impl<D: Domain> Manager<D> {
         if let Err(lost) = lock.keep_during(stages, &cx.stop).await {
             self.refuse(cx, outcome, lost);
         }
+        let hosts = outcome.report.hosts.clone();
+        if let Err(failure) = D::conclude(&outcome.context(cx), &hosts).await {
+            self.refuse(cx, outcome, failure);
+        }
         if let Err(failure) = lock.release().await {
             let message = format!("cannot release the run lock: {failure}");
             cx.warn(None, message, None);
@@ -294,10 +306,7 @@ impl<D: Domain> Manager<D> {
     }
 
     async fn close(&self, cx: &Context<D>, outcome: &Outcome<D>) {
-        let cx = &Context {
-            roster: outcome.roster.clone(),
-            ..cx.with_run(&outcome.report.hosts.run)
-        };
+        let cx = &outcome.context(cx);
         let closing = async {
             let hosts = outcome.report.hosts.iter();
             let mut running: FuturesUnordered<_> = hosts

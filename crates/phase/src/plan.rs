@@ -274,6 +274,31 @@ pub struct PlanReport {
     /// The warnings that were reported up to this plan, except those of executed steps.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Warning>,
+    /// What the steps may do to each workload. The notices and warnings summarise these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub risks: Vec<Risk>,
+}
+
+/// A predicted outage of a workload, a risk to its data, or a drain that it blocks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Risk {
+    /// The name of a service, or `NAMESPACE/NAME` of a controller of pods.
+    pub workload: String,
+    /// For example `one-replica`.
+    pub cause: String,
+    /// The id of the warning. For a notice, `outage` or `unknown`.
+    pub id: String,
+    /// The volume, budget or rule that the cause refers to.
+    pub detail: Option<String>,
+}
+
+impl std::fmt::Display for Risk {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.workload)?;
+        self.detail
+            .iter()
+            .try_for_each(|detail| write!(f, " ({detail})"))
+    }
 }
 
 /// The size of a group of members before and after a plan.

@@ -231,7 +231,7 @@ async fn admit<D: Domain>(
     cx: &Context<D>,
     sequence: &[AnyStep],
     hosts: &Hosts<D>,
-) -> Result<Admission, EarlyExit> {
+) -> Result<Box<dyn Admission<D>>, EarlyExit> {
     tokio::select! {
         biased;
         admitted = D::admit(cx, sequence, hosts) => admitted.map_err(|failure| {
@@ -417,10 +417,12 @@ impl<D: Domain> Walker<'_, D> {
             if alone.is_none() && cx.stop.is_stopping() {
                 return Err(EarlyExit::Stopped);
             }
-            let _admission = admit(cx, sequence, hosts).await?;
+            let mut admission = admit(cx, sequence, hosts).await?;
             let mut previous = None;
             for step in sequence {
-                let result = self.execute(cx, index, step, previous, hosts).await;
+                let result = self
+                    .execute(cx, index, step, previous, &mut *admission, hosts)
+                    .await;
                 if alone.is_none() {
                     let mut known = lock(&self.state).known.clone();
                     known.extend(hosts.states.clone());

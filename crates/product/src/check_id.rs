@@ -130,6 +130,18 @@ checks! {
     PodEviction "pod-eviction" Required Run "pods cannot be moved, because there is no login or they have no controller"
     KubeletReady "kubelet-ready" Skippable Run "a node does not become ready in Kubernetes after its maintenance"
 
+    // Workloads.
+    WorkloadDown "workload-down" Skippable Run "a workload has not returned after the downtime of its host"
+    WillNotReturn "will-not-return" Required Run "the run stops replicas that will not be replaced"
+    MayNotReturn "may-not-return" Required Run "the restart policy of a service may keep its tasks from being replaced"
+    PausedUpdate "paused-update" Required Run "tasks would be replaced with the specification of a failed update"
+    LocalVolume "local-volume" Skippable Run "a task would move away from its local volume; an error with `spec.cluster.protect`"
+    EmptyDir "empty-dir" Required Run "an eviction deletes the data of an `emptyDir` volume"
+    DisruptionBudget "disruption-budget" Required Run "a disruption budget allows no eviction of a pod"
+    RunningJob "running-job" Required Run "a running job blocks a drain, or is interrupted"
+    WorkloadsUnknown "workloads-unknown" Required Run "services, pods or containers cannot be read"
+    MissingReplicas "missing-replicas" Required Run "a service lacks replicas"
+
     // MSR.
     MsrCompatibility "msr-compatibility" Skippable Run "this MSR version is incompatible with the engine or with MKE"
     MsrVersion "msr-version" Required Run "the installed release of MSR is unreadable or newer, or differs from that of a backup"
@@ -251,6 +263,7 @@ mod tests {
 
     #[test]
     fn includes_the_ids_that_the_phase_manager_reports() {
+        assert_eq!(CheckId::WorkloadDown.as_str(), phase::domain::WORKLOAD_DOWN);
         assert_eq!(CheckId::PlanChanged.as_str(), phase::consent::PLAN_CHANGED);
         assert_eq!(
             CheckId::FailOnWarning.as_str(),

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use phase::domain::WORKLOAD_DOWN;
 use phase::event::{NextCommand, PhaseName};
 use phase::{Effect, Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
 use serde::{Deserialize, Serialize};
@@ -312,7 +313,12 @@ impl Fold {
                 message,
             } => self.take_progress(phase, host, message),
             Event::Warning { .. } => self.counts.warnings += 1,
-            Event::Failed { failure } => self.failures.push(failure.clone()),
+            Event::Failed { failure } => {
+                if let (Some(host), Some(WORKLOAD_DOWN)) = (&failure.host, failure.id.as_deref()) {
+                    self.drained.remove(host);
+                }
+                self.failures.push(failure.clone());
+            }
             Event::Excluded { host, failure } => self.exclude(host, failure),
             Event::Stopping { reason } => {
                 self.stopping = Some(reason.clone());

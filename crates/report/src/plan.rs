@@ -18,6 +18,7 @@
 //! | `sizes[]` | groups whose size changes (`managers`, `MSR replicas`): `group`, `from`, `to` |
 //! | `losses[]` | everything that the plan destroys: `kind`, `what` |
 //! | `notices[]` | sentences about pauses of the API, restarts without a drain, and the window of workers |
+//! | `risks[]` | what the steps may do to each workload: `workload`, `cause`, `id`, `detail` |
 //! | `plan_again` | why a second plan follows these steps, or `null` |
 //! | `hops[]` | the titles of the hops; only with `--multi-hop` |
 //! | `skipped_checks[]` | the ids of the skipped checks; only with `--skip-check` |
@@ -296,6 +297,7 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
         "sizes": plan.sizes,
         "losses": plan.losses(),
         "notices": plan.notices(),
+        "risks": plan.risks,
         "plan_again": plan.plan_again,
         "steps": plan.steps.iter().map(step).collect::<Vec<_>>(),
         "skipped": plan.skipped.iter().map(skipped).collect::<Vec<_>>(),

@@ -42,10 +42,13 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         clean_up: !on(arguments.disable_cleanup),
         purpose: Some(Purpose::Install),
         confirm_policy: (!arguments.yes).then_some(ConfirmPolicy::Apply),
+        inputs: RunInputs {
+            plan_predates_risks: reviewed.as_ref().is_some_and(|saved| !saved.lists_risks),
+            ..inputs
+        },
         reviewed,
         notify: arguments.notify.notify.as_deref(),
         backups: backups.as_ref(),
-        inputs,
         ..Request::observing("apply", &arguments.common, &arguments.cluster)
     };
     let phases = |connecting| apply(connecting, backups.clone());

@@ -1,5 +1,8 @@
 //! Tests that rollouts keep services and pods available. The judge fails any run that causes an
-//! outage which its plan does not name.
+//! outage which its plan does not name, or that succeeds while a workload is down.
+
+mod forecast;
+mod returning;
 
 use fleet::daemon::mke::kubernetes::{Kind, Workload};
 
@@ -8,6 +11,7 @@ use super::site::{Site, assert_has, settle};
 use super::*;
 
 const ROLL: &str = "roll --yes --reboot --only worker";
+const TWO: &[&str] = &["m1", "w1", "w2"];
 const THREE: &[&str] = &["m1", "w1", "w2", "w3"];
 
 /// Creates a service on the workers, whose tasks take four minutes to become healthy.
@@ -17,6 +21,15 @@ async fn serve(site: &Site, name: &str, flags: &str) {
          --health-cmd true --health-interval 4m {flags} nginx"
     );
     site.on("m1", &command).await;
+}
+
+/// Creates a service whose tasks are ready at once, and exit with 0 on SIGTERM.
+async fn create(site: &Site, name: &str, flags: &str) {
+    site.on(
+        "m1",
+        &format!("docker service create --quiet --name {name} {flags} nginx"),
+    )
+    .await;
 }
 
 /// Starts pods on these nodes, which take four minutes to become ready.
@@ -106,7 +119,7 @@ async fn a_forced_drain_still_waits_for_the_other_workloads_that_it_moves() {
 
 #[tokio::test(start_paused = true)]
 async fn gathered_pods_are_evicted_one_at_a_time() {
-    let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    let site = Site::installed(TWO, &[]).await;
     run_pods(&site, deployment("shop"), &["w1", "w1", "w1", "w2"]).await;
 
     let ran = site.expect(ROLL, 0).await;
@@ -116,8 +129,8 @@ async fn gathered_pods_are_evicted_one_at_a_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_plan_names_what_cannot_stay_up_and_nothing_waits_for_it() {
-    let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+async fn the_plan_names_what_cannot_stay_up_and_the_run_waits_for_its_return() {
+    let site = Site::installed(TWO, &[]).await;
     serve(&site, "single", "").await;
     serve(
         &site,
@@ -140,7 +153,7 @@ async fn the_plan_names_what_cannot_stay_up_and_nothing_waits_for_it() {
     ] {
         assert_has(&plan.stdout, notice);
     }
-    assert!(!ran.stderr.contains("moved workloads"), "{}", ran.stderr);
+    assert_has(&ran.stderr, "`single` has 0 of 1 replicas ready");
 }
 
 #[tokio::test(start_paused = true)]
@@ -150,7 +163,7 @@ async fn a_workload_that_does_not_recover_follows_the_drain_policy() {
         ("update: {drainPolicy: skip}\n  cluster:", 1, 1),
         ("update: {drainPolicy: force}\n  cluster:", 0, 2),
     ] {
-        let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+        let mut site = Site::installed(TWO, &[]).await;
         site.edits.push(("cluster:", policy));
         run_pods(&site, deployment("shop"), &["w1", "w2"]).await;
         let before = boot_ids(&site);
@@ -208,21 +221,16 @@ async fn a_new_run_waits_for_a_replica_that_is_still_starting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_incomplete_workload_is_named_and_delays_the_run_once() {
+async fn an_incomplete_workload_is_named_and_only_its_ready_replicas_are_awaited() {
     let site = Site::installed(THREE, &[]).await;
-    serve(&site, "web", "--replicas 2").await;
-    site.on("m1", "docker service scale --detach web=3").await;
+    serve(&site, "web", "--replicas 3 --replicas-max-per-node 1").await;
+    site.on("m1", "docker service scale --detach web=4").await;
 
-    let line = "roll --yes --only worker --drain-timeout 10s -- true";
-    let ran = site.expect(line, 0).await;
+    let ran = site.expect("roll --yes --only worker -- true", 0).await;
 
     assert_has(&ran.stderr, "already lack replicas");
-    assert_eq!(
-        ran.stderr.matches("; continuing").count(),
-        1,
-        "{}",
-        ran.stderr
-    );
+    assert_has(&ran.stderr, "`web` has 2 of 3 replicas ready");
+    assert!(!ran.stderr.contains("WARN"), "{}", ran.stderr);
 }
 
 #[tokio::test(start_paused = true)]
@@ -237,7 +245,7 @@ async fn a_worker_is_not_drained_while_the_replica_on_a_manager_restarts() {
 
 #[tokio::test(start_paused = true)]
 async fn the_plan_names_services_that_lose_their_nodes_to_a_role_change_or_a_removal() {
-    let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    let mut site = Site::installed(TWO, &[]).await;
     serve(&site, "pair", "--replicas 2").await;
     serve(&site, "own", "--constraint node.hostname==w1").await;
 

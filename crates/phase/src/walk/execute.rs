@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::{EarlyExit, Walker, lock};
 use crate::context::Context;
-use crate::domain::Domain;
+use crate::domain::{Admission, Domain};
 use crate::erased::{AnyPhase, AnyStep};
 use crate::event::{Event, millis};
 use crate::failure::Failure;
@@ -31,6 +31,7 @@ impl<D: Domain> Walker<'_, D> {
         index: usize,
         step: &AnyStep,
         previous: Option<&AnyStep>,
+        admission: &mut dyn Admission<D>,
         hosts: &mut Hosts<D>,
     ) -> Result<(), EarlyExit> {
         let phase = &*self.list[index];
@@ -59,10 +60,18 @@ impl<D: Domain> Walker<'_, D> {
             checked = check => checked,
         };
         let (mut failure, cleaned) = match checked {
-            Ok(_turn) => match self.run_verified(cx, index, step, &predicted, hosts).await {
-                Ok(()) => return Ok(()),
-                Err(failure) => (failure, Some(step)),
-            },
+            Ok(_turn) => {
+                let started = self.step_started(cx, index, step, hosts, &predicted);
+                admission.before(cx, step, hosts).await;
+                let (result, cleaned) =
+                    match self.run_verified(cx, phase, step, &predicted, hosts).await {
+                        Ok(()) => (admission.after(cx, step).await, None),
+                        failed => (failed, Some(step)),
+                    };
+                self.step_finished(cx, index, step, started, result.is_ok());
+                let Err(failure) = result else { return Ok(()) };
+                (failure, cleaned)
+            }
             Err(refusal) => (refusal, previous.filter(|step| restores(step))),
         };
         if let Some(step) = cleaned {
@@ -76,18 +85,16 @@ impl<D: Domain> Walker<'_, D> {
     async fn run_verified(
         &self,
         cx: &Context<D>,
-        index: usize,
+        phase: &dyn AnyPhase<D>,
         step: &AnyStep,
         predicted: &Hosts<D>,
         hosts: &mut Hosts<D>,
     ) -> Result<(), Failure> {
-        let phase = &*self.list[index];
         let before = hosts.clone();
         let touched = before.changed_in(predicted);
         for &host in &touched {
             hosts[host].notes = predicted[host].notes.clone();
         }
-        let started = self.step_started(cx, index, step, &before, predicted);
         let mut result = run_step(cx, phase, step, &touched, hosts).await;
         if let (Ok(()), Some(aspect)) = (&result, phase.changes()) {
             result = refresh_facts(cx, aspect, &touched, hosts).await;
@@ -102,7 +109,6 @@ impl<D: Domain> Walker<'_, D> {
                     .map_err(|failure| failure.on_host(name))
             });
         }
-        self.step_finished(cx, index, step, started, result.is_ok());
         result
     }
 

@@ -124,16 +124,19 @@ impl Domain for MkeDomain {
         plan: &mut PlanReport,
     ) -> Result<(), Failure> {
         let kubernetes = needs::check(cx, start, plan).await?;
-        workloads::outages::announce(cx, start, plan, kubernetes.as_ref()).await;
-        Ok(())
+        workloads::forecast::announce(cx, start, plan, kubernetes).await
     }
 
     async fn admit(
         cx: &Context<Self>,
         steps: &[AnyStep],
         hosts: &Hosts,
-    ) -> Result<phase::Admission, Failure> {
-        workloads::admit(cx, steps, hosts).await
+    ) -> Result<Box<dyn phase::Admission<Self>>, Failure> {
+        workloads::downtime::admit(cx, steps, hosts).await
+    }
+
+    async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
+        workloads::postcondition::conclude(cx, hosts).await
     }
 
     fn runs_alone(step: &AnyStep, start: &Hosts) -> bool {

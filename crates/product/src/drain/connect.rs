@@ -94,6 +94,41 @@ impl Kubernetes {
         }
         Ok(None)
     }
+
+    /// Connects only to read pods, which justifies neither a wait, an image pull nor a client bundle.
+    pub(super) async fn connect_to_observe(
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+    ) -> Result<Self, Failure> {
+        if !Self::is_used(hosts) {
+            return Err(Failure::new("that needs a login to MKE")
+                .hint("set `spec.mke.adminUsername` and `spec.mke.adminPassword`"));
+        }
+        let manager = responding_manager(hosts);
+        let manager = manager.ok_or_else(|| Failure::new("MKE does not answer on any manager"))?;
+        if !ca::load_without_pull(cx, manager, hosts).await? {
+            return Err(Failure::new(
+                "no manager has the installer image, which prints MKE's CA",
+            ));
+        }
+        let session = Session::try_new(&cx.run, ca::client(cx, manager, hosts).await?, manager)?;
+        let login = session.ensure_login().await;
+        login.map_err(|error| error.explain("cannot log in to MKE"))?;
+        let found = Self::on_any_port(&cx.run.config.mke, Client::Session(session)).await;
+        let found = found.map_err(|errors| Failure::new(describe(&errors)).hint(HINT))?;
+        cx.run.cache::<Access>().has_connected.store(true, Relaxed);
+        Ok(found)
+    }
+}
+
+/// Returns a manager on which MKE responded when its facts were read, preferably the leader.
+pub(crate) fn responding_manager(hosts: &Hosts) -> Option<HostId> {
+    let responds = |id: &HostId| {
+        let facts = hosts.facts_of(*id).filter(|_| hosts.run.is_manager(*id));
+        facts.is_some_and(|facts| facts.mke_health().is_healthy())
+    };
+    let leader = hosts.cluster.leader.into_iter();
+    leader.chain(hosts.ids()).find(responds)
 }
 
 async fn poll(
@@ -118,7 +153,7 @@ async fn poll(
         if access.has_connected.load(Relaxed)
             || !errors.iter().any(|(_, error)| error.is_rejection())
         {
-            return Ok(not_yet(&errors));
+            return Ok(Polled::NotYet(describe(&errors)));
         }
         if cx.run.inputs.is_dry_run {
             let message =
@@ -140,12 +175,12 @@ async fn poll(
     };
     Ok(match Kubernetes::on_any_port(mke, client).await {
         Ok(kubernetes) => Polled::Done(Some(kubernetes)),
-        Err(errors) => not_yet(&errors),
+        Err(errors) => Polled::NotYet(describe(&errors)),
     })
 }
 
-fn not_yet<T>(errors: &[(u16, KubernetesError)]) -> Polled<T> {
+fn describe(errors: &[(u16, KubernetesError)]) -> String {
     let describe =
         |(port, error): &(u16, KubernetesError)| format!("port {port}: {}", chain(error));
-    Polled::NotYet(Vec::from_iter(errors.iter().map(describe)).join("; "))
+    Vec::from_iter(errors.iter().map(describe)).join("; ")
 }

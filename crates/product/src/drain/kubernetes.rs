@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::drain::client::Client;
-use crate::drain::objects::{CORDONED, KubeNode, Metadata, Pod};
+use crate::drain::objects::{Budget, CORDONED, KubeNode, Metadata, Pod};
 use crate::mke::api::Answer;
 use crate::mke::api::login::Credentials;
 use crate::mke::api::session::SessionError;
@@ -166,18 +166,38 @@ impl Kubernetes {
 
     /// Returns the pods of a node, except those that a drain ignores.
     pub(super) async fn pods(&self, node: &KubeNode) -> Result<Vec<Pod>, KubernetesError> {
-        let name = &node.metadata.name;
-        let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{name}");
-        let mut pods = self.get::<List<Pod>>(&path).await?.items;
+        let mut pods = self.pods_on(&node.metadata.name).await?;
         pods.retain(|pod| !pod.is_ignored());
         Ok(pods)
     }
 
-    /// Returns the pods in all namespaces that match a URL-encoded label selector.
-    pub(super) async fn pods_with(&self, selector: &str) -> Result<Vec<Pod>, KubernetesError> {
-        let mut pods: Vec<Pod> = self.list("/api/v1/pods", selector).await?;
+    /// Returns all pods of the node with this name.
+    pub(super) async fn pods_on(&self, name: &str) -> Result<Vec<Pod>, KubernetesError> {
+        let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{name}");
+        Ok(self.get::<List<Pod>>(&path).await?.items)
+    }
+
+    /// Returns the pods that match a URL-encoded label selector, in one namespace or in all, except
+    /// those that a drain ignores.
+    pub(super) async fn pods_with(
+        &self,
+        namespace: Option<&str>,
+        selector: &str,
+    ) -> Result<Vec<Pod>, KubernetesError> {
+        let scope = namespace
+            .map(|name| format!("/namespaces/{name}"))
+            .unwrap_or_default();
+        let mut pods: Vec<Pod> = self.list(&format!("/api/v1{scope}/pods"), selector).await?;
         pods.retain(|pod| !pod.is_ignored());
         Ok(pods)
+    }
+
+    pub(super) async fn budgets(&self) -> Result<Vec<Budget>, KubernetesError> {
+        let path = format!(
+            "/apis/policy/{}/poddisruptionbudgets",
+            self.eviction_version
+        );
+        self.list(&path, "").await
     }
 
     /// Returns the desired number of pods of each ReplicaSet and StatefulSet, by its uid.

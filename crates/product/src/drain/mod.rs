@@ -3,13 +3,13 @@
 //! This file coordinates both orchestrators. `eviction` evicts the pods of a node, `kubernetes` is
 //! the API client, `connect` and `client` authenticate it, and `objects` has its nodes and pods. The [`return_nodes`] phase recovers nodes
 //! that an interrupted run left drained. `checks` and `preflight` find problems before any change.
-//! `workloads` keeps services and pods available across drains.
+//! `workloads` keeps services, pods and containers available across any downtime of a host.
 //! `swarm/node_changes.rs` updates the swarm node and its drain label.
 //! `maintenance/rolling_upgrade.rs` defines the sequence: cordon, drain, upgrade, wait, return.
 
 pub(crate) mod checks;
 mod client;
-mod connect;
+pub(crate) mod connect;
 mod eviction;
 pub(crate) mod kubernetes;
 mod objects;
@@ -19,6 +19,7 @@ pub mod return_nodes;
 pub(crate) mod workloads;
 
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use config::DrainPolicy;
@@ -30,6 +31,7 @@ use crate::drain::eviction::Eviction;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::KubeNode;
 use crate::drain::workloads::Pace;
+use crate::facts;
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
@@ -75,6 +77,8 @@ pub(crate) struct Node {
     pub(crate) hostname: String,
     /// The addresses that identify the node in Kubernetes.
     addresses: Vec<String>,
+    /// Whether it is no fault if Kubernetes does not list the node.
+    may_lack_kubelet: bool,
 }
 
 impl Node {
@@ -99,6 +103,7 @@ impl Node {
             id: id.to_owned(),
             hostname: hostname.to_owned(),
             addresses: listed.iter().map(|node| node.address.clone()).collect(),
+            may_lack_kubelet: listed.is_some_and(facts::Node::may_lack_kubelet),
         }
     }
 
@@ -132,7 +137,8 @@ impl Node {
         let polling = Polling::until(cx.run.drain_timeout());
         let is_forced = cx.run.drain_policy() == DrainPolicy::Force;
         let eviction =
-            kubernetes.map(|kubernetes| Eviction::new(kubernetes, self, scope, Pace::of(cx, host)));
+            kubernetes.map(|kubernetes| Eviction::new(kubernetes, self, scope, Pace::of(cx, self)));
+        let has_job = AtomicBool::new(false);
         let poll = || async {
             let tasks = match scope {
                 DrainScope::Everything | DrainScope::Removal => {
@@ -152,6 +158,7 @@ impl Node {
             let mut left = match &eviction {
                 Some(eviction) => match eviction.poll(cx, host).await {
                     Ok(left) => left,
+                    Err(KubernetesError::UnknownNode(_)) if self.may_lack_kubelet => Vec::new(),
                     // A forced drain must not end early while tasks are still stopping.
                     Err(error) if is_forced && !tasks.is_empty() => {
                         vec![error.failure().to_string()]
@@ -160,6 +167,7 @@ impl Node {
                 },
                 None => Vec::new(),
             };
+            has_job.store(workloads::has_job(cx, &tasks), Relaxed);
             let tasks = tasks.into_iter();
             left.extend(tasks.map(|task| format!("the task {task} still runs")));
             Ok(match left.as_slice() {
@@ -184,28 +192,7 @@ impl Node {
                 return Err(Failure::new("not drained: the run is stopping").excluding_host());
             }
         };
-        let Err(failure) = emptied else {
-            return Ok(());
-        };
-        match cx.run.drain_policy() {
-            DrainPolicy::Force => {
-                let message =
-                    format!("{failure}; continuing, and stopping the remaining workloads");
-                cx.warn(Some(host), message, None);
-                Ok(())
-            }
-            DrainPolicy::Skip => Err(failure
-                .or_hint(
-                    "free resources on other nodes, or relax the workload's constraints, then run \
-                     again",
-                )
-                .excluding_host()),
-            DrainPolicy::Stop => Err(failure.or_hint(
-                "free resources on other nodes, or relax the workload's constraints; \
-                 `--drain-timeout` gives it more time, and `--force-drain` stops the remaining \
-                 workloads",
-            )),
-        }
+        emptied.or_else(|failure| not_emptied(cx, host, failure, has_job.load(Relaxed)))
     }
 
     /// Returns a changed node to service, once its kubelet has shown that it still runs.
@@ -298,7 +285,9 @@ impl Node {
         let ready = cx.wait_until(host, what, Polling::until(READY_TIMEOUT), || async {
             Ok(match poll().await {
                 Ok(polled) => polled,
-                Err(KubernetesError::UnknownNode(_)) if is_forced => Polled::Done(()),
+                Err(KubernetesError::UnknownNode(_)) if is_forced || self.may_lack_kubelet => {
+                    Polled::Done(())
+                }
                 Err(error) => error.polled(),
             })
         });
@@ -363,6 +352,33 @@ impl Node {
         let text = output.stdout_text();
         let is_down = text.trim() == "down";
         Ok((!is_down).then(|| text.lines().map(str::to_owned).collect()))
+    }
+}
+
+/// Applies the drain policy to a node that is not empty in time.
+fn not_emptied(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    failure: Failure,
+    has_job: bool,
+) -> Result<(), Failure> {
+    let cure = match has_job {
+        true => "the swarm does not move jobs: wait until the job has completed, or remove it",
+        false => "free resources on other nodes, or relax the workload's constraints",
+    };
+    match cx.run.drain_policy() {
+        DrainPolicy::Force => {
+            let message = format!("{failure}; continuing, and stopping the remaining workloads");
+            cx.warn(Some(host), message, None);
+            Ok(())
+        }
+        DrainPolicy::Skip => Err(failure
+            .or_hint(format!("{cure}, then run again"))
+            .excluding_host()),
+        DrainPolicy::Stop => Err(failure.or_hint(format!(
+            "{cure}; `--drain-timeout` gives it more time, and `--force-drain` stops the remaining \
+             workloads"
+        ))),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The nodes and pods of the Kubernetes API, as far as a drain reads them.
+//! The nodes, pods and disruption budgets of the Kubernetes API, as far as a drain reads them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::drain::placement::{Placement, Taint};
+use crate::drain::placement::{LabelSelector, Placement, Taint};
 
 /// The annotation on nodes that launchpad has cordoned, and must uncordon later.
 pub(super) const CORDONED: &str = "com.mirantis.launchpad.cordoned";
@@ -27,6 +27,19 @@ pub(super) struct Pod {
     spec: PodSpec,
     #[serde(default)]
     status: Status,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Budget {
+    pub(super) metadata: Metadata,
+    spec: BudgetSpec,
+    #[serde(default)]
+    status: Status,
+}
+
+#[derive(Debug, Deserialize)]
+struct BudgetSpec {
+    selector: Option<LabelSelector>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -79,11 +92,15 @@ struct Status {
     addresses: Vec<Address>,
     conditions: Vec<Condition>,
     container_statuses: Vec<ContainerStatus>,
+    disruptions_allowed: usize,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct ContainerStatus {
+    /// `RUNTIME://ID`.
+    #[serde(rename = "containerID")]
+    container_id: String,
     /// Has one key: `waiting`, `running` or `terminated`.
     state: BTreeMap<String, ContainerState>,
 }
@@ -104,6 +121,7 @@ struct Condition {
     #[serde(rename = "type")]
     kind: String,
     status: String,
+    message: Option<String>,
 }
 
 impl Status {
@@ -159,6 +177,18 @@ impl KubeNode {
     }
 }
 
+impl Budget {
+    pub(super) fn covers(&self, pod: &Pod) -> bool {
+        let selector = self.spec.selector.as_ref();
+        self.metadata.namespace == pod.metadata.namespace
+            && selector.is_some_and(|one| one.matches(&pod.metadata.labels))
+    }
+
+    pub(super) fn allows_eviction(&self) -> bool {
+        self.status.disruptions_allowed > 0
+    }
+}
+
 impl Pod {
     /// Returns whether a drain ignores the pod: it has finished, or belongs to its node.
     pub(super) fn is_ignored(&self) -> bool {
@@ -173,14 +203,14 @@ impl Pod {
         self.owner().map(|owner| owner.kind.as_str())
     }
 
-    /// Returns the controller, unless the pod runs to completion, as that of a Job does.
+    /// Returns the controller, unless the pod runs to completion, as that of a Job does, or is static.
     pub(super) fn replicator(&self) -> Option<&Owner> {
         let policy = self.spec.restart_policy.as_deref().unwrap_or("Always");
         self.owner()
-            .filter(|owner| policy == "Always" && owner.kind != "Job")
+            .filter(|owner| policy == "Always" && !matches!(owner.kind.as_str(), "Job" | "Node"))
     }
 
-    fn owner(&self) -> Option<&Owner> {
+    pub(super) fn owner(&self) -> Option<&Owner> {
         let mut owners = self.metadata.owner_references.iter();
         owners.find(|owner| owner.controller == Some(true))
     }
@@ -204,9 +234,54 @@ impl Pod {
         self.metadata.deletion_timestamp.is_some()
     }
 
+    /// Returns whether the pod is a part of MKE.
+    pub(super) fn is_system(&self) -> bool {
+        self.metadata.namespace == "kube-system"
+    }
+
+    /// Returns the node of the pod, unless the pod is ending.
+    pub(super) fn node(&self) -> Option<&str> {
+        self.spec
+            .node_name
+            .as_deref()
+            .filter(|_| !self.is_terminating())
+    }
+
+    /// Returns the id of its first container, or an empty string.
+    pub(super) fn container(&self) -> &str {
+        let first = self.status.container_statuses.first();
+        first
+            .and_then(|one| one.container_id.rsplit('/').next())
+            .unwrap_or_default()
+    }
+
+    /// Returns why the pod has no node, or why one of its containers waits.
+    pub(super) fn problem(&self) -> Option<&String> {
+        let mut conditions = self.status.conditions.iter();
+        let unscheduled =
+            conditions.find(|one| one.kind == "PodScheduled" && one.status == "False");
+        let mut containers = self.status.container_statuses.iter();
+        let waiting = containers.find_map(|one| Some(&one.state.get("waiting")?.reason));
+        unscheduled.and_then(|one| one.message.as_ref()).or(waiting)
+    }
+
+    pub(super) fn unknown_rule(&self) -> Option<&'static str> {
+        self.spec.placement.unknown_rule()
+    }
+
     pub(super) fn has_empty_dir(&self) -> bool {
-        let mut volumes = self.spec.volumes.iter();
-        volumes.any(|volume| volume.contains_key("emptyDir"))
+        self.has_volume("emptyDir")
+    }
+
+    pub(super) fn has_claim(&self) -> bool {
+        self.has_volume("persistentVolumeClaim")
+    }
+
+    fn has_volume(&self, kind: &str) -> bool {
+        self.spec
+            .volumes
+            .iter()
+            .any(|volume| volume.contains_key(kind))
     }
 }
 

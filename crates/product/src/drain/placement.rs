@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use serde_json::Value;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -10,6 +11,7 @@ pub(super) struct Placement {
     node_selector: BTreeMap<String, String>,
     affinity: Affinity,
     tolerations: Vec<Taint>,
+    topology_spread_constraints: Vec<Value>,
 }
 
 /// A taint of a node, or a toleration of a pod.
@@ -24,6 +26,8 @@ pub(super) struct Taint {
 #[serde(default, rename_all = "camelCase")]
 struct Affinity {
     node_affinity: NodeAffinity,
+    pod_affinity: Value,
+    pod_anti_affinity: Value,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -55,10 +59,39 @@ struct Requirement {
     values: Vec<String>,
 }
 
+/// Selects pods by their labels.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct LabelSelector {
+    match_labels: BTreeMap<String, String>,
+    match_expressions: Vec<Requirement>,
+}
+
 /// The taint that mirrors a cordon.
 const CORDON: &str = "node.kubernetes.io/unschedulable";
 
 impl Placement {
+    /// Names a required rule that [`Self::allows`] disregards.
+    pub(super) fn unknown_rule(&self) -> Option<&'static str> {
+        let is_required =
+            |rules: &Value| !rules["requiredDuringSchedulingIgnoredDuringExecution"].is_null();
+        let is_strict = |rule: &Value| rule["whenUnsatisfiable"] == "DoNotSchedule";
+        let rules = [
+            (is_required(&self.affinity.pod_affinity), "podAffinity"),
+            (
+                is_required(&self.affinity.pod_anti_affinity),
+                "podAntiAffinity",
+            ),
+            (
+                self.topology_spread_constraints.iter().any(is_strict),
+                "topologySpreadConstraints",
+            ),
+        ];
+        rules
+            .into_iter()
+            .find_map(|(is_set, name)| is_set.then_some(name))
+    }
+
     /// Returns whether the pod may run on a node, if that is not cordoned.
     pub(super) fn allows(
         &self,
@@ -85,6 +118,18 @@ impl Placement {
     }
 }
 
+impl LabelSelector {
+    pub(super) fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
+        self.match_labels
+            .iter()
+            .all(|(key, value)| labels.get(key) == Some(value))
+            && self
+                .match_expressions
+                .iter()
+                .all(|one| one.holds(labels.get(&one.key)))
+    }
+}
+
 impl Requirement {
     fn holds(&self, value: Option<&String>) -> bool {
         let is_listed = value.is_some_and(|value| self.values.contains(value));
@@ -100,7 +145,7 @@ impl Requirement {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 

@@ -68,6 +68,7 @@ async fn bare_pods(
     let (mut bare, mut unknown) = (Vec::new(), Vec::new());
     for (node, scope) in drains {
         match KubeNode::position(&all, &node.hostname, &node.addresses) {
+            None if node.may_lack_kubelet => {}
             None => unknown.push(node.hostname.as_str()),
             Some(index) if *scope == DrainScope::Removal => {
                 let mut pods = kubernetes.pods(&all[index]).await?;

@@ -31,7 +31,9 @@ pub use parse::part::{ParseContext, text_hash};
 pub use probed::Probed;
 pub use products::{InstallerContainer, MkeOnHost, MsrOnHost, MsrProblem};
 pub use script::{Discovery, Sudo};
-pub use swarm::{Availability, Node, NodeRole, NodeState, Reachability, Swarm, SwarmState};
+pub use swarm::{
+    Availability, Node, NodePlatform, NodeRole, NodeState, Reachability, Swarm, SwarmState,
+};
 pub(crate) use swarm::{
     LABEL_CONFIGURED, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS,
 };

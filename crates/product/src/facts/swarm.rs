@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use phase::Known;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::facts::string_enum::string_enum;
 
@@ -69,6 +69,20 @@ pub struct Node {
     pub leader: bool,
     /// Only set for managers.
     pub reachability: Option<Reachability>,
+    #[serde(skip)]
+    pub platform: NodePlatform,
+    #[serde(skip)]
+    pub engine_labels: BTreeMap<String, String>,
+}
+
+/// The platform of a node or an image. A field is empty if it is unknown, or if any value matches.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct NodePlatform {
+    #[serde(rename = "OS")]
+    pub os: String,
+    #[serde(rename = "Architecture")]
+    pub architecture: String,
 }
 
 impl Node {
@@ -80,6 +94,12 @@ impl Node {
     /// report. `--force-new-cluster` leaves all other managers in this state.
     pub fn is_expelled(&self) -> bool {
         self.is_manager() && self.reachability.is_none() && self.state != NodeState::Ready
+    }
+
+    /// Returns whether Kubernetes need not list the node. MKE removes Kubernetes from Windows nodes
+    /// whose orchestrator is the swarm.
+    pub(crate) fn may_lack_kubelet(&self) -> bool {
+        self.platform.os == "windows"
     }
 
     pub fn is_down(&self) -> bool {

@@ -17,8 +17,7 @@ use crate::drain::DrainScope;
 use crate::engine::{self, configure_mcr, refused_setting};
 use crate::facts::{EngineState, Facts};
 use crate::host::actions::follow;
-use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
-use crate::msr;
+use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::run::failure::explain_or;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::health;
@@ -138,7 +137,7 @@ impl Upgrade for RestartMcr {
         match swarm.is_manager && cx.run.is_manager(id) {
             true if is_last => health::gate(cx, id, hosts).await,
             true => Ok(()),
-            false => msr::gate_after_restart(cx, id, hosts).await,
+            false => wait_for_replica(cx, id, hosts).await,
         }
     }
 }

@@ -23,7 +23,7 @@ use crate::facts::{EngineState, Facts, Health, SwarmState, UnitState};
 use crate::host::reboot::reboot;
 use crate::maintenance::hooks;
 use crate::maintenance::roll_aftermath::{self, Shutdowns};
-use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
+use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::msr;
 use crate::run::failure::{explain_briefly, last_lines};
 use crate::run::{Hosts, MkeDomain, Run};
@@ -244,7 +244,7 @@ async fn wait_until_ready(
     let had_no_majority = facts.msr_health() == Health::Unhealthy
         && msr::can_ask(&cx.run, id, facts)
         && msr::members(hosts).is_empty();
-    match msr::gate_after_restart(cx, id, hosts).await {
+    match wait_for_replica(cx, id, hosts).await {
         Err(failure) if had_no_majority && !failure.unreachable => {
             let hint = format!("see `{}`", cx.run.config.command_line(Suggest::Status));
             cx.warn(

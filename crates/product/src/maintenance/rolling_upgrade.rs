@@ -20,6 +20,7 @@ use crate::engine::restart;
 use crate::host::run_hooks;
 use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
+use crate::msr;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
@@ -108,7 +109,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
                 if U::SCOPE != DrainScope::Pods {
                     readiness::wait_for_node(cx, host, hosts, None).await?;
                 }
-                workloads::wait_for_moved(cx, host, hosts).await
+                Ok(())
             }
         }
     }
@@ -191,6 +192,16 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
     fn changes(&self) -> Option<Aspect> {
         Some(Aspect::Everything)
     }
+}
+
+/// Waits for the MSR replica of a host whose engine was restarted, if it has one.
+pub(super) async fn wait_for_replica(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
+    workloads::containers::start_replica(cx, id, hosts).await?;
+    msr::gate_after_restart(cx, id, hosts).await
 }
 
 impl<C> NodeStep<C> {

@@ -16,8 +16,7 @@ use crate::drain::DrainScope;
 use crate::engine::versions::outdated;
 use crate::engine::{self, install_mcr};
 use crate::facts::Facts;
-use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
-use crate::msr;
+use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::health;
 use crate::swarm::node_changes::LABEL_DRAINED;
@@ -126,7 +125,7 @@ impl Upgrade for UpgradeMcr {
             engine::restart::restart_if_outdated(cx, id, &*platform, change.to.as_deref()).await?;
         match swarm.is_manager {
             true => health::gate(cx, id, hosts).await,
-            false => msr::gate_after_restart(cx, id, hosts).await,
+            false => wait_for_replica(cx, id, hosts).await,
         }
     }
 }

@@ -25,6 +25,8 @@ pub struct RunInputs {
     pub forces_drain: bool,
     /// `--skip-check`. `None` if the command does not have that flag.
     pub skipped_checks: Option<BTreeSet<String>>,
+    /// Whether the run applies a saved plan of a release that did not list risks to workloads.
+    pub plan_predates_risks: bool,
     /// Whether the run only plans. It then leaves no trace, and also reports newer engines.
     pub is_dry_run: bool,
     /// `--only`: the hosts that may be changed. `None` means all hosts.
@@ -52,6 +54,7 @@ impl Default for RunInputs {
             drain_timeout: None,
             forces_drain: false,
             skipped_checks: None,
+            plan_predates_risks: false,
             is_dry_run: false,
             only: None,
             optional: BTreeSet::new(),

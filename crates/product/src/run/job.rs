@@ -110,9 +110,19 @@ impl Run {
         !facts.swarm.is_member() || self.is_manager(id) && self.changes_role(id, facts)
     }
 
-    /// Returns whether the run adds a host again that was pruned.
-    pub(crate) fn adds_pruned(&self, id: HostId) -> bool {
+    /// Returns whether the run joins a host to a running cluster.
+    pub(crate) fn adds_node(&self, id: HostId, facts: &Facts) -> bool {
+        self.configures(id) && !facts.swarm.is_member()
+    }
+
+    /// Returns whether the run applies the configuration of a host, even if that was pruned.
+    pub(crate) fn configures(&self, id: HostId) -> bool {
         matches!(self.inputs.job, Job::Apply(_)) && self.may_change(id)
+    }
+
+    /// Returns whether a workload can hold up or stop the run. Backups and recoveries only warn.
+    pub(crate) fn protects_workloads(&self) -> bool {
+        matches!(self.inputs.job, Job::Apply(_) | Job::Roll(_))
     }
 
     /// Returns the work of `roll`, which is empty for other commands.

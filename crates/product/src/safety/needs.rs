@@ -7,6 +7,7 @@ use phase::{Context, Effect, Failure, HostId, Need, PlanReport, PlannedStep, Pol
 use secrecy::ExposeSecret;
 
 use crate::check_id::CheckId;
+use crate::drain::connect::responding_manager;
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
 use crate::mke::api::ca;
@@ -141,16 +142,6 @@ fn drains(hosts: &Hosts, plan: &PlanReport, manager: HostId) -> Vec<(drain::Node
     });
     drains.dedup_by(|(one, _), (other, _)| one.id == other.id);
     drains
-}
-
-/// Returns a manager on which MKE responded during discovery, preferably the leader.
-fn responding_manager(hosts: &Hosts) -> Option<HostId> {
-    let responds = |id: &HostId| {
-        let facts = hosts.facts_of(*id).filter(|_| hosts.run.is_manager(*id));
-        facts.is_some_and(|facts| facts.mke_health().is_healthy())
-    };
-    let leader = hosts.cluster.leader.into_iter();
-    leader.chain(hosts.ids()).find(responds)
 }
 
 /// The plan may be the repair of what prevents the check, so this is not an error.

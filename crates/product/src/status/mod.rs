@@ -13,6 +13,7 @@
 //! | `hosts` | hosts that do not answer, engines, disks |
 //! | `nodes` | the swarm and its nodes |
 //! | `products` | MKE and MSR |
+//! | `services` | services that lack replicas |
 //! | `groups` | how many managers and replicas may fail |
 //! | `versions`, `certificates`, `backups` | version skew, expiry, the age of the last backup |
 
@@ -25,6 +26,7 @@ mod login;
 mod nodes;
 mod problem;
 mod products;
+mod services;
 mod survey;
 mod versions;
 
@@ -77,6 +79,7 @@ impl Status {
         let nodes = nodes::check(survey, &mut problems);
         products::check(hosts, &mut problems);
         products::check_login(survey, &mut problems);
+        problems.extend(services::finding(survey));
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);
         let last_backup = backups::check(hosts, now, &mut problems);

@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::login::{self, Login};
 use super::problem::TOO_LATE;
 use crate::discovery::gather_with;
+use crate::drain::workloads::services;
 use crate::engine::inspect_engine_storage;
 use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::mke::api::handshake;
@@ -42,6 +43,8 @@ pub struct Survey {
     pub(super) served: BTreeMap<HostId, Served>,
     /// `None` if no manager has tested the login.
     pub(super) login: Option<Result<Login, Failure>>,
+    /// The services that lack replicas. `None` if no manager can list the swarm.
+    pub(super) services: Option<Result<Vec<String>, Failure>>,
 }
 
 impl Survey {
@@ -66,6 +69,7 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         query_limit: limit.min(MAX_LIMIT) / 3,
         deadline: Instant::now() + second * 13,
         login: Mutex::default(),
+        services: Mutex::default(),
         is_refused: Mutex::default(),
     };
     // Handshakes are limited, so the most important hosts go first.
@@ -93,6 +97,7 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         let _ = timeout_at(asking.deadline + second, asked).await;
     }
     let login = asking.login.lock().await.take();
+    let services = asking.services.lock().await.take();
     let closing = join_all(run.connected_hosts().into_values().map(Host::close));
     // The connections of frozen hosts end with the process.
     let _ = timeout(second, closing).await;
@@ -101,6 +106,7 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         failures,
         served,
         login,
+        services,
     }
 }
 
@@ -111,6 +117,8 @@ struct Asking<'r> {
     deadline: Instant,
     /// Locked while a manager tests the login.
     login: Mutex<Option<Result<Login, Failure>>>,
+    /// Locked while a manager lists the services.
+    services: Mutex<Option<Result<Vec<String>, Failure>>>,
     /// Locked while the password of MSR is in use, so that it is not sent again after a rejection.
     is_refused: Mutex<bool>,
 }
@@ -133,7 +141,10 @@ impl Asking<'_> {
             let certificate = self.certificate(host, run.config.mke.controller_port());
             let (facts, certificate) = tokio::join!(gathering, certificate);
             let facts = facts?;
-            self.test_login(id, &facts).await;
+            tokio::join!(
+                self.test_login(id, &facts),
+                self.list_services(host, &facts)
+            );
             return Ok((facts, Some(certificate)));
         }
         let mut facts = gathering.await?;
@@ -146,6 +157,14 @@ impl Asking<'_> {
             self.certificate(host, port)
         );
         Ok((facts, Some(certificate)))
+    }
+
+    /// Lists the services on a manager that has a leader, unless another manager has done so.
+    async fn list_services(&self, host: &Host, facts: &Facts) {
+        let mut found = self.services.lock().await;
+        if found.is_none() && !facts.nodes.is_empty() {
+            *found = Some(self.in_time(services::lacking(host)).await);
+        }
     }
 
     /// Tests the login on a manager whose MKE is healthy, unless another manager has done so.

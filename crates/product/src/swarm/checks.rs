@@ -78,7 +78,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
         }
         foreign.insert(id);
         if cluster.pruned.contains(&id) {
-            found.extend((!run.adds_pruned(id)).then(|| pruned(hosts, id)));
+            found.extend((!run.configures(id)).then(|| pruned(hosts, id)));
             continue;
         }
         if is_orphan(hosts, facts) {

@@ -40,7 +40,10 @@ pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
         page.phases(2, &hop);
     }
     page.blank();
-    page.warnings(&plan.warnings);
+    for risk in plan.risks.iter().filter(|_| detail == Detail::Full) {
+        page.painted(0, Tone::Faint, &format!("Workload {risk}: {}", risk.cause));
+    }
+    page.warnings(plan);
     for line in consequences(plan) {
         page.painted(0, Tone::Warn, &line);
     }
@@ -99,10 +102,10 @@ impl Page<'_> {
     }
 
     /// Adds each distinct warning once, with its hosts.
-    fn warnings(&mut self, warnings: &[Warning]) {
+    fn warnings(&mut self, plan: &PlanReport) {
         let mut groups: Vec<(&Warning, Vec<&str>)> = Vec::new();
         let mut places = HashMap::new();
-        for warning in warnings {
+        for warning in &plan.warnings {
             let looks = (&warning.message, &warning.id, warning.host.is_some());
             let place = *places.entry(looks).or_insert(groups.len());
             if place == groups.len() {
@@ -119,8 +122,17 @@ impl Page<'_> {
                 ..first.clone()
             };
             self.painted(0, Tone::Warn, &format!("Warning: {warning}"));
+            // A reviewer needs the way to avoid a risk.
+            let is_risk = plan
+                .risks
+                .iter()
+                .any(|risk| warning.id.as_ref() == Some(&risk.id));
             // A hint may contain a command to paste, so it is not wrapped.
-            if let (Some(hint), Detail::Full) = (&warning.hint, self.detail) {
+            if let Some(hint) = warning
+                .hint
+                .as_ref()
+                .filter(|_| is_risk || self.detail == Detail::Full)
+            {
                 self.lines.push(format!("  hint: {}", printable(hint)));
             }
         }

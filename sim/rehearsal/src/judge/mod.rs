@@ -39,7 +39,8 @@ pub enum Invariant {
     Majority,
     /// Unavailable workers stay within the limit and return to their initial availability.
     Availability,
-    /// A drain stops the last ready replica only of workloads that the plan names.
+    /// A drain stops the last ready replica only of workloads that the plan names, and after a
+    /// successful run, only those are down that the plan names as not returning.
     Workloads,
     /// An engine that could restart before the run can restart after it.
     Restart,
@@ -94,9 +95,7 @@ impl Judge {
             next_plan: NextPlan::after(run),
             job: run.inputs.job.clone(),
             steps: Steps::default(),
-            workloads: self.fleet.world(|world| {
-                Workloads::of(world, run.drain_policy() == config::DrainPolicy::Force)
-            }),
+            workloads: self.fleet.world(|world| Workloads::of(world, run)),
             cluster: None,
             ending: None,
             violations: Violations::default(),
@@ -117,7 +116,10 @@ impl Judge {
         enter(&self.fleet, |world, now| {
             availability.follow(world, layout, steps, violations);
             availability.check_returned(world, is_done, violations);
-            state.workloads.check(world, violations);
+            state.workloads.check_outages(world, violations);
+            if is_done {
+                state.workloads.check_returned(world, now, violations);
+            }
             inventory.check(world, steps, violations);
             inventory.remove_canaries(world, now);
         });
@@ -144,6 +146,7 @@ impl State {
     fn follow(&mut self, fleet: &Fleet) {
         enter(fleet, |world, now| {
             let (_, availability) = self.cluster.get_or_insert_with(|| {
+                self.workloads.start(world, now);
                 let inventory = Inventory::take(world, &self.layout, now);
                 let availability = Availability::of(world, &self.layout, &inventory);
                 (inventory, availability)

@@ -1,56 +1,169 @@
-//! Checks that a drain stops the last ready replica only of workloads that the run has named.
+//! Checks that a run causes only the outages that its plan names, and that a successful one leaves
+//! every workload as available as it found it.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use fleet::HostId;
+use fleet::daemon::mke::kubernetes;
+use fleet::engine::container::{Container, Restart};
+use fleet::engine::swarm::Swarm;
+use fleet::engine::swarm::service::Task;
 use fleet::world::World;
-use phase::Event;
+use phase::{Effect, Event};
+use product::check_id::CheckId;
+use product::run::{Job, Run};
 
 use super::{Invariant, Violations};
+
+/// The ready and the desired number of replicas, by the name of the workload.
+type Replicas = BTreeMap<String, (usize, usize)>;
 
 #[derive(Default)]
 pub(super) struct Workloads {
     /// The number of outages in each swarm before the run.
     earlier: Vec<usize>,
-    /// The notices of the plans.
-    announcements: Vec<String>,
+    before: Replicas,
+    /// The workloads that the plans name with an outage, or as not returning.
+    announced: BTreeSet<String>,
+    not_returning: BTreeSet<String>,
     /// Whether the run removes a node, or was told to give up what blocks a drain.
-    is_exempt: bool,
+    allows_outages: bool,
+    /// Whether the run has an override, only warns, or has warned that it cannot read the workloads.
+    allows_losses: bool,
+    /// Whether a step of the run has drained a node, or stopped an engine.
+    has_interrupted: bool,
+    /// Whether the run executes commands of the operator, which may stop containers on purpose.
+    runs_commands: bool,
 }
 
 impl Workloads {
-    pub(super) fn of(world: &World, is_forced: bool) -> Self {
+    pub(super) fn of(world: &World, run: &Run) -> Self {
         let swarms = world.engines.swarms.iter();
+        let mut skipped = run.inputs.skipped_checks.iter().flatten();
+        let is_forced = run.drain_policy() == config::DrainPolicy::Force
+            || skipped.any(|id| id == CheckId::WorkloadDown.as_str());
         Self {
             earlier: swarms.map(|swarm| swarm.outages.len()).collect(),
-            announcements: Vec::new(),
-            is_exempt: is_forced,
+            allows_outages: is_forced,
+            allows_losses: is_forced || !matches!(run.inputs.job, Job::Apply(_) | Job::Roll(_)),
+            ..Self::default()
         }
+    }
+
+    /// Counts the replicas before the first step.
+    pub(super) fn start(&mut self, world: &mut World, now: Duration) {
+        self.before = self.replicas(world, now);
     }
 
     pub(super) fn receive(&mut self, event: &Event) {
-        if let Event::Planned { plan } = event {
-            let notices = plan.notices().into_iter();
-            self.announcements.extend(notices.map(str::to_owned));
-            let mut drains = plan
-                .steps
-                .iter()
-                .filter(|step| step.has(phase::Effect::Drains));
-            self.is_exempt |= drains.any(|step| !step.changes_host());
+        match event {
+            Event::Planned { plan } => {
+                let named = |id| {
+                    plan.risks
+                        .iter()
+                        .filter(move |risk| risk.id == id)
+                        .map(|risk| risk.workload.clone())
+                };
+                self.not_returning
+                    .extend(named(CheckId::WillNotReturn.as_str()));
+                self.announced
+                    .extend(named("outage").chain(self.not_returning.clone()));
+                let mut drains = plan.steps.iter().filter(|step| step.has(Effect::Drains));
+                self.allows_outages |= drains.any(|step| !step.changes_host());
+                self.runs_commands |= plan.has(Effect::RunsCommand) || plan.has(Effect::RunsHooks);
+            }
+            Event::StepStarted { step } => {
+                self.has_interrupted |= step.has(Effect::Drains) || step.has(Effect::StopsEngine);
+            }
+            Event::Warning { id: Some(id), .. } => {
+                self.allows_losses |= id == CheckId::WorkloadsUnknown.as_str();
+            }
+            _ => {}
         }
     }
 
-    pub(super) fn check(&self, world: &World, violations: &mut Violations) {
+    pub(super) fn check_outages(&self, world: &World, violations: &mut Violations) {
         let swarms = world.engines.swarms.iter().zip(&self.earlier);
         let outages = swarms.flat_map(|(swarm, earlier)| swarm.outages.iter().skip(*earlier));
-        for name in outages.filter(|name| !self.is_exempt && !self.is_announced(name)) {
+        for name in outages.filter(|name| !self.allows_outages && !self.announced.contains(*name)) {
             let what =
                 format!("a drain left `{name}` without a ready replica, and no plan said so");
             violations.add(Invariant::Workloads, what);
         }
     }
 
-    fn is_announced(&self, name: &str) -> bool {
-        let lists = self.announcements.iter();
-        let lists = lists.filter_map(|text| text.strip_prefix("Outage: ")?.rsplit(": ").next());
-        let mut names = lists.flat_map(|list| list.trim_end_matches('.').split(", "));
-        names.any(|one| one == name)
+    /// Compares all workloads with their state before a run that has succeeded.
+    pub(super) fn check_returned(
+        &self,
+        world: &mut World,
+        now: Duration,
+        violations: &mut Violations,
+    ) {
+        if self.allows_losses || !self.has_interrupted {
+            return;
+        }
+        for (name, (ready, desired)) in self.replicas(world, now) {
+            let wanted = self
+                .before
+                .get(&name)
+                .map_or(0, |before| before.0.min(desired));
+            if ready < wanted && !self.not_returning.contains(&name) {
+                let what =
+                    format!("the run has succeeded, but `{name}` has {ready} of {wanted} replicas");
+                violations.add(Invariant::Workloads, what);
+            }
+        }
     }
+
+    fn replicas(&self, world: &mut World, now: Duration) -> Replicas {
+        let mut all = Replicas::new();
+        for swarm in 0..world.engines.swarms.len() {
+            all.extend(kubernetes::replicas(world, swarm, now));
+            all.extend(services(world.swarm(swarm), now));
+        }
+        for (index, host) in world.hosts.iter().enumerate() {
+            let is_covered = |one: &&Container| {
+                matches!(one.spec.restart, Restart::Always | Restart::UnlessStopped)
+                    && !is_of_vendor(&one.name)
+            };
+            for one in world
+                .engine(HostId(index))
+                .containers
+                .values()
+                .filter(is_covered)
+            {
+                let is_wanted = !(self.runs_commands && one.state.was_stopped);
+                let counts = (one.state.status.is_alive().into(), is_wanted.into());
+                all.insert(format!("{} on {}", one.name, host.name), counts);
+            }
+        }
+        all
+    }
+}
+
+/// Counts the tasks whose containers run, whatever the managers believe.
+fn services(swarm: &Swarm, now: Duration) -> Replicas {
+    let mut all = Replicas::new();
+    for (id, tasks) in swarm.tasks_by_service() {
+        if let Some(service) = swarm
+            .services
+            .get(id)
+            .filter(|one| !one.spec.is_job && !is_of_vendor(&one.spec.name))
+        {
+            let runs = |task: &&Task| swarm.is_running(task, now) && task.unreported.is_none();
+            let ready = tasks.into_iter().filter(runs).count();
+            all.insert(
+                service.spec.name.clone(),
+                (ready, swarm.replicas(service, now).1),
+            );
+        }
+    }
+    all
+}
+
+fn is_of_vendor(name: &str) -> bool {
+    ["ucp-", "dtr-", "k8s_"]
+        .iter()
+        .any(|prefix| name.starts_with(prefix))
 }

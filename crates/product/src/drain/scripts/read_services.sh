@@ -1,17 +1,24 @@
-# Prints the replicated services of the swarm, the tasks that should run, and the nodes in the state `unknown`.
+# Prints the services of the swarm, without the global ones of MKE, which have a task on each node.
 #
-# $1 `rules` to print also where each service may run, and when it is restarted
+# $1 `counts` to print nothing else
+#    `tasks` to add the tasks that should run, and the nodes that get no new tasks
+#    `rules` to add all tasks, and the specifications, which can contain secrets
 set -eu
-services=$(docker service ls --filter mode=replicated --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}}')
+detail=$1
+services=$(docker service ls --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}}')
+services=$(printf '%s\n' "$services" | sed '/^service [^ ]* ucp-[^ ]* global /d')
 [ -n "$services" ] || exit 0
 printf '%s\n' "$services"
-detail=$1
+[ "$detail" != counts ] || exit 0
 # shellcheck disable=SC2046 # one word for each id
 set -- $(printf '%s\n' "$services" | cut -d ' ' -f 2)
-docker service ps --no-resolve --filter desired-state=running --format 'task {{.Name}} {{.Node}} {{.CurrentState}}' "$@"
-nodes=$(docker node ls --format 'node {{.Status}} {{.Hostname}}')
-printf '%s\n' "$nodes" | sed -n '/^node Unknown ./p'
 if [ "$detail" = rules ]; then
-  # The rest of a specification can contain secrets.
-  docker service inspect --format 'rules {{.ID}} [{{json .Spec.TaskTemplate.Placement}},{{json .Spec.TaskTemplate.RestartPolicy}}]' "$@"
+  docker service inspect --format 'rules {{json .}}' "$@"
+else
+  nodes=$(docker node ls --format 'node {{.ID}} {{.Status}} {{.Availability}} {{.Hostname}}')
+  printf '%s\n' "$nodes" | sed '/^node [^ ]* Ready Active /d'
+  # During the restart delay, the desired state of a task is `ready`.
+  set -- --filter desired-state=running --filter desired-state=ready "$@"
 fi
+docker service ps --no-resolve --no-trunc \
+  --format 'task {{.ID}} {{.Name}} {{.Node}} {{.DesiredState}} {{.CurrentState}} {{json .Error}}' "$@"

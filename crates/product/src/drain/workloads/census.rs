@@ -6,59 +6,110 @@ use std::fmt;
 /// Workloads by the id of their service or controller.
 pub(super) type Census = BTreeMap<String, Workload>;
 
-/// A replicated service, or the pods of one controller.
+/// A service, or the pods of one controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Workload {
     pub(super) name: String,
     pub(super) kind: Kind,
+    /// Whether it is a part of MKE, which has waits of its own.
+    pub(super) is_system: bool,
     pub(super) desired: usize,
-    /// The number of ready replicas on each node, by the name that its orchestrator uses.
-    pub(super) ready: BTreeMap<String, usize>,
+    /// The ids of the ready tasks or containers on each node, by the name that its orchestrator uses.
+    pub(super) ready: BTreeMap<String, Vec<String>>,
+    /// The node of each task that the swarm wants to run, ready or not. Empty if it has none yet.
+    pub(super) scheduled: Vec<String>,
     /// Whether a replica has a node, is not ready yet, and is not known to fail.
     pub(super) is_starting: bool,
+    /// The orchestrator's reason why a replica is not ready.
+    pub(super) problem: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Kind {
-    Service {
-        /// Whether the swarm may place all replicas on one node.
-        can_gather: bool,
-    },
+    Replicated,
+    Global,
+    Job,
+    DaemonSet,
     Pods(Controller),
 }
 
-/// The kind of a controller, which determines how its pods are found.
+/// A controller whose pods can move.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Controller {
-    /// Contains the template hash, if the ReplicaSet belongs to a Deployment.
-    ReplicaSet(Option<String>),
-    StatefulSet,
-    Other,
+pub(super) struct Controller {
+    pub(super) namespace: String,
+    pub(super) label: Label,
+    /// Whether it is a ReplicaSet or a StatefulSet, whose desired size can be read.
+    pub(super) has_size: bool,
+}
+
+/// The label by which the pods of a controller are listed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Label {
+    TemplateHash(String),
+    StatefulPod,
+    Neither,
 }
 
 /// A node in both orchestrators.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) swarm_id: String,
     pub(super) kubernetes_name: Option<String>,
 }
 
 impl Workload {
+    /// Returns a workload without replicas.
+    pub(super) fn new(name: String, kind: Kind, is_system: bool) -> Self {
+        Self {
+            name,
+            kind,
+            is_system,
+            desired: 0,
+            ready: BTreeMap::new(),
+            scheduled: Vec::new(),
+            is_starting: false,
+            problem: None,
+        }
+    }
+
     pub(super) fn is_service(&self) -> bool {
-        matches!(self.kind, Kind::Service { .. })
+        matches!(self.kind, Kind::Replicated | Kind::Global | Kind::Job)
+    }
+
+    /// Returns whether each replica belongs to its node, and can return only there.
+    pub(super) fn is_per_node(&self) -> bool {
+        matches!(self.kind, Kind::Global | Kind::DaemonSet)
+    }
+
+    /// Returns whether it can stay up while a replica moves.
+    pub(super) fn is_redundant(&self) -> bool {
+        matches!(self.kind, Kind::Replicated | Kind::Pods(_)) && self.desired > 1
     }
 
     pub(super) fn total(&self) -> usize {
-        self.ready.values().sum()
+        self.ready.values().map(Vec::len).sum()
     }
 
-    pub(super) fn ready_on(&self, place: &Place) -> usize {
+    pub(super) fn replicas_on(&self, place: &Place) -> &[String] {
         let node = match self.is_service() {
             true => Some(&place.swarm_id),
             false => place.kubernetes_name.as_ref(),
         };
-        let count = node.and_then(|node| self.ready.get(node));
-        count.copied().unwrap_or(0)
+        node.and_then(|node| self.ready.get(node))
+            .map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn ready_on(&self, place: &Place) -> usize {
+        self.replicas_on(place).len()
+    }
+
+    /// Returns the number of ready replicas with which it is as available as `before`, unless it was
+    /// scaled down. The desired number of a global service omits the tasks that were given up.
+    pub(super) fn recovered_at(&self, before: &Self) -> usize {
+        match self.is_per_node() {
+            true => before.total(),
+            false => before.total().min(self.desired),
+        }
     }
 
     /// Describes the shortage if fewer than `wanted` replicas are ready.

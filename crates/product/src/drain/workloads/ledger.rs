@@ -1,50 +1,50 @@
-//! Decides whether a node may be drained now, given what the other drains of the run have moved.
+//! Records what the downtimes of a run have stopped, and decides whether another node may go down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use phase::HostId;
-
+use super::Interruption;
 use super::census::{Census, Kind, Place, Workload};
-use super::services::Rules;
-use crate::facts::Node;
+use super::rules::{Nodes, Rules};
 
 #[derive(Default)]
 pub(super) struct Ledger {
-    /// The workloads whose outage the plan has announced. Nothing waits for them.
+    /// The workloads that may lose their last replica for a time, because the plan has said so.
     pub(super) announced: BTreeSet<String>,
-    /// The workloads that the plan has named because they lack replicas. They move to `announced`
-    /// when a wait for them times out.
-    pub(super) incomplete: BTreeSet<String>,
+    /// The number of ready replicas of each workload that lacked some in the plan.
+    pub(super) incomplete: BTreeMap<String, usize>,
+    /// The number of replicas that can return, if the plan has said that the others will not.
+    pub(super) ceilings: BTreeMap<String, usize>,
     pub(super) rules: BTreeMap<String, Rules>,
-    /// The nodes between their admission and the end of their last step.
-    pub(super) claims: BTreeMap<HostId, Claim>,
-    /// The workloads that were moved, and have not been seen to recover.
-    pub(super) debts: BTreeMap<String, Debt>,
+    /// Whether the plan could read the pods. If not, it has warned of that.
+    pub(super) knows_pods: bool,
+    /// The names of the jobs of the swarm.
+    pub(super) jobs: BTreeSet<String>,
+    /// The nodes between their admission and the end of their last step, by their ids.
+    pub(super) claims: BTreeMap<String, Claim>,
+    /// The workloads that have not been seen to recover, as they were before they first lost a replica.
+    pub(super) debts: Census,
+    /// The workloads that the run has stopped and does not wait for, in the same form.
+    pub(super) written_off: Census,
+    /// Those of them that are down without an override. They keep their other nodes up.
+    pub(super) overdue: BTreeSet<String>,
 }
 
 pub(super) struct Claim {
     pub(super) name: String,
     pub(super) place: Place,
-    /// The workloads that had ready replicas on the node, as they were before its drain.
-    pub(super) moved: Census,
-    /// Whether the node held all replicas of a workload, so that no other node is drained with it.
-    is_exclusive: bool,
+    pub(super) interruption: Interruption,
+    /// The workloads that had ready replicas on the node, as they were before its downtime.
+    pub(super) stopped: Census,
+    /// Whether the node is in service again, and has reported which replicas it has lost.
     pub(super) is_back: bool,
 }
 
-pub(super) struct Debt {
-    /// The workload before the first drain that moved it.
-    pub(super) before: Workload,
-    /// Whether a wait for it has timed out.
-    pub(super) is_overdue: bool,
-}
-
-/// The reason why a node cannot be drained now.
+/// The reason why a node cannot go down now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Obstacle {
-    /// Another drain must end first.
+    /// The downtime of another node must end first.
     Queued(String),
-    /// A workload or a node has yet to recover, and no other drain waits for it.
+    /// A workload or a node has yet to recover, and no other node waits for it.
     Recovering(String),
     /// The workload with this id was incomplete in the plan, but one of its replicas is starting.
     Starting(String, String),
@@ -52,173 +52,193 @@ pub(super) enum Obstacle {
     Final(String),
 }
 
-impl Debt {
-    /// Returns the number of ready replicas with which the workload has recovered.
-    pub(super) fn target(&self, now: &Workload) -> usize {
-        self.before.total().min(now.desired)
-    }
-
-    /// Returns whether the workload was complete. One that was not never stops a run.
-    pub(super) fn is_binding(&self) -> bool {
-        self.before.total() >= self.before.desired
+impl Claim {
+    /// Returns the workloads with several replicas, of which the node held all ready ones.
+    fn gathered(&self) -> impl Iterator<Item = (&String, &Workload)> {
+        let all = self.stopped.iter();
+        all.filter(|(_, one)| one.is_redundant() && one.ready_on(&self.place) == one.total())
     }
 }
 
 impl Ledger {
-    /// Returns the first obstacle to draining `place`. `census` includes all workloads on it.
-    pub(super) fn obstacle(
+    /// Returns the first obstacle to a new claim. `census` includes all workloads on its node.
+    pub(super) fn obstacle<'c>(
         &self,
-        place: &Place,
-        census: &Census,
-        nodes: &BTreeMap<String, Node>,
+        claim: &Claim,
+        census: impl Iterator<Item = (&'c String, &'c Workload)>,
+        nodes: &Nodes,
     ) -> Option<Obstacle> {
-        if let Some(claim) = self.claims.values().find(|claim| claim.is_exclusive) {
-            return Some(Obstacle::Queued(format!("{} is drained alone", claim.name)));
+        if let Some(other) = self
+            .claims
+            .values()
+            .find(|one| one.gathered().next().is_some())
+        {
+            return Some(Obstacle::Queued(format!("{} is changed alone", other.name)));
         }
-        let mut replicated = census.iter().filter(|(_, one)| one.desired > 1);
-        replicated.find_map(|(id, workload)| {
-            let loss = self.loss(id, workload, place);
-            loss.or_else(|| self.crowding(id, workload, place, nodes))
-        })
+        let mut stopped = claim.stopped.iter();
+        let obstacle = stopped.find_map(|(id, one)| {
+            self.unrecovered(id, one)
+                .or_else(|| self.outage(id, one, claim))
+        });
+        let mut moving =
+            census.filter(|(id, _)| claim.stopped.contains_key(*id) || self.is_claimed(id));
+        obstacle
+            .or_else(|| moving.find_map(|(id, one)| self.crowding(id, one, &claim.place, nodes)))
     }
 
-    /// Objects if the drain would take the last ready replicas of a workload, or those of a workload
-    /// that has not recovered.
-    fn loss(&self, id: &str, workload: &Workload, place: &Place) -> Option<Obstacle> {
-        let own = workload.ready_on(place);
-        if own == 0 {
-            return None;
+    /// Objects to stopping more replicas of a workload that has not recovered.
+    fn unrecovered(&self, id: &str, now: &Workload) -> Option<Obstacle> {
+        if self.overdue.contains(id) {
+            let wanted = self.target(id, self.written_off.get(id)?, now);
+            return now.shortage(wanted).map(Obstacle::Final);
         }
-        if let Some(debt) = self.debts.get(id).filter(|debt| debt.is_binding())
-            && let Some(shortage) = workload.shortage(debt.target(workload))
-        {
-            if debt.is_overdue {
-                return Some(Obstacle::Final(shortage));
-            } else if !self.is_claimed(id) {
-                return Some(Obstacle::Recovering(shortage));
-            }
-        }
-        let leaving = self.drained().map(|claim| workload.ready_on(&claim.place));
+        let before = self
+            .debts
+            .get(id)
+            .filter(|one| one.is_redundant() && !self.is_claimed(id))?;
+        now.shortage(self.target(id, before, now))
+            .map(Obstacle::Recovering)
+    }
+
+    /// Objects if the claim would take the last ready replicas of a workload.
+    fn outage(&self, id: &str, workload: &Workload, claim: &Claim) -> Option<Obstacle> {
+        let own = workload.ready_on(&claim.place);
+        let leaving = self.away().map(|other| workload.ready_on(&other.place));
         if workload.total() > own + leaving.sum::<usize>() {
             return None;
         }
         let reason = format!("{workload} has no ready replica on another node");
-        if !self.claims.is_empty() {
+        if !workload.is_redundant() {
+            (workload.kind == Kind::Global && self.is_claimed(id))
+                .then_some(Obstacle::Queued(reason))
+        } else if !self.claims.is_empty() {
             Some(Obstacle::Queued(reason))
         } else if self.announced.contains(id) {
             None
-        } else if self.incomplete.contains(id) {
+        } else if self.incomplete.contains_key(id) {
             let is_awaited = workload.is_starting && own < workload.desired;
             is_awaited.then(|| Obstacle::Starting(id.to_owned(), reason))
         } else if own < workload.desired {
             Some(Obstacle::Recovering(reason))
         } else {
             // Pods are evicted one at a time, but the swarm stops all tasks of a node at once.
+            // Without a drain, the plan has said that all containers stop.
             let surprise = format!("{reason}, and the plan did not announce its outage");
-            workload.is_service().then_some(Obstacle::Final(surprise))
+            (workload.is_service() && claim.interruption == Interruption::Drain)
+                .then_some(Obstacle::Final(surprise))
         }
     }
 
-    /// Stops waiting for a workload, if the plan has named it as incomplete.
-    pub(super) fn abandon(&mut self, id: &str) {
-        self.announced.extend(self.incomplete.take(id));
-    }
-
-    /// Objects if concurrent drains would leave a service only one node, on which all its replicas
+    /// Objects if concurrent downtimes would leave a service only one node, on which all its replicas
     /// would then stay.
     fn crowding(
         &self,
         id: &str,
         workload: &Workload,
         place: &Place,
-        nodes: &BTreeMap<String, Node>,
+        nodes: &Nodes,
     ) -> Option<Obstacle> {
-        let is_moving = workload.ready_on(place) > 0 || self.is_claimed(id);
-        if !is_moving || workload.kind != (Kind::Service { can_gather: true }) {
-            return None;
-        }
-        let eligible = BTreeSet::from_iter(self.rules.get(id)?.eligible(nodes));
-        let drained = self.drained().map(|claim| &claim.place.swarm_id);
-        let drained = drained.filter(|node| eligible.contains(node)).count();
-        let is_crowded = eligible.contains(&place.swarm_id) && drained > 0;
-        (is_crowded && eligible.len() < drained + 3)
+        let can_gather =
+            |rules: &&Rules| workload.is_redundant() && rules.per_node() >= workload.desired;
+        let eligible = BTreeSet::from_iter(self.rules.get(id).filter(can_gather)?.eligible(nodes));
+        let away = self.away().map(|claim| &claim.place.swarm_id);
+        let away = away.filter(|node| eligible.contains(node)).count();
+        let is_crowded = eligible.contains(&place.swarm_id) && away > 0;
+        (is_crowded && eligible.len() < away + 3)
             .then(|| Obstacle::Queued(format!("{workload} needs two other nodes in service")))
     }
 
-    /// Records that a node is drained.
-    pub(super) fn admit(&mut self, host: HostId, name: &str, place: Place, mut moved: Census) {
-        moved.retain(|_, workload| workload.desired > 1 && workload.ready_on(&place) > 0);
-        for (id, workload) in &moved {
-            if !self.announced.contains(id) && !self.is_claimed(id) {
-                let debt = Debt {
-                    before: workload.clone(),
-                    is_overdue: false,
-                };
-                self.debts.insert(id.clone(), debt);
+    /// Records that a node goes down. This replaces an earlier claim of that node.
+    pub(super) fn admit(&mut self, claim: Claim) {
+        self.settle(&claim.place.swarm_id);
+        for (id, workload) in claim.stopped.iter().filter(|(_, one)| !one.is_system) {
+            if self.ceilings.contains_key(id) {
+                self.written_off
+                    .entry(id.clone())
+                    .or_insert_with(|| workload.clone());
+            }
+            let ends = workload.is_per_node() && claim.interruption == Interruption::Removal;
+            if !ends && !self.is_claimed(id) {
+                self.debts.insert(id.clone(), workload.clone());
             }
         }
-        let claim = Claim {
-            name: name.to_owned(),
-            is_exclusive: moved
-                .values()
-                .any(|one| one.ready_on(&place) == one.total()),
-            place,
-            moved,
-            is_back: false,
-        };
-        self.claims.insert(host, claim);
+        self.claims.insert(claim.place.swarm_id.clone(), claim);
     }
 
-    /// Returns the workloads that the drain of `host` has moved, and that must recover.
-    pub(super) fn owed_by(&self, host: HostId) -> Census {
-        let moved = self
+    /// Returns the workloads that the downtime of a node has stopped, and that must recover.
+    pub(super) fn owed_by(&self, node: &str) -> Census {
+        let stopped = self
             .claims
-            .get(&host)
+            .get(node)
             .into_iter()
-            .flat_map(|one| &one.moved);
-        let owed = moved.filter_map(|(id, _)| self.debts.get_key_value(id));
-        owed.map(|(id, debt)| (id.clone(), debt.before.clone()))
+            .flat_map(|one| one.stopped.keys());
+        let owed = stopped.filter_map(|id| self.debts.get_key_value(id));
+        owed.map(|(id, before)| (id.clone(), before.clone()))
             .collect()
     }
 
-    /// Ends the wait of `host`. A debt stays if it is overdue, or another drain shares it.
-    pub(super) fn settle(&mut self, host: HostId) {
-        let claim = self.claims.get_mut(&host);
-        let moved = claim.map(|claim| std::mem::take(&mut claim.moved));
-        for id in moved.unwrap_or_default().keys() {
-            if !self.is_claimed(id) && self.debts.get(id).is_some_and(|debt| !debt.is_overdue) {
+    pub(super) fn mark_back(&mut self, node: &str) {
+        if let Some(claim) = self.claims.get_mut(node) {
+            claim.is_back = true;
+        }
+    }
+
+    /// Ends the wait of a node. A debt stays if another node shares it.
+    pub(super) fn settle(&mut self, node: &str) {
+        self.mark_back(node);
+        let claim = self.claims.get_mut(node);
+        let stopped = claim.map(|claim| std::mem::take(&mut claim.stopped));
+        for id in stopped.unwrap_or_default().keys() {
+            if !self.is_claimed(id) {
                 self.debts.remove(id);
             }
         }
     }
 
-    /// Describes what a workload lacks. Replicas from nodes that are still drained do not count,
-    /// because there may be no room for them until those nodes are back.
-    pub(super) fn shortage(&self, id: &str, now: &Workload) -> Option<String> {
-        let held = |claim: &Claim| Some(claim.moved.get(id)?.ready_on(&claim.place));
-        let away: usize = self.drained().filter_map(held).sum();
-        now.shortage(self.debts.get(id)?.target(now).saturating_sub(away))
+    /// Stops waiting for a workload. The end of the run reports it, if it is still down.
+    pub(super) fn write_off(&mut self, id: &str) {
+        if let Some(before) = self.debts.remove(id) {
+            self.announced.insert(id.to_owned());
+            self.written_off.entry(id.to_owned()).or_insert(before);
+        }
     }
 
-    /// Returns the Kubernetes workloads whose ready pods were all on `host`, and can move.
-    pub(super) fn gathered_on(&self, host: HostId) -> Census {
-        let Some(claim) = self.claims.get(&host) else {
-            return Census::new();
-        };
-        let mut gathered = claim.moved.clone();
-        gathered.retain(|id, one| {
-            let is_gathered = one.total() > 1 && one.ready_on(&claim.place) == one.total();
-            is_gathered && !one.is_service() && !self.announced.contains(id)
+    /// Returns how many replicas of a workload must be ready now. Those from nodes that are still
+    /// away do not count, because there may be no room for them until these nodes are back.
+    pub(super) fn due(&self, id: &str, now: &Workload) -> usize {
+        let held = |claim: &Claim| Some(claim.stopped.get(id)?.ready_on(&claim.place));
+        let away: usize = self.away().filter_map(held).sum();
+        let before = self.debts.get(id);
+        before.map_or(0, |before| {
+            self.target(id, before, now).saturating_sub(away)
+        })
+    }
+
+    /// Returns the number of ready replicas with which a workload has recovered as far as it can.
+    fn target(&self, id: &str, before: &Workload, now: &Workload) -> usize {
+        let ceiling = self.ceilings.get(id).copied();
+        now.recovered_at(before).min(ceiling.unwrap_or(usize::MAX))
+    }
+
+    /// Returns the Kubernetes workloads whose ready pods were all on a node, and can move one by one.
+    pub(super) fn gathered_on(&self, node: &str) -> Census {
+        let claim = self
+            .claims
+            .get(node)
+            .filter(|one| one.interruption != Interruption::Removal);
+        let gathered = claim.into_iter().flat_map(Claim::gathered);
+        let paced = gathered.filter(|(id, one)| {
+            one.total() > 1 && !one.is_service() && !self.announced.contains(*id)
         });
-        gathered
+        paced.map(|(id, one)| (id.clone(), one.clone())).collect()
     }
 
-    fn drained(&self) -> impl Iterator<Item = &Claim> {
+    fn away(&self) -> impl Iterator<Item = &Claim> {
         self.claims.values().filter(|claim| !claim.is_back)
     }
 
     fn is_claimed(&self, id: &str) -> bool {
         let mut claims = self.claims.values();
-        claims.any(|claim| claim.moved.contains_key(id))
+        claims.any(|claim| claim.stopped.contains_key(id))
     }
 }

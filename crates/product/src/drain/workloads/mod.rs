@@ -1,198 +1,104 @@
-//! Keeps workloads available during a rollout.
+//! Keeps workloads available while hosts are drained, restarted or rebooted.
 //!
-//! The manager calls [`admit`] before the first step of a node, and the last step calls
-//! [`wait_for_moved`]. `services` and `pods` take a `census`, `ledger` decides, and `outages` names in
-//! the plan what cannot stay up. Nothing here changes a workload.
+//! A prediction only informs the plan. Safety rests on observation: what a host was running is
+//! available again before the next host goes down. Nothing here edits a service or a controller.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `census` | the replicas of workloads, in the same form for both orchestrators |
+//! | `services`, `rules`, `pods`, [`containers`] | read them, and where a service may run |
+//! | `observer` | shares one census between all waiting hosts |
+//! | `ledger` | what the hosts that are down have stopped, and whether another may go down |
+//! | [`forecast`] | the outages and risks in the plan |
+//! | [`downtime`] | accompanies the steps of one host |
+//! | [`postcondition`], `shortfall` | wait for the workloads, and report those that stay down |
 
 mod census;
+pub(crate) mod containers;
+pub(crate) mod downtime;
+pub(crate) mod forecast;
 mod ledger;
-pub(crate) mod outages;
+mod observer;
 mod pods;
-mod services;
+pub(crate) mod postcondition;
+mod rules;
+pub(crate) mod services;
+mod shortfall;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use config::DrainPolicy;
-use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, Polled, Polling, Target};
+use config::Suggest;
+use phase::{Context, Effect, Failure, HostId};
 
-use self::census::{Census, Place};
-use self::ledger::{Ledger, Obstacle};
-use self::services::Services;
+use self::census::Census;
+use self::ledger::Ledger;
+use self::observer::Observer;
+use crate::check_id::CheckId;
+use crate::drain::Node;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
-use crate::drain::{Node, summarise};
-use crate::run::failure::Classify as _;
-use crate::run::retry::retry;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::MkeDomain;
 
-const HINT: &str = "see `docker service ps --no-trunc NAME` or `kubectl get pods -A -o wide`; \
-    `--drain-timeout` gives workloads more time, and `--force-drain` continues without them";
+/// Timeout for reading workloads if the run can continue without them.
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Maximum number of workloads that a message names.
+const MAX_NAMED: usize = 10;
+
+const DIAGNOSE: &str = "see `docker service ps --no-trunc NAME` or `kubectl get pods -A -o wide`; \
+    `--drain-timeout` gives workloads more time";
 
 #[derive(Default)]
 struct Workloads {
     ledger: Mutex<Ledger>,
-    /// Locked from a census to the decision that is based on it.
-    turn: tokio::sync::Mutex<()>,
+    observer: Observer,
 }
-
-/// Releases the claim of a host, however its steps end.
-struct Release(Arc<Workloads>, HostId);
 
 impl Workloads {
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.ledger)
     }
 }
 
-impl Drop for Release {
-    fn drop(&mut self) {
-        self.0.ledger().claims.remove(&self.1);
-    }
+/// What consecutive steps do to the workloads of a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Interruption {
+    /// A command of the operator runs without a drain. It may restart the engine.
+    Command,
+    /// The engine stops without a drain.
+    Restart,
+    /// Pods move, and swarm tasks stay, as in an upgrade of MKE.
+    Eviction,
+    Drain,
+    Removal,
 }
 
-/// Waits until the steps of one host can drain it without an outage that the plan did not show.
-pub(crate) async fn admit(
-    cx: &Context<MkeDomain>,
-    steps: &[AnyStep],
-    hosts: &Hosts,
-) -> Result<Admission, Failure> {
-    let is_drain = |step: &&AnyStep| step.has(Effect::Drains) && step.target == Target::Host;
-    let Some(host) = steps.iter().find(is_drain).map(|step| step.host) else {
-        return Ok(Box::new(()));
-    };
-    let effects = Vec::from_iter(steps.iter().flat_map(|step| step.effects.iter().copied()));
-    let survey = Survey::open(cx, host, hosts, moves_tasks(&effects)).await?;
-    let release = Release(cx.run.cache(), host);
-    let last = Mutex::new(None);
-    let last = || last.lock().unwrap_or_else(PoisonError::into_inner);
-    let polling = Polling::until(cx.run.drain_timeout());
-    let policy = cx.run.drain_policy();
-    let mut is_forced = false;
-    loop {
-        let what = "workloads to be ready on other nodes";
-        let admitted = cx.wait_until(host, what, polling, || async {
-            let obstacle = survey.try_admit(&release.0, hosts, is_forced).await;
-            *last() = obstacle.clone().ok().flatten();
-            match obstacle {
-                Ok(None) => Ok(Polled::Done(())),
-                Ok(Some(Obstacle::Final(why))) => Err(Failure::new(why)),
-                Ok(Some(
-                    Obstacle::Queued(why) | Obstacle::Recovering(why) | Obstacle::Starting(_, why),
-                )) => Ok(Polled::NotYet(why)),
-                Err(failure) => Ok(Polled::failed(failure)),
-            }
-        });
-        let Err(failure) = admitted.await else {
-            return Ok(Box::new(release));
-        };
-        let obstacle = last().take();
-        match obstacle {
-            // The steps of the other nodes have their own timeouts.
-            Some(Obstacle::Queued(_)) => continue,
-            Some(Obstacle::Starting(ref id, _)) => release.0.ledger().abandon(id),
-            _ if policy == DrainPolicy::Force => is_forced = true,
-            _ => return Err(refusal(&failure, policy)),
-        }
-        cx.warn(Some(host), format!("{failure}; continuing"), None);
-        if obstacle.is_none() {
-            // The workloads cannot be read, so there is nothing to record.
-            return Ok(Box::new(release));
+impl Interruption {
+    /// `is_host` is whether the target of the steps is the host that executes them.
+    fn of(effects: &[Effect], is_host: bool) -> Option<Self> {
+        let has = |effect| effects.contains(&effect);
+        match (has(Effect::Drains), is_host) {
+            (true, false) => Some(Self::Removal),
+            (true, true) if has(Effect::RestartsMke) => Some(Self::Eviction),
+            (true, true) => Some(Self::Drain),
+            (false, true) if has(Effect::StopsEngine) => Some(Self::Restart),
+            (false, true) if has(Effect::RunsCommand) => Some(Self::Command),
+            (false, _) => None,
         }
     }
-}
 
-fn refusal(failure: &Failure, policy: DrainPolicy) -> Failure {
-    let hint = failure.hint.as_deref().unwrap_or(HINT);
-    let refusal = Failure::new(format!("not drained: {failure}")).hint(hint);
-    match policy {
-        DrainPolicy::Stop => refusal.excluding_host().stopping_run(),
-        DrainPolicy::Skip | DrainPolicy::Force => refusal.excluding_host(),
+    fn evicts_pods(self) -> bool {
+        matches!(self, Self::Eviction | Self::Drain | Self::Removal)
     }
-}
-
-/// Waits until the workloads that the drain of a node has moved are as available as before.
-pub(crate) async fn wait_for_moved(
-    cx: &Context<MkeDomain>,
-    host: HostId,
-    hosts: &Hosts,
-) -> Result<(), Failure> {
-    let workloads = cx.run.cache::<Workloads>();
-    let owed = {
-        let _turn = workloads.turn.lock().await;
-        let mut ledger = workloads.ledger();
-        if let Some(claim) = ledger.claims.get_mut(&host) {
-            claim.is_back = true;
-        }
-        ledger.owed_by(host)
-    };
-    if owed.is_empty() {
-        return Ok(());
-    }
-    let has_services = owed.values().any(census::Workload::is_service);
-    let survey = Survey::open(cx, host, hosts, has_services).await?;
-    let late = Mutex::new(BTreeSet::from_iter(owed.keys().cloned()));
-    let late = || late.lock().unwrap_or_else(PoisonError::into_inner);
-    let polling = Polling::until(cx.run.drain_timeout());
-    let recovered = cx.wait_until(host, "the moved workloads", polling, || async {
-        let census = match survey.census(&owed).await {
-            Ok(found) => found.census,
-            Err(failure) => return Ok(Polled::failed(failure)),
-        };
-        let ledger = workloads.ledger();
-        let shortage = |id: &String| Some((id.clone(), ledger.shortage(id, census.get(id)?)?));
-        let (ids, shortages): (_, Vec<String>) = owed.keys().filter_map(shortage).unzip();
-        *late() = ids;
-        Ok(match shortages.is_empty() {
-            true => Polled::Done(()),
-            false => Polled::NotYet(summarise(&shortages)),
-        })
-    });
-    let result = tokio::select! {
-        result = recovered => result,
-        // No other node will be drained.
-        () = cx.stop.stopping() => return Ok(()),
-    };
-    let result = result.or_else(|failure| give_up(cx, host, &late(), failure));
-    workloads.ledger().settle(host);
-    result
-}
-
-/// Applies the drain policy to workloads that have not recovered in time.
-fn give_up(
-    cx: &Context<MkeDomain>,
-    host: HostId,
-    late: &BTreeSet<String>,
-    failure: Failure,
-) -> Result<(), Failure> {
-    let (workloads, policy) = (cx.run.cache::<Workloads>(), cx.run.drain_policy());
-    let mut is_blocked = false;
-    let mut ledger = workloads.ledger();
-    ledger.debts.retain(|id, debt| {
-        if !late.contains(id) {
-            return true;
-        }
-        debt.is_overdue = debt.is_binding() && policy != DrainPolicy::Force;
-        is_blocked |= debt.is_overdue;
-        debt.is_overdue
-    });
-    for id in late {
-        ledger.abandon(id);
-    }
-    let consequence = match (is_blocked, policy) {
-        (true, DrainPolicy::Stop) => return Err(failure.or_hint(HINT).stopping_run()),
-        (true, _) => "nodes with their remaining replicas are not drained",
-        (false, _) => "continuing",
-    };
-    cx.warn(Some(host), format!("{failure}; {consequence}"), None);
-    Ok(())
 }
 
 /// Paces the evictions of workloads whose ready pods are all on one node.
 pub(super) struct Pace(Census);
 
 impl Pace {
-    pub(super) fn of(cx: &Context<MkeDomain>, host: HostId) -> Self {
-        Self(cx.run.cache::<Workloads>().ledger().gathered_on(host))
+    pub(super) fn of(cx: &Context<MkeDomain>, node: &Node) -> Self {
+        Self(cx.run.cache::<Workloads>().ledger().gathered_on(&node.id))
     }
 
     pub(super) fn applies_to(&self, controller: &str) -> bool {
@@ -210,101 +116,39 @@ impl Pace {
     }
 }
 
-/// Returns whether the steps of a host drain it in the swarm. An upgrade of MKE only evicts pods.
-fn moves_tasks(effects: &[Effect]) -> bool {
-    !effects.contains(&Effect::RestartsMke)
+/// Returns whether one of these tasks, named `SERVICE.SLOT`, belongs to a job.
+pub(super) fn has_job(cx: &Context<MkeDomain>, tasks: &[String]) -> bool {
+    let workloads = cx.run.cache::<Workloads>();
+    let mut services = tasks.iter().filter_map(|task| task.rsplit_once('.'));
+    services.any(|(name, _)| workloads.ledger().jobs.contains(name))
 }
 
-/// Reads the workloads that concern one node.
-struct Survey<'c> {
-    cx: &'c Context<MkeDomain>,
-    host: HostId,
-    node: Node,
-    kubernetes: Option<Kubernetes>,
-    has_services: bool,
+/// Warns that the run continues without knowing some workloads. `what` is their plural noun.
+fn warn_unknown(cx: &Context<MkeDomain>, host: Option<HostId>, what: &str, failure: &Failure) {
+    let message = format!("cannot check whether {what} return: {failure}");
+    let status = || {
+        format!(
+            "see `{}`, and check them after the run",
+            cx.run.config.command_line(Suggest::Status)
+        )
+    };
+    let hint = failure.hint.clone().unwrap_or_else(status);
+    cx.warn_of(
+        CheckId::WorkloadsUnknown.as_str(),
+        host,
+        message,
+        Some(&hint),
+    );
 }
 
-impl<'c> Survey<'c> {
-    async fn open(
-        cx: &'c Context<MkeDomain>,
-        host: HostId,
-        hosts: &Hosts,
-        has_services: bool,
-    ) -> Result<Self, Failure> {
-        let node = Node::of(host, hosts)?;
-        let connect = || Kubernetes::connect(cx, node.leader, hosts);
-        let kubernetes = retry(cx, host, "connect to Kubernetes", connect).await?;
-        Ok(Self {
-            cx,
-            host,
-            node,
-            kubernetes,
-            has_services,
-        })
-    }
-
-    /// Records the node as drained, or returns the obstacle. If `is_forced` is set, only another
-    /// drain is an obstacle.
-    async fn try_admit(
-        &self,
-        workloads: &Workloads,
-        hosts: &Hosts,
-        is_forced: bool,
-    ) -> Result<Option<Obstacle>, Failure> {
-        let _turn = workloads.turn.lock().await;
-        let (place, mut own) = self.own_pods().await.map_err(|error| unreadable(&error))?;
-        for (id, workload) in &mut own {
-            if let Some(debt) = workloads.ledger().debts.get(id) {
-                workload.desired = debt.before.desired;
-            }
-        }
-        let found = self.census(&own).await?;
-        let mut ledger = workloads.ledger();
-        let obstacle = ledger.obstacle(&place, &found.census, &hosts.cluster.nodes);
-        let obstacle = obstacle.or_else(|| found.obstacle(&place));
-        if let Some(obstacle) = obstacle
-            && (!is_forced || matches!(obstacle, Obstacle::Queued(_)))
-        {
-            return Ok(Some(obstacle));
-        }
-        ledger.admit(self.host, self.cx.run.name(self.host), place, found.census);
-        Ok(None)
-    }
-
-    /// Returns the node's names, and the Kubernetes workloads that have pods on it.
-    async fn own_pods(&self) -> Result<(Place, Census), KubernetesError> {
-        let mut place = Place {
-            swarm_id: self.node.id.clone(),
-            kubernetes_name: None,
-        };
-        let Some(kubernetes) = &self.kubernetes else {
-            return Ok((place, Census::new()));
-        };
-        let node = match self.node.find(kubernetes).await {
-            // The drain reports this.
-            Err(KubernetesError::UnknownNode(_)) => return Ok((place, Census::new())),
-            node => node?,
-        };
-        let own = pods::group(&kubernetes.pods(&node).await?);
-        place.kubernetes_name = Some(node.metadata.name);
-        Ok((place, own))
-    }
-
-    /// Returns all services, and the Kubernetes workloads in `known`.
-    async fn census(&self, known: &Census) -> Result<Services, Failure> {
-        let mut found = Services::default();
-        if self.has_services {
-            found = services::read(self.cx, self.node.leader, false).await?;
-        }
-        if let Some(kubernetes) = &self.kubernetes {
-            let pods = pods::refresh(kubernetes, known).await;
-            let pods = pods.map_err(|error| unreadable(&error))?;
-            found.census.extend(pods);
-        }
-        Ok(found)
-    }
+/// Joins the first [`MAX_NAMED`] items, and counts the others.
+pub(crate) fn list(items: impl ExactSizeIterator<Item = impl ToString>, separator: &str) -> String {
+    let more = items.len().saturating_sub(MAX_NAMED);
+    let mut texts = Vec::from_iter(items.take(MAX_NAMED).map(|item| item.to_string()));
+    texts.extend((more > 0).then(|| format!("and {more} more")));
+    texts.join(separator)
 }
 
-fn unreadable(error: &KubernetesError) -> Failure {
-    error.classify(Failure::new("cannot read the pods").caused_by(error))
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,10 +1,13 @@
-//! Counts the ready pods of controllers, with at most four lists for any number of them.
+//! Counts the ready pods of controllers, with at most five lists for any number of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::census::{Census, Controller, Kind, Workload};
+use phase::Failure;
+
+use super::census::{Census, Controller, Kind, Label, Workload};
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
-use crate::drain::objects::Pod;
+use crate::drain::objects::{Owner, Pod};
+use crate::run::failure::Classify as _;
 
 /// The label that a Deployment gives to the pods of each of its ReplicaSets.
 const TEMPLATE_HASH: &str = "pod-template-hash";
@@ -12,53 +15,79 @@ const TEMPLATE_HASH: &str = "pod-template-hash";
 /// The label that all pods of all StatefulSets have.
 const STATEFUL_POD: &str = "statefulset.kubernetes.io/pod-name";
 
+/// Maximum number of hashes in a selector, which keeps its URL below 16 kB.
+const MAX_HASHES: usize = 1000;
+
 /// Groups pods by their controller. The desired number is that of the pods that are not ending.
 pub(super) fn group(pods: &[Pod]) -> Census {
     let mut census = Census::new();
     for (pod, owner) in pods.iter().filter_map(|pod| Some((pod, pod.replicator()?))) {
-        let workload = census.entry(owner.uid.clone()).or_insert_with(|| Workload {
-            name: format!("{}/{}", pod.metadata.namespace, owner.name),
-            kind: Kind::Pods(match owner.kind.as_str() {
-                "ReplicaSet" => {
-                    Controller::ReplicaSet(pod.metadata.labels.get(TEMPLATE_HASH).cloned())
-                }
-                "StatefulSet" => Controller::StatefulSet,
-                _ => Controller::Other,
-            }),
-            desired: 0,
-            ready: BTreeMap::new(),
-            is_starting: false,
-        });
+        let new = || Workload::new(name(pod, owner), kind(pod, owner), pod.is_system());
+        let workload = census.entry(owner.uid.clone()).or_insert_with(new);
         workload.is_starting |= pod.is_starting();
         workload.desired += usize::from(!pod.is_terminating());
         if let Some(node) = pod.serves_on() {
-            *workload.ready.entry(node.to_owned()).or_default() += 1;
+            workload
+                .ready
+                .entry(node.to_owned())
+                .or_default()
+                .push(pod.container().to_owned());
+        } else if workload.problem.is_none() {
+            workload.problem = pod.problem().cloned();
         }
     }
     census
 }
 
-/// Returns the current state of the Kubernetes workloads in `known`.
+/// Returns the workloads of a node, with only the pods that are on it.
+pub(super) async fn on_node(kubernetes: &Kubernetes, name: &str) -> Result<Census, Failure> {
+    let mut pods = kubernetes.pods_on(name).await.map_err(unreadable)?;
+    // A reboot can leave the pod of a DaemonSet failed until it is replaced.
+    pods.retain(|pod| !pod.is_ignored() || pod.controller() == Some("DaemonSet"));
+    Ok(group(&pods))
+}
+
+pub(super) fn name(pod: &Pod, owner: &Owner) -> String {
+    format!("{}/{}", pod.metadata.namespace, owner.name)
+}
+
+fn kind(pod: &Pod, owner: &Owner) -> Kind {
+    if owner.kind == "DaemonSet" {
+        return Kind::DaemonSet;
+    }
+    let labels = &pod.metadata.labels;
+    Kind::Pods(Controller {
+        namespace: pod.metadata.namespace.clone(),
+        label: match labels.get(TEMPLATE_HASH) {
+            Some(hash) => Label::TemplateHash(hash.clone()),
+            None if labels.contains_key(STATEFUL_POD) => Label::StatefulPod,
+            None => Label::Neither,
+        },
+        has_size: matches!(owner.kind.as_str(), "ReplicaSet" | "StatefulSet"),
+    })
+}
+
+/// Returns the current state of the controllers in `known` whose pods can move.
 pub(super) async fn refresh(
     kubernetes: &Kubernetes,
     known: &Census,
 ) -> Result<Census, KubernetesError> {
+    let known = Vec::from_iter(known.iter().filter_map(|(id, one)| match &one.kind {
+        Kind::Pods(controller) => Some((id, one, controller)),
+        _ => None,
+    }));
     let mut pods = Vec::new();
-    for selector in selectors(known) {
-        pods.extend(kubernetes.pods_with(&selector).await?);
+    for (selector, namespace) in lists(known.iter().map(|(.., controller)| *controller)) {
+        pods.extend(kubernetes.pods_with(namespace, &selector).await?);
     }
     let mut seen = group(&pods);
     let mut census = Census::new();
     // Pods can be missing because their controller was scaled down, or cannot create them.
     let mut sizes = None;
-    for (id, before) in known.iter().filter(|(_, one)| !one.is_service()) {
-        let mut now = seen.remove(id).unwrap_or_else(|| Workload {
-            desired: 0,
-            ready: BTreeMap::new(),
-            is_starting: false,
-            ..before.clone()
-        });
-        if now.desired < before.desired && before.kind == Kind::Pods(Controller::Other) {
+    for (id, before, controller) in known {
+        let empty = || Workload::new(before.name.clone(), before.kind.clone(), before.is_system);
+        let mut now = seen.remove(id).unwrap_or_else(empty);
+        if now.desired < before.desired && !controller.has_size {
             now.desired = before.desired;
         } else if now.desired < before.desired {
             let sizes = match &mut sizes {
@@ -72,22 +101,61 @@ pub(super) async fn refresh(
     Ok(census)
 }
 
-/// Returns disjoint label selectors that match all pods of the workloads. An empty one matches
-/// every pod.
-fn selectors(workloads: &Census) -> Vec<String> {
-    let (mut hashes, mut has_stateful_set) = (BTreeSet::new(), false);
-    for workload in workloads.values() {
-        match &workload.kind {
-            Kind::Service { .. } => {}
-            Kind::Pods(Controller::ReplicaSet(Some(hash))) => drop(hashes.insert(hash.as_str())),
-            Kind::Pods(Controller::StatefulSet) => has_stateful_set = true,
-            Kind::Pods(Controller::ReplicaSet(None) | Controller::Other) => {
-                return vec![String::new()];
+/// Returns disjoint label selectors that match all pods of the controllers, each with its namespace
+/// if it has only one. Before Kubernetes 1.31, a list reads all pods in its scope from etcd.
+fn lists<'c>(
+    controllers: impl Iterator<Item = &'c Controller>,
+) -> BTreeMap<String, Option<&'c str>> {
+    let (mut lists, mut hashes) = (BTreeMap::new(), BTreeSet::new());
+    for controller in controllers {
+        let selector = match &controller.label {
+            Label::TemplateHash(hash) => {
+                hashes.insert(hash.as_str());
+                TEMPLATE_HASH.to_owned()
             }
-        }
+            Label::StatefulPod => format!("!{TEMPLATE_HASH},{STATEFUL_POD}"),
+            Label::Neither => format!("!{TEMPLATE_HASH},!{STATEFUL_POD}"),
+        };
+        let own = controller.namespace.as_str();
+        lists
+            .entry(selector)
+            .or_insert(Some(own))
+            .take_if(|first| *first != own);
     }
-    let hashes = Vec::from_iter(hashes).join(",");
-    let deployments = (!hashes.is_empty()).then(|| format!("{TEMPLATE_HASH}%20in%20({hashes})"));
-    let stateful_sets = has_stateful_set.then(|| STATEFUL_POD.to_owned());
-    deployments.into_iter().chain(stateful_sets).collect()
+    if hashes.len() <= MAX_HASHES
+        && let Some(namespace) = lists.remove(TEMPLATE_HASH)
+    {
+        let hashes = Vec::from_iter(hashes).join(",");
+        lists.insert(format!("{TEMPLATE_HASH}%20in%20({hashes})"), namespace);
+    }
+    lists
+}
+
+pub(super) fn unreadable(error: KubernetesError) -> Failure {
+    error.classify(Failure::new("cannot read the pods").caused_by(&error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pod_of_an_operator_does_not_make_the_lists_match_all_pods() {
+        let hash = |hash: &str| Label::TemplateHash(hash.to_owned());
+        let controllers = [("a", hash("1")), ("b", hash("2")), ("db", Label::Neither)];
+        let controllers = controllers.map(|(namespace, label)| Controller {
+            namespace: namespace.to_owned(),
+            label,
+            has_size: true,
+        });
+
+        let expected = [
+            (
+                "!pod-template-hash,!statefulset.kubernetes.io/pod-name".to_owned(),
+                Some("db"),
+            ),
+            ("pod-template-hash%20in%20(1,2)".to_owned(), None),
+        ];
+        assert_eq!(lists(controllers.iter()), expected.into());
+    }
 }

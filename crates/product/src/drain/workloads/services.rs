@@ -1,171 +1,179 @@
-//! Reads the replicated services of the swarm. A task with a health check is running only once it
-//! is healthy.
+//! Reads the services of the swarm. A task with a health check is running only once it is healthy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use phase::{Context, Failure, HostId};
-use rig::{Command, Effect};
-use serde::Deserialize;
+use rig::{Command, Effect, Host};
 
 use super::census::{Census, Kind, Place, Workload};
 use super::ledger::Obstacle;
-use crate::facts::{Availability, Node, NodeState};
+use super::rules::Rules;
 use crate::run::MkeDomain;
-use crate::run::retry::run_with_retry;
-use crate::swarm::node_changes::chosen_availability;
+use crate::run::failure::explain;
+use crate::run::retry::retry;
 
 const SCRIPT: &str = include_str!("../scripts/read_services.sh");
 
+const TITLE: &str = "read the services";
+const FAILED: &str = "cannot read the services of the swarm";
+
 /// The length of an id in `docker service ls`.
 const SHORT_ID: usize = 12;
+
+/// The argument of the script.
+#[derive(Clone, Copy)]
+pub(super) enum Detail {
+    Counts,
+    Tasks,
+    Rules,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Services {
     pub(super) census: Census,
     /// Empty unless requested.
     pub(super) rules: BTreeMap<String, Rules>,
+    /// The ids of the nodes that are drained or paused.
+    pub(super) inactive: BTreeSet<String>,
+    /// The ids of the nodes that are not ready.
+    pub(super) unready: BTreeSet<String>,
     /// The names of the nodes that have not reported since the last election. The scheduler skips
     /// them, and a node that stays silent is down after about 30 seconds.
-    pub(super) unreported: Vec<String>,
-}
-
-/// Where a service may run, and whether its tasks are replaced.
-#[derive(Debug, Default, Deserialize)]
-pub(super) struct Rules(Option<Placement>, Option<RestartPolicy>);
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Placement {
-    constraints: Option<Vec<String>>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct RestartPolicy {
-    condition: Option<String>,
+    unreported: Vec<String>,
+    /// The services that run fewer tasks than they should, as `web (1/2)`.
+    lacking: Vec<String>,
+    /// The slot of each ready task, by its id.
+    slots: BTreeMap<String, String>,
+    /// The number of ended tasks in each slot, as far as the swarm keeps them.
+    history: BTreeMap<String, usize>,
 }
 
 pub(super) async fn read(
     cx: &Context<MkeDomain>,
     manager: HostId,
-    with_rules: bool,
+    detail: Detail,
 ) -> Result<Services, Failure> {
-    const FAILED: &str = "cannot read the services of the swarm";
+    let host = cx.run.host(manager)?;
+    retry(cx, manager, TITLE, || query(host, detail)).await
+}
+
+/// Returns the services that run fewer tasks than they should, as `web (1/2)`.
+pub(crate) async fn lacking(manager: &Host) -> Result<Vec<String>, Failure> {
+    Ok(query(manager, Detail::Counts).await?.lacking)
+}
+
+async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
     let command = Command::script(SCRIPT, Effect::Read)
-        .arg(if with_rules { "rules" } else { "replicas" })
-        .title("read the services")
+        .title(TITLE)
         .timeout(Duration::from_secs(120))
         .docker();
-    let output = run_with_retry(cx, manager, FAILED, command).await?;
+    let command = match detail {
+        Detail::Counts => command.arg("counts"),
+        Detail::Tasks => command.arg("tasks"),
+        Detail::Rules => command.arg("rules").sensitive_output(),
+    };
+    let output = manager.run(command).await;
+    let output = output.map_err(|error| explain(FAILED, &error))?;
     let mut services = Services::default();
     for line in output.stdout_text().lines() {
-        let unexpected = || Failure::new(format!("{FAILED}: unexpected line `{line}`"));
-        services.add(line).ok_or_else(unexpected)?;
+        // A specification can contain secrets.
+        let start = line.split(['{', '"']).next().unwrap_or_default();
+        let unexpected = || Failure::new(format!("{FAILED}: unexpected line `{start}`"));
+        services
+            .add(start, &line[start.len()..])
+            .ok_or_else(unexpected)?;
     }
     Ok(services)
 }
 
 impl Services {
-    /// Objects to a drain of `place` while the scheduler would overlook a node. It would put the
+    /// Objects to a downtime of `place` while the scheduler would overlook a node. It would put the
     /// moved tasks on nodes that already have a replica, and never move them back.
     pub(super) fn obstacle(&self, place: &Place) -> Option<Obstacle> {
         let node = self.unreported.first()?;
-        let is_moved =
-            |one: &Workload| one.is_service() && one.desired > 1 && one.ready_on(place) > 0;
+        let is_moved = |one: &Workload| one.is_redundant() && one.ready_on(place) > 0;
         let reason = format!("{node} has not reported to the leader of the swarm yet");
         let moves_tasks = self.census.values().any(is_moved);
         moves_tasks.then_some(Obstacle::Recovering(reason))
     }
 
-    fn add(&mut self, line: &str) -> Option<()> {
-        match *Vec::from_iter(line.split(' ')) {
-            ["service", _, _, _, "job", ..] => {}
-            ["service", id, name, "replicated", replicas, ref limit @ ..] => {
-                let desired: usize = replicas.split_once('/')?.1.parse().ok()?;
-                let can_gather = match limit {
-                    ["(max", most, ..] => most.parse::<usize>().ok()? >= desired,
-                    _ => true,
-                };
-                let workload = Workload {
-                    name: name.to_owned(),
-                    kind: Kind::Service { can_gather },
-                    desired,
-                    ready: BTreeMap::new(),
-                    is_starting: false,
-                };
-                self.census.insert(id.get(..SHORT_ID)?.to_owned(), workload);
+    /// Returns how many tasks are known to have preceded a ready one in its slot.
+    pub(super) fn predecessors(&self, task: &str) -> usize {
+        let count = self.slots.get(task).and_then(|slot| self.history.get(slot));
+        count.copied().unwrap_or(0)
+    }
+
+    /// Parses a line, which has words and may end with a JSON value.
+    fn add(&mut self, words: &str, json: &str) -> Option<()> {
+        match *Vec::from_iter(words.split(' ')) {
+            ["service", id, name, _, "job", count, ..] => {
+                self.add_service(id, name, Kind::Job, count)?
             }
-            ["task", name, node, "Running", ..] => {
-                if let Some(service) = self.census.get_mut(name.get(..SHORT_ID)?) {
-                    *service.ready.entry(node.to_owned()).or_default() += 1;
-                }
+            ["service", id, name, "replicated", count, ..] => {
+                self.add_service(id, name, Kind::Replicated, count)?
+            }
+            ["service", id, name, "global", count, ..] => {
+                self.add_service(id, name, Kind::Global, count)?
             }
             [
                 "task",
-                name,
-                _,
-                "Assigned" | "Accepted" | "Preparing" | "Starting",
+                id,
+                slot,
+                node,
+                "Running" | "Ready" | "Complete",
+                state,
                 ..,
             ] => {
-                if let Some(service) = self.census.get_mut(name.get(..SHORT_ID)?) {
-                    service.is_starting = true;
+                let service = self.census.get_mut(slot.get(..SHORT_ID)?)?;
+                service.scheduled.push(node.to_owned());
+                if state == "Running" {
+                    service
+                        .ready
+                        .entry(node.to_owned())
+                        .or_default()
+                        .push(id.to_owned());
+                    self.slots.insert(id.to_owned(), slot.to_owned());
+                    return Some(());
+                }
+                service.is_starting |=
+                    matches!(state, "Assigned" | "Accepted" | "Preparing" | "Starting");
+                let error: String = serde_json::from_str(json).ok()?;
+                if !error.is_empty() {
+                    service.problem = Some(error.trim_matches('"').to_owned());
                 }
             }
-            ["rules", id, ..] => {
-                let rules = serde_json::from_str(line.splitn(3, ' ').nth(2)?).ok()?;
-                self.rules.insert(id.get(..SHORT_ID)?.to_owned(), rules);
+            ["task", _, slot, _, _, ..] => *self.history.entry(slot.to_owned()).or_default() += 1,
+            ["rules", ""] => {
+                let rules: Rules = serde_json::from_str(json).ok()?;
+                self.rules
+                    .insert(rules.id.get(..SHORT_ID)?.to_owned(), rules);
             }
-            ["node", "Unknown", name, ..] => self.unreported.push(name.to_owned()),
-            ["task", ..] | [""] => {}
+            ["node", id, state, availability, name, ..] => {
+                self.unready
+                    .extend((state != "Ready").then(|| id.to_owned()));
+                self.inactive
+                    .extend((availability != "Active").then(|| id.to_owned()));
+                // A node without a name has never reported.
+                self.unreported
+                    .extend((state == "Unknown" && !name.is_empty()).then(|| name.to_owned()));
+            }
+            [""] if json.is_empty() => {}
             _ => return None,
         }
         Some(())
     }
-}
 
-impl Rules {
-    pub(super) fn replaces_tasks(&self) -> bool {
-        let policy = self.1.as_ref();
-        policy.and_then(|policy| policy.condition.as_deref()) != Some("none")
+    fn add_service(&mut self, id: &str, name: &str, kind: Kind, count: &str) -> Option<()> {
+        let (running, desired) = count.split_once('/')?;
+        let mut service = Workload::new(name.to_owned(), kind, name.starts_with("ucp-"));
+        service.desired = desired.parse().ok()?;
+        if running.parse::<usize>().ok()? < service.desired && service.kind != Kind::Job {
+            self.lacking.push(format!("{name} ({count})"));
+        }
+        self.census.insert(id.get(..SHORT_ID)?.to_owned(), service);
+        Some(())
     }
-
-    /// Returns the ids of the nodes that can run the service while launchpad does not drain them.
-    pub(super) fn eligible<'n>(
-        &self,
-        nodes: &'n BTreeMap<String, Node>,
-    ) -> impl Iterator<Item = &'n String> {
-        let constraints = self
-            .0
-            .iter()
-            .flat_map(|one| one.constraints.iter().flatten());
-        let is_eligible = move |(id, node): &(&String, &Node)| {
-            // A node without a host name has never reported.
-            let is_expected = node.state == NodeState::Unknown && !node.hostname.is_empty();
-            (node.state == NodeState::Ready || is_expected)
-                && chosen_availability(node) == Availability::Active
-                && constraints.clone().all(|one| satisfies(id, node, one))
-        };
-        nodes.iter().filter(is_eligible).map(|(id, _)| id)
-    }
-}
-
-/// Evaluates a placement constraint. One that the facts cannot decide counts as satisfied.
-fn satisfies(id: &str, node: &Node, constraint: &str) -> bool {
-    let (key, value, is_equal) = match (constraint.split_once("=="), constraint.split_once("!=")) {
-        (Some((key, value)), _) => (key.trim(), value, true),
-        (_, Some((key, value))) => (key.trim(), value, false),
-        (None, None) => return true,
-    };
-    let own = match (key, key.strip_prefix("node.labels.")) {
-        (_, Some(label)) => node.labels.get(label).map_or("", String::as_str),
-        ("node.id", _) => id,
-        ("node.hostname", _) => &node.hostname,
-        ("node.role", _) if node.is_manager() => "manager",
-        ("node.role", _) => "worker",
-        _ => return true,
-    };
-    own.eq_ignore_ascii_case(value.trim()) == is_equal
 }
 
 #[cfg(test)]
@@ -173,29 +181,53 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counts_only_running_tasks_of_replicated_services() {
+    fn counts_only_tasks_that_run_and_should_run() {
         let mut services = Services::default();
 
-        for line in [
-            "service aaaaaaaaaaaa web replicated 2/4 (max 2 per node)",
-            "service bbbbbbbbbbbb batch replicated job 1/1 (0/5 completed)",
-            "task aaaaaaaaaaaa0123456789abc.1 n1 Running 3 minutes ago",
-            "task aaaaaaaaaaaa0123456789abc.2 n1 Running about a minute ago",
-            "task aaaaaaaaaaaa0123456789abc.3 n2 Starting 2 seconds ago",
-            "task aaaaaaaaaaaa0123456789abc.4  Pending 2 seconds ago",
-            r#"rules aaaaaaaaaaaa0123456789abc [{"MaxReplicas":2},null]"#,
+        for (words, json) in [
+            (
+                "service aaaaaaaaaaaa web replicated 2/4 (max 2 per node)",
+                "",
+            ),
+            (
+                "service bbbbbbbbbbbb batch replicated job 0/1 (0/5 completed)",
+                "",
+            ),
+            (
+                "task t0 aaaaaaaaaaaa0123.1 n2 Shutdown Running 9 minutes ago ",
+                r#""""#,
+            ),
+            (
+                "task t1 aaaaaaaaaaaa0123.1 n1 Running Running 3 minutes ago ",
+                r#""""#,
+            ),
+            (
+                "task t2 aaaaaaaaaaaa0123.2 n1 Running Running about a minute ago ",
+                r#""""#,
+            ),
+            (
+                "task t3 aaaaaaaaaaaa0123.3 n2 Running Starting 2 seconds ago ",
+                r#""""#,
+            ),
+            (
+                "task t4 aaaaaaaaaaaa0123.4  Ready Pending 2 seconds ago ",
+                r#""\"no suitable node\"""#,
+            ),
         ] {
-            assert_eq!(services.add(line), Some(()), "{line}");
+            assert_eq!(services.add(words, json), Some(()), "{words}");
         }
 
         let expected = Workload {
-            name: "web".to_owned(),
-            kind: Kind::Service { can_gather: false },
             desired: 4,
-            ready: BTreeMap::from([("n1".to_owned(), 2)]),
+            ready: BTreeMap::from([("n1".to_owned(), vec!["t1".to_owned(), "t2".to_owned()])]),
+            scheduled: ["n1", "n1", "n2", ""].map(str::to_owned).into(),
             is_starting: true,
+            problem: Some("no suitable node".to_owned()),
+            ..Workload::new("web".to_owned(), Kind::Replicated, false)
         };
-        assert_eq!(Vec::from_iter(services.census.values()), [&expected]);
-        assert_eq!(services.add("Error response from daemon"), None);
+        assert_eq!(services.census["aaaaaaaaaaaa"], expected);
+        assert_eq!(services.lacking, ["web (2/4)"]);
+        assert_eq!(["t1", "t2"].map(|task| services.predecessors(task)), [1, 0]);
+        assert_eq!(services.add("Error response from daemon", ""), None);
     }
 }

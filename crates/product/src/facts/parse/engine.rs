@@ -9,7 +9,8 @@ use serde_json::Value;
 use crate::facts::parse::part::{Part, hashes};
 use crate::facts::swarm::SWARM_NOT_LISTED;
 use crate::facts::{
-    Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, Swarm, UnitState,
+    Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, NodePlatform,
+    Swarm, UnitState,
 };
 use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION, MKE_KUBELET, TOOLS, is_mke_part};
 
@@ -311,6 +312,14 @@ struct NodeSpec {
 #[serde(rename_all = "PascalCase", default)]
 struct NodeDescription {
     hostname: String,
+    platform: NodePlatform,
+    engine: NodeEngine,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(rename_all = "PascalCase")]
+struct NodeEngine {
+    labels: Option<BTreeMap<String, String>>,
 }
 
 #[derive(Deserialize)]
@@ -334,6 +343,8 @@ impl From<ApiNode> for Node {
         let manager = seen.manager_status;
         Self {
             hostname: seen.description.hostname,
+            platform: seen.description.platform,
+            engine_labels: seen.description.engine.labels.unwrap_or_default(),
             state: seen.status.state.as_str().into(),
             address: seen.status.addr,
             role: seen.spec.role.as_str().into(),

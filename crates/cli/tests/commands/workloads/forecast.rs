@@ -1,0 +1,184 @@
+//! Tests that the plan names each risk to a workload, and that the drains which it allows finish.
+
+use fleet::daemon::mke::kubernetes::{Budget, Limit};
+use serde_json::{Value, json};
+
+use super::*;
+use crate::restarts::ALWAYS;
+
+const VOLUME: &str = "--mount type=volume,src=data,dst=/data --constraint node.role==worker";
+const JOB: &str = "--mode replicated-job --constraint node.hostname==w1";
+
+#[tokio::test(start_paused = true)]
+async fn the_plan_names_each_risk_with_the_way_to_avoid_it() {
+    let site = Site::installed(THREE, &[]).await;
+    for (name, flags) in [
+        ("ledger", VOLUME),
+        ("batch", JOB),
+        ("lone", "--mode global --constraint node.hostname==w2"),
+        (
+            "never",
+            "--restart-condition none --constraint node.role==manager",
+        ),
+        ("fragile", "--replicas 4 --restart-condition on-failure"),
+        ("subnet", "--replicas 4 --constraint node.ip!=192.0.2.0/24"),
+        ("fine", "--replicas 4 --constraint node.platform.os==linux"),
+    ] {
+        create(&site, name, flags).await;
+    }
+    run_pods(
+        &site,
+        Workload {
+            has_empty_dir: true,
+            ..deployment("cache")
+        },
+        &["w1", "w2"],
+    )
+    .await;
+    let budget = Budget::new("gateway", Limit::MinAvailable(2));
+    site.fleet
+        .kubernetes(site.id("m1"), |kubernetes| kubernetes.protect(budget));
+    run_pods(&site, deployment("gateway"), &["w1", "w2"]).await;
+
+    let plan = site.expect("roll --reboot --dry-run", 3).await;
+
+    assert_snapshot!(plan.stdout);
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_services_share_one_line_and_json_lists_them_all() {
+    let site = Site::installed(TWO, &[]).await;
+    for number in 10..50 {
+        create(&site, &format!("db{number}"), &format!("--detach {VOLUME}")).await;
+    }
+    settle().await;
+
+    let text = site.expect(&format!("{ROLL} --dry-run"), 3).await;
+    let data = site
+        .expect(&format!("{ROLL} --dry-run --output json"), 3)
+        .await;
+
+    assert_has(&text.stdout, "db19 (data), and 30 more [local-volume]");
+    let plan: Value = serde_json::from_str(&data.stdout).unwrap();
+    let last = json!({ "workload": "db49", "cause": "local-volume", "id": "local-volume", "detail": "data" });
+    assert_eq!((&plan["risks"][39], &plan["losses"]), (&last, &json!([])));
+}
+
+#[tokio::test(start_paused = true)]
+async fn protect_refuses_to_move_a_task_away_from_its_volume() {
+    let mut site = Site::installed(TWO, &[]).await;
+    site.cluster = "protect: true";
+    create(
+        &site,
+        "pinned",
+        &format!("{VOLUME} --constraint node.hostname==w1"),
+    )
+    .await;
+    create(
+        &site,
+        "full",
+        &format!("{VOLUME} --replicas 2 --replicas-max-per-node 1"),
+    )
+    .await;
+    create(&site, "global", &format!("{VOLUME} --mode global")).await;
+    site.expect(ROLL, 0).await;
+    create(&site, "ledger", VOLUME).await;
+
+    let refused = site
+        .expect_refusal(ROLL, "local volumes: ledger (data)")
+        .await;
+
+    assert_has(&refused.stderr, "`--skip-check local-volume`");
+    site.expect(&format!("{ROLL} --skip-check local-volume"), 0)
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_saved_plan_of_an_earlier_release_only_warns_of_a_volume() {
+    let mut site = Site::installed(TWO, &[]).await;
+    site.cluster = "protect: true";
+    site.edits.push(ALWAYS);
+    site.hosts.insert("w1", "mcrConfig: {debug: true}");
+    let plan = site.expect("plan --out plan.json", 3).await;
+    create(&site, "ledger", &format!("{VOLUME} --replicas 2")).await;
+
+    let refused = site.expect_after(plan, "apply --plan plan.json", 1).await;
+    let path = refused.home.path().join("work/plan.json");
+    let mut saved: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    saved
+        .as_object_mut()
+        .unwrap()
+        .remove("lists_risks")
+        .unwrap();
+    std::fs::write(path, saved.to_string()).unwrap();
+    let ran = site
+        .expect_after(refused, "apply --plan plan.json", 0)
+        .await;
+
+    assert_has(&ran.stderr, "ledger (data) [local-volume]");
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_with_a_host_port_stay_up_on_two_nodes() {
+    let site = Site::installed(TWO, &[]).await;
+    serve(
+        &site,
+        "edge",
+        "--replicas 2 --publish mode=host,published=8080,target=80",
+    )
+    .await;
+
+    let ran = site.expect(ROLL, 0).await;
+
+    assert_eq!(outages(&site), [""; 0]);
+    assert!(!ran.stderr.contains("Outage"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_labels_of_engines_limit_where_a_service_can_run() {
+    let mut site = Site::installed(TWO, &[]).await;
+    site.hosts.insert("w1", "mcrConfig: {labels: [disk=ssd]}");
+    site.expect("apply", 0).await;
+    create(
+        &site,
+        "db",
+        "--replicas 2 --constraint engine.labels.disk==ssd",
+    )
+    .await;
+
+    let ran = site.expect(ROLL, 0).await;
+
+    assert_has(
+        &ran.stderr,
+        "only one node are down while it is drained: db.",
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_hint_of_a_blocked_drain_names_the_job() {
+    let site = Site::installed(TWO, &[]).await;
+    create(&site, "batch", JOB).await;
+
+    let ran = site.expect(&format!("{ROLL} --drain-timeout 1m"), 1).await;
+
+    assert_has(&ran.stderr, "the task batch.1 still runs");
+    assert_has(&ran.stderr, "wait until the job has completed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn pods_that_share_a_volume_are_evicted_together() {
+    let site = Site::installed(TWO, &[]).await;
+    run_pods(
+        &site,
+        Workload {
+            shares_volume: true,
+            ..deployment("wiki")
+        },
+        &["w1", "w1"],
+    )
+    .await;
+
+    let ran = site.expect(ROLL, 0).await;
+
+    assert_has(&ran.stderr, "move together: default/wiki.");
+}

@@ -1,0 +1,359 @@
+//! Accompanies the steps that take a node down: admits them, records what they stop, and enforces
+//! the postcondition after the last one. It sees only their effects, so no phase can omit it.
+
+use std::sync::{Arc, Mutex};
+
+use async_trait::async_trait;
+use config::DrainPolicy;
+use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, Polled, Polling, Target};
+
+use super::census::{Census, Kind, Place};
+use super::containers::{self, Record};
+use super::ledger::{Claim, Obstacle};
+use super::observer::Sources;
+use super::{
+    DIAGNOSE, Interruption, READ_TIMEOUT, Workloads, lock, pods, postcondition, warn_unknown,
+};
+use crate::drain::Node;
+use crate::drain::connect::responding_manager;
+use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::run::retry::retry;
+use crate::run::{Hosts, MkeDomain};
+
+struct Downtime {
+    workloads: Arc<Workloads>,
+    /// The host that executes the steps.
+    host: HostId,
+    /// `None` for a host outside the swarm, which has only containers.
+    node: Option<Node>,
+    interruption: Interruption,
+    sources: Sources,
+    /// The number of steps that have yet to stop or return workloads.
+    steps_left: usize,
+    /// Whether hooks have run since the workloads were recorded.
+    is_outdated: bool,
+}
+
+/// The obstacles that hold a node back.
+#[derive(Clone, Copy)]
+enum Respect {
+    All,
+    OtherNodes,
+    Nothing,
+}
+
+/// Waits until `steps` can take their node down without an outage that the plan did not show.
+pub(crate) async fn admit(
+    cx: &Context<MkeDomain>,
+    steps: &[AnyStep],
+    hosts: &Hosts,
+) -> Result<Box<dyn Admission<MkeDomain>>, Failure> {
+    let Some(mut downtime) = Downtime::of(cx, steps, hosts) else {
+        return Ok(Box::new(()));
+    };
+    Record::forget(&cx.run, downtime.host);
+    downtime.sources = downtime.connect(cx, hosts).await?;
+    match downtime.interruption {
+        // The plan has no outages for a command, and a removal cannot avoid any.
+        Interruption::Command | Interruption::Removal => downtime.record(cx, hosts).await,
+        _ if !cx.run.protects_workloads() => downtime.record(cx, hosts).await,
+        _ => downtime.wait_for_turn(cx, hosts).await?,
+    }
+    Ok(Box::new(downtime))
+}
+
+#[async_trait]
+impl Admission<MkeDomain> for Downtime {
+    async fn before(&mut self, cx: &Context<MkeDomain>, step: &AnyStep, hosts: &Hosts) {
+        // What the operator's hooks have stopped is theirs to start again.
+        if interrupts(step) && std::mem::take(&mut self.is_outdated) {
+            self.record(cx, hosts).await;
+        }
+        if step.has(Effect::StopsEngine) || step.has(Effect::RunsCommand) {
+            self.record_containers(cx).await;
+        }
+    }
+
+    async fn after(&mut self, cx: &Context<MkeDomain>, step: &AnyStep) -> Result<(), Failure> {
+        self.is_outdated = step.has(Effect::RunsHooks);
+        if step.has(Effect::RunsCommand) {
+            self.record_containers(cx).await;
+        }
+        if !interrupts(step) {
+            return Ok(());
+        }
+        self.steps_left -= 1;
+        match self.steps_left {
+            0 => postcondition::enforce(cx, self.host, self.node_id(), &self.sources).await,
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Drop for Downtime {
+    fn drop(&mut self) {
+        self.workloads.ledger().claims.remove(self.node_id());
+    }
+}
+
+impl Downtime {
+    /// Returns `None` if the steps stop nothing that can be observed.
+    fn of(cx: &Context<MkeDomain>, steps: &[AnyStep], hosts: &Hosts) -> Option<Self> {
+        let first = steps.iter().find(|step| interrupts(step))?;
+        let effects = Vec::from_iter(steps.iter().flat_map(|step| step.effects.iter().copied()));
+        let interruption = Interruption::of(&effects, first.target == Target::Host)?;
+        let node = match &first.target {
+            Target::Node(id) => Some(Node::listed(
+                first.host,
+                id,
+                first.node_name.as_ref()?,
+                hosts,
+            )),
+            _ if !hosts[first.host].facts.engine_runs() => return None,
+            _ => Node::of(first.host, hosts).ok(),
+        };
+        Some(Self {
+            workloads: cx.run.cache(),
+            host: first.host,
+            node,
+            interruption,
+            sources: Sources::default(),
+            steps_left: steps.iter().filter(|step| interrupts(step)).count(),
+            is_outdated: false,
+        })
+    }
+
+    fn node_id(&self) -> &str {
+        self.node.as_ref().map_or("", |node| &node.id)
+    }
+
+    /// Returns the orchestrators of the node. A drain requires them. A restart may be their repair,
+    /// so it continues without those that do not answer.
+    async fn connect(&self, cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<Sources, Failure> {
+        let Some(node) = &self.node else {
+            return Ok(Sources::default());
+        };
+        if self.interruption.evicts_pods() {
+            let connect = || Kubernetes::connect(cx, node.leader, hosts);
+            let kubernetes = retry(cx, self.host, "connect to Kubernetes", connect).await?;
+            return Ok(Sources {
+                swarm: (self.interruption != Interruption::Eviction).then_some(node.leader),
+                kubernetes: kubernetes.map(Arc::new),
+            });
+        }
+        let mut sources = Sources {
+            swarm: Some(node.leader),
+            kubernetes: None,
+        };
+        let list_services = || async {
+            self.workloads
+                .observer
+                .watch(&sources, &Census::new())
+                .next(cx)
+                .await
+                .map(drop)
+        };
+        if self.read(cx, "services", list_services).await.is_none() {
+            sources.swarm = None;
+        }
+        if self.workloads.ledger().knows_pods {
+            let manager = responding_manager(hosts).unwrap_or(node.leader);
+            let list_pods = || async {
+                let kubernetes = Kubernetes::connect(cx, manager, hosts).await;
+                // It has retried already, and must not send a rejected password again.
+                let kubernetes =
+                    kubernetes.map_err(|failure| failure.lasting(phase::Persistence::Permanent))?;
+                own_pods(node, kubernetes.as_ref()).await?;
+                Ok(kubernetes.map(Arc::new))
+            };
+            sources.kubernetes = self.read(cx, "pods", list_pods).await.flatten();
+        }
+        Ok(sources)
+    }
+
+    /// Repeats a query until it succeeds, and otherwise warns that `what` is not checked.
+    async fn read<T, F>(
+        &self,
+        cx: &Context<MkeDomain>,
+        what: &str,
+        query: impl Fn() -> F,
+    ) -> Option<T>
+    where
+        F: Future<Output = Result<T, Failure>>,
+    {
+        let poll = || async { Ok(query().await.map_or_else(Polled::failed, Polled::Done)) };
+        let list = format!("the list of {what}");
+        let read = cx
+            .wait_until(self.host, &list, Polling::until(READ_TIMEOUT), poll)
+            .await;
+        read.inspect_err(|failure| warn_unknown(cx, Some(self.host), what, failure))
+            .ok()
+    }
+
+    async fn record(&self, cx: &Context<MkeDomain>, hosts: &Hosts) {
+        self.read(cx, "workloads", || self.claim(cx, hosts, Respect::Nothing))
+            .await;
+    }
+
+    async fn record_containers(&self, cx: &Context<MkeDomain>) {
+        if Record::of(&cx.run, self.host).is_empty() {
+            self.read(cx, "containers", || containers::record(cx, self.host))
+                .await;
+        } else {
+            // The command of `roll` may have stopped the engine. The earlier record then stays.
+            let _ = containers::record(cx, self.host).await;
+        }
+    }
+
+    async fn wait_for_turn(&self, cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
+        let (last, mut respect) = (Mutex::new(None), Respect::All);
+        let (polling, policy) = (
+            Polling::until(cx.run.drain_timeout()),
+            cx.run.drain_policy(),
+        );
+        loop {
+            let what = "workloads to be ready on other nodes";
+            let admitted = cx.wait_until(self.host, what, polling, || async {
+                let obstacle = self.claim(cx, hosts, respect).await;
+                *lock(&last) = obstacle.clone().ok().flatten();
+                match obstacle {
+                    Ok(None) => Ok(Polled::Done(())),
+                    Ok(Some(Obstacle::Final(why))) => Err(Failure::new(why)),
+                    Ok(Some(
+                        Obstacle::Queued(why)
+                        | Obstacle::Recovering(why)
+                        | Obstacle::Starting(_, why),
+                    )) => Ok(Polled::NotYet(why)),
+                    Err(failure) => Ok(Polled::failed(failure)),
+                }
+            });
+            let Err(failure) = admitted.await else {
+                return Ok(());
+            };
+            let obstacle = lock(&last).take();
+            match &obstacle {
+                // The steps of the other nodes have their own timeouts.
+                Some(Obstacle::Queued(_)) => continue,
+                Some(Obstacle::Starting(id, _)) => {
+                    drop(self.workloads.ledger().announced.insert(id.clone()))
+                }
+                _ if policy == DrainPolicy::Force => respect = Respect::OtherNodes,
+                _ => return Err(self.refusal(&failure, policy)),
+            }
+            cx.warn(Some(self.host), format!("{failure}; continuing"), None);
+            if obstacle.is_none() {
+                // The workloads cannot be read, so there is nothing to record.
+                return Ok(());
+            }
+        }
+    }
+
+    fn refusal(&self, failure: &Failure, policy: DrainPolicy) -> Failure {
+        let verb = if self.interruption.evicts_pods() {
+            "drained"
+        } else {
+            "restarted"
+        };
+        let hint = || format!("{DIAGNOSE}, and `--force-drain` continues without them");
+        let refusal = Failure::new(format!("not {verb}: {failure}"))
+            .hint(failure.hint.clone().unwrap_or_else(hint));
+        match policy {
+            DrainPolicy::Stop => refusal.excluding_host().stopping_run(),
+            DrainPolicy::Skip | DrainPolicy::Force => refusal.excluding_host(),
+        }
+    }
+
+    /// Records the node as down, with its workloads, or returns the obstacle.
+    async fn claim(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        respect: Respect,
+    ) -> Result<Option<Obstacle>, Failure> {
+        let Some(node) = &self.node else {
+            return Ok(None);
+        };
+        let (place, mut own) = own_pods(node, self.sources.kubernetes.as_deref()).await?;
+        // Only a drain can keep the parts of MKE available.
+        let matters = |is_system: bool| !is_system || self.interruption.evicts_pods();
+        own.retain(|_, one| matters(one.is_system));
+        for (id, workload) in &mut own {
+            if let Some(before) = self.workloads.ledger().debts.get(id) {
+                workload.desired = before.desired;
+            }
+        }
+        let watch = self.workloads.observer.watch(&self.sources, &own);
+        let survey = watch.next(cx).await?;
+        let census = || {
+            survey
+                .workloads()
+                .filter(|(_, one)| self.sources.cover(one) && matters(one.is_system))
+        };
+        let (jobs, mut stopped): (Vec<_>, Vec<_>) =
+            census().partition(|(_, one)| one.kind == Kind::Job);
+        stopped.extend(own.iter().filter(|(_, one)| one.is_per_node()));
+        stopped.retain(|(_, one)| one.ready_on(&place) > 0);
+        let claim = Claim {
+            name: cx.run.name(self.host).to_owned(),
+            place,
+            interruption: self.interruption,
+            stopped: stopped
+                .into_iter()
+                .map(|(id, one)| (id.clone(), one.clone()))
+                .collect(),
+            is_back: false,
+        };
+        let mut ledger = self.workloads.ledger();
+        let obstacle = ledger.obstacle(&claim, census(), &hosts.cluster.nodes);
+        let obstacle = obstacle.or_else(|| {
+            self.sources
+                .swarm
+                .and(survey.services.obstacle(&claim.place))
+        });
+        let obstacle = obstacle.filter(|one| {
+            matches!(
+                (respect, one),
+                (Respect::All, _) | (Respect::OtherNodes, Obstacle::Queued(_))
+            )
+        });
+        if obstacle.is_none() {
+            ledger
+                .jobs
+                .extend(jobs.into_iter().map(|(_, job)| job.name.clone()));
+            ledger.admit(claim);
+        }
+        Ok(obstacle)
+    }
+}
+
+fn interrupts(step: &AnyStep) -> bool {
+    let effects = [
+        Effect::Drains,
+        Effect::StopsEngine,
+        Effect::RunsCommand,
+        Effect::ReturnsToService,
+    ];
+    effects.into_iter().any(|effect| step.has(effect))
+}
+
+/// Returns the names of a node, and the Kubernetes workloads with only the pods that are on it.
+async fn own_pods(
+    node: &Node,
+    kubernetes: Option<&Kubernetes>,
+) -> Result<(Place, Census), Failure> {
+    let mut place = Place {
+        swarm_id: node.id.clone(),
+        kubernetes_name: None,
+    };
+    let Some(kubernetes) = kubernetes else {
+        return Ok((place, Census::new()));
+    };
+    let name = match node.find(kubernetes).await {
+        // A drain reports this.
+        Err(KubernetesError::UnknownNode(_)) => return Ok((place, Census::new())),
+        found => found.map_err(pods::unreadable)?.metadata.name,
+    };
+    let own = pods::on_node(kubernetes, &name).await?;
+    place.kubernetes_name = Some(name);
+    Ok((place, own))
+}

@@ -1,0 +1,205 @@
+//! Names in the plan what its steps may do to workloads, grouped by cause.
+
+mod cause;
+mod pods;
+mod services;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use phase::plan::Risk;
+use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
+
+use self::cause::{Cause, Class};
+use super::census::Census;
+use super::services::Detail;
+use super::{Interruption, Workloads, list, warn_unknown};
+use crate::check_id::CheckId;
+use crate::drain::Node;
+use crate::drain::kubernetes::Kubernetes;
+use crate::run::{Hosts, MkeDomain};
+
+pub(super) const MAKE_ROOM: &str = "add a node, or relax their constraints";
+
+/// The nodes that a plan takes down, once for each phase.
+type Interruptions = Vec<(Node, Interruption)>;
+
+/// The findings for the plan, and the fields of the same names for the ledger.
+#[derive(Default)]
+struct Forecast {
+    /// The names of the workloads for each cause, each with an optional detail.
+    causes: BTreeMap<Cause, BTreeMap<String, Option<String>>>,
+    announced: BTreeSet<String>,
+    incomplete: BTreeMap<String, usize>,
+    ceilings: BTreeMap<String, usize>,
+}
+
+/// Adds the risks to `plan`, with their notices and warnings. `kubernetes` is the client of its drains.
+///
+/// # Errors
+///
+/// Fails if a task of a protected cluster would leave its local volume.
+pub(crate) async fn announce(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    plan: &mut PlanReport,
+    kubernetes: Option<Kubernetes>,
+) -> Result<(), Failure> {
+    let nodes = interruptions(cx, hosts, plan);
+    let is_relevant = |step: &PlannedStep| {
+        let changes_role = step.has(Effect::Promotes) || step.has(Effect::Demotes);
+        !nodes.is_empty() && Interruption::of(&step.effects, step.changes_host()).is_some()
+            || changes_role && hosts.run.apply_options().changes_roles
+    };
+    let (Some(leader), Some(first)) = (
+        hosts.cluster.leader,
+        plan.steps.iter().position(is_relevant),
+    ) else {
+        return Ok(());
+    };
+    let (mut forecast, workloads) = (Forecast::default(), cx.run.cache::<Workloads>());
+    match super::services::read(cx, leader, Detail::Rules).await {
+        Ok(found) => {
+            services::add(&mut forecast, &found, hosts, plan, &nodes);
+            workloads.ledger().rules = found.rules;
+        }
+        Err(failure) => warn_unknown(cx, None, "services", &failure),
+    }
+    let knows_pods = add_pods(cx, hosts, kubernetes, &nodes, &mut forecast).await;
+    let knows_pods = knows_pods.inspect_err(|failure| warn_unknown(cx, None, "pods", failure));
+    let mut ledger = workloads.ledger();
+    ledger.knows_pods = knows_pods.unwrap_or(false);
+    (ledger.announced, ledger.incomplete, ledger.ceilings) =
+        (forecast.announced, forecast.incomplete, forecast.ceilings);
+    let present = |(cause, names)| present(cx, plan, first, cause, names);
+    Vec::from_iter(forecast.causes.into_iter().map(present))
+        .into_iter()
+        .collect()
+}
+
+/// Returns the running nodes that the plan takes down. Warns of engines that hide their workloads.
+fn interruptions(cx: &Context<MkeDomain>, hosts: &Hosts, plan: &PlanReport) -> Interruptions {
+    let ids: BTreeMap<&str, HostId> = hosts.ids().map(|id| (hosts.run.name(id), id)).collect();
+    let is_same = |one: &PlannedStep, next: &PlannedStep| {
+        one.phase == next.phase && one.target == next.target
+    };
+    let interruption = |steps: &[PlannedStep]| {
+        let effects = Vec::from_iter(steps.iter().flat_map(|step| step.effects.iter().copied()));
+        let (step, host) = (&steps[0], *ids.get(steps[0].host.as_str())?);
+        let interruption = Interruption::of(&effects, step.changes_host())?;
+        let node = match step.node() {
+            Some(id) => Node::listed(host, id, step.subject(), hosts),
+            None if hosts[host].facts.is_hanging() => {
+                warn_unknown(
+                    cx,
+                    Some(host),
+                    "workloads",
+                    &Failure::new("the engine does not respond"),
+                );
+                return None;
+            }
+            None => Node::of(host, hosts).ok()?,
+        };
+        Some((node, interruption))
+    };
+    plan.steps
+        .chunk_by(is_same)
+        .filter_map(interruption)
+        .collect()
+}
+
+/// Returns whether pods were read. The checks of a drain have reported why it has no client.
+async fn add_pods(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    kubernetes: Option<Kubernetes>,
+    nodes: &Interruptions,
+    forecast: &mut Forecast,
+) -> Result<bool, Failure> {
+    let kubernetes = match kubernetes {
+        Some(kubernetes) => kubernetes,
+        None if !Kubernetes::is_installed(hosts)
+            || nodes.iter().all(|(_, how)| how.evicts_pods()) =>
+        {
+            return Ok(false);
+        }
+        None => Kubernetes::connect_to_observe(cx, hosts).await?,
+    };
+    let gains_nodes = hosts
+        .facts()
+        .any(|(id, facts)| hosts.run.adds_node(id, facts) || hosts.run.changes_role(id, facts));
+    let added = pods::add(forecast, &kubernetes, nodes, gains_nodes).await;
+    added.map(|()| true).map_err(super::pods::unreadable)
+}
+
+/// Adds the risks of one cause to the plan, and a warning or a notice on the step with index `first`.
+fn present(
+    cx: &Context<MkeDomain>,
+    plan: &mut PlanReport,
+    first: usize,
+    cause: Cause,
+    names: BTreeMap<String, Option<String>>,
+) -> Result<(), Failure> {
+    let (text, run) = (cause.text(), &cx.run);
+    let (id, title) = match text.class {
+        Class::Outage => ("outage", Some("Outage")),
+        Class::Unknown => ("unknown", Some("Unknown")),
+        Class::Warning(check) => (check.as_str(), None),
+    };
+    let risk = |(workload, detail)| Risk {
+        workload,
+        cause: text.name.to_owned(),
+        id: id.to_owned(),
+        detail,
+    };
+    let risks = Vec::from_iter(names.into_iter().map(risk));
+    let (message, remedy) = (
+        format!("{}: {}", text.problem, list(risks.iter(), ", ")),
+        text.remedy,
+    );
+    plan.risks.extend(risks);
+    let is_protected =
+        run.config.cluster.protect && run.protects_workloads() && !run.inputs.plan_predates_risks;
+    if let Some(title) = title {
+        plan.steps[first]
+            .notices
+            .push(format!("{title}: {message}. To avoid this, {remedy}."));
+    } else if cause == Cause::LocalVolume && is_protected {
+        let failure = Failure::new(format!("`spec.cluster.protect` is set, and {message}"));
+        return cx.enforce(None, CheckId::LocalVolume.failure(failure.hint(remedy)));
+    } else {
+        cx.warn_of(id, None, message, Some(remedy));
+    }
+    Ok(())
+}
+
+impl Forecast {
+    fn add(&mut self, cause: Cause, name: &str, detail: Option<String>) {
+        self.causes
+            .entry(cause)
+            .or_default()
+            .insert(name.to_owned(), detail);
+    }
+
+    /// Adds the first of `outages` that applies, and permits it if a drain cannot avoid it.
+    fn add_outage(&mut self, id: &str, name: &str, outages: &[(bool, Cause)]) {
+        if let Some(&(_, cause)) = outages.iter().find(|(applies, _)| *applies) {
+            self.add(cause, name, None);
+            if !matches!(cause, Cause::Undrained | Cause::Incomplete) {
+                self.announced.insert(id.to_owned());
+            }
+        }
+    }
+
+    /// Records that at most `ceiling` replicas of a workload will return.
+    fn limit(&mut self, id: &str, name: &str, cause: Cause, ceiling: usize) {
+        self.add(cause, name, None);
+        self.ceilings.insert(id.to_owned(), ceiling);
+        self.announced.insert(id.to_owned());
+    }
+
+    fn note_incomplete(&mut self, census: &Census) {
+        let incomplete = census.iter().filter(|(_, one)| one.total() < one.desired);
+        self.incomplete
+            .extend(incomplete.map(|(id, one)| (id.clone(), one.total())));
+    }
+}

@@ -1,0 +1,154 @@
+//! Predicts what a plan does to the workloads of Kubernetes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::cause::Cause;
+use super::{Forecast, Interruptions};
+use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::drain::objects::{Budget, KubeNode, Pod};
+use crate::drain::workloads::census::Workload;
+use crate::drain::workloads::{Interruption, pods};
+
+/// The nodes of Kubernetes, and the names of those that a plan takes down.
+#[derive(Default)]
+struct Cluster<'a> {
+    /// The nodes that are not removed.
+    remaining: Vec<&'a KubeNode>,
+    evicted: BTreeSet<&'a str>,
+    restarted: BTreeSet<&'a str>,
+    budgets: Vec<Budget>,
+    /// Whether the plan adds nodes, whose labels and taints are not known yet.
+    gains_nodes: bool,
+}
+
+pub(super) async fn add(
+    forecast: &mut Forecast,
+    kubernetes: &Kubernetes,
+    interruptions: &Interruptions,
+    gains_nodes: bool,
+) -> Result<(), KubernetesError> {
+    let (nodes, all) = (
+        kubernetes.nodes().await?,
+        kubernetes.pods_with(None, "").await?,
+    );
+    let mut cluster = Cluster {
+        remaining: nodes.iter().collect(),
+        gains_nodes,
+        ..Cluster::default()
+    };
+    for (node, interruption) in interruptions {
+        let Some(index) = KubeNode::position(&nodes, &node.hostname, &node.addresses) else {
+            continue;
+        };
+        let name = nodes[index].metadata.name.as_str();
+        cluster
+            .evicted
+            .extend(interruption.evicts_pods().then_some(name));
+        cluster
+            .restarted
+            .extend((*interruption == Interruption::Restart).then_some(name));
+        if *interruption == Interruption::Removal {
+            cluster.remaining.retain(|one| one.metadata.name != name);
+        }
+    }
+    if !cluster.evicted.is_empty() {
+        cluster.budgets = kubernetes.budgets().await?;
+    }
+    let census = pods::group(&all);
+    forecast.note_incomplete(&census);
+    let mut controllers: BTreeMap<_, Vec<&Pod>> = BTreeMap::new();
+    for (pod, owner) in all.iter().filter_map(|pod| Some((pod, pod.owner()?))) {
+        controllers
+            .entry((&owner.uid, pods::name(pod, owner)))
+            .or_default()
+            .push(pod);
+    }
+    for ((id, name), own) in &controllers {
+        cluster.add_risks(forecast, name, own);
+        if let Some(workload) = census.get(*id) {
+            cluster.add_outage(forecast, id, workload, own);
+        }
+    }
+    Ok(())
+}
+
+impl Cluster<'_> {
+    /// Adds the risks of the pods of one controller, which are alike.
+    fn add_risks(&self, forecast: &mut Forecast, name: &str, own: &[&Pod]) {
+        let on = |nodes: &BTreeSet<&str>| {
+            own.iter()
+                .find(|pod| pod.node().is_some_and(|node| nodes.contains(node)))
+        };
+        let is_job = |pod: &&Pod| pod.replicator().is_none() && !pod.is_system();
+        if on(&self.evicted)
+            .or(on(&self.restarted))
+            .is_some_and(is_job)
+        {
+            forecast.add(Cause::InterruptedJob, name, None);
+        }
+        let Some(pod) = on(&self.evicted) else { return };
+        // Kubernetes refuses to evict a pod that has several budgets.
+        let budgets = Vec::from_iter(self.budgets.iter().filter(|one| one.covers(pod)));
+        if budgets.len() > 1 || budgets.iter().any(|one| !one.allows_eviction()) {
+            let names = Vec::from_iter(budgets.iter().map(|one| one.metadata.name.as_str()));
+            forecast.add(
+                Cause::Budget,
+                name,
+                Some(format!("budget {}", names.join(", "))),
+            );
+        }
+        if pod.has_empty_dir() && !pod.is_system() {
+            forecast.add(Cause::EmptyDir, name, None);
+        }
+        if let Some(rule) = pod.unknown_rule().filter(|_| !pod.is_system()) {
+            forecast.add(Cause::UnknownRule, name, Some(rule.to_owned()));
+        }
+    }
+
+    fn add_outage(&self, forecast: &mut Forecast, id: &str, workload: &Workload, own: &[&Pod]) {
+        let evicted = Vec::from_iter(own.iter().filter(|pod| {
+            pod.serves_on()
+                .is_some_and(|node| self.evicted.contains(node))
+        }));
+        let mut accepting = self
+            .remaining
+            .iter()
+            .filter(|node| evicted.first().is_some_and(|pod| node.accepts(pod)));
+        let moves = !evicted.is_empty();
+        if moves && !workload.is_system && !self.gains_nodes && accepting.clone().next().is_none() {
+            return forecast.limit(
+                id,
+                &workload.name,
+                Cause::NoNode,
+                workload.total() - evicted.len(),
+            );
+        }
+        let is_gathered = workload.ready.len() == 1;
+        let is_restarted = !workload.is_system
+            && workload
+                .ready
+                .keys()
+                .any(|node| self.restarted.contains(node.as_str()));
+        let outages = [
+            (moves && workload.desired == 1, Cause::OneReplica),
+            (
+                moves
+                    && is_gathered
+                    && accepting.all(|node| workload.ready.contains_key(&node.metadata.name)),
+                Cause::Pinned,
+            ),
+            // A replacement may be unable to attach the volume while another pod holds it.
+            (
+                is_gathered && evicted.len() > 1 && evicted[0].has_claim(),
+                Cause::SharedVolume,
+            ),
+            // A missing pod can become ready on any node that is drained later.
+            (
+                (is_restarted || !self.evicted.is_empty()) && workload.total() < workload.desired,
+                Cause::Incomplete,
+            ),
+            (is_restarted && is_gathered, Cause::Undrained),
+        ];
+        forecast.add_outage(id, &workload.name, &outages);
+    }
+}

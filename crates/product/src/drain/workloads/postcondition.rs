@@ -1,0 +1,312 @@
+//! Waits until what a host was running before its downtime is available again.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use config::DrainPolicy;
+use phase::{Context, Failure, HostId, Polled, Polling};
+use tokio::time::Instant;
+
+use super::census::{Census, Kind, Place, Workload};
+use super::containers::{self, Container, Record};
+use super::observer::{Sources, Watch};
+use super::shortfall::{self, Shortfall};
+use super::{DIAGNOSE, READ_TIMEOUT, Workloads, list, lock, pods};
+use crate::check_id::CheckId;
+use crate::drain::kubernetes::Kubernetes;
+use crate::drain::summarise;
+use crate::run::{Hosts, MkeDomain};
+
+/// How long a result must hold. A task that crashes runs for a moment, and the swarm takes a moment
+/// to create one. The swarm's own updates monitor a task for as long.
+const SETTLE_TIME: Duration = Duration::from_secs(5);
+
+/// The failures that the drain policy `skip` has put off until the end of the run, for workloads
+/// that only their host can check.
+#[derive(Default)]
+struct Deferred(Mutex<Option<Failure>>);
+
+/// What one host waits for.
+struct Awaited<'a> {
+    cx: &'a Context<MkeDomain>,
+    workloads: &'a Workloads,
+    host: HostId,
+    place: Place,
+    owed: Census,
+    record: Record,
+    kubernetes: Option<&'a Kubernetes>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Returned,
+    Waiting,
+    GivenUp,
+}
+
+/// Waits for the workloads of a node, and applies the drain policy to those that do not return.
+pub(super) async fn enforce(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    node: &str,
+    sources: &Sources,
+) -> Result<(), Failure> {
+    let workloads = &*cx.run.cache::<Workloads>();
+    let owed = workloads.ledger().owed_by(node);
+    let place = workloads
+        .ledger()
+        .claims
+        .get(node)
+        .map(|claim| claim.place.clone());
+    let awaited = Awaited {
+        cx,
+        workloads,
+        host,
+        place: place.unwrap_or_default(),
+        owed,
+        record: Record::of(&cx.run, host),
+        kubernetes: sources.kubernetes.as_deref(),
+    };
+    let mut result = Ok(());
+    if !awaited.owed.is_empty() || awaited.record.covers_any() {
+        let watch = workloads
+            .observer
+            .watch(&sources.of(&awaited.owed), &awaited.owed);
+        result = awaited.wait(&watch).await;
+    }
+    workloads.ledger().settle(node);
+    result
+}
+
+impl Awaited<'_> {
+    async fn wait(&self, watch: &Watch<'_>) -> Result<(), Failure> {
+        let (cx, timeout) = (self.cx, self.cx.run.drain_timeout());
+        let last = Mutex::new((Progress::Waiting, Instant::now(), Vec::new()));
+        let waited = cx.wait_until(
+            self.host,
+            "the workloads to return",
+            Polling::until(timeout),
+            || async {
+                let found = self.poll(watch).await;
+                let progress = match &found {
+                    Ok(all) if all.is_empty() => Progress::Returned,
+                    Ok(all) if all.iter().any(|one| one.is_final) => Progress::GivenUp,
+                    Ok(_) | Err(_) => Progress::Waiting,
+                };
+                let mut last = lock(&last);
+                let since = if last.0 == progress {
+                    last.1
+                } else {
+                    Instant::now()
+                };
+                *last = (progress, since, found.clone().unwrap_or_default());
+                let is_settled = progress != Progress::Waiting && since.elapsed() >= SETTLE_TIME;
+                Ok(match found {
+                    _ if is_settled || cx.stop.is_stopping() => Polled::Done(is_settled),
+                    Ok(all) if all.is_empty() => Polled::NotYet("all are ready".to_owned()),
+                    Ok(all) => Polled::NotYet(summarise(&Vec::from_iter(
+                        all.into_iter().map(|one| one.text),
+                    ))),
+                    Err(failure) => Polled::failed(failure),
+                })
+            },
+        );
+        let waited = waited.await;
+        let (progress, _, mut late) = lock(&last).clone();
+        match waited {
+            _ if progress == Progress::Returned => Ok(()),
+            Ok(true) => {
+                late.retain(|one| one.is_final);
+                self.give_up(
+                    shortfall::failure("workloads will not return by themselves", &late),
+                    &late,
+                )?;
+                // The others must still return before the next host goes down.
+                Box::pin(self.wait(watch)).await
+            }
+            // No other node goes down, and the end of the run reports what is missing.
+            Ok(false) => {
+                self.owed
+                    .keys()
+                    .for_each(|id| self.workloads.ledger().write_off(id));
+                Ok(())
+            }
+            Err(failure) if late.is_empty() => self.give_up(
+                CheckId::WorkloadDown.failure(failure.or_hint(DIAGNOSE)),
+                &[],
+            ),
+            Err(_) => {
+                let title = format!("workloads have not returned after {} s", timeout.as_secs());
+                self.give_up(shortfall::failure(&title, &late), &late)
+            }
+        }
+    }
+
+    /// Starts the containers that the engine has left stopped, and returns what is still missing.
+    async fn poll(&self, watch: &Watch<'_>) -> Result<Vec<Shortfall>, Failure> {
+        let (cx, place) = (self.cx, &self.place);
+        let mut down = Vec::new();
+        if !self.record.is_empty() {
+            down = containers::list(cx, self.host).await?;
+        }
+        let ended = self.record.ended(&down);
+        down.retain(|one| self.record.misses(one) && !one.is_of_msr());
+        let refusal = containers::start(cx, self.host, &down).await.err();
+        let daemons = self.daemons().await?;
+        let survey = watch.next(cx).await?;
+        let mut ledger = self.workloads.ledger();
+        let owed = self.owed.keys().filter(|id| ledger.debts.contains_key(*id));
+        // A workload that is not listed was removed.
+        let owed =
+            Vec::from_iter(owed.filter_map(|id| Some((id, survey.get(id).or(daemons.get(id))?))));
+        let is_stale = |one: &Workload| one.replicas_on(place).iter().any(|id| ended.contains(id));
+        if let Some((_, stale)) = owed.iter().find(|(_, one)| is_stale(one)) {
+            return Err(Failure::new(format!(
+                "the node has not reported that it has stopped {stale}"
+            )));
+        }
+        ledger.mark_back(&place.swarm_id);
+        let of_workload = |(id, now): (&String, &Workload)| match now.is_per_node() {
+            true => Shortfall::of_node(&ledger, id, now, place, &survey.services),
+            false => Shortfall::of_total(&ledger, id, now, ledger.due(id, now)),
+        };
+        let of_container =
+            |one: &Container| Shortfall::of_container(&cx.run, self.host, one, refusal.as_ref());
+        Ok(owed
+            .into_iter()
+            .filter_map(of_workload)
+            .chain(down.iter().map(of_container))
+            .collect())
+    }
+
+    /// Returns the workloads on the node, if it had the pod of a DaemonSet.
+    async fn daemons(&self) -> Result<Census, Failure> {
+        let is_needed = self.owed.values().any(|one| one.kind == Kind::DaemonSet);
+        match (self.kubernetes, &self.place.kubernetes_name) {
+            (Some(kubernetes), Some(name)) if is_needed => pods::on_node(kubernetes, name).await,
+            _ => Ok(Census::new()),
+        }
+    }
+
+    /// Stops the run for workloads that are `late`, unless it may continue without them. `late` is
+    /// empty if their state is unknown.
+    fn give_up(&self, failure: Failure, late: &[Shortfall]) -> Result<(), Failure> {
+        let (cx, mut ledger) = (self.cx, self.workloads.ledger());
+        let is_excused = !late.is_empty() && late.iter().all(|one| one.is_as_planned);
+        let is_skipped = cx
+            .run
+            .inputs
+            .skipped_checks
+            .iter()
+            .flatten()
+            .any(|id| id == CheckId::WorkloadDown.as_str());
+        let consequence = match cx.run.drain_policy() {
+            _ if is_excused || is_skipped || !cx.run.protects_workloads() => "continuing",
+            DrainPolicy::Force => "continuing",
+            DrainPolicy::Stop => {
+                let is_named =
+                    |id: &&String| late.is_empty() || late.iter().any(|one| one.id == **id);
+                self.owed
+                    .keys()
+                    .filter(|id| !is_named(id))
+                    .for_each(|id| ledger.write_off(id));
+                return cx.enforce(self.host, failure.stopping_run());
+            }
+            DrainPolicy::Skip => {
+                let is_surveyed = |one: &Shortfall| {
+                    self.owed
+                        .get(&one.id)
+                        .is_some_and(|owed| owed.kind != Kind::DaemonSet)
+                };
+                if late.is_empty() || !late.iter().all(is_surveyed) {
+                    *lock(&cx.run.cache::<Deferred>().0) =
+                        Some(failure.clone().on_host(cx.run.name(self.host)));
+                }
+                ledger.overdue.extend(
+                    late.iter()
+                        .filter(|one| !one.is_as_planned)
+                        .map(|one| one.id.clone()),
+                );
+                "nodes with their remaining replicas are not changed"
+            }
+        };
+        late.iter().for_each(|one| ledger.write_off(&one.id));
+        let message = format!("{failure}; {consequence}");
+        cx.warn_of(
+            CheckId::WorkloadDown.as_str(),
+            Some(self.host),
+            message,
+            failure.hint.as_deref(),
+        );
+        Ok(())
+    }
+}
+
+/// Names the workloads that the run has not waited for, if they are still down.
+///
+/// # Errors
+///
+/// Fails if neither the plan nor an override excuses one of them.
+pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
+    let workloads = cx.run.cache::<Workloads>();
+    let before = workloads.ledger().written_off.clone();
+    let found = tokio::time::timeout(READ_TIMEOUT, still_down(cx, hosts, &before)).await;
+    let ledger = workloads.ledger();
+    let (failure, ids) = match found.unwrap_or_else(|elapsed| Err(Failure::of(&elapsed))) {
+        Ok(down) => (
+            shortfall::failure("still down after the run", &down),
+            Vec::from_iter(down.into_iter().map(|one| one.id)),
+        ),
+        Err(cause) => {
+            let message = format!("{} may still be down: {cause}", list(before.values(), ", "));
+            (
+                CheckId::WorkloadDown.failure(Failure::new(message).hint(DIAGNOSE)),
+                before.into_keys().collect(),
+            )
+        }
+    };
+    if ids.iter().any(|id| ledger.overdue.contains(id)) {
+        return Err(failure);
+    }
+    if !ids.is_empty() {
+        let check = match ids.iter().all(|id| ledger.ceilings.contains_key(id)) {
+            true => CheckId::WillNotReturn,
+            false => CheckId::WorkloadDown,
+        };
+        cx.warn_of(
+            check.as_str(),
+            None,
+            failure.message,
+            failure.hint.as_deref(),
+        );
+    }
+    lock(&cx.run.cache::<Deferred>().0)
+        .take()
+        .map_or(Ok(()), Err)
+}
+
+async fn still_down(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    before: &Census,
+) -> Result<Vec<Shortfall>, Failure> {
+    let Some(leader) = hosts.cluster.leader.filter(|_| !before.is_empty()) else {
+        return Ok(Vec::new());
+    };
+    let mut sources = Sources {
+        swarm: Some(leader),
+        kubernetes: None,
+    };
+    if !before.values().all(Workload::is_service) {
+        sources.kubernetes = Kubernetes::connect(cx, leader, hosts).await?.map(Arc::new);
+    }
+    let workloads = cx.run.cache::<Workloads>();
+    let watch = workloads.observer.watch(&sources.of(before), before);
+    let survey = watch.next(cx).await?;
+    let ledger = workloads.ledger();
+    let shortfall = |(id, before): (&String, _)| {
+        let now = survey.get(id)?;
+        Shortfall::of_total(&ledger, id, now, now.recovered_at(before))
+    };
+    Ok(before.iter().filter_map(shortfall).collect())
+}

@@ -1,0 +1,172 @@
+//! Describes the workloads that are less available than before, with their causes and cures.
+
+use std::collections::BTreeSet;
+
+use config::Suggest;
+use phase::{Failure, HostId};
+
+use super::census::{Kind, Place, Workload};
+use super::containers::Container;
+use super::ledger::Ledger;
+use super::rules::Rules;
+use super::services::Services;
+use super::{DIAGNOSE, list};
+use crate::check_id::CheckId;
+use crate::run::Run;
+
+#[derive(Clone)]
+pub(super) struct Shortfall {
+    /// The id of the service, controller or container.
+    pub(super) id: String,
+    pub(super) text: String,
+    cure: Cure,
+    /// Whether the swarm has given up, so that waiting does not help.
+    pub(super) is_final: bool,
+    /// Whether the workload had no more replicas in the plan. A task in a crash loop runs at times.
+    pub(super) is_as_planned: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Cure {
+    /// A command for a manager.
+    Command(String),
+    Advice(String),
+}
+
+impl Shortfall {
+    /// Compares a workload with the number of ready replicas that it should have.
+    pub(super) fn of_total(
+        ledger: &Ledger,
+        id: &str,
+        now: &Workload,
+        wanted: usize,
+    ) -> Option<Self> {
+        let is_final = now.is_service()
+            && now.scheduled.len() < wanted
+            && (now.kind != Kind::Global || may_give_up(ledger, id));
+        Some(Self::new(ledger, id, now, now.shortage(wanted)?, is_final))
+    }
+
+    /// Checks that a global service or a DaemonSet has its replica on a node, if it still wants one.
+    pub(super) fn of_node(
+        ledger: &Ledger,
+        id: &str,
+        now: &Workload,
+        place: &Place,
+        services: &Services,
+    ) -> Option<Self> {
+        let node = &place.swarm_id;
+        let lacks_task =
+            now.is_service() && !now.scheduled.contains(node) && !services.unready.contains(node);
+        let is_unwanted = lacks_task
+            && (services.inactive.contains(node)
+                || !may_give_up(ledger, id)
+                || ledger.ceilings.get(id) == Some(&0));
+        let text = format!("{now} has no ready replica on this node");
+        (now.ready_on(place) == 0 && !is_unwanted)
+            .then(|| Self::new(ledger, id, now, text, lacks_task))
+    }
+
+    /// `refusal` is the result of an attempt to start it.
+    pub(super) fn of_container(
+        run: &Run,
+        host: HostId,
+        now: &Container,
+        refusal: Option<&Failure>,
+    ) -> Self {
+        let said = refusal.and_then(|failure| failure.command.as_ref()?.stderr_tail.first());
+        let exec = |verb| {
+            run.config.command_line(Suggest::Exec {
+                host: run.name(host),
+                command: &["docker", verb, &now.name],
+            })
+        };
+        Self {
+            id: now.id.clone(),
+            text: format!(
+                "the container `{}` is not ready ({})",
+                now.name,
+                said.unwrap_or(&now.status)
+            ),
+            cure: Cure::Advice(match refusal {
+                Some(_) => format!("correct the cause, then run `{}`", exec("start")),
+                None => format!("see `{}`", exec("logs")),
+            }),
+            is_final: false,
+            is_as_planned: false,
+        }
+    }
+
+    fn new(ledger: &Ledger, id: &str, now: &Workload, text: String, is_final: bool) -> Self {
+        let (rules, name) = (ledger.rules.get(id), rig::shell::show([now.name.as_str()]));
+        let (cause, cure) = if rules.is_some_and(Rules::has_paused_update) {
+            let cause = "new tasks get the specification of its failed update".to_owned();
+            (
+                Some(cause),
+                Cure::Command(format!("`docker service rollback {name}`")),
+            )
+        } else if is_final {
+            let limits = rules.and_then(Rules::restart_limits);
+            let cause = format!(
+                "the swarm does not replace the task because of {}",
+                limits.as_deref().unwrap_or("its restart policy")
+            );
+            (
+                Some(cause),
+                Cure::Command(format!("`docker service update --force {name}`")),
+            )
+        } else if ledger
+            .ceilings
+            .get(id)
+            .is_some_and(|most| now.total() >= *most)
+        {
+            (
+                Some("no node has room for more".to_owned()),
+                Cure::Advice(super::forecast::MAKE_ROOM.to_owned()),
+            )
+        } else {
+            (now.problem.clone(), Cure::Advice(DIAGNOSE.to_owned()))
+        };
+        Self {
+            id: id.to_owned(),
+            text: cause
+                .into_iter()
+                .fold(text, |text, cause| format!("{text}: {cause}")),
+            cure,
+            is_final,
+            is_as_planned: !is_final
+                && ledger
+                    .incomplete
+                    .get(id)
+                    .is_some_and(|ready| now.total() >= *ready),
+        }
+    }
+}
+
+/// Returns whether the restart policy of a service can explain a missing task.
+fn may_give_up(ledger: &Ledger, id: &str) -> bool {
+    ledger
+        .rules
+        .get(id)
+        .is_none_or(|rules| rules.restart_limits().is_some())
+}
+
+/// Returns the failure that names workloads, their causes and their cures.
+pub(super) fn failure(title: &str, shortfalls: &[Shortfall]) -> Failure {
+    let (mut commands, mut hints) = (Vec::new(), Vec::new());
+    for cure in BTreeSet::from_iter(shortfalls.iter().map(|one| &one.cure)) {
+        match cure {
+            Cure::Command(command) => commands.push(command),
+            Cure::Advice(advice) => hints.push(advice.clone()),
+        }
+    }
+    if !commands.is_empty() {
+        hints.insert(
+            0,
+            format!("on a manager, run {}", list(commands.iter(), ", ")),
+        );
+    }
+    let texts = list(shortfalls.iter().map(|one| &one.text), "; ");
+    CheckId::WorkloadDown
+        .failure(Failure::new(format!("{title}: {texts}")).hint(list(hints.iter(), "; ")))
+}
