@@ -25,10 +25,15 @@ use cli::world::Stream;
 use figures::{Figure, median, memory, report};
 use fleet::Fleet;
 use fleet::build::HostSpec;
+use fleet::daemon::mke::kubernetes::{Kind, Workload};
+use fleet::daemon::swarm::service;
+use fleet::engine::swarm::service::Spec;
 use phase::{Envelope, Event, Sink};
 
 /// Number of hosts in a large cluster.
 const HOSTS: u32 = 1000;
+/// Number of workers in a cluster that is upgraded.
+const WORKERS: u32 = 200;
 /// Number of samples for short measurements. The median is reported.
 const SAMPLES: u32 = 5;
 /// The MCR channel to install.
@@ -36,6 +41,17 @@ const CHANNEL: &str = "stable-25.0";
 const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 
 fn main() -> ExitCode {
+    let upgrades = upgrades();
+    if std::env::args().any(|argument| argument == "upgrade") {
+        return upgrades;
+    }
+    match thousand_hosts() {
+        ExitCode::SUCCESS => upgrades,
+        failure => failure,
+    }
+}
+
+fn thousand_hosts() -> ExitCode {
     let mut figures = Vec::new();
     let before = resident();
     let fleet = hosts();
@@ -67,7 +83,6 @@ fn main() -> ExitCode {
         (fresh, again, grown(&fleet, HOSTS).await)
     });
     let join = rehearsal::runtime().unwrap().block_on(join());
-    let upgraded = rehearsal::runtime().unwrap().block_on(upgraded());
     let (adopted, checked) = rehearsal::runtime().unwrap().block_on(first_contact());
     let again_took = median(again.iter().map(|one| one.real.as_secs_f64()).collect());
     let again_peak = again.iter().map(|one| one.peak).fold(0.0, f64::max);
@@ -121,14 +136,6 @@ fn main() -> ExitCode {
         1.1,
         "steps of that worker, compared with a cluster of three managers; simulated time, best of \
          five runs",
-    ));
-    figures.push(figure(
-        "upgrade",
-        upgraded,
-        "×",
-        1.1,
-        "engine upgrade of 200 workers, 5 at a time, compared with 40 times the slowest worker; \
-         simulated time",
     ));
     figures.push(figure(
         "growth",
@@ -217,19 +224,78 @@ async fn grown(fleet: &Fleet, hosts: u32) -> JoinTimes {
     JoinTimes { steps, overhead }
 }
 
-/// Upgrades the engines of a cluster, and returns the ratio of actual to expected duration of the
-/// worker phase. The expected duration is the slowest worker's time multiplied by the batch count.
-async fn upgraded() -> f64 {
-    const WORKERS: u32 = 200;
+fn upgrades() -> ExitCode {
+    let figure = |name, workers, prepare, about| Figure {
+        name,
+        value: rehearsal::runtime()
+            .unwrap()
+            .block_on(upgraded(workers, prepare)),
+        unit: "×",
+        budget: 1.1,
+        about,
+    };
+    let figures = [
+        figure(
+            "upgrade",
+            WORKERS,
+            |_| (),
+            "engine upgrade of 200 workers, 5 at a time, compared with 40 times the slowest worker; simulated time",
+        ),
+        figure(
+            "upgrade-busy",
+            15,
+            run_workloads,
+            "the same ratio for 15 of these workers, in a cluster with 2000 services and 30,000 pods",
+        ),
+    ];
+    report("Rolling upgrades", &figures)
+}
+
+/// Upgrades the engines of some workers, and returns the ratio of actual to expected duration of
+/// their phase. The expected duration is the slowest worker's time multiplied by the batch count.
+async fn upgraded(workers: u32, prepare: fn(&Fleet)) -> f64 {
     const WINDOW: u32 = 5;
     let fleet = hosts_of(3 + WORKERS, "stable-23.0");
     fleet.add_engine_repository("https://repos.mirantis.com", CHANNEL);
     apply(&fleet, &config(3 + WORKERS, "stable-23.0")).await;
+    prepare(&fleet);
     // Wait until the managers stop updating the new node objects, to avoid update conflicts.
     tokio::time::sleep(Duration::from_secs(600)).await;
-    let upgraded = apply(&fleet, &config(3 + WORKERS, CHANNEL)).await;
+    let only = Vec::from_iter((0..3 + workers).map(|number| address(number).to_string())).join(",");
+    let words = ["apply", "-c", "-", "--only", &only];
+    let upgraded = measure(&fleet, &config(3 + WORKERS, CHANNEL), &words).await;
     let (length, slowest) = upgraded.steps.of_phase("upgrade-mcr-on-workers");
-    length.as_secs_f64() / (slowest.as_secs_f64() * f64::from(WORKERS.div_ceil(WINDOW)))
+    println!("{workers} workers: {length:.0?} of simulated time, the slowest {slowest:.0?}");
+    length.as_secs_f64() / (slowest.as_secs_f64() * f64::from(workers.div_ceil(WINDOW)))
+}
+
+/// Starts 2000 services with three replicas, and 3000 Deployments with ten.
+fn run_workloads(fleet: &Fleet) {
+    fleet::daemon::clock::enter(fleet, |world, now| {
+        for number in 0..2000 {
+            let spec = Spec {
+                name: format!("service-{number}"),
+                image: "nginx".to_owned(),
+                replicas: Some(3),
+                constraints: vec!["node.role==worker".to_owned()],
+                ..Spec::default()
+            };
+            service::create(world, 0, spec, now).unwrap();
+        }
+    });
+    let deployments = (0..3000_u32).map(|number| {
+        let node = |replica| format!("w{}", 3 + (number + replica * 19) % WORKERS);
+        Workload {
+            replicas: 10,
+            nodes: (0..10).map(node).collect(),
+            labels: [("pod-template-hash".to_owned(), number.to_string())].into(),
+            ..Workload::new(Kind::ReplicaSet, &format!("app-{number}"))
+        }
+    });
+    let started = fleet.kubernetes(fleet::HostId(0), |kubernetes| {
+        deployments.for_each(|one| kubernetes.run(one))
+    });
+    started.unwrap();
 }
 
 /// Returns the processor time of a rehearsal on all hosts, relative to one on a tenth of them.
