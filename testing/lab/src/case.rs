@@ -98,7 +98,7 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "maintenance",
-        about: "a service whose two replicas start slowly always has one while three workers reboot",
+        about: "after reboots, each workload is back, was announced as lost, or has stopped the run; a slow service stays up",
         hosts: &["m1", "w1", "w2", "w3"],
         flavour: Flavour::Bare,
         from: State::Installed,
@@ -140,6 +140,15 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |scene| Box::pin(upgrade::roll(scene)),
+    },
+    Case {
+        name: "hard/workloads",
+        about: "the workloads of `maintenance` with a changed setting, without and with a drain",
+        hosts: &["m1", "w1", "w2", "w3"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        run: |scene| Box::pin(upgrade::maintenance::settings(scene)),
     },
     Case {
         name: "hard/maintenance",

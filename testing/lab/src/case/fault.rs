@@ -146,6 +146,14 @@ END
         plant: |lab| Box::pin(on(lab, "m1", REPLACE_REPLICAS)),
     },
     Fault {
+        name: "container-left-stopped",
+        case: "hard/workloads",
+        moment: "hosts-changed",
+        about: "a container is down after the run",
+        sign: "`attached` is down, and the run does not say so",
+        plant: |lab| Box::pin(on(lab, "w1", "docker stop attached")),
+    },
+    Fault {
         name: "replicas-replaced-in-upgrade",
         case: "hard/maintenance",
         moment: "clients-started",

@@ -6,6 +6,7 @@ mod clients;
 mod damaged;
 mod history;
 pub(super) mod maintenance;
+mod workloads;
 
 use std::time::Duration;
 

@@ -26,11 +26,19 @@ const START: Duration = Duration::from_secs(90);
 /// The port that each worker serves on.
 const PORT: u16 = 8099;
 
-/// Creates a service on the workers. Its program is the host's own perl: the registry of the lab has images of
-/// MKE only.
-const CREATE: &str = "docker service create --detach --name web --constraint node.role==worker \
-    --mount type=bind,src=/usr,dst=/usr,ro --mount type=bind,src=/usr/lib,dst=/lib,ro \
+/// Creates the service that the clients ask.
+const CREATE: &str = "docker service create --detach --name web --constraint node.role==worker";
+
+/// The flags that run the host's own perl: the registry of the lab has images of MKE only.
+pub(super) const PERL: &str = "--mount type=bind,src=/usr,dst=/usr,ro --mount type=bind,src=/usr/lib,dst=/lib,ro \
     --mount type=bind,src=/usr/lib64,dst=/lib64,ro --entrypoint /usr/bin/perl";
+
+/// The replicas can share any worker.
+pub(super) const SHARING: &str = "--network host";
+
+/// The replicas can run on two workers, and their port allows one on each.
+pub(super) const HOST_PORT: &str =
+    "--publish mode=host,target=8099,published=8099 --constraint node.hostname!=w3";
 
 /// A task on each worker.
 const GLOBAL: &str = r#"--mode global --publish mode=host,target=8099,published=8099 \
@@ -38,8 +46,8 @@ const GLOBAL: &str = r#"--mode global --publish mode=host,target=8099,published=
     '$s = IO::Socket::INET->new(LocalPort => 8099, Listen => 64, ReuseAddr => 1) or die;
      while ($c = $s->accept) { print $c "here\n"; close $c }'"#;
 
-/// Two replicas that take 40 s to become healthy. They can share a worker.
-const SLOW: &str = r#"--replicas 2 --network host --mount type=bind,src=/usr/bin,dst=/bin,ro \
+/// Two replicas that take 40 s to become healthy.
+const SLOW: &str = r#"--replicas 2 --mount type=bind,src=/usr/bin,dst=/bin,ro \
     --health-cmd 'test -e /ready' --health-interval 2s --health-start-period 5m \
     mirantis/ucp-agent:3.8.8 -MIO::Socket::INET -e \
     '$SIG{TERM} = sub { exit }; sleep 40;
@@ -52,7 +60,7 @@ const ELECTION: Duration = Duration::from_secs(20);
 /// Starts a service, and waits until it answers on every worker.
 pub(super) async fn serve(scene: &Scene) -> Result<()> {
     let manager = scene.lab.managers()[0];
-    manager.sh(&format!("{CREATE} {GLOBAL}")).await?;
+    manager.sh(&format!("{CREATE} {PERL} {GLOBAL}")).await?;
     let started = Instant::now();
     while Group::Workers.silent(&scene.lab.hosts).await > 0 {
         if started.elapsed() > START {
@@ -64,9 +72,11 @@ pub(super) async fn serve(scene: &Scene) -> Result<()> {
 }
 
 /// Starts a service with two slow replicas, and waits until both are healthy.
-pub(super) async fn serve_slowly(scene: &Scene) -> Result<()> {
+pub(super) async fn serve_slowly(scene: &Scene, placement: &str) -> Result<()> {
     let manager = scene.lab.managers()[0];
-    manager.sh(&format!("{CREATE} {SLOW}")).await?;
+    manager
+        .sh(&format!("{CREATE} {placement} {PERL} {SLOW}"))
+        .await?;
     let is_healthy = "sleep 1; docker service ls --filter name=web | grep -q ' 2/2 '";
     wait_for(manager, is_healthy).await
 }

@@ -1,34 +1,69 @@
-//! Maintenance of workers that run a service whose replicas are slow to become healthy.
+//! Maintenance of hosts that run workloads, among them a service that is slow to become healthy.
 
 use anyhow::{Context, Result};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::clients::{self, Clients};
-use super::{check_upgraded, with_new_engines};
+use super::{check_upgraded, with_new_engines, workloads};
 use crate::case::{Scene, again};
 use crate::lab::{Config, cluster};
 use crate::talk::seconds;
 
 const ROLL: &[&str] = &["roll", "--yes", "--reboot", "--only", "worker"];
 
-/// Reboots three workers.
+/// Reboots three workers, and then the manager.
 pub(crate) async fn reboot(scene: &mut Scene) -> Result<()> {
-    clients::serve_slowly(scene).await?;
-    let config = scene.lab.config();
-    keep_a_replica(scene, &config, ROLL, "the reboots").await
+    let path = scene.save(&scene.lab.config())?;
+    workloads::check_job(scene, &path).await?;
+    workloads::create(scene).await?;
+    clients::serve_slowly(scene, clients::HOST_PORT).await?;
+    let roll = ["roll", "--yes", "--reboot", "-c", &path];
+    workloads::check_plan(scene, &roll).await?;
+
+    change_workers(scene, &roll, "the reboots").await?;
+    workloads::change(scene, &roll, &["m1"]).await
+}
+
+/// Changes a setting of the workers without a drain, and then with one.
+pub(crate) async fn settings(scene: &mut Scene) -> Result<()> {
+    clients::serve_slowly(scene, clients::HOST_PORT).await?;
+    for (drain, level) in [("upgrades", "warn"), ("always", "error")] {
+        workloads::create(scene).await?;
+        let config = scene
+            .lab
+            .config()
+            .with("/spec/update", json!({ "drain": drain }));
+        let path = scene.save(&on_workers(scene, config, &json!({ "log-level": level })))?;
+        change_workers(scene, &["apply", "-c", &path], &format!("`drain: {drain}`")).await?;
+    }
+    Ok(())
+}
+
+/// Changes three workers, while one of them must always answer.
+async fn change_workers(scene: &mut Scene, command: &[&str], what: &str) -> Result<()> {
+    let clients = Clients::start(scene, scene.lab.managers()[0]).await?;
+    scene.moment("clients-started").await?;
+    let changed = workloads::change(scene, command, &["w1", "w2", "w3"]).await;
+    clients.check(scene, 2, what).await?;
+    changed.with_context(|| what.to_owned())
+}
+
+fn on_workers(scene: &Scene, config: Config, settings: &Value) -> Config {
+    let workers = scene.lab.hosts.iter().filter(|one| !one.name.is_manager());
+    workers.fold(config, |config, host| {
+        config.with_host(host, "mcrConfig", settings.clone())
+    })
 }
 
 /// Upgrades the engines, changes a setting, reboots two workers, and exchanges two roles.
 pub(crate) async fn changes(scene: &mut Scene) -> Result<()> {
     scene.install().await?;
-    clients::serve_slowly(scene).await?;
-    let mut config = with_new_engines(scene).with("/spec/update", json!({ "drain": "always" }));
+    clients::serve_slowly(scene, clients::SHARING).await?;
+    let config = with_new_engines(scene).with("/spec/update", json!({ "drain": "always" }));
     keep_a_replica(scene, &config, &["apply"], "the upgrade").await?;
     check_upgraded(scene).await?;
 
-    for host in scene.lab.hosts.iter().filter(|one| !one.name.is_manager()) {
-        config = config.with_host(host, "mcrConfig", json!({ "debug": true }));
-    }
+    let config = on_workers(scene, config, &json!({ "debug": true }));
     keep_a_replica(scene, &config, &["apply"], "the new setting").await?;
 
     announce_on_two_workers(scene, &config).await?;

@@ -1,0 +1,263 @@
+//! Workloads that do not simply return after a downtime, and the comparison of the containers on
+//! the hosts before and after a run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context, Result, ensure};
+
+use super::clients::PERL;
+use crate::case::Scene;
+use crate::case::interrupted::wait_for;
+use crate::lab::Host;
+
+/// A server that exits with 0 on SIGTERM, as many do. With `BROKEN`, it fails at once.
+const SERVER: &str =
+    "mirantis/ucp-agent:3.8.8 -e 'die if $ENV{BROKEN}; $SIG{TERM} = sub { exit }; sleep'";
+
+/// The name of each service, its constraint, and its other flags.
+const SERVICES: &[(&str, &str, &str)] = &[
+    (
+        "fragile",
+        WORKERS,
+        "--replicas 2 --restart-condition on-failure",
+    ),
+    (
+        "agent",
+        "node.platform.os==linux",
+        "--mode global --restart-condition on-failure",
+    ),
+    (
+        "keeper",
+        "node.role==manager",
+        "--restart-condition on-failure",
+    ),
+    (
+        "once",
+        "node.hostname!=w3",
+        "--replicas 2 --restart-max-attempts 1 --constraint node.role==worker",
+    ),
+    (NEVER, "node.hostname==w3", "--restart-condition none"),
+    ("spread", WORKERS, "--replicas 3 --replicas-max-per-node 1"),
+    ("lone", "node.labels.zone==a", "--mode global"),
+    (
+        "ledger",
+        WORKERS,
+        "--mount type=volume,src=ledger,dst=/data",
+    ),
+    (
+        "paused",
+        "node.hostname==w1",
+        "--replicas 2 --restart-delay 20s",
+    ),
+    ("crashing", WORKERS, "--env BROKEN=1 --restart-delay 1m"),
+];
+
+const WORKERS: &str = "node.role==worker";
+
+/// The only service that a successful run may leave down.
+const NEVER: &str = "never";
+
+/// The containers of w1, and their flags.
+const CONTAINERS: &[(&str, &str)] = &[
+    ("plain", "--restart unless-stopped"),
+    ("attached", "--restart always --network mesh"),
+];
+
+/// A run that stops does not wait for the tasks that are still starting.
+const NO_TASK_STARTS: &str = "sleep 1; ! docker service ps --format '{{.Name}} {{.DesiredState}} {{.CurrentState}}' \
+    $(docker service ls --quiet) | grep -Ev '^(crashing|paused|ucp-)| Shutdown | Running Running '";
+
+/// Longer than the slow service takes. The broken update uses all of it.
+const TIMEOUT: &str = "--drain-timeout=90s";
+
+/// Replaces the workloads, and waits until they run.
+pub(super) async fn create(scene: &Scene) -> Result<()> {
+    let (manager, worker) = (scene.lab.host("m1")?, scene.lab.host("w1")?);
+    manager.sh("docker network create --driver overlay --attachable mesh; docker node update --label-add zone=a w2").await?;
+    for (name, constraint, flags) in SERVICES {
+        create_service(manager, name, &format!("--constraint {constraint} {flags}")).await?;
+    }
+    for (name, flags) in CONTAINERS {
+        let run = format!(
+            "docker rm --force {name}; docker run --detach --name {name} {flags} {PERL} {SERVER}"
+        );
+        worker.sh(&run).await?;
+    }
+    let all_run = r"sleep 1; ! docker service ls --format '{{.Name}} {{.Replicas}}' | grep -Ev '^(crashing|ucp-)| ([1-9])/\2'";
+    wait_for(manager, all_run).await?;
+    manager
+        .sh("docker service update --detach --env-add BROKEN=1 paused")
+        .await?;
+    let is_paused =
+        "sleep 1; docker service inspect --format '{{.UpdateStatus.State}}' paused | grep paused";
+    wait_for(manager, is_paused).await
+}
+
+async fn create_service(manager: &Host, name: &str, flags: &str) -> Result<()> {
+    let create = format!(
+        "docker service rm {name}; docker service create --detach --name {name} {flags} {PERL} {SERVER}"
+    );
+    manager.sh(&create).await.map(drop)
+}
+
+/// Checks that a running job is named in the plan, and in the hint of the drain that it blocks.
+pub(super) async fn check_job(scene: &mut Scene, path: &str) -> Result<()> {
+    let manager = scene.lab.host("m1")?.clone();
+    create_service(
+        &manager,
+        "batch",
+        "--mode replicated-job --constraint node.hostname==w1",
+    )
+    .await?;
+    wait_for(&manager, "sleep 1; docker service ps batch | grep Running").await?;
+
+    let roll = [
+        "roll",
+        "--yes",
+        "--reboot",
+        "--only=w1",
+        "--drain-timeout=8s",
+        "-c",
+        path,
+    ];
+    let text = scene.launchpad()?.run(&roll).await?.expect(1)?.text();
+
+    check_says(scene, &text, &["batch [running-job]", "wait until the job"]);
+    manager.sh("docker service rm batch").await.map(drop)
+}
+
+/// Checks that the plan of a roll names each risk.
+pub(super) async fn check_plan(scene: &mut Scene, roll: &[&str]) -> Result<()> {
+    let words = [roll, &["--dry-run"]].concat();
+    let text = scene.launchpad()?.run(&words).await?.expect(3)?.text();
+    let risks = [
+        "never [will-not-return]",
+        "agent, keeper [may-not-return]",
+        "once [may-not-return]",
+        "paused [paused-update]",
+        "ledger (ledger) [local-volume]",
+        "lone",
+    ];
+    check_says(scene, &text, &risks);
+    scene.check(!text.contains(" web"), || {
+        format!("the plan names `web`, which can stay up:\n{text}")
+    });
+    Ok(())
+}
+
+fn check_says(scene: &mut Scene, text: &str, parts: &[&str]) {
+    let unwrapped = Vec::from_iter(text.split_whitespace()).join(" ");
+    for part in parts {
+        scene.check(unwrapped.contains(part), || {
+            format!("`{part}` is missing:\n{text}")
+        });
+    }
+}
+
+/// Runs a command until it has restarted the engines of these hosts. After each run, a workload is
+/// back, was announced as lost, or has stopped the run. The printed cures must bring it back.
+pub(super) async fn change(scene: &mut Scene, command: &[&str], hosts: &[&str]) -> Result<()> {
+    let mut left = hosts.to_vec();
+    while !left.is_empty() {
+        let (before, earlier) = (running(scene).await?, engine_starts(scene).await?);
+        let only = left.join(",");
+        let words = [command, &[TIMEOUT, "--concurrency=1", "--only", &only]].concat();
+        let run = scene.launchpad()?.run(&words).await?;
+        scene.moment("hosts-changed").await?;
+        if run.code != 0 {
+            wait_for(scene.lab.host("m1")?, NO_TASK_STARTS).await?;
+        }
+
+        let (text, lost) = (run.text(), missing(scene, &before).await?);
+        let restarted = &engine_starts(scene).await? - &earlier;
+        let (_, last) = restarted
+            .last()
+            .with_context(|| format!("no host was changed:\n{text}"))?;
+        scene.say(format!("status {} after {last}; down: {lost:?}", run.code));
+        let must_stop = lost.iter().any(|name| name != NEVER);
+        scene.check(run.code == i32::from(must_stop), || {
+            format!("status {} with {lost:?} down:\n{text}", run.code)
+        });
+        for name in &lost {
+            let is_named = text.contains(&format!("`{name}`"));
+            ensure!(
+                is_named,
+                "`{name}` is down, and the run does not say so:\n{text}"
+            );
+            if name == NEVER {
+                check_says(scene, &text, &["never [will-not-return]"]);
+            } else {
+                check_lost_only_on(scene, name, last).await?;
+            }
+        }
+        paste_cures(scene, &text).await?;
+        let lost = missing(scene, &before).await?;
+        ensure!(
+            lost.is_empty(),
+            "the cures did not bring back {lost:?}:\n{text}"
+        );
+        left.retain(|name| restarted.iter().all(|(_, host)| host != name));
+    }
+    Ok(())
+}
+
+/// Checks that the run has stopped after the first host on which a service lost a task for good.
+async fn check_lost_only_on(scene: &mut Scene, service: &str, last: &str) -> Result<()> {
+    // The first row of each slot is its newest task.
+    let list = format!(
+        "docker service ps {service} --format '{{{{.Name}}}} {{{{.Node}}}} {{{{.CurrentState}}}}' | \
+         awk '!seen[$1]++ && $3 != \"Running\" {{ print $2 }}' | sort -u"
+    );
+    let nodes = scene.lab.host("m1")?.sh(&list).await?;
+    scene.check_equal(
+        &format!("the hosts that lost `{service}`"),
+        nodes.text(),
+        last,
+    );
+    Ok(())
+}
+
+/// Runs the commands that the output offers for single services. They wait for the new tasks.
+async fn paste_cures(scene: &Scene, text: &str) -> Result<()> {
+    let is_cure = |part: &&str| part.starts_with("docker service ") && !part.contains("NAME");
+    for cure in BTreeSet::from_iter(text.split('`').filter(is_cure)) {
+        scene.lab.host("m1")?.sh(cure).await?;
+    }
+    Ok(())
+}
+
+/// Returns the workloads that have fewer containers than `before`.
+async fn missing(scene: &Scene, before: &BTreeMap<String, usize>) -> Result<Vec<String>> {
+    let now = running(scene).await?;
+    let fewer = before
+        .iter()
+        .filter(|(name, count)| now.get(*name) < Some(count));
+    Ok(fewer.map(|(name, _)| name.clone()).collect())
+}
+
+/// Counts the containers of each workload on all hosts, except those that are about to crash.
+async fn running(scene: &Scene) -> Result<BTreeMap<String, usize>> {
+    let list = "docker inspect --format '{{.Name}} {{.Config.Env}}' $(docker ps --quiet) | \
+                grep -Ev '^/(ucp-|k8s_)|BROKEN' | tr './' '  ' | awk '{ print $1 }'";
+    let mut counts = BTreeMap::new();
+    for host in &scene.lab.hosts {
+        for name in host.sh(list).await?.text().lines() {
+            *counts.entry(name.to_owned()).or_default() += 1;
+        }
+    }
+    Ok(counts)
+}
+
+/// Returns when the engine of each host was started, with the name of the host.
+async fn engine_starts(scene: &Scene) -> Result<BTreeSet<(u64, String)>> {
+    let mut starts = BTreeSet::new();
+    for host in &scene.lab.hosts {
+        let time = host
+            .sh("stat -c %Y /run/docker.pid")
+            .await?
+            .text()
+            .parse()?;
+        starts.insert((time, host.name.to_string()));
+    }
+    Ok(starts)
+}
