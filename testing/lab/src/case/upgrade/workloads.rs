@@ -47,7 +47,7 @@ const SERVICES: &[(&str, &str, &str)] = &[
     (
         "paused",
         "node.hostname==w1",
-        "--replicas 2 --restart-delay 20s",
+        "--replicas 2 --restart-delay 20s --update-delay 30s",
     ),
     ("crashing", WORKERS, "--env BROKEN=1 --restart-delay 1m"),
 ];
@@ -111,11 +111,12 @@ pub(super) async fn check_job(scene: &mut Scene, path: &str) -> Result<()> {
     .await?;
     wait_for(&manager, "sleep 1; docker service ps batch | grep Running").await?;
 
+    let only = only(scene, &["w1"])?;
     let roll = [
         "roll",
         "--yes",
         "--reboot",
-        "--only=w1",
+        &only,
         "--drain-timeout=8s",
         "-c",
         path,
@@ -160,8 +161,8 @@ pub(super) async fn change(scene: &mut Scene, command: &[&str], hosts: &[&str]) 
     let mut left = hosts.to_vec();
     while !left.is_empty() {
         let (before, earlier) = (running(scene).await?, engine_starts(scene).await?);
-        let only = left.join(",");
-        let words = [command, &[TIMEOUT, "--concurrency=1", "--only", &only]].concat();
+        let only = only(scene, &left)?;
+        let words = [command, &[TIMEOUT, "--concurrency=1", &only]].concat();
         let run = scene.launchpad()?.run(&words).await?;
         scene.moment("hosts-changed").await?;
         if run.code != 0 {
@@ -199,6 +200,17 @@ pub(super) async fn change(scene: &mut Scene, command: &[&str], hosts: &[&str]) 
         left.retain(|name| restarted.iter().all(|(_, host)| host != name));
     }
     Ok(())
+}
+
+/// Returns the flag that selects these hosts. The configuration knows them by their addresses.
+fn only(scene: &Scene, names: &[&str]) -> Result<String> {
+    let addresses = names
+        .iter()
+        .map(|name| Ok(scene.lab.host(name)?.ip.to_string()));
+    Ok(format!(
+        "--only={}",
+        addresses.collect::<Result<Vec<_>>>()?.join(",")
+    ))
 }
 
 /// Checks that the run has stopped after the first host on which a service lost a task for good.
