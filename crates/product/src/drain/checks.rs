@@ -7,12 +7,12 @@ use crate::check_id::CheckId;
 use crate::drain::RETURN_HINT;
 use crate::drain::kubernetes::Kubernetes;
 use crate::engine::versions::outdated;
-use crate::facts::{Availability, Facts, NodeState};
+use crate::facts::{Availability, Facts, LABEL_DRAINED, NodeState};
 use crate::mke::api::login::Credentials;
 use crate::mke::upgrade_mke;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
-use crate::swarm::node_changes::{LABEL_DRAINED, chosen_availability};
+use crate::swarm::node_changes::chosen_availability;
 use crate::swarm::prune;
 
 /// Warns if workers will be upgraded without admin credentials, which are needed to evict pods.

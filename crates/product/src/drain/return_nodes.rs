@@ -9,10 +9,13 @@ use phase::{Context, Disruption, Failure, Need, Phase, Plan, Scope, Step, StepKi
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::check_id::CheckId;
 use crate::drain;
-use crate::facts::NodeState;
+use crate::drain::workloads::containers;
+use crate::facts::{LABEL_DRAINED, NodeState};
+use crate::msr;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::node_changes::{LABEL_DRAINED, chosen_availability};
+use crate::swarm::node_changes::chosen_availability;
 
 pub struct ReturnNodes;
 
@@ -42,7 +45,9 @@ impl Phase<MkeDomain> for ReturnNodes {
     }
 
     fn scope(&self, _: &Run, cluster: &Cluster) -> Scope {
-        Scope::Together(cluster.leader.into_iter().collect())
+        let mut participants = cluster.drained.clone();
+        participants.extend(cluster.leader);
+        Scope::Together(participants.into_iter().collect())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<ReturnToService> {
@@ -101,6 +106,17 @@ impl Phase<MkeDomain> for ReturnNodes {
         for (id, hostname) in &step.change.nodes {
             let node = drain::Node::listed(step.host, id, hostname, hosts);
             node.return_to_service(cx, step.host, hosts).await?;
+            let own = hosts.facts().find(|(_, facts)| facts.node_id() == Some(id));
+            if let Some(host) = own.map(|(host, _)| host) {
+                let started = containers::start_stranded(cx, host).await;
+                started.or_else(|failure| {
+                    cx.enforce(
+                        host,
+                        CheckId::WorkloadDown.failure(failure.on_host(cx.run.name(host))),
+                    )
+                })?;
+                msr::gate_after_restart(cx, host, hosts).await?;
+            }
         }
         Ok(())
     }

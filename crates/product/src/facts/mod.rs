@@ -35,7 +35,7 @@ pub use swarm::{
     Availability, Node, NodePlatform, NodeRole, NodeState, Reachability, Swarm, SwarmState,
 };
 pub(crate) use swarm::{
-    LABEL_CONFIGURED, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS,
+    LABEL_CONFIGURED, LABEL_DRAINED, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS,
 };
 pub use system::{
     FileHashes, Files, Init, InterfaceAddress, Machine, Network, Os, Packages, System, Texts,

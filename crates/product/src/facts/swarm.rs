@@ -140,6 +140,10 @@ pub(crate) const LABEL_REMOVED_MANAGERS: &str = "com.mirantis.launchpad.removed-
 /// Label of managers that lists the ids of the last nodes that were pruned, separated by commas.
 pub(crate) const LABEL_PRUNED: &str = "com.mirantis.launchpad.pruned";
 
+/// Label of a node that launchpad has drained and will return to service. The value is the previous
+/// availability: `pause`, `drain`, or `true` for an active node.
+pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
+
 /// Label of a node whose maintenance has begun, until its hooks of `maintenance.after` have succeeded.
 pub(crate) const LABEL_PENDING_HOOKS: &str = "com.mirantis.launchpad.pending-hooks";
 

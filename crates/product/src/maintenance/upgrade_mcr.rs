@@ -15,11 +15,10 @@ use serde_json::{Value, json};
 use crate::drain::DrainScope;
 use crate::engine::versions::outdated;
 use crate::engine::{self, install_mcr};
-use crate::facts::Facts;
+use crate::facts::{Facts, LABEL_DRAINED};
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::health;
-use crate::swarm::node_changes::LABEL_DRAINED;
 
 pub struct UpgradeMcr;
 

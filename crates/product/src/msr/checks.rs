@@ -164,9 +164,13 @@ fn password(hosts: &Hosts) -> Option<Finding> {
 /// Reports unhealthy replicas, because changing the other replicas would be unsafe.
 fn health(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
-    let is_started =
-        |id| run.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_unresponsive);
-    // The first plan starts stopped engines, and their replicas may restore the quorum.
+    let is_started = |id| {
+        run.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_unresponsive)
+            || hosts.cluster.drained.contains(&id)
+                && hosts[id].facts.msr_health() != Health::Healthy
+    };
+    // The run starts stopped engines, and the replica of a node that was left drained. Either may
+    // restore the quorum.
     if run.msr_hosts().into_iter().any(is_started) {
         return Vec::new();
     }

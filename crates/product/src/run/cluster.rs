@@ -8,8 +8,8 @@ use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
 use crate::facts::{
-    EngineState, Facts, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS, MsrOnHost, Node,
-    Notes, SwarmState,
+    EngineState, Facts, LABEL_DRAINED, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS,
+    MsrOnHost, Node, Notes, SwarmState,
 };
 use crate::run::Run;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, UPGRADE_OPERATION};
@@ -63,6 +63,9 @@ pub struct Cluster {
     /// The hosts whose hooks of `maintenance.after` have not succeeded since their last downtime.
     #[serde(skip)]
     pub pending_hooks: BTreeSet<HostId>,
+    /// The hosts that the run may change, and whose nodes launchpad has drained.
+    #[serde(skip)]
+    pub drained: BTreeSet<HostId>,
     /// The hosts that still have the state of a node that was pruned from this swarm.
     #[serde(skip)]
     pub pruned: BTreeSet<HostId>,
@@ -193,7 +196,12 @@ where
     let nodes = nodes.clone().find(|nodes| !nodes.is_empty());
     let nodes = nodes.cloned().unwrap_or_default();
     Cluster {
-        pending_hooks: pending_hooks(run, hosts, &nodes),
+        pending_hooks: labelled(hosts, &nodes, LABEL_PENDING_HOOKS)
+            .filter(|id| !run.host_config(*id).hooks.maintenance.after.is_empty())
+            .collect(),
+        drained: labelled(hosts, &nodes, LABEL_DRAINED)
+            .filter(|id| run.may_change(*id))
+            .collect(),
         pruned: pruned(hosts.iter().map(|(id, host)| (*id, &host.facts)), &nodes),
         is_mixed: has_upgrade_under_way
             || releases.any(|release| Some(release) != first_release)
@@ -260,17 +268,16 @@ pub(crate) fn pruned<'f>(
     hosts.filter(is_pruned).map(|(id, _)| id).collect()
 }
 
-fn pending_hooks(
-    run: &Run,
+/// Returns the hosts whose nodes have a label.
+fn labelled(
     hosts: &States<impl Domain<Facts = Facts>>,
     nodes: &BTreeMap<String, Node>,
-) -> BTreeSet<HostId> {
-    let is_pending = |id: &HostId| {
-        let node = || nodes.get(hosts.get(id)?.facts.node_id()?);
-        !run.host_config(*id).hooks.maintenance.after.is_empty()
-            && node().is_some_and(|node| node.labels.contains_key(LABEL_PENDING_HOOKS))
-    };
-    run.ids().filter(is_pending).collect()
+    label: &str,
+) -> impl Iterator<Item = HostId> {
+    hosts.iter().filter_map(move |(id, host)| {
+        let node = nodes.get(host.facts.node_id()?)?;
+        node.labels.contains_key(label).then_some(*id)
+    })
 }
 
 /// Returns the node ids of the managers that recoveries have removed, including that of this run.

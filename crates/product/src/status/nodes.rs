@@ -9,11 +9,10 @@ use serde::Serialize;
 use super::Survey;
 use super::problem::{Problems, TOO_LATE, exec_hint, run_hint};
 use crate::check_id::CheckId;
-use crate::facts::{Availability, Facts, Node, NodeState, Reachability, SwarmState};
+use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState, Reachability, SwarmState};
 use crate::maintenance::hooks;
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
-use crate::swarm::node_changes::LABEL_DRAINED;
 use crate::swarm::unlisted_nodes::belongs_to;
 use crate::swarm::{checks, cluster_name, majority};
 

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::sync::oneshot;
 
-use crate::facts::{self, Availability, LABEL_PRUNED};
+use crate::facts::{self, Availability, LABEL_DRAINED, LABEL_PRUNED};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 
@@ -24,10 +24,6 @@ const READ: &str = include_str!("scripts/read_nodes.sh");
 const UPDATE: &str = include_str!("scripts/update_nodes.sh");
 
 const FAILED: &str = "cannot change the node";
-
-/// Label of a node that launchpad has drained and will return to service. The value is the previous
-/// availability: `pause`, `drain`, or `true` for an active node.
-pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
 
 /// Label of workers that keep their MKE release while the managers are upgraded.
 pub(crate) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";

@@ -131,7 +131,7 @@ async fn a_drain_that_uses_up_the_last_attempt_stops_the_run() {
 
     assert_has(&ran.stderr, "once [may-not-return]");
     assert_has(&ran.stderr, "because of `max_attempts: 1`");
-    assert!(!ran.stderr.contains("drained:"), "{}", ran.stderr);
+    site.on("m1", "! docker node ls | grep Drain").await;
     assert_has(
         &next.stdout,
         "restart attempts will not return: once [will-not-return]",
@@ -192,7 +192,7 @@ async fn a_stranded_container_is_started_unless_the_operator_has_stopped_it() {
             .await;
 
         assert_has(
-            &ran.stderr,
+            &ran.log(),
             "started the containers that had not returned: kept\n",
         );
         site.on(
@@ -201,6 +201,32 @@ async fn a_stranded_container_is_started_unless_the_operator_has_stopped_it() {
         )
         .await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_run_starts_the_containers_of_a_node_that_was_left_drained() {
+    let site = Site::installed(&["m1", "r1"], &[]).await;
+    site.on(
+        "m1",
+        "docker network create --driver overlay --attachable mesh",
+    )
+    .await;
+    site.on(
+        "r1",
+        "docker run --detach --name db --restart always --network mesh nginx",
+    )
+    .await;
+    site.on("m1", "docker node update --availability drain --label-add com.mirantis.launchpad.drained=true r1").await;
+    site.on(
+        "r1",
+        "systemctl restart docker && sleep 60 && ! docker ps | grep -w db",
+    )
+    .await;
+
+    site.expect("apply", 0).await;
+
+    site.on("r1", "docker ps | grep -w db").await;
+    site.expect("status", 0).await;
 }
 
 #[tokio::test(start_paused = true)]

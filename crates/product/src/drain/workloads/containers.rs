@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use config::Role;
 use phase::{Context, Failure, HostId};
 use rig::Command;
 
@@ -60,40 +61,58 @@ pub(super) async fn record(cx: &Context<MkeDomain>, host: HostId) -> Result<(), 
     record
         .replicas
         .extend(all.iter().map(|one| one.replica().to_owned()));
-    all.retain(Container::is_standalone);
-    let details = match all.is_empty() {
-        true => String::new(),
-        false => {
-            let format = "{{.HostConfig.RestartPolicy.Name}} {{json .State.Error}}";
-            let inspect = Command::read("docker").args([
-                "inspect",
-                "--type",
-                "container",
-                "--format",
-                format,
-            ]);
-            docker(
-                cx,
-                host,
-                "read the restart policies",
-                inspect.args(all.iter().map(|one| &one.name)),
-            )
-            .await?
-        }
-    };
-    if details.lines().count() != all.len() {
-        return Err(Failure::new("the engine has not described every container"));
-    }
-    for (one, line) in all.iter().zip(details.lines()) {
-        if let Some(("always" | "unless-stopped", error)) = line.split_once(' ')
-            && (one.state() > State::Stopped || error != r#""""#)
-        {
-            let state = earlier.get(&one.id).copied().unwrap_or(one.state());
-            record.covered.insert(one.id.clone(), state);
-        }
+    for one in meant_to_run(cx, host, all).await? {
+        let state = earlier.get(&one.id).copied().unwrap_or(one.state());
+        record.covered.insert(one.id, state);
     }
     lock(&cx.run.cache::<Records>().0).insert(host, record);
     Ok(())
+}
+
+/// Returns those of `all` that have the restart policy `always` or `unless-stopped`, and that run,
+/// or that the engine has failed to start.
+async fn meant_to_run(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    mut all: Vec<Container>,
+) -> Result<Vec<Container>, Failure> {
+    all.retain(Container::is_standalone);
+    if all.is_empty() {
+        return Ok(all);
+    }
+    let format = "{{.HostConfig.RestartPolicy.Name}} {{json .State.Error}}";
+    let inspect =
+        Command::read("docker").args(["inspect", "--type", "container", "--format", format]);
+    let inspect = inspect.args(all.iter().map(|one| &one.name));
+    let details = docker(cx, host, "read the restart policies", inspect).await?;
+    if details.lines().count() != all.len() {
+        return Err(Failure::new("the engine has not described every container"));
+    }
+    let is_covered = |(one, line): &(Container, &str)| match line.split_once(' ') {
+        Some(("always" | "unless-stopped", error)) => {
+            one.state() > State::Stopped || error != r#""""#
+        }
+        _ => false,
+    };
+    let covered = all.into_iter().zip(details.lines()).filter(is_covered);
+    Ok(covered.map(|(one, _)| one).collect())
+}
+
+/// Returns the containers that the engine has tried to start, and has given up on. This needs no
+/// record, so it also works after an interrupted run.
+async fn stranded(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container>, Failure> {
+    let find = || async {
+        let mut all = list(cx, host).await?;
+        all.retain(|one| one.state() == State::Stopped);
+        meant_to_run(cx, host, all).await
+    };
+    retry(cx, host, "list the containers", find).await
+}
+
+/// Starts the containers of a node that an interrupted run had left drained.
+pub(crate) async fn start_stranded(cx: &Context<MkeDomain>, host: HostId) -> Result<(), Failure> {
+    let down = stranded(cx, host).await?;
+    retry(cx, host, "start the containers", || start(cx, host, &down)).await
 }
 
 /// Starts the containers of an MSR replica that could not attach to their overlay network. The node
@@ -103,12 +122,11 @@ pub(crate) async fn start_replica(
     host: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
-    let record = Record::of(&cx.run, host);
-    if record.covered.is_empty() || hosts[host].facts.msr.is_none() {
+    if cx.run.role(host) != Role::Msr && !hosts[host].facts.has_replica() {
         return Ok(());
     }
-    let mut down = retry(cx, host, "list the containers", || list(cx, host)).await?;
-    down.retain(|one| one.is_of_msr() && record.misses(one) && one.state() == State::Stopped);
+    let mut down = stranded(cx, host).await?;
+    down.retain(Container::is_of_msr);
     if !down.is_empty() {
         Node::of(host, hosts)?
             .change(cx, host, &Change::Restore)

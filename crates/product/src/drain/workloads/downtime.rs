@@ -109,6 +109,11 @@ impl Downtime {
                 first.node_name.as_ref()?,
                 hosts,
             )),
+            _ if hosts[first.host].facts.is_hanging() => {
+                let failure = Failure::new("the engine does not respond");
+                warn_unknown(cx, Some(first.host), "workloads", &failure);
+                return None;
+            }
             _ if !hosts[first.host].facts.engine_runs() => return None,
             _ => Node::of(first.host, hosts).ok(),
         };
@@ -235,7 +240,7 @@ impl Downtime {
                 // The steps of the other nodes have their own timeouts.
                 Some(Obstacle::Queued(_)) => continue,
                 Some(Obstacle::Starting(id, _)) => {
-                    drop(self.workloads.ledger().announced.insert(id.clone()))
+                    self.workloads.ledger().announced.insert(id.clone());
                 }
                 _ if policy == DrainPolicy::Force => respect = Respect::OtherNodes,
                 _ => return Err(self.refusal(&failure, policy)),

@@ -44,7 +44,7 @@ pub(crate) async fn announce(
     plan: &mut PlanReport,
     kubernetes: Option<Kubernetes>,
 ) -> Result<(), Failure> {
-    let nodes = interruptions(cx, hosts, plan);
+    let nodes = interruptions(hosts, plan);
     let is_relevant = |step: &PlannedStep| {
         let changes_role = step.has(Effect::Promotes) || step.has(Effect::Demotes);
         !nodes.is_empty() && Interruption::of(&step.effects, step.changes_host()).is_some()
@@ -76,8 +76,8 @@ pub(crate) async fn announce(
         .collect()
 }
 
-/// Returns the running nodes that the plan takes down. Warns of engines that hide their workloads.
-fn interruptions(cx: &Context<MkeDomain>, hosts: &Hosts, plan: &PlanReport) -> Interruptions {
+/// Returns the running nodes that the plan takes down.
+fn interruptions(hosts: &Hosts, plan: &PlanReport) -> Interruptions {
     let ids: BTreeMap<&str, HostId> = hosts.ids().map(|id| (hosts.run.name(id), id)).collect();
     let is_same = |one: &PlannedStep, next: &PlannedStep| {
         one.phase == next.phase && one.target == next.target
@@ -88,15 +88,7 @@ fn interruptions(cx: &Context<MkeDomain>, hosts: &Hosts, plan: &PlanReport) -> I
         let interruption = Interruption::of(&effects, step.changes_host())?;
         let node = match step.node() {
             Some(id) => Node::listed(host, id, step.subject(), hosts),
-            None if hosts[host].facts.is_hanging() => {
-                warn_unknown(
-                    cx,
-                    Some(host),
-                    "workloads",
-                    &Failure::new("the engine does not respond"),
-                );
-                return None;
-            }
+            None if hosts[host].facts.is_hanging() => return None,
             None => Node::of(host, hosts).ok()?,
         };
         Some((node, interruption))
