@@ -134,9 +134,8 @@ async fn healthy_manager_makes_the_backup_instead_of_the_leader() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     site.on("m1", "docker stop ucp-controller").await;
 
-    let ran = site.expect("backup", 0).await;
-
-    assert_has(&ran.log(), "m2: back up MKE");
+    assert_eq!(site.executor("backup", "back up MKE").await, "m2");
+    site.expect("backup", 0).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -312,10 +312,9 @@ async fn old_managers_are_recognised_after_a_swarm_was_forced_by_hand() {
     settle().await;
 
     site.expect_refusal("apply", "[former-manager]").await;
-    let backup = site.expect("backup --dry-run", 3).await;
+    assert_eq!(site.executor("backup", "back up MKE").await, "m1");
     site.expect(RECOVER, 0).await;
 
-    assert_has(&backup.stdout, "m1: back up MKE");
     site.assert_nodes("m1 m2 m3 w1").await;
     site.expect("status", 0).await;
 }
@@ -394,7 +393,7 @@ async fn a_backup_is_never_made_on_a_former_manager() {
 
     let plan = site.expect("backup --swarm --dry-run", 3).await;
 
-    assert_has(&plan.stdout, "m1: back up MKE");
+    assert_eq!(site.executor("backup --swarm", "back up MKE").await, "m1");
     assert_has(&plan.stdout, "m1: stop the engine");
 }
 

@@ -310,9 +310,11 @@ async fn backs_up_the_current_mke_on_a_healthy_manager() {
     site.make_leader("m1");
     fail_pings(&site, "m1", None).await;
 
-    let plan = site.expect(&backup.restore("--dry-run"), 3).await;
+    let executor = site
+        .executor(backup.restore("").trim_end(), "back up MKE")
+        .await;
 
-    assert_has(&plan.stdout, "m2: back up MKE");
+    assert_eq!(executor, "m2");
 }
 
 #[tokio::test(start_paused = true)]

@@ -121,6 +121,17 @@ spec:
         self.expect_with(Given::default(), line, status).await
     }
 
+    /// Returns the host that would execute the step of a command that begins with `what`.
+    pub(crate) async fn executor(&self, line: &str, what: &str) -> String {
+        let plan = self
+            .expect(&format!("{line} --dry-run --output json"), 3)
+            .await;
+        let plan: serde_json::Value = serde_json::from_str(&plan.stdout).unwrap();
+        let mut steps = plan["steps"].as_array().unwrap().iter();
+        let step = steps.find(|step| step["what"].as_str().unwrap().starts_with(what));
+        step.unwrap()["host"].as_str().unwrap().to_owned()
+    }
+
     pub(crate) async fn expect_with(&self, given: Given, line: &str, status: u8) -> Ran {
         self.fleet.forget_counts();
         let words: Vec<&str> = line.split(' ').collect();

@@ -69,8 +69,9 @@ async fn healthy_cluster_needs_one_command_per_host_replica_and_manager() {
 
     let ran = status(&site, 0).await;
 
-    // The managers are asked for the CA of MKE until one has the image of the installer.
-    assert_eq!(sent(&site.fleet), (13, 0));
+    // The managers are asked for the CA of MKE until one has the image of the installer, and one
+    // lists the services.
+    assert_eq!(sent(&site.fleet), (14, 0));
     assert_snapshot!(ran.transcript());
     assert_snapshot!(site.expect("status --output json", 0).await.stdout);
 }
@@ -308,7 +309,7 @@ async fn rejected_password_is_sent_to_only_one_replica() {
     let ran = status(&site, 1).await;
 
     assert_has(&ran.stdout, "MSR refuses the login");
-    assert_eq!(sent(&site.fleet), (6, 0));
+    assert_eq!(sent(&site.fleet), (7, 0));
 }
 
 #[tokio::test(start_paused = true)]

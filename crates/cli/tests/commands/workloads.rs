@@ -153,7 +153,7 @@ async fn the_plan_names_what_cannot_stay_up_and_the_run_waits_for_its_return() {
     ] {
         assert_has(&plan.stdout, notice);
     }
-    assert_has(&ran.stderr, "`single` has 0 of 1 replicas ready");
+    assert_has(&ran.stderr, "`pinned` has 0 of 2 replicas ready");
 }
 
 #[tokio::test(start_paused = true)]
