@@ -9,4 +9,10 @@ if [ "$state" = down ]; then
 fi
 # A pipe would hide a failure, and the node would look empty.
 tasks=$(docker node ps "$1" --no-trunc --format '{{.CurrentState}} {{.Name}}')
-printf '%s\n' "$tasks" | sed -n 's/^Running .* \([^ ]*\)$/\1/p'
+tasks=$(printf '%s\n' "$tasks" | sed -n 's/^Running .* \([^ ]*\)$/\1/p')
+[ -n "$tasks" ] || exit 0
+# The swarm never stops the tasks of a job that was removed while it ran.
+services=" $(docker service ls --format '{{.Name}}') "
+for task in $tasks; do
+  case $services in *[[:space:]]"${task%%.*}"[[:space:]]*) echo "$task" ;; esac
+done
