@@ -1,80 +1,52 @@
-//! Definition of the command line.
+//! Definition of the command line. The arguments of each command are beside its function.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `apply`, `reset`, `describe`, … | the arguments of a command |
-//! | `options` | options shared by several commands |
 //! | `kept` | the flags that suggested commands keep |
 //! | `syntax` | the syntax of older versions, and variations that all commands accept |
 //! | `recipients` | where to report the result, even of an invalid command line |
 //! | `help` | the grouped command list, and suggestions for unknown commands |
 
-mod apply;
-mod backup;
-mod bundle;
-mod check;
-mod client_config;
-mod describe;
-#[cfg(feature = "fleet")]
-pub(crate) mod fleet;
 mod help;
-mod hosts;
-mod init;
 mod kept;
-mod migrate;
-mod options;
 mod recipients;
-mod recover;
-#[cfg(feature = "fleet")]
-mod rehearse;
-mod releases;
-mod reset;
-mod restore;
-mod roll;
-mod runs;
-mod setup;
-mod status;
-mod support;
 mod syntax;
-mod validate;
 
 use clap::{ColorChoice, Parser, Subcommand};
 
-pub(crate) use self::apply::{ApplyArguments, ChangeOptions, PlanArguments};
-pub(crate) use self::backup::{
-    BackupArguments, BackupCommand, BackupOptions, SourceOptions, StoredOptions,
-};
-pub(crate) use self::bundle::BundleArguments;
-pub(crate) use self::check::{
-    CheckClusterArguments, CheckCommand, CheckPortsArguments, CheckSshArguments,
-};
-pub(crate) use self::client_config::ClientConfigArguments;
-pub(crate) use self::describe::{DescribeArguments, Report};
-#[cfg(feature = "fleet")]
-pub(crate) use self::fleet::FleetCommand;
 pub(crate) use self::help::{command, suggest_command};
-pub(crate) use self::hosts::{DownloadArguments, ExecArguments, HostSelection, UploadArguments};
-pub(crate) use self::init::{ClusterKind, InitArguments};
 pub(crate) use self::kept::kept_flags;
-pub(crate) use self::migrate::MigrateArguments;
-pub(crate) use self::options::on;
-pub(crate) use self::options::{
-    ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, RunOptions,
-};
 pub(crate) use self::recipients::Recipients;
-pub(crate) use self::recover::{RecoverArguments, RecoveryOptions};
-#[cfg(feature = "fleet")]
-pub(crate) use self::rehearse::{Before, RehearseArguments, RehearsedCommand, StartingPoint};
-pub(crate) use self::releases::ReleaseOptions;
-pub(crate) use self::reset::ResetArguments;
-pub(crate) use self::restore::RestoreArguments;
-pub(crate) use self::roll::{RollArguments, RollWork};
-pub(crate) use self::runs::{ReportArguments, RunsArguments};
-pub(crate) use self::setup::{CompletionArguments, ManArguments, RegisterArguments};
-pub(crate) use self::status::StatusArguments;
-pub(crate) use self::support::SupportBundleArguments;
 pub(crate) use self::syntax::normalise;
-pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
+use crate::commands::apply::ApplyArguments;
+use crate::commands::backup::BackupArguments;
+use crate::commands::bundle::BundleArguments;
+use crate::commands::check::CheckCommand;
+use crate::commands::client_config::ClientConfigArguments;
+use crate::commands::completion::CompletionArguments;
+use crate::commands::describe::DescribeArguments;
+use crate::commands::download::DownloadArguments;
+use crate::commands::exec::ExecArguments;
+use crate::commands::explain::ExplainArguments;
+use crate::commands::init::arguments::InitArguments;
+use crate::commands::man::ManArguments;
+use crate::commands::migrate::MigrateArguments;
+use crate::commands::plan::PlanArguments;
+use crate::commands::recover::RecoverArguments;
+use crate::commands::register::RegisterArguments;
+use crate::commands::report::ReportArguments;
+use crate::commands::reset::ResetArguments;
+use crate::commands::restore::RestoreArguments;
+use crate::commands::roll::RollArguments;
+use crate::commands::runs::RunsArguments;
+use crate::commands::status::StatusArguments;
+use crate::commands::support_bundle::SupportBundleArguments;
+use crate::commands::upload::UploadArguments;
+use crate::commands::validate::ValidateArguments;
+#[cfg(feature = "fleet")]
+use crate::simulate::fleet_arguments::FleetCommand;
+#[cfg(feature = "fleet")]
+use crate::simulate::rehearse_arguments::RehearseArguments;
 
 /// Install, upgrade and reset MCR, MKE and MSR clusters
 #[derive(Debug, Parser)]

@@ -16,8 +16,8 @@ use product::run::Hosts;
 
 pub(crate) use self::finder::finder;
 pub(crate) use self::keep::{preview_prune, prune};
-use crate::arguments::{BackupOptions, SourceOptions};
 use crate::error::CliError;
+use crate::options::{BackupOptions, SourceOptions};
 use crate::signals::interruptible;
 use crate::world::World;
 

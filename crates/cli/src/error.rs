@@ -3,11 +3,10 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use config::{Diagnostics, Severity, Suggest};
+use config::{Diagnostic, Diagnostics, Severity, Suggest};
 use localfile::private::PrivateError;
 use phase::Failure;
-
-use crate::configuration::located;
+use report::printable::printable;
 
 /// The command succeeded.
 pub const DONE: u8 = 0;
@@ -187,4 +186,16 @@ impl From<PrivateError> for CliError {
             source: error.source,
         }
     }
+}
+
+/// Formats a problem as one line that starts with its position.
+pub(crate) fn located(problem: &Diagnostic) -> String {
+    let line = problem.position.map(|at| format!(":{}", at.line));
+    let text = format!(
+        "{}{}: {}",
+        problem.file,
+        line.unwrap_or_default(),
+        problem.message
+    );
+    printable(&text).into_owned()
 }

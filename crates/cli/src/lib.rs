@@ -1,53 +1,37 @@
 //! The `launchpad` command line.
 //!
-//! [`run`] takes a [`World`] (environment, directories, streams, signals, clock, connections) and
+//! [`run()`] takes a [`World`] (environment, directories, streams, signals, clock, connections) and
 //! the arguments, and returns an exit status, so tests can run every command unmodified. This is
 //! the only crate that prints errors.
 //!
+//! A module imports only modules that are listed above it; a test enforces this.
+//!
 //! | module | contents |
 //! |---|---|
-//! | [`world`] | the external dependencies of the program |
-//! | `arguments` | the command line definition, including legacy syntax |
-//! | `backups` | the directory, passphrase and messages for the crate `backups` |
-//! | `commands` | one file per command |
-//! | `hosts` | per-host commands: selection, concurrency, results |
-//! | `reading` | reads the configuration and other input files |
-//! | `registries` | registry credentials from the environment |
-//! | `destination` | writes the files of output flags |
-//! | `signals` | signal handling for blocking operations |
-//! | `configuration` | loads the configuration for a command |
-//! | `session` | assembles a run: connections, inputs, sinks, lock, signals |
-//! | `output` | plans and JSON on standard output |
-//! | `outcome` | the result of a command as JSON, also after an early error |
-//! | `connecting` | connection setup: keys and secret redaction |
-//! | `simulate` | simulated hosts: `rehearse` and `fleet` |
-//! | `sys` | code that depends on the operating system; the binary has its own in `real` |
-//! | `kubeconfig` | the files and the lock of `client-config --merge` |
-//! | `notify` | runs the `--notify` command |
-//! | `reviewed` | the saved plan of `apply --plan` |
-//! | `command_prompt` | the prompt before each remote command |
-//! | `consent` | the prompt before a disruptive plan |
+//! | `sys` | code that depends on the operating system |
 //! | [`error`] | errors outside a run, and exit statuses |
+//! | [`world`] | the external dependencies of the program |
+//! | `signals` | signal handling for blocking operations |
+//! | `options` | the options that several commands share |
+//! | `input` | the configuration, other input files, and credentials from the environment |
+//! | `output` | plans and JSON on standard output, and the files of output flags |
+//! | `backups` | the directory, passphrase and messages for the crate `backups` |
+//! | `run` | one run of phases: connections, consent, sinks, result |
+//! | `hosts` | per-host commands: selection, concurrency, results |
+//! | `commands` | one file per command, with its arguments |
+//! | `simulate` | `rehearse` and `fleet`, which call [`run()`] again with simulated hosts |
+//! | `arguments` | the command line definition, including legacy syntax |
+//! | `real`, `main` | the binary, with the real [`World`] |
 
 mod arguments;
 mod backups;
-mod command_prompt;
 mod commands;
-mod configuration;
-mod connecting;
-mod consent;
-mod destination;
 pub mod error;
 mod hosts;
-mod kubeconfig;
-mod notify;
-mod outcome;
+mod input;
+mod options;
 mod output;
-mod reading;
-mod registries;
-mod reviewed;
-mod run_policy;
-mod session;
+mod run;
 mod signals;
 #[cfg(feature = "fleet")]
 pub mod simulate;
@@ -60,9 +44,13 @@ use std::io::Write as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ColorChoice, FromArgMatches as _};
 use futures_util::future::BoxFuture;
+use serde_json::json;
 
-use crate::arguments::{Arguments, CheckCommand, Command, Recipients, normalise};
+use crate::arguments::{Arguments, Command, Recipients, normalise};
+use crate::commands::check::CheckCommand;
 use crate::error::CliError;
+use crate::run::notify::notify;
+use crate::run::outcome::Outcome;
 pub use crate::world::World;
 
 /// A run spawns many small tasks, and a rehearsal adds those of the simulated hosts. With the libc
@@ -139,7 +127,7 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
             commands::check::ports::run(&mut world, &arguments).await
         }
         Command::Check(CheckCommand::Ssh(arguments)) => {
-            commands::check::run(&mut world, &arguments).await
+            commands::check::ssh::run(&mut world, &arguments).await
         }
         Command::Upload(arguments) => commands::upload::run(&mut world, &arguments).await,
         Command::Download(arguments) => commands::download::run(&mut world, &arguments).await,
@@ -148,8 +136,10 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         #[cfg(feature = "fleet")]
         Command::Rehearse(arguments) => simulate::rehearse::run(&mut world, &arguments).await,
         Command::Register(arguments) => commands::register::run(&mut world, &arguments),
-        Command::Completion(arguments) => commands::completion::run(&mut world, &arguments),
-        Command::Man(arguments) => commands::man::run(&mut world, &arguments),
+        Command::Completion(arguments) => {
+            commands::completion::run(&mut world, &arguments, definition())
+        }
+        Command::Man(arguments) => commands::man::run(&mut world, &arguments, definition()),
         Command::Schema => commands::schema::run(&mut world),
         Command::Version => commands::version::run(&mut world),
         Command::ClientConfig(arguments) => {
@@ -168,7 +158,7 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
                 error = signals::interruption(&mut world).await.unwrap_or(error);
             }
             world.say(&error.text());
-            outcome::report_error(&mut world, &recipients, &error).await
+            report_error(&mut world, &recipients, &error).await
         }
     }
 }
@@ -197,7 +187,22 @@ async fn usage(world: &mut World, recipients: &Recipients, error: &clap::Error) 
                 .split_whitespace()
                 .skip_while(|word| *word == "error:");
             let error = CliError::Usage(Vec::from_iter(words).join(" "));
-            outcome::report_error(world, recipients, &error).await
+            report_error(world, recipients, &error).await
         }
     }
+}
+
+/// Reports an error to the recipients that have received no result yet. Returns the exit status.
+async fn report_error(world: &mut World, recipients: &Recipients, error: &CliError) -> u8 {
+    let outcome = Outcome::of_error(world, &recipients.command, error);
+    if recipients.wants_json && !world.stdout.has_output() {
+        // One line, because some commands print an object per line. The error is already on stderr.
+        let _ = world.print(&format!("{}\n", json!(outcome)));
+    }
+    if let Some(line) = &recipients.notify
+        && !world.invocation.has_notified
+    {
+        notify(world, line, &outcome).await;
+    }
+    outcome.status
 }

@@ -1,12 +1,19 @@
-//! Formats plans and JSON for standard output.
+//! What a command writes: plans and JSON on standard output, and local files.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `destination` | writes the files of output flags |
+//! | `kubeconfig` | the files and the lock of `client-config --merge` |
+
+pub(crate) mod destination;
+pub(crate) mod kubeconfig;
 
 use phase::PlanReport;
 use report::fold::Titles;
 use report::plan::Detail;
 
-use crate::arguments::{OutputFormat, PlanPrinting};
 use crate::error::CliError;
-use crate::session::Finished;
+use crate::options::{OutputFormat, PlanPrinting};
 use crate::world::World;
 
 /// Prints a plan on stdout.
@@ -25,32 +32,6 @@ pub(crate) fn print_steps(
         OutputFormat::Json => pretty(&report::plan::to_json(plan, titles)),
     };
     world.print(&text)
-}
-
-/// Prints the plan of a run, and warns if it omits hosts.
-pub(crate) fn print_plan(
-    world: &mut World,
-    finished: &Finished,
-    print: &PlanPrinting,
-) -> Result<(), CliError> {
-    print_steps(world, &finished.report.plan, finished.titles(), print)?;
-    let missing = finished.report.excluded.len();
-    if missing > 0 {
-        let hosts = match missing {
-            1 => "1 host is".to_owned(),
-            more => format!("{more} hosts are"),
-        };
-        let consequence = match missing > finished.allowed_unreachable {
-            true => format!(
-                ". A real run would stop before any change, unless you pass `--allow-unreachable {missing}`"
-            ),
-            false => String::new(),
-        };
-        world.say(&format!(
-            "warning: this plan is partial: {hosts} missing{consequence}"
-        ));
-    }
-    Ok(())
 }
 
 /// Pretty-prints JSON with a trailing newline.

@@ -1,10 +1,7 @@
 //! Lets signals interrupt blocking operations.
 
-use std::io;
-use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::error::CliError;
@@ -22,28 +19,6 @@ pub(crate) async fn interruptible<T: Send + 'static>(
             source: error.into(),
         }),
         Some(signal) = next_signal(&mut world.signals) => Err(CliError::Interrupted(signal)),
-    }
-}
-
-/// Like [`interruptible`], for synchronous code. The signal stays in the queue.
-pub(crate) fn until_signal<T: Send + 'static>(
-    world: &World,
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    const POLL_INTERVAL: Duration = Duration::from_millis(50);
-    let (sender, result) = mpsc::channel();
-    std::thread::spawn(move || sender.send(work()));
-    let wait = || loop {
-        match result.recv_timeout(POLL_INTERVAL) {
-            Ok(result) => return result,
-            Err(RecvTimeoutError::Timeout) if world.signals.is_empty() => {}
-            Err(_) => return Err(io::Error::other("interrupted")),
-        }
-    };
-    // The runtime must keep running, because one of its tasks receives the signals.
-    match Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread {
-        true => tokio::task::block_in_place(wait),
-        false => wait(),
     }
 }
 

@@ -1,5 +1,10 @@
 //! The external dependencies of the program, as values that tests can replace.
 
+mod blocking;
+mod run_policy;
+mod sudo;
+mod used_files;
+
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
@@ -25,9 +30,9 @@ use tokio::sync::watch;
 
 use crate::sys::{Descriptor, StreamFile};
 
-pub use crate::connecting::Sudo;
-pub use crate::reading::UsedFiles;
-pub use crate::run_policy::RunPolicy;
+pub use self::run_policy::RunPolicy;
+pub use self::sudo::Sudo;
+pub use self::used_files::UsedFiles;
 
 /// A shared output stream with serialized writes.
 #[derive(Clone)]
@@ -424,7 +429,7 @@ impl config::World for World {
         let (is_special, path) = (localfile::private::is_special(path), path.to_owned());
         let read = move || textfile::read_start(std::fs::File::open(path)?, config::MAX_FILE_SIZE);
         match is_special {
-            true => crate::signals::until_signal(self, read),
+            true => blocking::until_signal(&self.signals, read),
             false => read(),
         }
     }

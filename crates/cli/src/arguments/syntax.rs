@@ -158,8 +158,10 @@ mod tests {
     use clap::FromArgMatches as _;
 
     use super::*;
-    use crate::arguments::client_config::Ignored;
-    use crate::arguments::{Arguments, BackupCommand, Command, OutputFormat, command};
+    use crate::arguments::{Arguments, Command, command};
+    use crate::commands::backup::BackupCommand;
+    use crate::commands::client_config::Ignored;
+    use crate::options::OutputFormat;
 
     fn parse(line: &str) -> Result<Arguments, clap::Error> {
         let matches = command().try_get_matches_from(words(line))?;

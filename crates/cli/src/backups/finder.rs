@@ -14,8 +14,8 @@ use report::PauseHandle;
 use secrecy::SecretString;
 use tokio::task::spawn_blocking;
 
-use crate::arguments::BackupOptions;
 use crate::error::CliError;
+use crate::options::BackupOptions;
 use crate::world::{Ask, World};
 
 struct Finder {

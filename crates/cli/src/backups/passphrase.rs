@@ -7,9 +7,9 @@ use backups::{MAX_PASSPHRASE_LEN, passphrase_in};
 use product::check_id::CheckId;
 use secrecy::{ExposeSecret as _, SecretString};
 
-use crate::arguments::BackupOptions;
 use crate::error::CliError;
-use crate::reading;
+use crate::input::reading;
+use crate::options::BackupOptions;
 use crate::signals::interruptible;
 use crate::world::World;
 

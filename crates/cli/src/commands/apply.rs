@@ -1,23 +1,72 @@
 //! `launchpad apply`: brings the cluster in line with the configuration.
 
+use std::path::PathBuf;
+
+use clap::Args;
 use config::{Config, Reads, Suggest};
 use phase::{Effect, Ending, Mode};
 use product::commands::apply::apply;
 use product::commands::supported::Purpose;
 use product::run::{ApplyJob, Job, RunInputs};
 
-use crate::arguments::{ApplyArguments, ChangeOptions, on};
 use crate::backups::{Prompt, prepare, record_rename};
 use crate::commands::bundle;
-use crate::configuration;
-use crate::consent::ConfirmPolicy;
 use crate::error::CliError;
 use crate::hosts::selection;
-use crate::outcome;
-use crate::output;
-use crate::reviewed::Reviewed;
-use crate::session::{self, Request};
+use crate::input::configuration;
+use crate::options::{
+    BackupOptions, ChangeOptions, ClusterOptions, Common, NotifyOptions, PlanPrinting,
+    ReleaseOptions, RunOptions, on,
+};
+use crate::run::consent::ConfirmPolicy;
+use crate::run::outcome;
+use crate::run::reviewed::Reviewed;
+use crate::run::session::{self, Request};
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ApplyArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Skip confirmation for restarts, upgrades and removals
+    #[arg(long, short = 'y')]
+    pub(crate) yes: bool,
+    /// Show the plan without applying it; exit with 3 if changes are pending
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Apply a plan saved by `plan --out`; fail if the cluster has changed since
+    #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
+    pub(crate) plan: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
+    #[command(flatten)]
+    pub(crate) print: PlanPrinting,
+    #[command(flatten)]
+    pub(crate) releases: ReleaseOptions,
+    #[command(flatten)]
+    pub(crate) backup: BackupOptions,
+    #[command(flatten)]
+    pub(crate) notify: NotifyOptions,
+    #[command(flatten)]
+    pub(crate) run: RunOptions,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+    /// Accepted for older scripts; has no effect
+    #[arg(long, short = 'f', hide = true, num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
+    pub(crate) force: Option<bool>,
+    /// Keep the resources created by a failed phase
+    #[arg(long, hide = true, num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
+    pub(crate) disable_cleanup: Option<bool>,
+    /// Accepted for older scripts; there is no logo
+    #[arg(long, hide = true, num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
+    pub(crate) disable_logo: Option<bool>,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result<u8, CliError> {
     configuration::read_compatibility(world, &arguments.releases).await?;
@@ -26,8 +75,9 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
+    let options = (&arguments.change, &arguments.run);
     let (reviewed, change) = match arguments.plan.as_deref() {
-        Some(path) => Some(Reviewed::read_for(world, path, &config, arguments).await?),
+        Some(path) => Some(Reviewed::read_for(world, path, &config, options).await?),
         None => None,
     }
     .unzip();
@@ -54,7 +104,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
     let phases = |connecting| apply(connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
-        Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
+        Ending::Planned => outcome::print_plan(world, &finished, &arguments.print)?,
         Ending::Done | Ending::Partial => {
             let reviewed = request.reviewed.as_ref();
             if let Some(warning) = reviewed.and_then(|saved| saved.omitted(&finished.report.plan)) {

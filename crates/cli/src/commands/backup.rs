@@ -3,22 +3,73 @@
 mod stored;
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
+use clap::{Args, Subcommand};
 use config::{Config, Host, Reads, Role};
 use phase::{Ending, HostId, Mode};
 use product::archive::stored_backup::{Part, StoredBackup};
 use product::backup::store::SavedBackup;
 use product::commands::backup::backup;
 
-use crate::arguments::{BackupArguments, BackupCommand, OutputFormat};
+use self::stored::StoredOptions;
 use crate::backups::{Prompt, prepare, preview_prune, prune};
-use crate::configuration;
-use crate::consent;
 use crate::error::CliError;
-use crate::outcome;
-use crate::output;
-use crate::session::{self, Request};
+use crate::input::configuration;
+use crate::options::{
+    BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting,
+};
+use crate::run::session::{self, Request};
+use crate::run::{consent, outcome};
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+pub(crate) struct BackupArguments {
+    #[command(subcommand)]
+    pub(crate) command: Option<BackupCommand>,
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Include the state of the swarm; this stops the engine of one manager for a moment
+    #[arg(long)]
+    pub(crate) swarm: bool,
+    /// Skip the confirmation of `--swarm`; required without a terminal
+    #[arg(long, short = 'y')]
+    pub(crate) yes: bool,
+    /// Show the plan without making a backup, and exit with 3
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    #[command(flatten)]
+    pub(crate) print: PlanPrinting,
+    /// After a successful backup, remove all but the newest N backups of this cluster
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) keep: Option<u16>,
+    #[command(flatten)]
+    pub(crate) backup: BackupOptions,
+    #[command(flatten)]
+    pub(crate) notify: NotifyOptions,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum BackupCommand {
+    /// List the backups of the cluster, newest first
+    #[command(after_help = "Example: launchpad backup list -c prod.yaml")]
+    List(StoredOptions),
+    /// Check that a backup is intact, and read it as an archive
+    #[command(after_help = "Example: launchpad backup verify --passphrase-file backup.key")]
+    Verify {
+        /// Path or name of a backup or its manifest [default: the newest backup of the cluster]
+        #[arg(value_name = "BACKUP")]
+        file: Option<PathBuf>,
+        #[command(flatten)]
+        options: StoredOptions,
+    },
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &BackupArguments) -> Result<u8, CliError> {
     match &arguments.command {
@@ -53,7 +104,7 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
     let finished = session::run(world, &request, config, phases).await?;
     let hosts = &finished.report.hosts;
     if finished.report.ending == Ending::Planned {
-        output::print_plan(world, &finished, &arguments.print)?;
+        outcome::print_plan(world, &finished, &arguments.print)?;
         if let Some(count) = arguments.keep {
             preview_prune(world, hosts, arguments.swarm, count.into());
         }

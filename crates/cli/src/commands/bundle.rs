@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use clap::Args;
 use config::{Config, Endpoint, Host, Reads, Role, SshEndpoint, Suggest};
 use phase::{Ending, Mode};
 use product::archive::offline_bundle::{BundleWriter, OfflineBundle};
@@ -11,14 +12,33 @@ use product::commands::supported::Purpose;
 use product::run::{Job, RunInputs};
 use tokio::sync::Mutex;
 
-use crate::arguments::BundleArguments;
-use crate::configuration;
-use crate::destination::Destination;
 use crate::error::CliError;
 use crate::hosts::selection::split_target;
-use crate::session::{self, Request};
+use crate::input::configuration;
+use crate::options::{ClusterOptions, Common};
+use crate::output::destination::Destination;
+use crate::run::finished::exit_status;
+use crate::run::session::{self, Request};
 use crate::signals::interruptible;
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct BundleArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Online host to download packages on (`[USER@]HOST[:PORT]`); repeat for each OS. Images are
+    /// pulled on the first Linux host with an engine and on the first host of each Windows release
+    #[arg(long = "from", value_name = "HOST", required = true)]
+    pub(crate) from: Vec<String>,
+    /// Output file [default: NAME-bundle.tar]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Result<u8, CliError> {
     let mut config = configuration::load(world, &arguments.cluster, Reads::Supplies).await?;
@@ -55,7 +75,7 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
         }
         output.commit_and_print(world).await?;
     }
-    Ok(session::status(&finished.report))
+    Ok(exit_status(&finished.report))
 }
 
 /// Resolves a `--from` target to the host that downloads packages and images. The host does not

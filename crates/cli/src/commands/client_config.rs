@@ -1,9 +1,10 @@
 //! `launchpad client-config`: downloads an MKE client bundle and can merge it into a kubeconfig.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use clap::Args;
 use config::{Code, Config, Reads, Role};
 use jiff::Timestamp;
 use localfile::private::Staging;
@@ -15,13 +16,50 @@ use report::directory::bundle_directory;
 use secrecy::ExposeSecret as _;
 use serde_json::{Value, json};
 
-use crate::arguments::{ClientConfigArguments, OutputFormat};
-use crate::configuration;
 use crate::error::{self, CliError};
-use crate::kubeconfig::{Kubeconfigs, Merge};
+use crate::input::configuration;
+use crate::options::{ClusterOptions, Common, OutputFormat};
 use crate::output;
-use crate::session::{self, Request};
+use crate::output::kubeconfig::{Kubeconfigs, Merge};
+use crate::run::finished::exit_status;
+use crate::run::session::{self, Request};
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ClientConfigArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "CONFIG", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Merge credentials into a kubeconfig
+    /// [default: first file in `$KUBECONFIG`, or ~/.kube/config]
+    #[arg(long, value_name = "PATH", num_args = 0..=1, require_equals = true)]
+    pub(crate) merge: Option<Option<PathBuf>>,
+    /// Output format
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+    /// Accepted for older scripts; the user name is read from the configuration
+    #[arg(long, hide = true, value_name = "NAME", value_parser = ignored)]
+    pub(crate) username: Option<Ignored>,
+    /// Accepted for older scripts; the password is read from the configuration
+    #[arg(long, alias = "Password", hide = true, value_name = "PASSWORD", value_parser = ignored)]
+    pub(crate) password: Option<Ignored>,
+}
+
+/// Placeholder for an argument whose value is discarded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Ignored;
+
+#[expect(
+    clippy::unnecessary_wraps,
+    reason = "what a parser of values looks like"
+)]
+fn ignored(_: &str) -> Result<Ignored, std::convert::Infallible> {
+    Ok(Ignored)
+}
 
 pub(crate) async fn run(
     world: &mut World,
@@ -52,7 +90,7 @@ pub(crate) async fn run(
     let download = Arc::new(Download::default());
     let phases = |connecting| client_config(connecting, Arc::clone(&download));
     let finished = session::run(world, &request, config, phases).await?;
-    let status = session::status(&finished.report);
+    let status = exit_status(&finished.report);
     let bundle = match download.bundle() {
         Some(bundle) if status == error::DONE => bundle,
         Some(_) | None => return Ok(status),

@@ -2,13 +2,24 @@
 
 use std::path::Path;
 
+use clap::{Args, Command};
 use clap_complete::Shell;
 
-use crate::arguments::{CompletionArguments, command};
 use crate::error::{CliError, DONE};
 use crate::world::World;
 
-pub(crate) fn run(world: &mut World, arguments: &CompletionArguments) -> Result<u8, CliError> {
+#[derive(Debug, Clone, Args)]
+pub(crate) struct CompletionArguments {
+    /// Shell name or path: `bash`, `zsh` or `fish` [env: SHELL]
+    #[arg(long, short = 's', value_name = "SHELL")]
+    pub(crate) shell: Option<String>,
+}
+
+pub(crate) fn run(
+    world: &mut World,
+    arguments: &CompletionArguments,
+    mut program: Command,
+) -> Result<u8, CliError> {
     let wanted = arguments
         .shell
         .clone()
@@ -29,7 +40,7 @@ pub(crate) fn run(world: &mut World, arguments: &CompletionArguments) -> Result<
         }
     };
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut command(), "launchpad", &mut script);
+    clap_complete::generate(shell, &mut program, "launchpad", &mut script);
     world.print(&String::from_utf8_lossy(&script))?;
     Ok(DONE)
 }

@@ -1,20 +1,53 @@
 //! `launchpad describe`: shows the state of the cluster or the effective configuration.
 
+use clap::{Args, ValueEnum};
 use config::{Reads, Secrets};
 use product::commands::describe::{
     HostRow, MkeStatus, MsrStatus, describe, describe_hosts, gaps, host_rows, mke_status,
     msr_status,
 };
 use product::swarm::unlisted_nodes::{about, unlisted_nodes};
-use report::Table;
-use report::errors;
+use report::{Table, errors};
 
-use crate::arguments::{DescribeArguments, OutputFormat, Report, on};
-use crate::configuration;
 use crate::error::{self, CliError};
+use crate::input::configuration;
+use crate::options::{ClusterOptions, Common, OutputFormat, on};
 use crate::output;
-use crate::session::{self, Request};
+use crate::run::finished::exit_status;
+use crate::run::session::{self, Request};
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct DescribeArguments {
+    /// Report to show
+    #[arg(value_enum, value_name = "REPORT")]
+    pub(crate) report: Report,
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Show secrets in the `config` report
+    #[arg(long)]
+    pub(crate) show_secrets: bool,
+    /// Output format; `table` prints the `config` report as YAML
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Report {
+    /// One row per host
+    Hosts,
+    /// MKE version, address and health
+    Mke,
+    /// MSR version, address and replicas
+    Msr,
+    /// Effective configuration, including defaults; does not connect to hosts
+    Config,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Result<u8, CliError> {
     if arguments.show_secrets && arguments.report != Report::Config {
@@ -84,10 +117,10 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
     }
     let gaps = gaps(&report.hosts);
     if gaps.is_empty() {
-        return Ok(session::status(report));
+        return Ok(exit_status(report));
     }
     world.say(errors::text(&gaps, finished.titles()).trim_end());
-    Ok(session::status(report).max(error::FAILED))
+    Ok(exit_status(report).max(error::FAILED))
 }
 
 fn json(value: &impl serde::Serialize) -> String {

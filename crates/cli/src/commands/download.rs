@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::path::{Path, PathBuf};
 
+use clap::Args;
 use phase::{Failure, Stop};
 use rig::ExitStatus;
 use rig::transfer::Downloaded;
@@ -10,15 +11,34 @@ use serde_json::json;
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt as _;
 
-use crate::arguments::{DownloadArguments, OutputFormat};
-use crate::destination::Target;
 use crate::error::CliError;
 use crate::hosts::parallel::Pace;
 use crate::hosts::reach::Hosts;
 use crate::hosts::results::{Ended, Outcome};
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::transfer::{self, Progress};
+use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat};
+use crate::output::destination::Target;
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct DownloadArguments {
+    /// Output format; `json` prints one line per host
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    /// Remote file to download
+    #[arg(value_name = "PATH")]
+    pub(crate) source: String,
+    /// Local file or directory; with several hosts, each gets its own subdirectory
+    #[arg(value_name = "FILE")]
+    pub(crate) target: PathBuf,
+    #[command(flatten)]
+    pub(crate) hosts: HostSelection,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 /// Download parameters shared by all hosts.
 struct Job<'a> {

@@ -1,12 +1,22 @@
 //! `launchpad explain`: describes a diagnostic code, with an invalid and a valid example.
 
+use clap::Args;
 use config::{Code, Suggest};
 use report::Table;
 use report::line::{fill, wrap};
 
-use crate::arguments::ExplainArguments;
 use crate::error::{CliError, DONE};
+use crate::options::Common;
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ExplainArguments {
+    /// Error code, such as `LP-C0012` [default: list all codes]
+    #[arg(value_name = "CODE")]
+    pub(crate) code: Option<String>,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) fn run(world: &mut World, arguments: &ExplainArguments) -> Result<u8, CliError> {
     let text = match &arguments.code {

@@ -2,15 +2,31 @@
 
 use std::path::Path;
 
+use clap::Args;
 use config::{Migrated, Note};
 use localfile::private;
 use report::{Style, Tone};
 use similar::{ChangeTag, TextDiff};
 
-use crate::arguments::MigrateArguments;
 use crate::error::{CliError, DONE};
-use crate::reading;
+use crate::input::reading;
+use crate::options::Common;
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct MigrateArguments {
+    /// Configuration file; `-` reads standard input [default: launchpad.yaml]
+    #[arg(long, short = 'c', value_name = "PATH")]
+    pub(crate) config: Option<String>,
+    /// Rewrite the file in place, keeping the original as `PATH.bak`
+    #[arg(long, short = 'w')]
+    pub(crate) write: bool,
+    /// Print a diff instead of the converted configuration
+    #[arg(long)]
+    pub(crate) diff: bool,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &MigrateArguments) -> Result<u8, CliError> {
     let (source, origin) = reading::read(world, arguments.config.as_deref()).await?;

@@ -1,7 +1,8 @@
 //! `launchpad plan`: shows what `apply` would change, without changing anything.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use clap::Args;
 use config::{Reads, Version};
 use phase::{Ending, Mode};
 use product::commands::apply::apply;
@@ -12,16 +13,54 @@ use product::mke::hops::{HopRow, hops};
 use report::Table;
 use serde::Serialize;
 
-use crate::arguments::{OutputFormat, PlanArguments};
 use crate::backups::{Prompt, prepare};
 use crate::commands::apply::inputs;
-use crate::configuration;
-use crate::destination::{self, Destination};
 use crate::error::{self, CliError};
-use crate::reviewed::Reviewed;
-use crate::session::{self, Request};
+use crate::input::configuration;
+use crate::options::{
+    BackupOptions, ChangeOptions, ClusterOptions, Common, OutputFormat, PlanPrinting,
+    ReleaseOptions, RunOptions,
+};
+use crate::output;
+use crate::output::destination::{self, Destination};
+use crate::run::finished::exit_status;
+use crate::run::outcome;
+use crate::run::reviewed::Reviewed;
+use crate::run::session::{self, Request};
 use crate::world::World;
-use crate::{outcome, output};
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct PlanArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Save the plan to a file for `apply --plan`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+    /// Print a plan saved by `--out`, without connecting to any host
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "facts", "upgrade_path", "ChangeOptions", "RunOptions"])]
+    pub(crate) show: Option<PathBuf>,
+    /// Save host facts, without secrets, for `rehearse --from`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) facts: Option<PathBuf>,
+    /// Show the upgrade path to this MKE version, with the required engine versions
+    #[arg(long = "path", value_name = "VERSION", value_parser = release, conflicts_with = "multi_hop")]
+    pub(crate) upgrade_path: Option<Version>,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
+    #[command(flatten)]
+    pub(crate) print: PlanPrinting,
+    #[command(flatten)]
+    pub(crate) releases: ReleaseOptions,
+    #[command(flatten)]
+    pub(crate) backup: BackupOptions,
+    #[command(flatten)]
+    pub(crate) run: RunOptions,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<u8, CliError> {
     if let Some(file) = &arguments.show {
@@ -54,12 +93,12 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
     };
     let phases = |connecting| apply(connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
-    let status = session::status(&finished.report);
+    let status = exit_status(&finished.report);
     if finished.report.ending != Ending::Planned {
         return outcome::conclude(world, &finished, &arguments.print);
     }
     if !facts.iter().chain(&out).any(Destination::is_stdout) {
-        output::print_plan(world, &finished, &arguments.print)?;
+        outcome::print_plan(world, &finished, &arguments.print)?;
     }
     let mut staged = Vec::new();
     match facts {
@@ -114,7 +153,7 @@ async fn path(world: &mut World, arguments: &PlanArguments, to: &Version) -> Res
         OutputFormat::Table => world.table(&table(&rows)),
     };
     world.print(&text)?;
-    Ok(session::status(&finished.report))
+    Ok(exit_status(&finished.report))
 }
 
 fn table(rows: &[HopRow]) -> Table {
@@ -133,4 +172,13 @@ fn table(rows: &[HopRow]) -> Table {
         ]);
     }
     table
+}
+
+/// Parses a version that must identify a single release.
+fn release(text: &str) -> Result<Version, String> {
+    let version = Version::parse(text).map_err(|error| error.to_string())?;
+    match version.is_release() {
+        true => Ok(version),
+        false => Err(format!("specify a full version, such as `{version}.1`")),
+    }
 }

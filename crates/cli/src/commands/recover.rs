@@ -1,30 +1,49 @@
 //! `launchpad recover`: recovers a swarm that has lost the majority of its managers.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
+use clap::Args;
 use config::{Config, Reads, Suggest};
-use phase::{Effect, Ending, Mode};
+use phase::{Effect, Ending};
 use product::archive::stored_backup::Part;
 use product::backup::store::VerifiedBackup;
 use product::commands::recover::{Sources, needs_restore, recover};
 use product::run::Job;
 use product::run::lost::{has_rejoined, optional_hosts};
 
-use crate::arguments::{RecoverArguments, RecoveryOptions};
 use crate::backups::{self, Prompt};
-use crate::commands::{bundle, restore};
-use crate::configuration;
-use crate::consent;
+use crate::commands::bundle;
+use crate::commands::restore::{self, RecoveryOptions};
 use crate::error::{self, CliError};
-use crate::outcome;
-use crate::output;
-use crate::session::{self, Request};
+use crate::input::configuration;
+use crate::options::SourceOptions;
+use crate::run::{outcome, session};
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct RecoverArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Managers that are lost for good: node names or addresses, separated by commas
+    #[arg(long, required = true, value_delimiter = ',', value_name = "NODES",
+        value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) lost: Vec<String>,
+    /// Backup to restore if MKE stays unhealthy
+    /// [default: a new backup of the survivor, or the newest]
+    #[arg(long = "backup", value_name = "FILE")]
+    pub(crate) file: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) source: SourceOptions,
+    #[command(flatten)]
+    pub(crate) options: RecoveryOptions,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Result<u8, CliError> {
     let options = &arguments.options;
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
-    let mut request = request(world, "recover", options)?;
+    let mut request = restore::request(world, "recover", options)?;
     let lost: BTreeSet<String> = arguments.lost.iter().cloned().collect();
     request.inputs.optional = optional_hosts(&config, &lost);
     request.inputs.job = Job::Recover { lost };
@@ -45,7 +64,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     let (hosts, config) = (&finished.report.hosts, &finished.run.config);
     match finished.report.ending {
         Ending::Planned => {
-            output::print_plan(world, &finished, &options.print)?;
+            outcome::print_plan(world, &finished, &options.print)?;
             if needs_restore(hosts) {
                 world.say(
                     "The swarm is recovered, but MKE is not. Without `--dry-run`, the MKE \
@@ -96,25 +115,4 @@ async fn chosen_backup(
         return Err(CliError::Usage(message).hint("specify it with `--mke-version`"));
     }
     Ok(Some(backup))
-}
-
-/// Returns the request of a command that always needs confirmation.
-pub(super) fn request<'a>(
-    world: &World,
-    command: &'static str,
-    options: &'a RecoveryOptions,
-) -> Result<Request<'a>, CliError> {
-    let asks = !options.dry_run && !options.yes;
-    let reason = format!("`{command}` cannot be undone");
-    Ok(Request {
-        run: Some(&options.run),
-        mode: match options.dry_run {
-            true => Mode::Plan,
-            false => Mode::Run,
-        },
-        clean_up: true,
-        confirm_policy: consent::required(world, asks, &reason)?,
-        notify: options.notify.notify.as_deref(),
-        ..Request::observing(command, &options.common, &options.cluster)
-    })
 }

@@ -4,14 +4,15 @@ use std::fs::File;
 use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
+use clap::Args;
 use config::Suggest;
 use report::page::{History, RunStatus, events, html};
 use report::runs::{StoredRun, is_in_progress};
 
 use super::runs::all;
-use crate::arguments::ReportArguments;
-use crate::destination::Destination;
 use crate::error::{self, CliError};
+use crate::options::Common;
+use crate::output::destination::Destination;
 use crate::signals::interruptible;
 use crate::world::World;
 
@@ -19,6 +20,22 @@ use crate::world::World;
 const NAME: &str = "report.html";
 
 const MAX_EVENTS_SIZE: u64 = 900 << 20;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ReportArguments {
+    /// Run id or id prefix, run directory, or `events.jsonl` file
+    /// [default: the latest run that is not read-only]
+    #[arg(value_name = "RUN")]
+    pub(crate) run: Option<String>,
+    /// Consider only runs of this cluster
+    #[arg(long, value_name = "NAME")]
+    pub(crate) cluster: Option<String>,
+    /// Output file, or `-` for standard output [default: `report.html` in the run directory]
+    #[arg(long, visible_alias = "out", value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Result<u8, CliError> {
     let path = find(world, arguments)?;

@@ -1,18 +1,43 @@
 //! `launchpad reset`: removes MKE and MCR from all configured hosts.
 
+use clap::Args;
 use config::Reads;
 use phase::{Ending, Mode};
 use product::commands::reset::{kept, reset};
 use product::commands::supported::Purpose;
 
-use crate::arguments::{ResetArguments, on};
-use crate::configuration;
-use crate::consent::ConfirmPolicy;
 use crate::error::CliError;
-use crate::outcome;
-use crate::output;
-use crate::session::{self, Finished, Request};
+use crate::input::configuration;
+use crate::options::{ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions, on};
+use crate::run::consent::ConfirmPolicy;
+use crate::run::finished::Finished;
+use crate::run::outcome;
+use crate::run::session::{self, Request};
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ResetArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Skip confirmation
+    #[arg(long, short = 'f', visible_alias = "yes", visible_short_alias = 'y', num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
+    pub(crate) force: Option<bool>,
+    /// Show the plan without removing anything; exit with 3 if removals are pending
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    #[command(flatten)]
+    pub(crate) print: PlanPrinting,
+    #[command(flatten)]
+    pub(crate) notify: NotifyOptions,
+    #[command(flatten)]
+    pub(crate) run: RunOptions,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result<u8, CliError> {
     let config = configuration::load(world, &arguments.cluster, Reads::Removal).await?;
@@ -39,7 +64,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result
     };
     let finished = session::run(world, &request, config, reset).await?;
     match finished.report.ending {
-        Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
+        Ending::Planned => outcome::print_plan(world, &finished, &arguments.print)?,
         Ending::Done | Ending::Partial => print_leftovers(world, &finished),
         Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
     }

@@ -1,26 +1,79 @@
 //! `launchpad restore`: replaces MKE or MSR with a backup, in the same swarm or on new hosts.
 
+use std::path::PathBuf;
+
+use clap::Args;
 use config::{Config, Reads, Suggest};
-use phase::{Ending, Known};
+use phase::{Ending, Known, Mode};
 use product::archive::stored_backup::Part;
 use product::commands::restore::restore;
 use product::commands::supported::Purpose;
 use product::run::{Job, RestoreJob};
 
-use crate::arguments::RestoreArguments;
 use crate::backups::{self, Prompt};
-use crate::commands::{bundle, recover};
-use crate::configuration;
+use crate::commands::bundle;
 use crate::error::CliError;
-use crate::outcome;
-use crate::output;
-use crate::session::{self};
+use crate::input::configuration;
+use crate::options::{
+    BackupOptions, ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions, SourceOptions,
+};
+use crate::run::session::{self, Request};
+use crate::run::{consent, outcome};
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct RestoreArguments {
+    /// Path of a backup, or a name that `backup list` shows
+    #[arg(value_name = "BACKUP")]
+    pub(crate) file: PathBuf,
+    /// Also restore the swarm, on new hosts; the backup must have been made with `--swarm`
+    #[arg(long)]
+    pub(crate) swarm: bool,
+    /// Also restore the metadata of MSR, after MKE; volumes with images are kept
+    #[arg(long)]
+    pub(crate) msr: bool,
+    /// Restore only the metadata of MSR, and leave MKE as it is
+    #[arg(long, conflicts_with_all = ["swarm", "msr"])]
+    pub(crate) only_msr: bool,
+    /// Do not back up the current MKE and MSR before the restore
+    #[arg(long)]
+    pub(crate) no_backup: bool,
+    #[command(flatten)]
+    pub(crate) source: SourceOptions,
+    #[command(flatten)]
+    pub(crate) options: RecoveryOptions,
+}
+
+/// The options of the commands that repair a cluster at the price of a loss.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct RecoveryOptions {
+    /// Skip confirmation; required without a terminal
+    #[arg(long, short = 'y')]
+    pub(crate) yes: bool,
+    /// Show the plan without changing anything; exit with 3 if changes are pending
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Take packages and images from this offline bundle
+    #[arg(long, value_name = "FILE")]
+    pub(crate) bundle: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) print: PlanPrinting,
+    #[command(flatten)]
+    pub(crate) notify: NotifyOptions,
+    #[command(flatten)]
+    pub(crate) backup: BackupOptions,
+    #[command(flatten)]
+    pub(crate) run: RunOptions,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Result<u8, CliError> {
     let options = &arguments.options;
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
-    let mut request = recover::request(world, "restore", options)?;
+    let mut request = request(world, "restore", options)?;
     let job = RestoreJob {
         swarm: arguments.swarm,
         mke: !arguments.only_msr,
@@ -49,7 +102,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
     let phases = |connecting| restore(connecting, backup.clone(), current, job);
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
-        Ending::Planned => output::print_plan(world, &finished, &options.print)?,
+        Ending::Planned => outcome::print_plan(world, &finished, &options.print)?,
         Ending::Done | Ending::Partial if job.mke => {
             let swarm = finished.report.hosts.cluster.swarm_id.as_ref();
             let is_same_swarm = swarm.and_then(Known::get) == backup.swarm();
@@ -74,4 +127,25 @@ pub(super) fn print_client_bundles(world: &mut World, config: &Config, is_same_s
         config.command_line(Suggest::MergeClientConfig),
         config.mke_url()
     ));
+}
+
+/// Returns the request of a command that always needs confirmation.
+pub(super) fn request<'a>(
+    world: &World,
+    command: &'static str,
+    options: &'a RecoveryOptions,
+) -> Result<Request<'a>, CliError> {
+    let asks = !options.dry_run && !options.yes;
+    let reason = format!("`{command}` cannot be undone");
+    Ok(Request {
+        run: Some(&options.run),
+        mode: match options.dry_run {
+            true => Mode::Plan,
+            false => Mode::Run,
+        },
+        clean_up: true,
+        confirm_policy: consent::required(world, asks, &reason)?,
+        notify: options.notify.notify.as_deref(),
+        ..Request::observing(command, &options.common, &options.cluster)
+    })
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use clap::Args;
 use config::{Config, Reads, Secrets};
 use phase::Ending;
 use product::commands::support_bundle::support;
@@ -14,22 +15,38 @@ use report::runs::StoredRun;
 use rig::redact::Redactor;
 
 use super::{report as reports, runs};
-use crate::COMMIT;
-use crate::VERSION;
-use crate::arguments::SupportBundleArguments;
-use crate::configuration;
-use crate::connecting::redactor;
-use crate::destination::Destination;
 use crate::error::{self, CliError};
-use crate::output;
-use crate::session::{self, Finished, Request};
+use crate::input::configuration;
+use crate::options::{ClusterOptions, Common};
+use crate::output::destination::Destination;
+use crate::run::connecting::redactor;
+use crate::run::finished::{Finished, exit_status};
+use crate::run::session::{self, Request};
 use crate::signals::interruptible;
 use crate::world::World;
+use crate::{COMMIT, VERSION, output};
 
 /// Number of recent runs to include. Read-only runs are skipped.
 const RUNS: usize = 5;
 /// Maximum size of a file included from a run directory, in bytes.
 const MAX_FILE_SIZE: usize = 100 << 20;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct SupportBundleArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Output file [default: `launchpad-support-NAME-TIME.tar.gz` in the current directory]
+    #[arg(long, visible_alias = "out", value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
+    /// Number of lines to collect from each log
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    pub(crate) lines: u32,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(
     world: &mut World,
@@ -62,7 +79,7 @@ pub(crate) async fn run(
     let phases = |connecting| support(connecting, Arc::clone(&bundle));
     let finished = session::run(world, &request, config, phases).await?;
     if finished.report.ending == Ending::Interrupted {
-        return Ok(session::status(&finished.report));
+        return Ok(exit_status(&finished.report));
     }
     add_hosts(&bundle, &finished);
     let (count, missing) = bundle.finish().map_err(|error| output.error(error))?;

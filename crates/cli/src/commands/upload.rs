@@ -1,8 +1,9 @@
 //! `launchpad upload`: copies a file to hosts atomically.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use clap::Args;
 use phase::{Failure, Stop};
 use rig::ExitStatus;
 use rig::files::Written;
@@ -10,14 +11,36 @@ use rig::transfer::{LocalFile, UploadTarget, Uploaded};
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::arguments::UploadArguments;
 use crate::error::CliError;
 use crate::hosts::parallel::Pace;
 use crate::hosts::reach::Hosts;
 use crate::hosts::results::{Ended, Outcome};
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::transfer::{self, Progress};
+use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat};
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct UploadArguments {
+    /// Octal mode of the remote file [default: mode of the local file]
+    #[arg(long, value_name = "MODE", value_parser = mode)]
+    pub(crate) mode: Option<String>,
+    /// Output format; `json` prints one line per host
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    /// Local file to upload
+    #[arg(value_name = "FILE")]
+    pub(crate) source: PathBuf,
+    /// Remote path; a trailing `/` denotes a directory
+    #[arg(value_name = "PATH")]
+    pub(crate) target: String,
+    #[command(flatten)]
+    pub(crate) hosts: HostSelection,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 /// Upload parameters shared by all hosts.
 struct Job<'a> {
@@ -120,5 +143,26 @@ impl Job<'_> {
         let uploaded = host.files().upload(self.file, &target).await;
         host.close().await;
         uploaded.map_err(|error| transfer::failure(&chosen.name, &error))
+    }
+}
+
+/// Parses an octal mode such as `644` or `0644`.
+fn mode(text: &str) -> Result<String, String> {
+    match u32::from_str_radix(text, 8) {
+        Ok(mode) if mode <= 0o7777 => Ok(format!("{mode:04o}")),
+        Ok(_) | Err(_) => Err(format!("invalid mode `{text}`; use for example `0644`")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::mode;
+
+    #[test]
+    fn modes_are_octal() {
+        assert_eq!(mode("644"), Ok("0644".to_owned()));
+        assert_eq!(mode("04755"), Ok("4755".to_owned()));
+        assert!(mode("888").is_err());
+        assert!(mode("17777").is_err());
     }
 }

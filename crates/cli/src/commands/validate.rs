@@ -1,14 +1,40 @@
 //! `launchpad validate`: checks configurations without connecting to any host.
 
+use clap::Args;
 use config::{Code, Config, Diagnostic, Diagnostics, Endpoint, Severity};
 use product::commands::supported::{Purpose, unsupported_settings};
 use serde_json::json;
 
-use crate::arguments::{OutputFormat, ValidateArguments};
 use crate::error::{self, CliError};
-use crate::signals;
+use crate::input::{configuration, reading};
+use crate::options::{Common, OutputFormat, ReleaseOptions};
 use crate::world::World;
-use crate::{configuration, output, reading};
+use crate::{output, signals};
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ValidateArguments {
+    /// Configuration files; `-` reads standard input [default: launchpad.yaml]
+    #[arg(long, short = 'c', value_name = "PATH", num_args = 1..)]
+    pub(crate) config: Vec<String>,
+    /// Configuration files (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) files: Vec<String>,
+    #[command(flatten)]
+    pub(crate) releases: ReleaseOptions,
+    /// Output format: text on stderr, or JSON on stdout
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+impl ValidateArguments {
+    /// Returns all configuration paths, whether positional or passed with `--config`.
+    pub(crate) fn paths(&self) -> Vec<&str> {
+        let all = self.config.iter().chain(&self.files);
+        all.map(String::as_str).collect()
+    }
+}
 
 /// The diagnostics for one configuration.
 struct Checked {

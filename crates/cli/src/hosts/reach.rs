@@ -14,11 +14,10 @@ use rig::{ConnectError, Dialect, Host};
 
 use super::selection::{self, Cardinality, SelectedHost};
 use super::writer::Writer;
-use crate::arguments::{ClusterOptions, Common, HostSelection};
-use crate::configuration;
-use crate::connecting;
 use crate::error::CliError;
-use crate::session;
+use crate::input::configuration;
+use crate::options::{ClusterOptions, Common, HostSelection};
+use crate::run::{connecting, session};
 use crate::world::World;
 
 /// Maximum number of concurrent operating system queries.

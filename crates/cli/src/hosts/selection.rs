@@ -9,8 +9,8 @@ use phase::{HostId, natural_order};
 use rig::protocol::ssh::matches_pattern;
 use secrecy::SecretString;
 
-use crate::arguments::{HostSelection, on};
 use crate::error::CliError;
+use crate::options::{HostSelection, on};
 
 /// Maximum number of hosts to list in an error message.
 const MAX_LISTED_HOSTS: usize = 5;

@@ -13,8 +13,8 @@ use super::reach::{self, Hosts};
 use super::results::{self, Ended, Outcome};
 use super::selection::{Cardinality, SelectedHost};
 use super::writer::Writer;
-use crate::arguments::{ClusterOptions, Common, HostSelection, OutputFormat};
 use crate::error::CliError;
+use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat};
 use crate::world::World;
 
 /// Reports transfer results as text or JSON.

@@ -8,8 +8,8 @@ use fleet::{Fleet, HostId};
 use product::run::lost::is_name_of;
 use tempfile::TempDir;
 
-use crate::arguments::{RehearseArguments, RehearsedCommand};
 use crate::error::CliError;
+use crate::simulate::rehearse_arguments::{RehearseArguments, RehearsedCommand};
 use crate::simulate::{self, Setting};
 
 /// Time for the survivors to notice that they have no leader.

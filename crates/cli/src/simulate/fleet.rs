@@ -18,18 +18,19 @@ use serde_json::Value;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::rehearse;
-use crate::arguments::fleet::{
-    FleetDirectory, FleetExecArguments, FleetInjectArguments, FleetInspectArguments,
-    FleetUpArguments,
-};
-use crate::arguments::{FleetCommand, OutputFormat, StartingPoint};
 use crate::commands::exec::input::Input;
-use crate::configuration;
 use crate::error::{self, CliError};
+use crate::input::configuration;
+use crate::options::OutputFormat;
 use crate::output;
 use crate::signals::next_signal;
+use crate::simulate::fleet_arguments::{
+    FleetCommand, FleetDirectory, FleetExecArguments, FleetInjectArguments, FleetInspectArguments,
+    FleetUpArguments,
+};
 use crate::simulate::listeners::control::{Call, Frame, Request};
 use crate::simulate::listeners::{ControlServer, Files, Identity, write};
+use crate::simulate::rehearse_arguments::StartingPoint;
 use crate::simulate::{self, Setting};
 use crate::sys::socket::{self, TOO_MANY_FILES, UnixListener, UnixStream};
 use crate::world::{Stream, World};

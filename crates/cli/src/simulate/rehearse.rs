@@ -13,13 +13,14 @@ use report::phrases::count;
 use report::terminal::Size;
 use tokio::sync::mpsc::unbounded_channel;
 
-use crate::arguments::{
-    Before, ClusterOptions, RehearseArguments, RehearsedCommand, RollWork, StartingPoint, on,
-};
-use crate::configuration;
+use crate::commands::roll::RollWork;
 use crate::error::{self, CliError};
-use crate::reading;
+use crate::input::{configuration, reading};
+use crate::options::{ClusterOptions, on};
 use crate::simulate::drill::Drill;
+use crate::simulate::rehearse_arguments::{
+    Before, RehearseArguments, RehearsedCommand, StartingPoint,
+};
 use crate::simulate::{self, Setting};
 use crate::world::{Capture, Stream, World};
 

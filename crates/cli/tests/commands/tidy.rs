@@ -153,6 +153,7 @@ fn modules_use_only_lower_layers() {
     assert_layered("sim/fleet/src");
     assert_layered("crates/product/src");
     assert_layered("crates/config/src");
+    assert_layered("crates/cli/src");
 }
 
 /// Checks a crate's imports against the module table in its `lib.rs`, which lists the lowest layer
@@ -349,6 +350,7 @@ fn hints_have_no_hand_written_commands() {
     let except = [
         // Help, documentation, and comments in generated files.
         "crates/cli/src/arguments",
+        "after_help = ",
         "code/page.rs",
         "starter/write.rs",
         "listeners/files.rs",

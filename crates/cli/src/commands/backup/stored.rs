@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use clap::Args;
 use config::{Config, Reads};
 use jiff::Timestamp;
 use product::archive::stored_backup::{
@@ -13,12 +14,26 @@ use report::printable::printable;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::arguments::{OutputFormat, StoredOptions};
 use crate::backups;
-use crate::configuration;
 use crate::error::{CliError, DONE};
+use crate::input::configuration;
+use crate::options::{BackupOptions, ClusterOptions, Common, OutputFormat};
 use crate::output::pretty;
 use crate::world::World;
+
+/// Options of the commands that read stored backups.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct StoredOptions {
+    /// Output format
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) backup: BackupOptions,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 #[derive(Serialize)]
 struct Row {

@@ -1,5 +1,8 @@
 //! `launchpad check cluster`: tests the assumptions about the vendor's software on a cluster.
 
+use std::path::PathBuf;
+
+use clap::Args;
 use config::{Reads, Suggest};
 use phase::Ending;
 use product::commands::check_cluster::check_cluster;
@@ -10,12 +13,32 @@ use report::phrases::count;
 use report::printable::printable;
 use serde_json::{Value, json};
 
-use crate::arguments::{CheckClusterArguments, OutputFormat};
-use crate::destination::{self, Destination};
 use crate::error::{self, CliError};
-use crate::session::{self, Request};
+use crate::input::configuration;
+use crate::options::{ClusterOptions, Common, OutputFormat};
+use crate::output;
+use crate::output::destination::{self, Destination};
+use crate::run::connecting;
+use crate::run::finished::exit_status;
+use crate::run::session::{self, Request};
 use crate::world::World;
-use crate::{configuration, connecting, output};
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct CheckClusterArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Save the cluster's responses, with secrets redacted
+    #[arg(long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+    /// Output format
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(
     world: &mut World,
@@ -34,7 +57,7 @@ pub(crate) async fn run(
     let request = Request::observing("check", &arguments.common, &arguments.cluster);
     let phases = |connecting| check_cluster(connecting, answers.clone());
     let finished = session::run(world, &request, config, phases).await?;
-    let status = session::status(&finished.report);
+    let status = exit_status(&finished.report);
     if finished.report.ending == Ending::Interrupted || finished.report.hosts.is_empty() {
         return Ok(status);
     }

@@ -16,6 +16,9 @@ use super::judge::{self, Finding, Severity};
 use crate::hosts::reach::Hosts;
 use crate::hosts::selection::SelectedHost;
 
+/// Maximum number of hosts to check concurrently.
+pub(super) const CONCURRENCY: usize = 64;
+
 /// Number of sessions that a run opens per connection.
 pub(super) const SESSIONS: usize = rig::limits::SESSIONS;
 

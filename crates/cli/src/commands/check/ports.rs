@@ -4,32 +4,46 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use clap::Args;
 use config::Reads;
 use phase::{Failure, HostId};
-use product::discovery;
 use product::facts::Facts;
-use product::host;
 use product::ports::{self, Closed, Participant, Tested, Untested};
 use product::run::connect::unreachable;
 use product::run::{Clock, Run, RunInputs};
+use product::{discovery, host};
 use report::phrases::name_hosts;
 use rig::observer::OutputStream;
 use rig::{ConnectError, Host};
 use serde_json::{Value, json};
 
-use super::CONCURRENCY;
 use super::judge::{Finding, Severity};
+use super::on_host::CONCURRENCY;
 use super::show;
-use crate::arguments::{CheckPortsArguments, HostSelection, OutputFormat};
-use crate::configuration;
 use crate::error::{self, CliError};
 use crate::hosts::parallel::{self, Pace};
 use crate::hosts::reach::Hosts;
 use crate::hosts::results::{Ended, Outcome};
 use crate::hosts::selection;
 use crate::hosts::writer::Writer;
-use crate::session;
+use crate::input::configuration;
+use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat};
+use crate::run::session;
 use crate::world::World;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct CheckPortsArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Output format
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 /// Results for one host.
 #[derive(Debug, Default)]

@@ -12,24 +12,49 @@ mod on_host;
 mod show;
 mod terminal;
 
+use std::ffi::OsString;
+
+use clap::Args;
 use rig::ExitStatus;
 use rig::observer::OutputStream;
 
-use crate::arguments::{ExecArguments, OutputFormat, on};
+use self::input::Input;
+use self::on_host::Job;
+use self::show::Show;
 use crate::error::{self, CliError};
 use crate::hosts::parallel::{self, Pace};
 use crate::hosts::reach;
 use crate::hosts::results::{self, Ended, Outcome};
 use crate::hosts::selection::Cardinality;
 use crate::hosts::writer::Writer;
+use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat, on};
 use crate::world::World;
-
-use self::input::Input;
-use self::on_host::Job;
-use self::show::Show;
 
 /// The status that a shell returns for "command not found".
 const NOT_FOUND: u32 = 127;
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ExecArguments {
+    /// Attach the terminal to the command, for editors, shells and prompts
+    #[arg(long, short = 'i', num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
+    pub(crate) interactive: Option<bool>,
+    /// Pass standard input to the command; each host receives a full copy
+    #[arg(long)]
+    pub(crate) stdin: bool,
+    /// Output format; `json` prints one line per host
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    /// Command to run; use `sh -c '…'` for pipes and remote variables. Omit to open a shell
+    #[arg(trailing_var_arg = true, value_name = "COMMAND")]
+    pub(crate) command: Vec<OsString>,
+    #[command(flatten)]
+    pub(crate) hosts: HostSelection,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<u8, CliError> {
     let words = words(arguments)?;

@@ -5,10 +5,10 @@ use report::Style;
 use rig::observer::OutputStream;
 use serde_json::{Value, json};
 
-use crate::arguments::OutputFormat;
 use crate::hosts::results::{Outcome, keep_tail};
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::writer::Writer;
+use crate::options::OutputFormat;
 use crate::world::World;
 
 /// Length at which an unterminated line is flushed, in bytes.

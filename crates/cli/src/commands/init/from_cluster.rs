@@ -13,12 +13,12 @@ use report::printable::printable;
 use rig::Host;
 
 use super::{DEFAULT_ADMINISTRATOR, has_password, usage};
-use crate::arguments::InitArguments;
-use crate::connecting::{OWN_FILES, Sudo, backoff};
-use crate::destination;
+use crate::commands::init::arguments::InitArguments;
 use crate::error::CliError;
 use crate::hosts::reach;
 use crate::hosts::writer::Writer;
+use crate::output::destination;
+use crate::run::connecting::{OWN_FILES, ask_sudo_password, backoff};
 use crate::signals::next_signal;
 use crate::world::{ConnectOptions, World};
 
@@ -163,7 +163,7 @@ impl<'a> Reader<'a> {
         endpoints: &[Endpoint],
     ) -> Result<Connecting, CliError> {
         if self.arguments.ask_sudo_password {
-            Sudo::ask(world).await?;
+            ask_sudo_password(world).await?;
         }
         let connections = Arc::clone(&world.connections);
         let options = ConnectOptions {

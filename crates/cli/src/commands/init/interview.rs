@@ -10,7 +10,7 @@ use config::{
 };
 
 use super::{MAX_INVENTORY_SIZE, hosts_of_inventory};
-use crate::arguments::InitArguments;
+use crate::commands::init::arguments::InitArguments;
 use crate::error::CliError;
 use crate::signals::interruptible;
 use crate::world::World;

@@ -3,6 +3,7 @@
 //! The configuration is loaded before it is written, so an invalid answer produces the same
 //! diagnostics as an invalid file. Nothing is written until all values are known.
 
+pub(crate) mod arguments;
 mod from_cluster;
 mod interview;
 
@@ -13,10 +14,10 @@ use config::{
     Starter, Suggest, Variable, Written,
 };
 
-use crate::arguments::{ClusterKind, InitArguments};
-use crate::destination::{self, Destination};
+use crate::commands::init::arguments::{ClusterKind, InitArguments};
 use crate::error::{CliError, DONE};
-use crate::reading;
+use crate::input::reading;
+use crate::output::destination::{self, Destination};
 use crate::world::World;
 
 /// Default output file if stdout is a terminal. Also names the document in diagnostics otherwise.

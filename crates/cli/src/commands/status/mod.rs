@@ -3,19 +3,47 @@
 
 mod screen;
 
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
+use clap::Args;
 use config::Reads;
 use product::run::{Clock, Run, RunInputs};
 use product::status::{Status, survey};
 
-use crate::arguments::{BackupOptions, OutputFormat, StatusArguments};
 use crate::error::{self, CliError};
 use crate::hosts::reach::Hosts;
 use crate::hosts::writer::Writer;
+use crate::input::configuration;
+use crate::options::{BackupOptions, ClusterOptions, Common, OutputFormat, nonzero_duration};
+use crate::run::session;
 use crate::signals::next_signal;
 use crate::world::World;
-use crate::{backups, configuration, output, session};
+use crate::{backups, output};
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct StatusArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Show all problems, even if they do not fit on one screen
+    #[arg(long)]
+    pub(crate) all: bool,
+    /// Directory of the backups [default: ~/.mirantis-launchpad/cluster/NAME/backups]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) backup_dir: Option<PathBuf>,
+    /// Time limit for the whole command
+    #[arg(long, value_name = "TIME", default_value = "15s", value_parser = nonzero_duration)]
+    pub(crate) timeout: Duration,
+    /// Output format
+    #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
+    pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterOptions,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
 
 pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Result<u8, CliError> {
     let (common, cluster) = (&arguments.common, &arguments.cluster);

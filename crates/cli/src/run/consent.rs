@@ -11,7 +11,7 @@ use report::plan::{Detail, Summary};
 use report::{PauseHandle, Style};
 
 use crate::error::CliError;
-use crate::reviewed::Reviewed;
+use crate::run::reviewed::Reviewed;
 use crate::world::{Ask, Stream, World};
 
 /// When to prompt for confirmation.

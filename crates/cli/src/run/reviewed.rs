@@ -17,9 +17,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::Sha256;
 
-use crate::arguments::{ApplyArguments, ChangeOptions};
 use crate::error::CliError;
-use crate::reading;
+use crate::input::reading;
+use crate::options::{ChangeOptions, RunOptions};
 use crate::world::World;
 
 /// Version of the file format.
@@ -162,7 +162,7 @@ impl Reviewed {
         world: &mut World,
         path: &Path,
         config: &Config,
-        arguments: &ApplyArguments,
+        (change, flags): (&ChangeOptions, &RunOptions),
     ) -> Result<(Self, ChangeOptions), CliError> {
         let (shown, cluster) = (path.display(), &config.name);
         let found = Self::read(world, path).await?;
@@ -180,12 +180,11 @@ impl Reviewed {
             world.warn(CheckId::UnpinnedPlan, message, None);
         }
         let change = match found.plan.hops.is_empty() {
-            true => arguments.change.clone(),
-            false => arguments.change.with_multi_hop()?,
+            true => change.clone(),
+            false => change.with_multi_hop()?,
         };
-        let mut run = arguments.run.clone();
-        let is_missing =
-            |id: &&String| arguments.run.can_skip(id) && !arguments.run.skip_check.contains(id);
+        let mut run = flags.clone();
+        let is_missing = |id: &&String| flags.can_skip(id) && !flags.skip_check.contains(id);
         run.skip_check
             .extend(found.skipped_checks().iter().filter(is_missing).cloned());
         let (file, options) = (&*path.to_string_lossy(), &change.plan_words(&run)[..]);
@@ -238,15 +237,6 @@ impl Reviewed {
         };
         steps.filter(is_new).collect()
     }
-}
-
-/// Returns whether a file begins as a saved plan does.
-pub(crate) fn is_saved_plan(text: &[u8]) -> bool {
-    let start = text
-        .iter()
-        .take(64)
-        .filter(|byte| !byte.is_ascii_whitespace());
-    Vec::from_iter(start.copied()).starts_with(br#"{"format":"#)
 }
 
 /// Compares a step from a legacy file, which has no pins or targets, with a current step.

@@ -1,7 +1,7 @@
 //! `launchpad fleet` on Windows, which lacks its control socket.
 
-use crate::arguments::FleetCommand;
 use crate::error::CliError;
+use crate::simulate::fleet_arguments::FleetCommand;
 use crate::world::World;
 
 pub(crate) async fn run(_: &mut World, _: &FleetCommand) -> Result<u8, CliError> {

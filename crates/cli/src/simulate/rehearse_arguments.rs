@@ -1,10 +1,11 @@
-//! Arguments of `rehearse`.
+//! The arguments of `rehearse`.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::{ClusterOptions, Common, ReleaseOptions, RollWork, RunOptions};
+use crate::commands::roll::RollWork;
+use crate::options::{ClusterOptions, Common, ReleaseOptions, RunOptions};
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RehearseArguments {

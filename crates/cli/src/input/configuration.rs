@@ -3,16 +3,14 @@
 use config::{Code, Compatibility, Config, Diagnostic, Loaded, Reads, Suggest};
 use phase::Warning;
 use product::check_id::CheckId;
-use product::commands::supported;
-use product::commands::supported::Purpose;
+use product::commands::supported::{self, Purpose};
 use product::mke::server_certificates;
 use report::phrases::count;
-use report::printable::printable;
 
-use crate::arguments::{ClusterOptions, ReleaseOptions};
-use crate::error::CliError;
+use crate::error::{CliError, located};
+use crate::input::reading;
+use crate::options::{ClusterOptions, ReleaseOptions};
 use crate::world::World;
-use crate::{reading, reviewed};
 
 /// Loads the parts of the configuration that a command needs, and reports its warnings.
 pub(crate) async fn load(
@@ -70,18 +68,6 @@ pub(crate) fn report_warnings(world: &mut World, loaded: &Loaded) {
     world.invocation.warnings.extend(warnings);
 }
 
-/// Formats a problem as one line that starts with its position.
-pub(crate) fn located(problem: &Diagnostic) -> String {
-    let line = problem.position.map(|at| format!(":{}", at.line));
-    let text = format!(
-        "{}{}: {}",
-        problem.file,
-        line.unwrap_or_default(),
-        problem.message
-    );
-    printable(&text).into_owned()
-}
-
 /// Loads the configuration without printing warnings, for commands that run a nested command.
 pub(crate) async fn load_quietly(
     world: &mut World,
@@ -93,7 +79,7 @@ pub(crate) async fn load_quietly(
         // Piped input cannot be read again, so the command line is not repeatable.
         world.command_line = None;
     }
-    if reviewed::is_saved_plan(&source.text) {
+    if is_saved_plan(&source.text) {
         let flag = |name| config::LocalShell::OWN.line(vec![name, &origin]);
         let error = CliError::Usage(format!("`{origin}` is a saved plan, not a configuration"));
         return Err(error.hint(format!(
@@ -132,4 +118,13 @@ pub(crate) fn wrong_keys(config: &Config) -> Vec<Diagnostic> {
     found
         .map(|one| config.problem_at(Code::WrongKey, &one.path, one.message))
         .collect()
+}
+
+/// Returns whether a file begins as a saved plan does.
+fn is_saved_plan(text: &[u8]) -> bool {
+    let start = text
+        .iter()
+        .take(64)
+        .filter(|byte| !byte.is_ascii_whitespace());
+    Vec::from_iter(start.copied()).starts_with(br#"{"format":"#)
 }

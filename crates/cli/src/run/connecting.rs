@@ -12,16 +12,15 @@ use product::run::lock::LocalProcess;
 use rig::connection::Unprepared;
 use rig::redact::Redactor;
 use rig::retry::Backoff;
-use rig::sudo::SudoPasswords;
 use rig::{Confirm, Connector};
 use secrecy::{ExposeSecret as _, SecretString};
 
-use crate::arguments::{ClusterOptions, on};
-use crate::command_prompt::Confirmer;
-use crate::destination;
 use crate::error::CliError;
+use crate::options::{ClusterOptions, on};
+use crate::output::destination;
+use crate::run::command_prompt::Confirmer;
 use crate::signals::next_signal;
-use crate::world::{ConnectOptions, World};
+use crate::world::{ConnectOptions, Sudo, World};
 
 /// File descriptors that launchpad needs in addition to one connection per host.
 pub(crate) const OWN_FILES: u64 = 64;
@@ -35,48 +34,26 @@ pub(crate) struct Ready {
     sudo: Sudo,
 }
 
-/// The sudo passwords of this process. A command may connect several times, but must neither ask
-/// again nor retry a rejected password.
-#[derive(Clone, Default)]
-pub struct Sudo {
-    typed: Option<SecretString>,
-    passwords: SudoPasswords,
-}
-
-impl Sudo {
-    /// Prompts for the password, unless the user has typed it before.
-    pub(crate) async fn ask(world: &mut World) -> Result<(), CliError> {
-        if world.sudo.typed.is_some() {
-            return Ok(());
-        }
-        let ask = Arc::clone(&world.ask);
-        let asked = tokio::task::spawn_blocking(move || ask.secret("sudo password: "));
-        let typed = tokio::select! {
-            typed = asked => typed.ok().and_then(Result::ok).flatten(),
-            Some(signal) = next_signal(&mut world.signals) => return Err(CliError::Interrupted(signal)),
-        };
-        let Some(typed) = typed.filter(|typed| !typed.expose_secret().is_empty()) else {
-            let message = "no password was entered for `--ask-sudo-password`";
-            return Err(CliError::Usage(message.to_owned()).hint(
-                "type it on a terminal. In a pipeline, write `sudoPassword: ${SUDO_PASSWORD}` in \
+/// Prompts for the sudo password, unless the user has typed it before.
+pub(crate) async fn ask_sudo_password(world: &mut World) -> Result<(), CliError> {
+    if world.sudo.typed.is_some() {
+        return Ok(());
+    }
+    let ask = Arc::clone(&world.ask);
+    let asked = tokio::task::spawn_blocking(move || ask.secret("sudo password: "));
+    let typed = tokio::select! {
+        typed = asked => typed.ok().and_then(Result::ok).flatten(),
+        Some(signal) = next_signal(&mut world.signals) => return Err(CliError::Interrupted(signal)),
+    };
+    let Some(typed) = typed.filter(|typed| !typed.expose_secret().is_empty()) else {
+        let message = "no password was entered for `--ask-sudo-password`";
+        return Err(CliError::Usage(message.to_owned()).hint(
+            "type it on a terminal. In a pipeline, write `sudoPassword: ${SUDO_PASSWORD}` in \
                  `spec.hostDefaults.all`, and set that variable",
-            ));
-        };
-        world.sudo.typed = Some(typed);
-        Ok(())
-    }
-
-    /// Adds the passwords to the settings for host handles.
-    pub(crate) fn add_to(&self, connecting: Connecting) -> Connecting {
-        if let Some(typed) = &self.typed {
-            connecting.redactor.add(typed);
-        }
-        Connecting {
-            sudo_password: self.typed.clone(),
-            sudo_passwords: self.passwords.clone(),
-            ..connecting
-        }
-    }
+        ));
+    };
+    world.sudo.typed = Some(typed);
+    Ok(())
 }
 
 /// Loads the keys for `hosts` and prompts for passphrases, so that no prompt is needed later.
@@ -93,7 +70,7 @@ pub(crate) async fn prepare(
     refuse_unsupported(world, hosts)?;
     warn_of_low_file_limit(world, hosts.len());
     if on(options.ask_sudo_password) {
-        Sudo::ask(world).await?;
+        ask_sudo_password(world).await?;
     }
     let connections = Arc::clone(&world.connections);
     let connect_options = ConnectOptions {

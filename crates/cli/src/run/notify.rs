@@ -15,7 +15,7 @@ use report::printable::printable;
 use rig::OwnGroup as _;
 
 use crate::error::CliError;
-use crate::outcome::Outcome;
+use crate::run::outcome::Outcome;
 use crate::signals::interruptible;
 use crate::sys;
 use crate::world::World;

@@ -1,11 +1,12 @@
-//! Arguments of `fleet`.
+//! The arguments of `fleet`.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::{ClusterOptions, Common, OutputFormat, StartingPoint};
+use crate::options::{ClusterOptions, Common, OutputFormat};
+use crate::simulate::rehearse_arguments::StartingPoint;
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum FleetCommand {

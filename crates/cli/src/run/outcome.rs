@@ -6,11 +6,10 @@ use product::run::MkeDomain;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::arguments::{OutputFormat, PlanPrinting, Recipients};
 use crate::error::CliError;
-use crate::notify::notify;
+use crate::options::{OutputFormat, PlanPrinting};
 use crate::output;
-use crate::session::{self, Finished};
+use crate::run::finished::{Finished, exit_status};
 use crate::world::World;
 
 /// The result of a command. Its fields are keys of the JSON output, and contain no secrets.
@@ -55,7 +54,7 @@ impl Outcome {
             operator: world.owner.clone(),
             started_at: fold.started_at().map(|time| format!("{time:.3}")),
             result: ended.map_or(finished.report.ending, |ended| ended.ending),
-            status: session::status(&finished.report),
+            status: exit_status(&finished.report),
             duration_ms: ended.map_or(fold.at_ms, |ended| ended.duration_ms),
             steps_done: fold.counts.steps_done,
             failures: fold.failures.clone(),
@@ -71,7 +70,7 @@ impl Outcome {
         }
     }
 
-    fn of_error(world: &World, command: &str, error: &CliError) -> Self {
+    pub(crate) fn of_error(world: &World, command: &str, error: &CliError) -> Self {
         Self {
             command: command.to_owned(),
             cluster: world.invocation.cluster.clone(),
@@ -117,24 +116,31 @@ pub(crate) fn conclude(
         };
         world.print(&output::pretty(&json!(outcome)))?;
     }
-    Ok(session::status(report))
+    Ok(exit_status(report))
 }
 
-/// Reports an error to the recipients that have received no result yet. Returns the exit status.
-pub(crate) async fn report_error(
+/// Prints the plan of a run, and warns if it omits hosts.
+pub(crate) fn print_plan(
     world: &mut World,
-    recipients: &Recipients,
-    error: &CliError,
-) -> u8 {
-    let outcome = Outcome::of_error(world, &recipients.command, error);
-    if recipients.wants_json && !world.stdout.has_output() {
-        // One line, because some commands print an object per line. The error is already on stderr.
-        let _ = world.print(&format!("{}\n", json!(outcome)));
+    finished: &Finished,
+    print: &PlanPrinting,
+) -> Result<(), CliError> {
+    output::print_steps(world, &finished.report.plan, finished.titles(), print)?;
+    let missing = finished.report.excluded.len();
+    if missing > 0 {
+        let hosts = match missing {
+            1 => "1 host is".to_owned(),
+            more => format!("{more} hosts are"),
+        };
+        let consequence = match missing > finished.allowed_unreachable {
+            true => format!(
+                ". A real run would stop before any change, unless you pass `--allow-unreachable {missing}`"
+            ),
+            false => String::new(),
+        };
+        world.say(&format!(
+            "warning: this plan is partial: {hosts} missing{consequence}"
+        ));
     }
-    if let Some(line) = &recipients.notify
-        && !world.invocation.has_notified
-    {
-        notify(world, line, &outcome).await;
-    }
-    outcome.status
+    Ok(())
 }

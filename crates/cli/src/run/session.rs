@@ -18,20 +18,21 @@ use product::installer::generated_password;
 use product::run::connect::Connecting;
 use product::run::lock::HostLocks;
 use product::run::{Clock, MkeDomain, Run, RunInputs};
-use report::fold::Titles;
 use report::{
     FinishReport, Output, PauseHandle, RunDirectory, Sinks, SinksOptions, Style, Verbosity,
 };
 
 use crate::VERSION;
-use crate::arguments::{ClusterOptions, Common, RunOptions, on};
-use crate::configuration::refuse_unsupported;
-use crate::connecting;
-use crate::consent::{ConfirmPolicy, Question};
-use crate::error::{self, CliError};
-use crate::notify::notify;
-use crate::outcome::Outcome;
-use crate::reviewed::Reviewed;
+use crate::error::CliError;
+use crate::input::configuration::refuse_unsupported;
+use crate::input::registries;
+use crate::options::{ClusterOptions, Common, RunOptions, on};
+use crate::run::connecting;
+use crate::run::consent::{ConfirmPolicy, Question};
+use crate::run::finished::Finished;
+use crate::run::notify::notify;
+use crate::run::outcome::Outcome;
+use crate::run::reviewed::Reviewed;
 use crate::signals::next_signal;
 use crate::world::World;
 
@@ -93,23 +94,6 @@ impl<'a> Request<'a> {
     }
 }
 
-/// The result of a run.
-pub(crate) struct Finished {
-    pub(crate) report: RunReport<MkeDomain>,
-    /// The number of workers that a run with these flags may leave out.
-    pub(crate) allowed_unreachable: usize,
-    /// The state shared by all phases.
-    pub(crate) run: Arc<Run>,
-    /// What the sinks have recorded.
-    pub(crate) summary: FinishReport,
-}
-
-impl Finished {
-    pub(crate) fn titles(&self) -> &Titles {
-        &self.summary.fold.titles
-    }
-}
-
 /// Runs the phases returned by `build` and reports the result.
 pub(crate) async fn run(
     world: &mut World,
@@ -134,7 +118,7 @@ pub(crate) async fn run_with_prompts(
     }
     // A backup may have to pull the installer.
     let logins = match request.purpose == Some(Purpose::Install) || request.backups.is_some() {
-        true => crate::registries::logins(&|name| world.var(name), &config)?,
+        true => registries::logins(&|name| world.var(name), &config)?,
         false => Vec::new(),
     };
     let connections: Vec<Endpoint> = config
@@ -484,20 +468,5 @@ fn print_log_error(world: &mut World, finished: &FinishReport) {
     if let Some(error) = &finished.log_error {
         let text = format!("warning: the run log is incomplete: {}", chain(error));
         world.say(&text);
-    }
-}
-
-/// Returns the exit status of a run.
-pub(crate) fn status(report: &RunReport<MkeDomain>) -> u8 {
-    match report.ending {
-        Ending::Done => error::DONE,
-        Ending::Planned if !report.excluded.is_empty() => error::FAILED,
-        Ending::Planned if report.plan.has_changes() => error::PENDING,
-        Ending::Planned => error::DONE,
-        Ending::Interrupted => match report.stopped {
-            Some(StopReason::Signal(signal)) => error::signalled(signal),
-            _ => error::FAILED,
-        },
-        Ending::Partial | Ending::Failed | Ending::Panicked => error::FAILED,
     }
 }

@@ -1,11 +1,19 @@
 //! Options shared by several commands.
 
+mod backup;
+mod change;
+mod hosts;
+
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use phase::Bound;
 use product::check_id::CheckId;
 
+pub(crate) use self::backup::{BackupOptions, SourceOptions};
+pub(crate) use self::change::ChangeOptions;
+pub(crate) use self::hosts::HostSelection;
 use crate::error::CliError;
 
 /// Options shared by all commands. Omitted options fall back to environment variables.
@@ -155,6 +163,14 @@ pub(crate) struct NotifyOptions {
     pub(crate) notify: Option<String>,
 }
 
+/// Options for commands that check release compatibility.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct ReleaseOptions {
+    /// YAML file that defines additional releases and their upgrade paths
+    #[arg(long, value_name = "FILE")]
+    pub(crate) compatibility: Option<PathBuf>,
+}
+
 /// Format of the data on stdout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
@@ -204,7 +220,7 @@ fn skippable_checks() -> String {
 }
 
 /// Parses the value of `--os`. In other tools, its short form `-o` selects the output format.
-pub(super) fn operating_system(text: &str) -> Result<String, String> {
+pub(crate) fn operating_system(text: &str) -> Result<String, String> {
     match text {
         "json" | "table" | "yaml" | "wide" => {
             Err("`-o` selects hosts by operating system; for JSON, use `--output json`".to_owned())
@@ -213,7 +229,7 @@ pub(super) fn operating_system(text: &str) -> Result<String, String> {
     }
 }
 
-pub(super) fn nonzero_duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn nonzero_duration(text: &str) -> Result<Duration, String> {
     let time = duration(text)?;
     match time.is_zero() {
         true => Err("must be at least 1s".to_owned()),
@@ -221,7 +237,7 @@ pub(super) fn nonzero_duration(text: &str) -> Result<Duration, String> {
     }
 }
 
-pub(super) fn duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     config::duration(text).ok_or_else(|| {
         format!("invalid duration `{text}`; use for example `90s`, `30m` or `1h30m`")
     })

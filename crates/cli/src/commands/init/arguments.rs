@@ -1,10 +1,10 @@
-//! Arguments of `init`.
+//! The arguments of `init`.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::Common;
+use crate::options::Common;
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct InitArguments {

@@ -1,0 +1,42 @@
+//! The result of a run, and its exit status.
+
+use std::sync::Arc;
+
+use phase::{Ending, RunReport, StopReason};
+use product::run::{MkeDomain, Run};
+use report::FinishReport;
+use report::fold::Titles;
+
+use crate::error;
+
+/// The result of a run.
+pub(crate) struct Finished {
+    pub(crate) report: RunReport<MkeDomain>,
+    /// The number of workers that a run with these flags may leave out.
+    pub(crate) allowed_unreachable: usize,
+    /// The state shared by all phases.
+    pub(crate) run: Arc<Run>,
+    /// What the sinks have recorded.
+    pub(crate) summary: FinishReport,
+}
+
+impl Finished {
+    pub(crate) fn titles(&self) -> &Titles {
+        &self.summary.fold.titles
+    }
+}
+
+/// Returns the exit status of a run.
+pub(crate) fn exit_status(report: &RunReport<MkeDomain>) -> u8 {
+    match report.ending {
+        Ending::Done => error::DONE,
+        Ending::Planned if !report.excluded.is_empty() => error::FAILED,
+        Ending::Planned if report.plan.has_changes() => error::PENDING,
+        Ending::Planned => error::DONE,
+        Ending::Interrupted => match report.stopped {
+            Some(StopReason::Signal(signal)) => error::signalled(signal),
+            _ => error::FAILED,
+        },
+        Ending::Partial | Ending::Failed | Ending::Panicked => error::FAILED,
+    }
+}
