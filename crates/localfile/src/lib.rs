@@ -5,8 +5,8 @@ mod sys;
 mod versioned;
 
 pub use sys::{
-    create_directories, create_directory, create_new, file_id, is_in_use, make_private,
-    mark_in_use, mode, set_mode,
+    create_directories, create_directory, create_new, directory_builder, file_id, file_options,
+    is_in_use, make_private, mark_in_use, mode, set_mode,
 };
 pub use versioned::{parse_json, versioned};
 

@@ -27,6 +27,15 @@ struct Account {
     home: Option<PathBuf>,
 }
 
+/// Restores the terminal settings on drop.
+struct RestoreGuard(Terminal);
+
+impl Drop for RestoreGuard {
+    fn drop(&mut self) {
+        self.0.restore();
+    }
+}
+
 /// Prints a startup error to stderr.
 pub(crate) fn startup_error(what: &str, error: &io::Error) -> ExitCode {
     // A write error on stderr cannot be reported.

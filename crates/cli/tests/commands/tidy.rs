@@ -9,7 +9,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("crates/endpoint", &[]),
     ("crates/textfile", &[]),
     ("crates/config", &["endpoint", "textfile"]),
-    ("crates/rig", &["endpoint", "textfile"]),
+    ("crates/rig", &["endpoint", "localfile", "textfile"]),
     ("crates/configurer", &["config", "rig"]),
     ("crates/phase", &[]),
     ("crates/product", &["config", "rig", "configurer", "phase"]),

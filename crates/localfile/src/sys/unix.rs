@@ -28,14 +28,26 @@ pub fn file_id(path: &Path) -> io::Result<(u64, u64)> {
     path.metadata().map(|file| (file.dev(), file.ino()))
 }
 
+/// Returns a builder for directories with the mode 0700.
+pub fn directory_builder() -> DirBuilder {
+    let mut builder = DirBuilder::new();
+    builder.mode(0o700);
+    builder
+}
+
+/// Returns options that give a new file the mode 0600.
+pub fn file_options() -> OpenOptions {
+    File::options().mode(0o600).clone()
+}
+
 /// Creates an owner-only directory that must not exist yet.
 pub fn create_directory(path: &Path) -> io::Result<()> {
-    DirBuilder::new().mode(0o700).create(path)
+    directory_builder().create(path)
 }
 
 /// Creates an owner-only directory and its parents, unless they exist.
 pub fn create_directories(path: &Path) -> io::Result<()> {
-    DirBuilder::new().mode(0o700).recursive(true).create(path)
+    directory_builder().recursive(true).create(path)
 }
 
 /// Restricts an existing directory to its owner.

@@ -2,7 +2,7 @@
 //!
 //! An exclusive lock on Windows blocks all other readers, also in the same process.
 
-use std::fs::{File, Metadata, OpenOptions};
+use std::fs::{DirBuilder, File, Metadata, OpenOptions};
 use std::io;
 use std::os::windows::fs::OpenOptionsExt as _;
 use std::path::Path;
@@ -48,6 +48,16 @@ pub fn create_directory(path: &Path) -> io::Result<()> {
     make_private(path).inspect_err(|_| {
         let _ = std::fs::remove_dir(path);
     })
+}
+
+/// Returns a builder for directories that inherit their access list, as `.ssh` must.
+pub fn directory_builder() -> DirBuilder {
+    DirBuilder::new()
+}
+
+/// Returns options with which a new file inherits the access list of its directory.
+pub fn file_options() -> OpenOptions {
+    File::options()
 }
 
 /// Creates an owner-only directory and its parents, unless they exist.

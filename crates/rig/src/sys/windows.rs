@@ -1,6 +1,6 @@
 //! Processes, files and the SSH agent on Windows.
 
-use std::fs::{DirBuilder, Metadata, OpenOptions};
+use std::fs::Metadata;
 use std::os::windows::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, ExitStatus};
@@ -57,15 +57,6 @@ pub(crate) fn group(_: &Metadata) -> u32 {
 
 pub(crate) fn inode(_: &Metadata) -> u64 {
     0
-}
-
-/// `.ssh` inherits the access list of the profile, as it does if `ssh` creates it.
-pub(crate) fn private_directory() -> DirBuilder {
-    DirBuilder::new()
-}
-
-pub(crate) fn private_file() -> OpenOptions {
-    OpenOptions::new()
 }
 
 /// Windows has no job control: a child reads from the console without being stopped first.

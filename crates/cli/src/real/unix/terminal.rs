@@ -19,6 +19,8 @@ use tokio::net::unix::pipe;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
+use crate::real::RestoreGuard;
+
 /// `_POSIX_VDISABLE`.
 const DISABLED: u8 = if cfg!(target_os = "linux") { 0 } else { 0xff };
 const CTRL_Z: char = '\u{1a}';
@@ -141,15 +143,6 @@ fn sizes() -> io::Result<watch::Receiver<TerminalSize>> {
         }
     });
     Ok(receiver)
-}
-
-/// Restores the terminal settings on drop.
-struct RestoreGuard(Terminal);
-
-impl Drop for RestoreGuard {
-    fn drop(&mut self) {
-        self.0.restore();
-    }
 }
 
 impl UserTerminal for Terminal {

@@ -18,6 +18,8 @@ use tokio::sync::watch;
 use tokio_util::io::SyncIoBridge;
 use winapi_util::{HandleRef, console};
 
+use crate::real::RestoreGuard;
+
 const ENABLE_PROCESSED_INPUT: u32 = 0x1;
 const ENABLE_LINE_INPUT: u32 = 0x2;
 const ENABLE_ECHO_INPUT: u32 = 0x4;
@@ -150,15 +152,6 @@ impl UserTerminal for Terminal {
             output: Box::new(Screen::default()),
             restore_guard: Box::new(restore_guard),
         })
-    }
-}
-
-/// Restores the console on drop.
-struct RestoreGuard(Terminal);
-
-impl Drop for RestoreGuard {
-    fn drop(&mut self) {
-        self.0.restore();
     }
 }
 

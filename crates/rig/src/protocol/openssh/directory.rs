@@ -10,7 +10,7 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use crate::sys::{self, OwnGroup as _};
+use crate::sys::OwnGroup as _;
 
 /// Maximum length of the directory path. Socket paths are limited to 104 bytes on the most
 /// restrictive platforms, and `ssh` temporarily appends 17 bytes.
@@ -51,7 +51,7 @@ impl Directory {
             if path.as_os_str().len() > MAX_PATH_LEN {
                 continue;
             }
-            match sys::private_directory().create(&path) {
+            match localfile::create_directory(&path) {
                 Ok(()) => {
                     let watchdog = start_watchdog(&path).inspect_err(|_| {
                         // Best effort: the directory is empty, and the spawn error is more

@@ -122,9 +122,11 @@ impl KnownHosts {
     /// Appends a line for `name`.
     pub(super) fn append(path: &Path, name: &str, hashed: bool, key: &str) -> io::Result<()> {
         if let Some(directory) = path.parent().filter(|directory| !directory.exists()) {
-            sys::private_directory().recursive(true).create(directory)?;
+            localfile::directory_builder()
+                .recursive(true)
+                .create(directory)?;
         }
-        let mut file = sys::private_file()
+        let mut file = localfile::file_options()
             .read(true)
             .append(true)
             .create(true)

@@ -3,11 +3,11 @@
 pub(crate) mod pty;
 pub(crate) mod terminal;
 
-use std::fs::{DirBuilder, Metadata, OpenOptions};
+use std::fs::Metadata;
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
 pub(crate) use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 pub(crate) use std::os::unix::net::UnixStream as BlockingStream;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
@@ -80,18 +80,6 @@ pub(crate) fn group(file: &Metadata) -> u32 {
 
 pub(crate) fn inode(file: &Metadata) -> u64 {
     file.ino()
-}
-
-pub(crate) fn private_directory() -> DirBuilder {
-    let mut builder = DirBuilder::new();
-    builder.mode(0o700);
-    builder
-}
-
-pub(crate) fn private_file() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    options.mode(0o600);
-    options
 }
 
 pub(crate) fn send_fd(socket: &UnixStream, file: BorrowedFd<'_>) -> io::Result<()> {
