@@ -171,3 +171,8 @@ spec:
     drainTimeout: 10m
     drainPolicy: stop
     mcr: channel
+
+  backup:
+    directory: /srv/backups
+    passphraseFile: /srv/launchpad/passphrase
+    keep: 14

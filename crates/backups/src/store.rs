@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use localfile::private::{create_private_dirs, temp_file_beside};
 use product::archive::stored_backup::{Details, Origin, Part, SWARM_EXPIRES, UNPROVED};
-use product::backup::store::{BackupStore, BackupWriter, Backups, SavedBackup};
+use product::backup::store::{BackupStore, BackupWriter, Backups, Obstacle, SavedBackup};
 use secrecy::{ExposeSecret as _, SecretString};
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt as _;
@@ -20,14 +20,21 @@ use crate::manifest::{Entry, FORMAT, Manifest, checksum, file_name, key_file, pa
 use crate::openpgp::PassphraseKind;
 use crate::{list, openpgp, passphrase, proof, sys, verification};
 
-/// Minimum free disk space for a backup, in bytes.
+/// The free disk space below which a backup causes a warning, in bytes.
 const MIN_FREE_SPACE: u64 = 1 << 30;
 /// Maximum age of a backup that an upgrade relies on, in seconds.
 const MAX_FRESH_AGE: i64 = 3600;
 
 /// Opens the store of a cluster. New backups go to the first of `directories`, which is
-/// empty if there is no home directory. Without a passphrase, a key is generated.
-pub fn open(directories: &[PathBuf], given: Option<&SecretString>, now: Timestamp) -> Backups {
+/// empty if there is no home directory. Without a passphrase, a key is generated. If the
+/// passphrase could not be read, `given` has the reason, and the store accepts no backup.
+pub fn open(
+    directories: &[PathBuf],
+    given: Result<Option<&SecretString>, String>,
+    now: Timestamp,
+) -> Backups {
+    let refusal = given.as_ref().err().cloned();
+    let given = given.unwrap_or_default();
     let directory = directories.first().cloned().unwrap_or_default();
     let (mut stored, fresh_since) = (list(directories), now.as_second() - MAX_FRESH_AGE);
     for one in &mut stored {
@@ -39,20 +46,26 @@ pub fn open(directories: &[PathBuf], given: Option<&SecretString>, now: Timestam
     Backups {
         stored: stored.into(),
         fresh_since,
-        obstacle: obstacle(&directory),
+        searched: None,
+        obstacle: refusal
+            .clone()
+            .map(Obstacle::Passphrase)
+            .or_else(|| obstacle(&directory)),
         store: Arc::new(DirectoryStore {
             kind: given.map_or(PassphraseKind::Generated, |_| PassphraseKind::Given),
             passphrase: given.map_or_else(generate, passphrase::normalised),
             directory,
+            refusal,
             kept: Arc::default(),
         }),
     }
 }
 
-/// Returns an error message if the directory cannot store a backup.
-fn obstacle(directory: &Path) -> Option<String> {
+/// Returns what speaks against a backup in the directory.
+fn obstacle(directory: &Path) -> Option<Obstacle> {
+    let unusable = |message| Some(Obstacle::Directory(message));
     if directory.as_os_str().is_empty() {
-        return Some("cannot find the home directory, which holds the MKE backups".to_owned());
+        return unusable("cannot find the home directory, which holds the MKE backups".to_owned());
     }
     // Missing directories are created later, so check the nearest existing ancestor.
     let above = directory
@@ -60,18 +73,20 @@ fn obstacle(directory: &Path) -> Option<String> {
         .find(|path| path.exists() || path.is_symlink())?;
     let shown = above.display();
     if !above.is_dir() {
-        return Some(format!(
+        return unusable(format!(
             "`{shown}` is not a directory, so it cannot hold backups"
         ));
     }
     if let Err(error) = sys::check_writable(above) {
-        return Some(format!("cannot write a backup to `{shown}`: {error}"));
+        return unusable(format!("cannot write a backup to `{shown}`: {error}"));
     }
     // Skip the check if the file system does not report its free space.
     let free = sys::free_space(above)?;
     (free < MIN_FREE_SPACE).then(|| {
-        let (free, least) = (free >> 20, MIN_FREE_SPACE >> 20);
-        format!("`{shown}` has {free} MB of free space, and a backup needs {least} MB")
+        let free = free >> 20;
+        Obstacle::Space(format!(
+            "`{shown}` has only {free} MiB of free space for the backup"
+        ))
     })
 }
 
@@ -87,6 +102,8 @@ struct DirectoryStore {
     passphrase: SecretString,
     /// A generated passphrase is saved next to each backup.
     kind: PassphraseKind,
+    /// Why the passphrase is unknown.
+    refusal: Option<String>,
     /// The backups of this run, oldest first.
     kept: Arc<Mutex<Vec<Manifest>>>,
 }
@@ -98,14 +115,17 @@ impl BackupStore for DirectoryStore {
     }
 
     async fn open(&self, origin: Origin) -> io::Result<Box<dyn BackupWriter>> {
+        if let Some(refusal) = &self.refusal {
+            return Err(io::Error::other(refusal.clone()));
+        }
         create_private_dirs(&self.directory).map_err(io::Error::other)?;
         let mut manifest = Manifest {
             format: FORMAT,
             origin,
             parts: BTreeMap::new(),
         };
-        // The time in a name has a resolution of one second.
-        while self.path(&manifest).exists() {
+        // The time in a name has a resolution of one second. A killed run may have left only its key.
+        while self.path(&manifest).exists() || key_file(&self.path(&manifest)).exists() {
             manifest.origin.created += 1;
         }
         self.begin(manifest, Part::Mke, Details::new())
@@ -289,6 +309,7 @@ mod tests {
                 directory: directory.path().to_owned(),
                 passphrase: generate(),
                 kind,
+                refusal: None,
                 kept: Arc::default(),
             };
             let writer = store.open(Origin::default()).await.unwrap();
@@ -306,7 +327,7 @@ mod tests {
         for (given, count) in [(Some("guessable".into()), 224), (None, 96)] {
             let directory = tempfile::tempdir().unwrap();
             let directories = [directory.path().to_owned()];
-            let store = open(&directories, given.as_ref(), Timestamp::UNIX_EPOCH).store;
+            let store = open(&directories, Ok(given.as_ref()), Timestamp::UNIX_EPOCH).store;
             let mke = store.open(Origin::default()).await.unwrap();
             let backup = PathBuf::from(mke.keep().await.unwrap().backup.file);
 
@@ -324,8 +345,35 @@ mod tests {
         let file = home.path().join("file");
         std::fs::write(&file, "").unwrap();
 
-        let message = obstacle(&file.join("backups")).unwrap();
+        let Some(Obstacle::Directory(message)) = obstacle(&file.join("backups")) else {
+            panic!("the directory is accepted");
+        };
 
         assert!(message.contains("file` is not a directory"), "{message}");
+    }
+
+    #[tokio::test]
+    async fn the_key_of_a_killed_run_does_not_block_the_next_backup() {
+        let directory = tempfile::tempdir().unwrap();
+        let directories = [directory.path().to_owned()];
+        let left = key_file(&directory.path().join(file_name(&Origin::default())));
+        std::fs::write(&left, "old\n").unwrap();
+        let store = open(&directories, Ok(None), Timestamp::UNIX_EPOCH).store;
+
+        let writer = store.open(Origin::default()).await.unwrap();
+        let saved = writer.keep().await.unwrap();
+
+        assert_ne!(PathBuf::from(saved.key_file.unwrap()), left);
+    }
+
+    #[tokio::test]
+    async fn an_unreadable_passphrase_is_not_replaced_by_a_key() {
+        let directory = tempfile::tempdir().unwrap();
+        let directories = [directory.path().to_owned()];
+        let store = open(&directories, Err("missing".into()), Timestamp::UNIX_EPOCH).store;
+
+        let error = store.open(Origin::default()).await.err().unwrap();
+
+        assert_eq!(error.to_string(), "missing");
     }
 }

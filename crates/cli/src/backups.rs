@@ -3,8 +3,9 @@
 mod finder;
 mod keep;
 mod passphrase;
+mod places;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use backups::{Checked, Unusable};
@@ -15,7 +16,9 @@ use product::catalogue::Catalogue;
 use product::run::Hosts;
 
 pub(crate) use self::finder::finder;
-pub(crate) use self::keep::{preview_prune, prune};
+pub(crate) use self::keep::Retention;
+use self::places::directories;
+pub(crate) use self::places::{directory, is_bare_name, locate, searched};
 use crate::error::CliError;
 use crate::options::{BackupOptions, SourceOptions};
 use crate::signals::interruptible;
@@ -43,61 +46,19 @@ pub(crate) async fn prepare(
             store: Arc::new(backups::NullStore),
             stored: Arc::default(),
             fresh_since: 0,
+            searched: None,
             obstacle: None,
         });
     }
-    let directories = directories(world, config, options);
-    let mut given = passphrase::given(world, options).await?;
-    if given.is_none() && prompt == Prompt::Allowed {
-        given = passphrase::ask_for_new(world).await?;
+    let mut given = passphrase::given(world, &config.backup, options).await?;
+    if matches!(given, Ok(None)) && prompt == Prompt::Allowed {
+        given = Ok(passphrase::ask_for_new(world).await?);
     }
-    let now = (world.now)();
-    Ok(backups::open(&directories, given.as_ref(), now))
-}
-
-/// Returns the backup directory. The path is empty if neither `--backup-dir` nor a home is set.
-pub(crate) fn directory(world: &World, config: &Config, options: &BackupOptions) -> PathBuf {
-    let of_home =
-        |home: &PathBuf| report::directory::cluster_directory(home, &config.name).join("backups");
-    match &options.backup_dir {
-        Some(path) => world.current_dir.join(path),
-        None => world.home.as_ref().map(of_home).unwrap_or_default(),
-    }
-}
-
-/// Returns the backup directory first. Without `--backup-dir`, those of all other names follow,
-/// because the cluster may have had one of them.
-fn directories(world: &World, config: &Config, options: &BackupOptions) -> Vec<PathBuf> {
-    let own = directory(world, config, options);
-    let clusters = own
-        .ancestors()
-        .nth(2)
-        .filter(|_| options.backup_dir.is_none());
-    let entries = clusters.into_iter().flat_map(std::fs::read_dir).flatten();
-    let others = entries.flatten().map(|entry| entry.path().join("backups"));
-    let others = Vec::from_iter(others.filter(|other| *other != own));
-    [vec![own], others].concat()
-}
-
-/// Returns whether `file` is only a name, and the current directory has no such file.
-pub(crate) fn is_bare_name(world: &World, file: &Path) -> bool {
-    file.file_name() == Some(file.as_os_str()) && !world.current_dir.join(file).exists()
-}
-
-/// Returns the path of a backup. A bare name, as `backup list` shows it, is in the backup directory.
-pub(crate) fn locate(
-    world: &World,
-    config: &Config,
-    options: &BackupOptions,
-    file: &Path,
-) -> PathBuf {
-    if !is_bare_name(world, file) {
-        return file.to_owned();
-    }
-    let directories = directories(world, config, options);
-    let mut paths = directories.iter().map(|directory| directory.join(file));
-    let found = paths.find(|path| path.exists());
-    found.unwrap_or_else(|| directory(world, config, options).join(file))
+    let given = given.as_ref().map(Option::as_ref).map_err(Clone::clone);
+    Ok(Backups {
+        searched: Some(searched(world, config, options)),
+        ..backups::open(&directories(world, config, options), given, (world.now)())
+    })
 }
 
 /// Lists the backups of all clusters, newest first.
@@ -109,13 +70,13 @@ pub(crate) fn list(world: &World, config: &Config, options: &BackupOptions) -> V
 pub(crate) async fn verify(
     world: &mut World,
     path: &Path,
-    options: &BackupOptions,
+    (settings, options): (&config::Backup, &BackupOptions),
 ) -> Result<VerifiedBackup, CliError> {
     let local = |Unusable { what, source }| CliError::Local { what, source };
     let path = world.current_dir.join(path);
     let checked = interruptible(world, move || Checked::of(&path).map_err(local)).await??;
     let (passphrase, place) = match checked.needs_passphrase() {
-        true => Some(passphrase::find(world, &checked.backup, options).await?),
+        true => Some(passphrase::find(world, &checked.backup, settings, options).await?),
         false => None,
     }
     .unzip();
@@ -161,7 +122,7 @@ pub(crate) async fn open_source(
     (source, parts): (&SourceOptions, &[Part]),
 ) -> Result<VerifiedBackup, CliError> {
     let file = locate(world, config, options, file);
-    let mut backup = verify(world, &file, options).await?;
+    let mut backup = verify(world, &file, (&config.backup, options)).await?;
     match unproved(&backup, parts) {
         Some(error) if !source.allow_unproved => return Err(error),
         Some(error) => world.say(&format!("warning: {error}")),

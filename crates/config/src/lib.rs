@@ -46,6 +46,7 @@ pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint, WinRmT
 pub use load::{Loaded, load, load_for, migrated};
 pub use migration::{Migrated, Note};
 pub use model::address::is_label;
+pub use model::backup::Backup;
 pub use model::certificates::{CertificatePart, CertificateParts, Certificates};
 pub use model::config::{Cluster, Config, Secrets};
 pub use model::engine::{settings_to_validate, swarm_conflict_hint};

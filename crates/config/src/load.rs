@@ -128,10 +128,10 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
             partial.name,
             partial.hosts,
             partial.msr,
-            (partial.cluster, partial.update),
+            (partial.cluster, partial.update, partial.backup),
         ))
     });
-    let Some((mcr, mke, kind, name, hosts, msr, (cluster, update))) = complete else {
+    let Some((mcr, mke, kind, name, hosts, msr, (cluster, update, backup))) = complete else {
         return Err(tell(problems.finish(), &text, &secrets));
     };
     let findings = problems.finish();
@@ -155,6 +155,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
         msr,
         cluster,
         update,
+        backup,
         document,
     };
     Ok(Loaded {

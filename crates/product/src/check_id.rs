@@ -158,8 +158,8 @@ checks! {
     // Backups and recovery.
     BackupAge "backup-age" Required Run "the newest backup is missing, old, incomplete or unproved"
     BackupExpiry "backup-expiry" Required Run "the backup of the swarm expires"
-    BackupDirectory "backup-directory" Required Run "backups cannot be stored"
-    BackupPassphrase "backup-passphrase" Required Run "the passphrase is empty, or begins or ends with a space"
+    BackupDirectory "backup-directory" Required Run "backups cannot be stored, or their directory has little free space"
+    BackupPassphrase "backup-passphrase" Required Run "the passphrase cannot be read, is empty, or begins or ends with a space"
     BackupReused "backup-reused" Required Run "an upgrade relies on an existing backup, or ignores one"
     BackupContents "backup-contents" Required Run "a backup lacks a part, or has one that is not restored"
     ForeignBackup "foreign-backup" Required Run "a backup belongs to another cluster, or its cluster is unknown"

@@ -32,7 +32,8 @@ pub(crate) async fn finder(
     options: &BackupOptions,
 ) -> Result<impl FnOnce(PauseHandle) -> Arc<dyn BackupFinder> + use<>, CliError> {
     let directories = super::directories(world, config, options);
-    let passphrase = super::passphrase::given(world, options).await?;
+    let passphrase = super::passphrase::known(world, &config.backup, options).await?;
+    let passphrase = passphrase.ok().flatten().map(|(passphrase, _)| passphrase);
     let ask = Arc::clone(&world.ask);
     Ok(|display| {
         Arc::new(Finder {

@@ -1,7 +1,8 @@
-//! Removes old backups for `--keep`.
+//! Removes old backups for `--keep` and `spec.backup.keep`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use config::Config;
 use product::archive::stored_backup::{Details, Part, Reason, StoredBackup};
 use product::backup::origin::origin;
 use product::catalogue::Catalogue;
@@ -9,60 +10,98 @@ use product::catalogue::retention::Fate;
 use product::commands::backup::need_for_old_backups;
 use product::run::Hosts;
 
+use super::places;
+use crate::options::BackupOptions;
 use crate::world::World;
 
-/// Removes the backups that are older than the `count` newest. Failures are warnings, because the
-/// new backup is complete.
-pub(crate) fn prune(world: &mut World, hosts: &Hosts, new: &StoredBackup, count: usize) {
-    for old in removable(world, hosts, new, count) {
-        match backups::remove(Path::new(old)) {
-            Ok(()) => world.inform(&format!("Removed the backup `{old}`")),
-            Err(error) => world.say(&format!(
-                "warning: cannot remove the backup `{old}`: {error}"
-            )),
-        }
-    }
-}
-
-/// Names the backups that [`prune`] would remove after a complete backup.
-pub(crate) fn preview_prune(world: &mut World, hosts: &Hosts, with_swarm: bool, count: usize) {
-    let version = hosts.cluster.mke_version().unwrap_or_default();
-    let parts = [Part::Mke, Part::Msr].into_iter();
-    let parts = parts.chain(with_swarm.then_some(Part::Swarm));
-    let new = StoredBackup {
-        file: String::new(),
-        origin: origin(hosts, version, Reason::Requested),
-        parts: parts.map(|part| (part, Details::new())).collect(),
-        damage: None,
-    };
-    for old in removable(world, hosts, &new, count) {
-        world.inform(&format!("Would remove the backup `{old}`"));
-    }
-}
-
-/// Returns the files of the backups to remove, and says why the others are kept.
-fn removable<'h>(
-    world: &mut World,
-    hosts: &'h Hosts,
-    new: &StoredBackup,
+/// How many backups stay, and where.
+pub(crate) struct Retention {
     count: usize,
-) -> Vec<&'h str> {
-    if let Some(reason) = need_for_old_backups(hosts, new) {
-        world.say(&format!("warning: `--keep` removes nothing: {reason}"));
-        return Vec::new();
+    /// `None` stands for the default directories.
+    directory: Option<PathBuf>,
+    /// The flag or the key that has set `count`.
+    source: &'static str,
+}
+
+impl Retention {
+    /// Returns `None` if all backups stay. The configured number does not apply to another directory.
+    pub(crate) fn of(
+        world: &World,
+        config: &Config,
+        options: &BackupOptions,
+        flag: Option<u16>,
+    ) -> Option<Self> {
+        let configured = places::directory(world, config, &BackupOptions::default());
+        let is_configured =
+            places::is_same(&places::directory(world, config, options), &configured);
+        let (count, source) = match flag {
+            Some(count) => (count, "--keep"),
+            None => (
+                config.backup.keep.filter(|_| is_configured)?,
+                "spec.backup.keep",
+            ),
+        };
+        Some(Self {
+            count: count.into(),
+            directory: places::chosen(world, config, options),
+            source,
+        })
     }
-    let fates = Catalogue::of(hosts).surplus(new, count, |old| backups::damage(&old.file));
-    let removable = fates.into_iter().filter_map(|(old, fate)| {
-        let file = old.file.as_str();
-        match fate {
-            Fate::Remove => return Some(file),
-            Fate::Spare(need) => world.inform(&format!("Kept `{file}`: {need}")),
-            Fate::Damaged(damage) => world.say(&format!(
-                "warning: the backup `{file}` is damaged and does not count toward `--keep`: \
-                 {damage}"
-            )),
+
+    /// Removes the backups that are older than the newest ones. Failures are warnings, because the
+    /// new backup is complete.
+    pub(crate) fn prune(&self, world: &mut World, hosts: &Hosts, new: &StoredBackup) {
+        for old in self.removable(world, hosts, new) {
+            match backups::remove(Path::new(&old)) {
+                Ok(()) => world.inform(&format!("Removed the backup `{old}`")),
+                Err(error) => world.say(&format!(
+                    "warning: cannot remove the backup `{old}`: {error}"
+                )),
+            }
         }
-        None
-    });
-    removable.collect()
+    }
+
+    /// Names the backups that [`Self::prune`] would remove after a complete backup.
+    pub(crate) fn preview(&self, world: &mut World, hosts: &Hosts, with_swarm: bool) {
+        let version = hosts.cluster.mke_version().unwrap_or_default();
+        let parts = [Part::Mke, Part::Msr].into_iter();
+        let parts = parts.chain(with_swarm.then_some(Part::Swarm));
+        let new = StoredBackup {
+            file: String::new(),
+            origin: origin(hosts, version, Reason::Requested),
+            parts: parts.map(|part| (part, Details::new())).collect(),
+            damage: None,
+        };
+        for old in self.removable(world, hosts, &new) {
+            world.inform(&format!("Would remove the backup `{old}`"));
+        }
+    }
+
+    /// Returns the files of the backups to remove, and says why the others are kept.
+    fn removable(&self, world: &mut World, hosts: &Hosts, new: &StoredBackup) -> Vec<String> {
+        let source = self.source;
+        if let Some(reason) = need_for_old_backups(hosts, new) {
+            world.say(&format!("warning: `{source}` removes nothing: {reason}"));
+            return Vec::new();
+        }
+        let mut stored = hosts.run.inputs.stored_backups.to_vec();
+        if let Some(directory) = &self.directory {
+            stored.retain(|old| Path::new(&old.file).parent() == Some(directory));
+        }
+        let fates = Catalogue::new(hosts, &stored)
+            .surplus(new, self.count, |old| backups::damage(&old.file));
+        let removable = fates.into_iter().filter_map(|(old, fate)| {
+            let file = old.file.as_str();
+            match fate {
+                Fate::Remove => return Some(file.to_owned()),
+                Fate::Spare(need) => world.inform(&format!("Kept `{file}`: {need}")),
+                Fate::Damaged(damage) => world.say(&format!(
+                    "warning: the backup `{file}` is damaged and does not count toward `{source}`: \
+                 {damage}"
+                )),
+            }
+            None
+        });
+        removable.collect()
+    }
 }

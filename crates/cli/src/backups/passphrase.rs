@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use backups::{MAX_PASSPHRASE_LEN, passphrase_in};
+use phase::failure::chain;
 use product::check_id::CheckId;
 use secrecy::{ExposeSecret as _, SecretString};
 
@@ -16,19 +17,62 @@ use crate::world::World;
 /// Environment variable for the backup passphrase.
 const VARIABLE: &str = "MKE_BACKUP_PASSPHRASE";
 
-/// Returns the passphrase from `--passphrase-file` or from the environment, if any.
+/// Returns the passphrase from `--passphrase-file`, from `spec.backup.passphraseFile` or from the
+/// environment, if any. The inner error says why the configured file cannot be used, which matters
+/// only if the command needs a passphrase.
 pub(super) async fn given(
     world: &mut World,
+    settings: &config::Backup,
     options: &BackupOptions,
-) -> Result<Option<SecretString>, CliError> {
+) -> Result<Result<Option<SecretString>, String>, CliError> {
     if let Some(known) = options.passphrase.get() {
         return Ok(known.clone());
     }
-    let given = match &options.passphrase_file {
-        Some(path) => Some(read(world, path).await?),
-        None => variable(world),
+    let given = match (
+        &options.passphrase_file,
+        configured(world, settings, options),
+    ) {
+        (Some(path), _) => Ok(Some(read(world, path).await?)),
+        (None, Some(path)) => match read(world, path).await {
+            Ok(passphrase) => Ok(Some(passphrase)),
+            Err(error @ CliError::Interrupted(_)) => return Err(error),
+            Err(error) => Err(format!("`spec.backup.passphraseFile`: {}", chain(&error))),
+        },
+        (None, None) => Ok(variable(world)),
     };
     Ok(options.passphrase.get_or_init(|| given).clone())
+}
+
+/// Like [`given`], to open a backup. A wrong passphrase does no harm there, so the variable may
+/// replace a configured file that is missing. Also returns a phrase that says where it was found.
+pub(super) async fn known(
+    world: &mut World,
+    settings: &config::Backup,
+    options: &BackupOptions,
+) -> Result<Result<Option<(SecretString, String)>, String>, CliError> {
+    let file = options.passphrase_file.as_deref();
+    let file = file.or(configured(world, settings, options));
+    let place = within(file.unwrap_or(Path::new(VARIABLE)));
+    Ok(match given(world, settings, options).await? {
+        Ok(given) => Ok(given.map(|given| (given, place))),
+        Err(why) => variable(world)
+            .map(|given| Some((given, within(Path::new(VARIABLE)))))
+            .ok_or(why),
+    })
+}
+
+/// Returns the configured file, unless the flag overrides it. A rehearsal does not use it.
+fn configured<'s>(
+    world: &World,
+    settings: &'s config::Backup,
+    options: &BackupOptions,
+) -> Option<&'s Path> {
+    let is_used = options.passphrase_file.is_none() && world.policy.stores_results;
+    settings.passphrase_file.as_deref().filter(|_| is_used)
+}
+
+fn within(path: &Path) -> String {
+    format!("in `{}`", path.display())
 }
 
 /// Returns the variable with its line end, which backups of earlier versions may need.
@@ -91,24 +135,27 @@ async fn ask(world: &mut World, question: &'static str) -> Result<Option<SecretS
 pub(super) async fn find(
     world: &mut World,
     backup: &Path,
+    settings: &config::Backup,
     options: &BackupOptions,
 ) -> Result<(SecretString, String), CliError> {
-    let within = |path: &Path| format!("in `{}`", path.display());
-    if let Some(given) = given(world, options).await? {
-        let file = options.passphrase_file.as_deref();
-        return Ok((
-            given,
-            file.map_or_else(|| format!("in `{VARIABLE}`"), within),
-        ));
-    }
     let key = backups::key_file(backup);
+    // The configured passphrase does not apply to a backup that was made with a generated key.
+    let known = match key.exists() && configured(world, settings, options).is_some() {
+        true => Ok(None),
+        false => known(world, settings, options).await?,
+    };
+    let why = match known {
+        Ok(Some(found)) => return Ok(found),
+        Ok(None) => String::new(),
+        Err(why) => format!(" ({why})"),
+    };
     if key.exists() {
         return Ok((read(world, &key).await?, within(&key)));
     }
     match ask(world, "Passphrase of the backup: ").await? {
         Some(answer) => Ok((answer, "that you entered".to_owned())),
         None => Err(CliError::Usage(format!(
-            "the backup `{}` needs its passphrase: pass `--passphrase-file`, or set `{}`",
+            "the backup `{}` needs its passphrase{why}: pass `--passphrase-file`, or set `{}`",
             backup.display(),
             VARIABLE
         ))),

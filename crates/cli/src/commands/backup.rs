@@ -13,7 +13,7 @@ use product::backup::store::SavedBackup;
 use product::commands::backup::backup;
 
 use self::stored::StoredOptions;
-use crate::backups::{Prompt, prepare, preview_prune, prune};
+use crate::backups::{Prompt, Retention, prepare};
 use crate::error::CliError;
 use crate::input::configuration;
 use crate::options::{
@@ -43,6 +43,7 @@ pub(crate) struct BackupArguments {
     #[command(flatten)]
     pub(crate) print: PlanPrinting,
     /// After a successful backup, remove all but the newest N backups of this cluster
+    /// [default: `spec.backup.keep`]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) keep: Option<u16>,
     #[command(flatten)]
@@ -82,7 +83,7 @@ pub(crate) async fn run(world: &mut World, arguments: &BackupArguments) -> Resul
 }
 
 async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, CliError> {
-    let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Backups).await?;
     let asks = arguments.swarm && !arguments.dry_run && !arguments.yes;
     let confirm_policy = consent::required(world, asks, "`--swarm` stops the engine of a manager")?;
     let (mode, prompt) = match arguments.dry_run {
@@ -90,6 +91,7 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
         false => (Mode::Run, Prompt::Allowed),
     };
     let backups = prepare(world, &config, &arguments.backup, prompt).await?;
+    let retention = Retention::of(world, &config, &arguments.backup, arguments.keep);
     let mut request = Request {
         mode,
         confirm_policy,
@@ -105,8 +107,8 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
     let hosts = &finished.report.hosts;
     if finished.report.ending == Ending::Planned {
         outcome::print_plan(world, &finished, &arguments.print)?;
-        if let Some(count) = arguments.keep {
-            preview_prune(world, hosts, arguments.swarm, count.into());
+        if let Some(retention) = &retention {
+            retention.preview(world, hosts, arguments.swarm);
         }
     }
     for SavedBackup { backup: kept, .. } in backups.store.kept() {
@@ -114,8 +116,8 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
         if arguments.print.output == OutputFormat::Table {
             world.print(&format!("{}\n", kept.file))?;
         }
-        if let (Some(count), Ending::Done) = (arguments.keep, finished.report.ending) {
-            prune(world, hosts, &kept, count.into());
+        if let (Some(retention), Ending::Done) = (&retention, finished.report.ending) {
+            retention.prune(world, hosts, &kept);
         }
     }
     outcome::conclude(world, &finished, &arguments.print)

@@ -10,15 +10,17 @@ use secrecy::SecretString;
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Backup options")]
 pub(crate) struct BackupOptions {
-    /// Directory for MKE backups [default: ~/.mirantis-launchpad/cluster/NAME/backups]
+    /// Directory for MKE backups
+    /// [default: `spec.backup.directory`, or ~/.mirantis-launchpad/cluster/NAME/backups]
     #[arg(long, value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
-    /// Backup passphrase file [default: `$MKE_BACKUP_PASSPHRASE`, or a generated key]
+    /// Backup passphrase file
+    /// [default: `spec.backup.passphraseFile`, `$MKE_BACKUP_PASSPHRASE`, or a generated key]
     #[arg(long, value_name = "FILE")]
     pub(crate) passphrase_file: Option<PathBuf>,
-    /// The content of that file, or else the variable. The file may be a pipe, which can be read only once.
+    /// The given passphrase, or why it is unknown. A file may be a pipe, which can be read only once.
     #[arg(skip)]
-    pub(crate) passphrase: OnceLock<Option<SecretString>>,
+    pub(crate) passphrase: OnceLock<Result<Option<SecretString>, String>>,
 }
 
 /// What the operator states about the backup to restore.

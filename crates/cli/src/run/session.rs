@@ -151,6 +151,7 @@ pub(crate) async fn run_with_prompts(
             .backups
             .map(|it| Arc::clone(&it.stored))
             .unwrap_or_default(),
+        searched: request.backups.and_then(|it| it.searched.clone()),
         logins,
         compatibility: config::World::compatibility(world).clone(),
         ..request.inputs.clone()

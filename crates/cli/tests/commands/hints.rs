@@ -12,7 +12,7 @@ use crate::site::{Site, assert_has, settle};
 use crate::{Given, Ran, run_words};
 
 /// Returns the suggested commands in the output. Messages about the lock only name a command.
-fn suggested(ran: &Ran) -> Vec<String> {
+pub(crate) fn suggested(ran: &Ran) -> Vec<String> {
     static COMMAND: LazyLock<Regex> = LazyLock::new(|| {
         let named = r"(?:running|runs|plan of)[ \n]+`launchpad";
         let quoted = "`(launchpad [a-z][^`\n]*)`";

@@ -31,6 +31,7 @@ mod apply;
 mod backup;
 mod backup_files;
 mod backup_proof;
+mod backup_settings;
 mod basics;
 mod beliefs;
 mod bundle;

@@ -441,7 +441,7 @@ async fn status_and_plan_point_to_the_backups_after_the_removal_of_mke() {
 
     assert_has(&status.stdout, "MKE was removed");
     assert_has(&plan.stderr, "MKE was removed");
-    assert_has(&plan.stderr, "`launchpad backup list`");
+    assert_has(&plan.stderr, "`restore` a backup; none was found (searched");
 }
 
 #[tokio::test(start_paused = true)]

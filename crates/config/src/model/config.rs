@@ -13,6 +13,7 @@ use crate::diagnostics::problem::Problem;
 use crate::diagnostics::secret;
 use crate::diagnostics::secret_values;
 use crate::model::address;
+use crate::model::backup::Backup;
 use crate::model::host::{Host, Role};
 use crate::model::mcr::Mcr;
 use crate::model::mke::Mke;
@@ -48,6 +49,7 @@ pub struct Config {
     pub cluster: Cluster,
     /// Rolling update settings.
     pub update: Update,
+    pub backup: Backup,
     /// The source document.
     pub(crate) document: Arc<Document>,
 }

@@ -1,6 +1,7 @@
 //! The typed configuration, with the decoder of each part.
 
 pub(crate) mod address;
+pub(crate) mod backup;
 pub(crate) mod certificates;
 pub(crate) mod config;
 pub(crate) mod connection;

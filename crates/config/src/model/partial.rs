@@ -2,6 +2,7 @@
 
 use crate::decoding::decode::{Fields, Value};
 use crate::diagnostics::code::Code;
+use crate::model::backup::{self, Backup};
 use crate::model::config::Cluster;
 use crate::model::host::{self, Host};
 use crate::model::mcr::{self, Mcr};
@@ -25,6 +26,7 @@ pub(crate) struct PartialConfig {
     pub(crate) has_msr: bool,
     pub(crate) cluster: Cluster,
     pub(crate) update: Update,
+    pub(crate) backup: Backup,
 }
 
 /// Decodes the whole document.
@@ -103,6 +105,8 @@ fn spec(value: &Value<'_>) -> Option<PartialConfig> {
     let cluster = fields.take("cluster").and_then(|value| cluster(&value));
     let update = fields.take("update");
     let update = update.and_then(|value| update::decode(&value));
+    let backup = fields.take("backup");
+    let backup = backup.and_then(|value| backup::decode(&value));
     fields.finish();
     Some(PartialConfig {
         name: String::new(),
@@ -114,6 +118,7 @@ fn spec(value: &Value<'_>) -> Option<PartialConfig> {
         has_msr,
         cluster: cluster.unwrap_or_default(),
         update: update.unwrap_or_default(),
+        backup: backup.unwrap_or_default(),
     })
 }
 

@@ -1,4 +1,4 @@
-//! Schema of the top level, `metadata`, `spec`, `spec.cluster` and `spec.update`.
+//! Schema of the top level, `metadata`, `spec`, `spec.cluster`, `spec.update` and `spec.backup`.
 
 use super::host::{HOST, HOST_DEFAULTS};
 use super::products::{MCR, MKE, MSR};
@@ -107,6 +107,13 @@ pub(crate) static SPEC: Block = Block {
             "how upgrades, restarts and removals are rolled out",
         )
         .example("{maxUnavailable: 20%}"),
+        key(
+            "backup",
+            Kind::One(&BACKUP),
+            "where backups are stored, and how many",
+        )
+        .newer()
+        .example("{directory: /srv/backups}"),
     ],
     former: &[
         ("engine", "it is called `mcr` now"),
@@ -195,4 +202,23 @@ pub(crate) static UPDATE: Block = Block {
         .example("newest"),
     ],
     former: &[],
+};
+
+/// The `spec.backup` block.
+pub(crate) static BACKUP: Block = Block {
+    name: "backup",
+    title: "Backups",
+    about: "Settings of all commands that make or look for backups. Command-line flags override them.",
+    keys: &[
+        key("directory", Kind::Path, "directory for new backups (`--backup-dir`). Commands look for backups there, and in the default directories")
+            .otherwise("`~/.mirantis-launchpad/cluster/NAME/backups`")
+            .example("/srv/backups"),
+        key("passphraseFile", Kind::Path, "file with the passphrase of the backups (`--passphrase-file`). Only making or opening a backup requires it")
+            .otherwise("`MKE_BACKUP_PASSPHRASE`, or a generated key")
+            .example("/srv/launchpad/passphrase"),
+        key("keep", Kind::Number(1, 65535), "number of backups that `backup` keeps in `directory` (`--keep`)")
+            .otherwise("all")
+            .example("14"),
+    ],
+    former: &[("dir", "it is called `directory`"), ("passphrase", "put it into a file, and set `passphraseFile`")],
 };

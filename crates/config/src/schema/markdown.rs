@@ -141,6 +141,7 @@ fn section(block: &str) -> &'static str {
         "mcr" => "#specmcr",
         "mke" => "#specmke",
         "msr" => "#specmsr-not-yet",
+        "backup" => "#specbackup",
         "cluster" => "#speccluster",
         _ => "#top-level",
     }

@@ -25,7 +25,7 @@ mod tests;
 
 pub(crate) use compatibility::{COMPATIBILITY, GAP, REGISTRY, RELEASE, TESTED};
 pub(crate) use connection::{CONNECTIONS, LOCALHOST, OPEN_SSH, SSH, WIN_RM};
-pub(crate) use document::{CLUSTER, DOCUMENT, METADATA, SPEC, UPDATE};
+pub(crate) use document::{BACKUP, CLUSTER, DOCUMENT, METADATA, SPEC, UPDATE};
 pub(crate) use host::{HOOK_PAIR, HOOKS, HOST, HOST_DEFAULTS};
 pub use json::json_schema;
 pub(crate) use products::{CLOUD, MCR, MKE, MSR};

@@ -17,6 +17,8 @@ pub enum Reads {
     Hosts,
     /// The hosts and the MKE endpoint: `describe`.
     Cluster,
+    /// The hosts, the MKE endpoint and `spec.backup`: `backup`.
+    Backups,
     /// The hosts, the MKE endpoint and the MKE credentials: `client-config`.
     Login,
     /// The hosts and the MCR, MKE and MSR releases to install: `bundle`.
@@ -46,7 +48,12 @@ impl Reads {
                 let holds = |secret: &Span| secret.start <= span.start && span.end <= secret.end;
                 return problem.code != Code::VariableNotSet || !secrets.iter().any(holds);
             }
-            Self::Hosts | Self::Cluster | Self::Login | Self::Supplies | Self::Removal => {}
+            Self::Hosts
+            | Self::Cluster
+            | Self::Backups
+            | Self::Login
+            | Self::Supplies
+            | Self::Removal => {}
         }
         let of_place = || problem.span.and_then(|span| node::path_at(root, span));
         let Some(path) = problem.path.clone().or_else(of_place) else {
@@ -93,9 +100,12 @@ impl Reads {
             (Self::Removal, "mke", ["imageRepo"]) | (Self::Removal, _, [.., "protect"]) => true,
             (Self::Removal, "mke" | "msr", _) => false,
             (Self::Removal, ..) => is_unknown,
+            (Self::Backups, "backup", _) => true,
+            // The key may be a misspelt or misplaced `spec.backup`.
+            (Self::Backups, _, [] | ["backup"]) if is_unknown => true,
             (Self::Supplies, "mcr", _) => true,
             (Self::Supplies, "mke" | "msr", [key]) => ["version", "imageRepo"].contains(key),
-            (Self::Cluster | Self::Login, "mke", ["installFlags"])
+            (Self::Cluster | Self::Backups | Self::Login, "mke", ["installFlags"])
                 if code == Code::ControllerPort =>
             {
                 true

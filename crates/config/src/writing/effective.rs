@@ -8,6 +8,7 @@ use serde_json::Value as Json;
 
 use crate::diagnostics::secret::{self, REDACTED};
 use crate::diagnostics::secret_values::{MIN_LENGTH, is_secret_label};
+use crate::model::backup::Backup;
 use crate::model::certificates::CertificateParts;
 use crate::model::config::{Config, Secrets};
 use crate::model::host::{Hooks, Host};
@@ -61,6 +62,7 @@ fn tree(config: &Config, secrets: Secrets) -> Tree {
     cluster.put("protect", switch(config.cluster.protect));
     spec.put("cluster", cluster.done());
     spec.put("update", update(&config.update));
+    spec.some("backup", backup(&config.backup));
     let mut metadata = Map::default();
     metadata.put("name", plain(&config.name));
     let mut root = Map::default();
@@ -108,6 +110,17 @@ fn update(update: &Update) -> Tree {
     map.put("drainPolicy", word(&POLICIES, update.drain_policy));
     map.put("mcr", word(&ENGINES, update.mcr));
     map.done()
+}
+
+fn backup(backup: &Backup) -> Option<Tree> {
+    let mut map = Map::default();
+    map.some("directory", backup.directory.as_deref().map(path));
+    map.some(
+        "passphraseFile",
+        backup.passphrase_file.as_deref().map(path),
+    );
+    map.some("keep", backup.keep.map(number));
+    (!map.0.is_empty()).then(|| map.done())
 }
 
 /// Returns the keyword for `value`.

@@ -189,3 +189,33 @@ impl StoredBackup {
 pub(crate) fn file_name(path: &str) -> &str {
     path.rsplit(std::path::is_separator).next().unwrap_or(path)
 }
+
+/// Where a command has looked for backups.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Searched {
+    /// The directory of `--backup-dir` or `spec.backup.directory`.
+    pub chosen: Option<String>,
+    /// Why that directory cannot be listed.
+    pub error: Option<String>,
+    pub includes_defaults: bool,
+}
+
+impl fmt::Display for Searched {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const DEFAULTS: &str = "`~/.mirantis-launchpad/cluster/*/backups`";
+        let Some(chosen) = &self.chosen else {
+            return write!(
+                f,
+                "searched {DEFAULTS}; for backups elsewhere, pass `--backup-dir`"
+            );
+        };
+        write!(f, "searched `{chosen}`")?;
+        if self.includes_defaults {
+            write!(f, " and {DEFAULTS}")?;
+        }
+        match &self.error {
+            Some(error) => write!(f, "; cannot list `{chosen}`: {error}"),
+            None => Ok(()),
+        }
+    }
+}

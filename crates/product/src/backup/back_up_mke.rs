@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::archive::stored_backup::{MSR_VERSION, Part, Reason, StoredBackup, UNPROVED};
 use crate::backup::image;
 use crate::backup::origin::origin;
-use crate::backup::store::Backups;
+use crate::backup::store::{Backups, Obstacle};
 use crate::backup::stream::take;
 use crate::catalogue::Catalogue;
 use crate::catalogue::lineage::RESTORED_FROM;
@@ -52,7 +52,7 @@ fn before_upgrade<'a>(run: &Run, cluster: &'a Cluster) -> Option<&'a str> {
     cluster.mke_version().filter(|_| is_due)
 }
 
-/// Returns the manager that makes the backup: the leader, unless only another one is healthy.
+/// Returns the manager that makes the backup: the leader, unless only another one is fit for it.
 fn manager(hosts: &Hosts) -> Option<HostId> {
     let leader = hosts.cluster.leader?;
     let healthy = image::healthy_managers(hosts);
@@ -157,15 +157,33 @@ impl BackUpMke {
         (!is_covered).then_some((version, backups))
     }
 
-    /// Reports that a backup is needed, but cannot be stored.
+    /// Reports that a backup is needed, but cannot be made, or may not fit.
     pub(crate) fn obstacle(&self, hosts: &Hosts) -> Option<Finding> {
         let (_, backups) = self.due(hosts)?;
         let or_skip = match self.reason {
             Reason::Upgrade => ", or pass `--no-backup`",
             Reason::Requested | Reason::Replaced | Reason::Salvaged => "",
         };
-        let hint = format!("choose another directory with `--backup-dir`{or_skip}");
-        Some(CheckId::BackupDirectory.error(None, backups.obstacle.as_ref()?, hint))
+        Some(match backups.obstacle.as_ref()? {
+            Obstacle::Directory(message) => {
+                let hint = format!("choose another directory with `--backup-dir`{or_skip}");
+                CheckId::BackupDirectory.error(None, message, hint)
+            }
+            Obstacle::Space(message) => {
+                let hint = "free disk space there, or choose another directory with `--backup-dir`";
+                CheckId::BackupDirectory.warning(None, message, hint)
+            }
+            // The reviewer of a plan need not have the passphrase.
+            Obstacle::Passphrase(message) if hosts.run.inputs.is_dry_run => {
+                let hint = "the run itself needs that file, or `--passphrase-file`";
+                CheckId::BackupPassphrase.warning(None, message, hint)
+            }
+            Obstacle::Passphrase(message) => {
+                let hint =
+                    format!("provide that file, or name another with `--passphrase-file`{or_skip}");
+                CheckId::BackupPassphrase.error(None, message, hint)
+            }
+        })
     }
 
     /// Backs up a release of MKE, on the manager `chosen` if it has or can get the installer.
@@ -252,11 +270,8 @@ impl Check<MkeDomain> for BackUpMke {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        if let Some(obstacle) = self.obstacle(hosts) {
-            return vec![obstacle];
-        }
         let due = self.due(hosts);
-        match due {
+        let mut found = match due {
             None if self.reason == Reason::Requested => vec![CheckId::MkeState.error(
                 None,
                 "there is nothing to back up: MKE is not installed, or the swarm has no leader",
@@ -274,6 +289,8 @@ impl Check<MkeDomain> for BackUpMke {
                 }
                 None => Vec::new(),
             },
-        }
+        };
+        found.extend(self.obstacle(hosts));
+        found
     }
 }

@@ -52,13 +52,21 @@ pub(super) async fn provide(
     Ok((chosen, configured))
 }
 
+/// Returns the healthy managers. Those that cannot write count only if there are no others.
 pub(super) fn healthy_managers(hosts: &Hosts) -> Vec<HostId> {
     let healthy = hosts.facts().filter(|(_, facts)| {
         facts.swarm.is_manager && !facts.is_without_leader() && facts.mke_health().is_healthy()
     });
     let former = former_managers(hosts);
     let healthy = healthy.map(|(id, _)| id);
-    healthy.filter(|id| !former.contains(id)).collect()
+    let healthy = healthy.filter(|id| !former.contains(id));
+    let (unwritable, writable): (Vec<_>, Vec<_>) =
+        healthy.partition(|id| hosts[*id].facts.is_unwritable());
+    if writable.is_empty() {
+        unwritable
+    } else {
+        writable
+    }
 }
 
 /// Reports that [`provide`] would fail before an upgrade.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use secrecy::SecretString;
 
-use crate::archive::stored_backup::{Details, Origin, Part, StoredBackup, file_name};
+use crate::archive::stored_backup::{Details, Origin, Part, Searched, StoredBackup, file_name};
 use crate::catalogue::lineage::RESTORED_FROM;
 use crate::mke::restore_marker::{MSR_PENDING, RESTORING};
 use crate::run::Run;
@@ -113,8 +113,20 @@ pub struct Backups {
     /// The time from which a backup is fresh enough for an upgrade, in Unix seconds. Only the
     /// checksums of such backups were compared.
     pub fresh_since: i64,
-    /// Why no backup can be stored.
-    pub obstacle: Option<String>,
+    /// The directories of `stored`. `None` if there are none, as in a rehearsal.
+    pub searched: Option<Searched>,
+    pub obstacle: Option<Obstacle>,
+}
+
+/// What stands in the way of a new backup.
+#[derive(Debug, Clone)]
+pub enum Obstacle {
+    /// The directory cannot store it.
+    Directory(String),
+    /// The configured passphrase cannot be read.
+    Passphrase(String),
+    /// The directory has little free space. The backup may still fit.
+    Space(String),
 }
 
 impl fmt::Debug for Backups {

@@ -61,7 +61,10 @@ impl Phase<MkeDomain> for BackUpSwarm {
         let chosen = members.min_by_key(|(_, facts)| {
             let engine = &facts.engine;
             let may_not_return = engine.has_edited_settings || engine.unit == UnitState::Masked;
-            (may_not_return, facts.restart_order())
+            (
+                may_not_return || facts.is_unwritable(),
+                facts.restart_order(),
+            )
         });
         let steps = chosen.map(|(id, _)| {
             let step = Step::new(id, CopyState, REQUESTED, Disruption::Restart);

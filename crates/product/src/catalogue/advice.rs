@@ -15,16 +15,31 @@ impl Catalogue<'_> {
     /// Returns the next step for a cluster without a working MKE, as an imperative phrase.
     pub(crate) fn way_back(&self) -> String {
         match self.best().or_else(|| self.before_install()) {
-            Some(backup) => format!("run `{}`", self.restore_command(backup)),
+            Some(backup) => self.run(&self.restore_command(backup)),
             None => {
                 let list = self.hosts.run.config.command_line(Suggest::ListBackups);
-                format!("`restore` a backup (`{list}` shows those in the backup directory)")
+                match &self.hosts.run.inputs.searched {
+                    Some(searched) => format!("`restore` a backup; none was found ({searched})"),
+                    None => format!("`restore` a backup (`{list}` lists them)"),
+                }
             }
         }
     }
 
+    /// Adds the directories that were searched to a hint that names a backup, or has found none.
+    pub(crate) fn with_search(&self, hint: &str) -> String {
+        match &self.hosts.run.inputs.searched {
+            Some(searched) => format!("{hint} ({searched})"),
+            None => hint.to_owned(),
+        }
+    }
+
+    fn run(&self, restore: &str) -> String {
+        self.with_search(&format!("run `{restore}`"))
+    }
+
     /// Returns the command that restores everything of `backup` that the cluster has lost.
-    pub(crate) fn restore_command(&self, backup: &StoredBackup) -> String {
+    fn restore_command(&self, backup: &StoredBackup) -> String {
         let (run, cluster) = (&self.hosts.run, &self.hosts.cluster);
         let with_swarm = self.can_restore_swarm(backup);
         let is_same_swarm = with_swarm || cluster.has_swarm() && self.is_own(&backup.origin);
@@ -71,38 +86,38 @@ impl Catalogue<'_> {
         run.msr().is_some() && run.msr_hosts().into_iter().all(is_empty)
     }
 
-    /// Returns the command that undoes an unfinished upgrade, with the last backup from before it.
-    pub(crate) fn before_upgrade(&self) -> Option<String> {
+    /// Returns the step that undoes an unfinished upgrade, with the last backup from before it.
+    pub(crate) fn undo_upgrade(&self) -> Option<String> {
         let mut usable = self.usable();
         let backup = usable.find(|backup| backup.origin.condition == Condition::Healthy)?;
-        Some(self.restore_command(backup))
+        Some(self.run(&self.restore_command(backup)))
     }
 
-    /// Returns the command that undoes the unfinished restore of the file `name`, with the newest
+    /// Returns the step that undoes the unfinished restore of the file `name`, with the newest
     /// backup of the MKE that it has removed.
-    pub(crate) fn before_restore(&self, name: &str) -> Option<String> {
+    pub(crate) fn undo_restore(&self, name: &str) -> Option<String> {
         let backup = self.stored.iter().find(|backup| {
             self.is_of_this_generation(&backup.origin)
                 && self.is_usable(backup)
                 && backup.name() != name
         })?;
-        Some(command(&self.hosts.run, backup, &[]))
+        Some(self.run(&command(&self.hosts.run, backup, &[])))
     }
 
-    /// Returns the command that brings a lost registry back.
-    pub(crate) fn msr_command(&self) -> Option<String> {
+    /// Returns the step that brings a lost registry back.
+    pub(crate) fn msr_way_back(&self) -> Option<String> {
         let current = || self.usable().find(|backup| self.has_current_msr(backup));
         let backup = self.before_msr_install().or_else(current)?;
-        Some(command(&self.hosts.run, backup, &["--only-msr"]))
+        Some(self.run(&command(&self.hosts.run, backup, &["--only-msr"])))
     }
 
     /// Warns that MKE or MSR was installed empty, although backups of an earlier one are stored.
     pub(crate) fn earlier_backups(&self) -> Option<Finding> {
         let (product, backup, restore) = match self.before_install() {
-            Some(backup) => ("MKE", backup, self.restore_command(backup)),
+            Some(backup) => ("MKE", backup, self.run(&self.restore_command(backup))),
             // An install that has failed leaves no other MSR.
             None if self.has_lost_msr() => return None,
-            None => ("MSR", self.before_msr_install()?, self.msr_command()?),
+            None => ("MSR", self.before_msr_install()?, self.msr_way_back()?),
         };
         let message = format!(
             "the backup `{}` has the name of this cluster, but comes from another installation of \
@@ -110,7 +125,7 @@ impl Catalogue<'_> {
             backup.name()
         );
         let hint = format!(
-            "if this {product} was installed in its place by mistake, run `{restore}`. Otherwise, move the \
+            "if this {product} was installed in its place by mistake, {restore}. Otherwise, move the \
              backups of that installation to another directory"
         );
         Some(CheckId::EarlierBackups.warning(None, message, hint))

@@ -220,10 +220,10 @@ fn no_backup(hosts: &Hosts, release: &str) -> Failure {
         "there is no usable backup of MKE {release}, so MKE was not changed. Swarm services, \
          configs and secrets work; MKE's API, its users and Kubernetes do not"
     ))
-    .hint(format!(
+    .hint(Catalogue::of(hosts).with_search(&format!(
         "to restore a backup of another release (`{list}`), or one from elsewhere, run the same command with \
          `--backup FILE`"
-    ))
+    )))
 }
 
 /// The stage in which the former managers discard their state and join again.

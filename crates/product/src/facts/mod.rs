@@ -94,6 +94,12 @@ pub struct ObservedLock {
 }
 
 impl Facts {
+    /// Returns whether the engine's file system is full or read-only, so that no container starts.
+    pub(crate) fn is_unwritable(&self) -> bool {
+        let data = self.system.places.first();
+        data.is_some_and(|place| place.trouble().is_some())
+    }
+
     /// Replaces the facts from the discovery script with `seen`, preserving the probed facts.
     pub fn update(&mut self, seen: Self) {
         let probed = std::mem::take(&mut self.probed);

@@ -48,9 +48,9 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
         let is_of_recover = label == RESTORING && hosts.cluster.is_marked(RECOVERING);
         let recover = finish_recovery(hosts).filter(|_| is_of_recover);
         let repeat = recover.unwrap_or_else(|| repeat(hosts, backup, options));
-        let undo = Catalogue::of(hosts).before_restore(backup);
+        let undo = Catalogue::of(hosts).undo_restore(backup);
         let undo = undo.filter(|_| label == RESTORING).map(|restore| {
-            format!(" To go back to the last backup of the replaced MKE, run `{restore}`.")
+            format!(" To go back to the last backup of the replaced MKE, {restore}.")
         });
         Some(CheckId::UnfinishedRestore.error(
             None,
@@ -74,7 +74,10 @@ fn repeat(hosts: &Hosts, backup: &str, options: &[&str]) -> String {
         return format!("run `{restore}` again, with the same passphrase and options");
     }
     let restore = [&["restore"], options].concat().join(" ");
-    format!("repeat `{restore}` with the path of that file, and the same passphrase and options")
+    let hint = format!(
+        "repeat `{restore}` with the path of that file, and the same passphrase and options"
+    );
+    Catalogue::of(hosts).with_search(&hint)
 }
 
 /// Returns the next step for an MKE that has worked before, and stays down.

@@ -437,8 +437,8 @@ async fn explain_failure(
     let message = format!("the upgrade to MKE {to} {outcome} ({releases})");
     let again = "correct the cause, then run the same command again";
     let hint = failure.hint.as_deref().unwrap_or(again);
-    let hint = match Catalogue::of(hosts).before_upgrade() {
-        Some(undo) => format!("{hint}. To go back instead, run `{undo}`"),
+    let hint = match Catalogue::of(hosts).undo_upgrade() {
+        Some(undo) => format!("{hint}. To go back instead, {undo}"),
         None => hint.to_owned(),
     };
     let mut causes = vec![failure.message];

@@ -230,10 +230,7 @@ fn lost_registry(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::MsrLost.warning(
         None,
         "MSR has no replica, and `apply` installs an empty registry",
-        format!(
-            "to keep its repositories, run `{}`",
-            catalogue.msr_command()?
-        ),
+        format!("to keep its repositories, {}", catalogue.msr_way_back()?),
     ))
 }
 

@@ -11,7 +11,7 @@ use phase::{Bound, HostId};
 use serde::{Deserialize, Serialize};
 
 use crate::archive::offline_bundle::OfflineBundle;
-use crate::archive::stored_backup::StoredBackup;
+use crate::archive::stored_backup::{Searched, StoredBackup};
 use crate::run::{Job, Run};
 
 /// The options from the command line and the environment.
@@ -42,6 +42,8 @@ pub struct RunInputs {
     pub stores_backups: bool,
     /// The backups of all clusters in the backup directory, newest first.
     pub stored_backups: Arc<[StoredBackup]>,
+    /// Where `stored_backups` were found. `None` if the command has not looked for any.
+    pub searched: Option<Searched>,
     /// `--bundle`: the source of packages and images.
     pub bundle: Option<Arc<OfflineBundle>>,
 }
@@ -63,6 +65,7 @@ impl Default for RunInputs {
             compatibility: Compatibility::shipped().clone(),
             stores_backups: false,
             stored_backups: Arc::default(),
+            searched: None,
             bundle: None,
         }
     }

@@ -31,7 +31,7 @@ pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Opt
             problems.push(CheckId::BackupAge.warning(
                 None,
                 &message,
-                run_hint(&hosts.run, Suggest::Backup),
+                catalogue.with_search(&run_hint(&hosts.run, Suggest::Backup)),
             ));
         }
         let swarm = catalogue.usable().find(|backup| backup.has(Part::Swarm));

@@ -69,8 +69,8 @@ fn failed_upgrade(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
         })
     })?;
     let apply = hosts.run.config.command_line(Suggest::Apply);
-    let undo = catalogue.before_upgrade();
-    let undo = undo.map(|restore| format!(". If that fails, go back with `{restore}`"));
+    let undo = catalogue.undo_upgrade();
+    let undo = undo.map(|restore| format!(". To go back if that fails, {restore}"));
     let hint = format!("run `{apply}` to finish it{}", undo.unwrap_or_default());
     Some(CheckId::FailedUpgrade.warning(id, "an upgrade of MKE has failed", hint))
 }
@@ -99,10 +99,10 @@ fn broken_mke(hosts: &Hosts) -> Option<Finding> {
 
 /// Reports a registry that has a backup, but no replica.
 fn lost_msr(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
-    let (run, restore) = (&hosts.run, catalogue.msr_command()?);
+    let (run, restore) = (&hosts.run, catalogue.msr_way_back()?);
     hosts.cluster.mke_version()?;
     if catalogue.has_lost_msr() {
-        let hint = format!("run `{restore}`; `apply` would install an empty registry");
+        let hint = format!("{restore}; `apply` would install an empty registry");
         return Some(CheckId::MsrLost.error(None, "MSR has no replica", hint));
     }
     let is_gone = |id| {
@@ -111,8 +111,8 @@ fn lost_msr(hosts: &Hosts, catalogue: &Catalogue<'_>) -> Option<Finding> {
     };
     (run.msr().is_some() && run.msr_hosts().into_iter().all(is_gone)).then(|| {
         let hint = format!(
-            "start the hosts of MSR. Only if all are lost for good, replace them in `spec.hosts`, and run \
-             `{restore}`"
+            "start the hosts of MSR. Only if all are lost for good, replace them in `spec.hosts`, and \
+             {restore}"
         );
         CheckId::ReplicasLost.error(None, "no replica of MSR answers", hint)
     })

@@ -92,7 +92,7 @@ impl Row {
 }
 
 pub(super) async fn list(world: &mut World, options: &StoredOptions) -> Result<u8, CliError> {
-    let config = configuration::load(world, &options.cluster, Reads::Cluster).await?;
+    let config = configuration::load(world, &options.cluster, Reads::Backups).await?;
     let (found, if_empty) = find(world, &config, options)?;
     for StoredBackup { file, damage, .. } in &found {
         if let Some(damage) = damage {
@@ -116,19 +116,20 @@ pub(super) async fn verify(
     file: Option<&Path>,
     options: &StoredOptions,
 ) -> Result<u8, CliError> {
-    let file: PathBuf = match file {
-        Some(name) if backups::is_bare_name(world, name) => {
-            let config = configuration::load(world, &options.cluster, Reads::Cluster).await?;
-            backups::locate(world, &config, &options.backup, name)
+    let (file, settings) = match file {
+        Some(path) if !backups::is_bare_name(world, path) => {
+            (path.to_owned(), optional_settings(world, options).await?)
         }
-        // A path needs no configuration.
-        Some(path) => path.to_owned(),
-        None => {
-            let config = configuration::load(world, &options.cluster, Reads::Cluster).await?;
-            newest(world, &config, options)?
+        Some(_) | None => {
+            let config = configuration::load(world, &options.cluster, Reads::Backups).await?;
+            let file = match file {
+                Some(name) => backups::locate(world, &config, &options.backup, name),
+                None => newest(world, &config, options)?,
+            };
+            (file, config.backup)
         }
     };
-    let backup = backups::verify(world, &file, &options.backup).await?;
+    let backup = backups::verify(world, &file, (&settings, &options.backup)).await?;
     let all = [Part::Mke, Part::Msr, Part::Swarm];
     if let Some(error) = backups::unproved(&backup, &all).or(backups::unlisted_parts(&backup)) {
         return Err(error);
@@ -148,6 +149,18 @@ pub(super) async fn verify(
     })?;
     world.inform(verdict);
     Ok(DONE)
+}
+
+/// Returns `spec.backup` if there is a valid configuration. The path of a backup needs none.
+async fn optional_settings(
+    world: &mut World,
+    options: &StoredOptions,
+) -> Result<config::Backup, CliError> {
+    match configuration::load_quietly(world, &options.cluster, Reads::Backups).await {
+        Ok(loaded) => Ok(loaded.config.backup),
+        Err(error @ CliError::Interrupted(_)) => Err(error),
+        Err(_) => Ok(config::Backup::default()),
+    }
 }
 
 /// Returns the newest backup of the configured hosts. Another cluster may have the same name.
@@ -196,15 +209,16 @@ fn find(
             .into_iter()
             .cloned(),
     );
-    let mut if_empty = format!("`{shown}` has no backup of the cluster `{}`", config.name);
+    let mut if_empty = format!("there is no backup of the cluster `{}`", config.name);
     if let Some(other) = stored
         .iter()
         .find(|one| Path::new(&one.file).starts_with(&directory))
     {
         let name = printable(other.origin.current_name());
-        if_empty += &format!(", but has backups of `{name}`, which may be its earlier name");
+        if_empty += &format!(", but there are backups of `{name}`, which may be its earlier name");
     }
-    Ok((own, if_empty))
+    let searched = backups::searched(world, config, &options.backup);
+    Ok((own, format!("{if_empty} ({searched})")))
 }
 
 fn time(seconds: i64) -> Option<String> {

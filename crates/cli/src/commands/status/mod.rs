@@ -30,7 +30,8 @@ pub(crate) struct StatusArguments {
     /// Show all problems, even if they do not fit on one screen
     #[arg(long)]
     pub(crate) all: bool,
-    /// Directory of the backups [default: ~/.mirantis-launchpad/cluster/NAME/backups]
+    /// Directory of the backups
+    /// [default: `spec.backup.directory`, or ~/.mirantis-launchpad/cluster/NAME/backups]
     #[arg(long, value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
     /// Time limit for the whole command
@@ -61,6 +62,7 @@ pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Resul
     };
     let inputs = RunInputs {
         stored_backups: backups::list(world, &config, &options).into(),
+        searched: Some(backups::searched(world, &config, &options)),
         ..RunInputs::default()
     };
     let now = Arc::clone(&world.now);

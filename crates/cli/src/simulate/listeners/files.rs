@@ -267,6 +267,8 @@ fn unique_id(identity: &Identity) -> String {
 /// Returns the configuration with the addresses, ports and keys of the listeners.
 fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listeners) -> String {
     let mut config = config.clone();
+    // Backups of simulated hosts must stay out of the real cluster's directory.
+    config.backup = config::Backup::default();
     let outside = |ssh: &mut SshEndpoint| {
         let host = fleet.world(|world| world.host_at(&ssh.address));
         let listener = host.and_then(|host| listener_of(listeners, host));

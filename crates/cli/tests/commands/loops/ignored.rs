@@ -36,6 +36,10 @@ const NO_EFFECT: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "it concerns only files on this machine",
+        &["spec.backup", "backup.*"],
+    ),
+    (
         "it sets how launchpad reaches or names a host",
         &[
             "host.name",

@@ -185,6 +185,10 @@ const LEFT_OUT: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "it concerns only files on this machine",
+        &["spec.backup", "backup.*"],
+    ),
+    (
         "it is part of the value of `host.hooks` or `mke.cloud`",
         &[
             "hooks.apply",

@@ -176,6 +176,8 @@ codes! {
     0102 Error ReservedLabel "a label key is reserved"
     // Releases.
     0103 Warning NewerRelease "the release is newer than any that launchpad knows"
+    // Backups.
+    0104 Warning RelativeBackups "the backup directory is a relative path"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.
@@ -281,7 +283,7 @@ mod tests {
             ("LP-C0013x", Some(Code::AliasInItself)),
             ("LP-X0013", Some(Code::AliasInItself)),
             ("LP-C9999", None),
-            ("LP-C0104", Code::ALL.last().copied()),
+            ("LP-C0009", Some(Code::Syntax)),
             ("LP-C0300", Some(Code::MissingKey)),
             ("LP-C0007", Some(Code::Unreadable)),
             ("-1", None),

@@ -148,11 +148,16 @@ async fn find_ca(
     };
     let others = cx.run.managers().into_iter().filter(|id| *id != leader);
     let others = others.filter(may_answer);
-    let managers: Vec<HostId> = std::iter::once(leader).chain(others).collect();
-    for image in std::iter::once(&wanted).chain(&running) {
-        for id in &managers {
-            if let Some(ca) = ask(cx, *id, hosts, image).await? {
-                return Ok(Some(ca));
+    let (unwritable, writable): (Vec<_>, Vec<_>) = std::iter::once(leader)
+        .chain(others)
+        .partition(|id| hosts.facts_of(*id).is_some_and(Facts::is_unwritable));
+    let images = Vec::from_iter(std::iter::once(&wanted).chain(&running));
+    for managers in [writable, unwritable] {
+        for image in &images {
+            for id in &managers {
+                if let Some(ca) = ask(cx, *id, hosts, image).await? {
+                    return Ok(Some(ca));
+                }
             }
         }
     }
