@@ -5,11 +5,13 @@
 //! | `kept` | the flags that suggested commands keep |
 //! | `syntax` | the syntax of older versions, and variations that all commands accept |
 //! | `recipients` | where to report the result, even of an invalid command line |
+//! | `secrets` | secrets in a command line that is printed or pasted |
 //! | `help` | the grouped command list, and suggestions for unknown commands |
 
 mod help;
 mod kept;
 mod recipients;
+mod secrets;
 mod syntax;
 
 use clap::{ColorChoice, Parser, Subcommand};
@@ -17,6 +19,7 @@ use clap::{ColorChoice, Parser, Subcommand};
 pub(crate) use self::help::{command, suggest_command};
 pub(crate) use self::kept::kept_flags;
 pub(crate) use self::recipients::Recipients;
+pub(crate) use self::secrets::{refuse_redacted, repeated};
 pub(crate) use self::syntax::normalise;
 use crate::commands::apply::ApplyArguments;
 use crate::commands::backup::BackupArguments;

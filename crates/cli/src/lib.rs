@@ -79,11 +79,17 @@ pub fn run(world: World, arguments: Vec<OsString>) -> BoxFuture<'static, u8> {
 }
 
 async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
-    let words: Option<Vec<&str>> = arguments.iter().map(|word| word.to_str()).collect();
-    world.command_line = words.map(|words| config::LocalShell::OWN.line(words));
+    world.command_line = arguments::repeated(&arguments, world.stderr.is_terminal);
     let mut program = arguments::command();
     let arguments = normalise(&program, arguments);
-    let recipients = Recipients::of(&program, &arguments);
+    let mut recipients = Recipients::of(&program, &arguments);
+    if let Err(error) = arguments::refuse_redacted(&arguments) {
+        recipients
+            .notify
+            .take_if(|line| line.contains(rig::redact::REDACTED));
+        world.say(&error.text());
+        return report_error(&mut world, &recipients, &error).await;
+    }
     let matches = program.try_get_matches_from_mut(arguments);
     if let Ok(matches) = &matches {
         world

@@ -40,7 +40,7 @@ pub mod yaml;
 pub use decoding::world::{EmptyWorld, MAX_FILE_SIZE, NotFound, World, locate};
 pub use diagnostics::code::{Code, Example, Page, Severity, UnknownCode, reference};
 pub use diagnostics::diagnostic::{Diagnostic, Diagnostics, Snippet};
-pub use diagnostics::secret::without_password;
+pub use diagnostics::secret::{without_line_end, without_password};
 pub use diagnostics::secret_values::has_token;
 pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint, WinRmTls};
 pub use load::{Loaded, load, load_for, migrated};
@@ -65,7 +65,7 @@ pub use releases::version::{Version, VersionError};
 pub use schema::json_schema;
 pub use sys::LocalShell;
 pub use text::command_line::{KeptFlags, Suggest, option};
-pub use text::source::{MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
+pub use text::source::{EXAMPLE, MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
 pub use validation::reads::Reads;
 pub use validation::releases::Incompatibility;
 pub use writing::adopted::{

@@ -63,7 +63,7 @@ impl RunDirectory {
         now: Timestamp,
     ) -> Result<Self, DirectoryError> {
         for name in [cluster, command, run_id] {
-            if !is_plain_name(name) {
+            if Path::new(name).file_name() != Some(name.as_ref()) {
                 let name = name.to_owned();
                 return Err(DirectoryError::UnsafeName { name });
             }

@@ -41,7 +41,12 @@ pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Resul
     let path = find(world, arguments)?;
     world.files.claim(&path);
     let beside = path.with_file_name(NAME);
-    let page = interruptible(world, move || page(&path)).await??;
+    let (page, unread) = interruptible(world, move || page(&path)).await??;
+    if unread > 0 {
+        world.say(&format!(
+            "warning: the report omits lines that are too long, or are not known events: {unread}"
+        ));
+    }
     let output = Destination::open(world, arguments.output.as_ref().unwrap_or(&beside))?;
     output
         .stage(page.as_bytes())?
@@ -50,8 +55,8 @@ pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Resul
     Ok(error::DONE)
 }
 
-/// Renders the report from an event file.
-pub(crate) fn page(path: &Path) -> Result<String, CliError> {
+/// Renders the report from an event file. Also returns the number of lines that it omits.
+pub(crate) fn page(path: &Path) -> Result<(String, u64), CliError> {
     let unreadable = |source| CliError::Local {
         what: format!("cannot read `{}`", path.display()),
         source,
@@ -84,7 +89,7 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
         is_running: history.fold.ended.is_none() && is_in_progress(path),
         unread: understood.others,
     };
-    Ok(html(&history, circumstances))
+    Ok((html(&history, circumstances), understood.others))
 }
 
 /// Returns the path of the event file of the selected run.

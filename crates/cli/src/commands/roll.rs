@@ -12,6 +12,7 @@ use product::maintenance::hooks::IDLE_COMMAND;
 use product::maintenance::roll::Remaining;
 use product::maintenance::shutdown_words;
 use product::run::{Job, RollJob, Run, RunInputs};
+use rig::redact::Redactor;
 
 use crate::error::CliError;
 use crate::hosts::selection;
@@ -20,7 +21,7 @@ use crate::options::{
     ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions, nonzero_duration,
 };
 use crate::run::session::{self, Request};
-use crate::run::{consent, outcome};
+use crate::run::{connecting, consent, outcome};
 use crate::world::World;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -102,6 +103,10 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
     let work = &arguments.work;
     check_command(&work.program)?;
     let config = configuration::load(world, &arguments.cluster, Reads::Everything).await?;
+    check_program(
+        &work.program,
+        &connecting::redactor(&arguments.cluster, &config, &[]),
+    )?;
     let only = selection::chosen(&config, &arguments.only)?;
     let asks = !arguments.dry_run && !arguments.yes;
     // A host that is not selected need not answer. It then counts as down.
@@ -141,7 +146,12 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
         Ending::Done => {}
         _ if !world.policy.suggests_commands => {}
         _ => {
-            for NextCommand { why, command } in next_commands(&finished.run, arguments) {
+            // Other streams end up in logs, so they get the redacted commands of the events.
+            let next = match world.stderr.is_terminal {
+                true => next_commands(&finished.run, arguments),
+                false => finished.summary.fold.next().to_vec(),
+            };
+            for NextCommand { why, command } in next {
                 world.say(&format!("{why}:\n  {command}"));
             }
         }
@@ -156,7 +166,7 @@ fn check_command(words: &[String]) -> Result<(), CliError> {
         return Err(CliError::Usage("the command is empty".to_owned()));
     }
     match shutdown_words::called(&words.join(" ")) {
-        None => check_program(words),
+        None => Ok(()),
         Some(program) => Err(CliError::Usage(format!(
             "the command runs `{program}`, so the next host could go down before this one is back"
         ))
@@ -168,7 +178,7 @@ fn check_command(words: &[String]) -> Result<(), CliError> {
 
 /// Refuses a script in the place of a program, which would fail only after the first drain. A path
 /// may contain spaces.
-fn check_program(words: &[String]) -> Result<(), CliError> {
+fn check_program(words: &[String], redactor: &Redactor) -> Result<(), CliError> {
     let [script] = words else { return Ok(()) };
     let Some((first, rest)) = script.trim().split_once(char::is_whitespace) else {
         return Ok(());
@@ -178,7 +188,7 @@ fn check_program(words: &[String]) -> Result<(), CliError> {
         return Ok(());
     }
     let message = "the command is a single argument, so it would be run as the name of a program";
-    let line = config::LocalShell::OWN.line(vec!["--", "sh", "-c", script]);
+    let line = config::LocalShell::OWN.line(vec!["--", "sh", "-c", &redactor.apply(script)]);
     Err(CliError::Usage(message.to_owned()).hint(format!("to run it in a shell, use `{line}`")))
 }
 

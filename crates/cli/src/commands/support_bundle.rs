@@ -116,7 +116,7 @@ fn add_runs(bundle: &SupportBundle, all: &[StoredRun], cluster: &str, redactor: 
                 Err(error) => bundle.record_missing(&member, &error.to_string()),
             }
         }
-        if let Ok(page) = reports::page(&run.events()) {
+        if let Ok((page, _)) = reports::page(&run.events()) {
             let page = redacted(page.as_bytes(), redactor);
             bundle.add(&format!("runs/{name}/report.html"), page.as_bytes());
         }

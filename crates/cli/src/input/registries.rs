@@ -53,7 +53,9 @@ fn login(
 ) -> Result<Option<RegistryLogin>, CliError> {
     let value = |name: &str| {
         let value = variable(&format!("{prefix}{name}"));
-        value.filter(|text| !text.is_empty())
+        value
+            .map(config::without_line_end)
+            .filter(|text| !text.is_empty())
     };
     match (value("USERNAME"), value("PASSWORD")) {
         (None, _) => Ok(None),

@@ -65,8 +65,9 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         machine: machine.clone(),
         password: environment
             .get(SSH_PASSWORD)
+            .map(|password| config::without_line_end(password))
             .filter(|password| !password.is_empty())
-            .map(|password| SecretString::from(password.as_str())),
+            .map(SecretString::from),
         environment: environment
             .iter()
             .filter(|(name, _)| name.as_str() != SSH_PASSWORD)

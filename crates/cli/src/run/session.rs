@@ -162,6 +162,13 @@ pub(crate) async fn run_with_prompts(
     if let Some(reviewed) = &request.reviewed {
         reviewed.check(&run)?;
     }
+    if let Some(line) = world
+        .command_line
+        .as_mut()
+        .filter(|_| !world.stderr.is_terminal)
+    {
+        *line = ready.redactor().apply(line).into_owned();
+    }
     let sinks = open_sinks(world, request, &cluster, &run_id, now);
     let mut receivers = sinks.sinks();
     receivers.extend(world.listeners.iter().cloned());

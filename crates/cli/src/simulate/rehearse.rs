@@ -213,7 +213,15 @@ async fn start(
         )));
     }
     let text = reading::text(world, "the file", Path::new(&path), MAX_SNAPSHOT_SIZE).await?;
-    match copied::read(&text, config) {
+    let is_wrapped = !text.trim_start().starts_with('{') && !text.contains("apiVersion");
+    let read = match text.trim() {
+        "" => Err("the file is empty".to_owned()),
+        text if is_wrapped && text.contains("\"snapshot\"") => {
+            Err("the file has other text before its JSON".to_owned())
+        }
+        _ => copied::read(&text, config),
+    };
+    match read {
         Ok(None) => {}
         Ok(Some(snapshot)) if snapshot.mke.is_none() => return Ok(Start::Bare),
         Ok(Some(snapshot)) => return Ok(Start::Copied(path, Box::new(snapshot))),
@@ -298,7 +306,7 @@ pub(super) async fn configuration(
                  workers. Use `--config PATH` for your own cluster.",
             );
             config::Source {
-                name: "<example>".to_owned(),
+                name: config::EXAMPLE.to_owned(),
                 text: rehearsal::EXAMPLE.as_bytes().to_vec(),
             }
         }

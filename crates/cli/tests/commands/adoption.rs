@@ -633,3 +633,41 @@ async fn the_suggested_plan_keeps_the_flags_that_reach_the_hosts() {
 
     assert_has(&ran.stderr, "`launchpad plan --allow-match-exec=true`");
 }
+
+#[tokio::test(start_paused = true)]
+async fn bastion_is_announced_and_survives_a_promotion() {
+    let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    site.fleet.host(site.id("m1"), |host| {
+        let mut interfaces = host.interfaces.iter_mut();
+        let interface = interfaces.find(|one| one.name == "eth0").unwrap();
+        interface
+            .addresses
+            .push(("2001:db8::1".parse().unwrap(), 64));
+    });
+
+    let ran = adopt(&site.fleet, "init --from-cluster lab@[2001:db8::1]").await;
+
+    assert_has(
+        &ran.stderr,
+        "the manager m1 is the `bastion` of other hosts",
+    );
+    let promoted = ran.stdout.replace("role: worker", "role: manager");
+    let shown = with_file(&site.fleet, &promoted, "describe config --json").await;
+    let json: Value = serde_json::from_str(&shown.stdout).unwrap();
+    assert_eq!(values_of(&json, "bastion").len(), 2, "{json:#}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn label_that_looks_like_a_template_is_left_unchanged() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    site.on(
+        "m1",
+        "docker node update --label-add 'rack={{ rack_id }}' w1",
+    )
+    .await;
+
+    let ran = adopt(&site.fleet, INIT).await;
+
+    assert_has(&ran.stderr, "cannot represent the label `rack`");
+    assert_empty_plan(&site.fleet, &ran.stdout).await;
+}

@@ -109,6 +109,7 @@ mod upgrade;
 mod upgrade_mke;
 mod upgrade_recovery;
 mod validate;
+mod values;
 mod vendor;
 mod windows;
 mod winrm;

@@ -21,10 +21,11 @@ async fn beside(fleet: &Fleet, path: &str, config: &str, words: &[&str]) -> Ran 
     run_words(fleet, usual, &words, given).await
 }
 
-const PATHS: [(&str, &str); 4] = [
+const PATHS: [(&str, &str); 5] = [
     ("launchpad.yaml", ""),
     ("prod.yaml", " --config prod.yaml"),
     ("./sim/launchpad.yaml", " --config ./sim/launchpad.yaml"),
+    ("<a>.yaml", " --config '<a>.yaml'"),
     ("two words.yaml", " --config 'two words.yaml'"),
 ];
 

@@ -487,8 +487,14 @@ async fn next_commands_are_recorded_without_secrets() {
     let result: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!(result["next"][1]["command"], rest, "{result}");
     assert_has(&ran.log(), rest);
-    let printed = format!("roll --only 10.77.1.11 --notify true --yes -- false {PASSWORD}");
-    assert_eq!(suggested(&ran)[1], printed);
+    assert_has(
+        &ran.stderr,
+        "roll --only 10.77.1.11 --yes -- false [REDACTED]",
+    );
+    assert!(!ran.stderr.contains(PASSWORD), "{}", ran.stderr);
+    fleet.forget_counts();
+    let pasted = run(&fleet, CONFIG, &rest["launchpad ".len()..]).await;
+    assert_eq!((pasted.status, sent(&fleet).0), (2, 0), "{}", pasted.stderr);
     let reported = run_in(ran.home, &fleet, CONFIG, "report").await;
     let files = reported.files();
     assert_has(&files[Path::new(reported.stdout.trim())], rest);

@@ -207,6 +207,12 @@ impl<'c> Value<'c> {
         self.text().map(SecretString::from)
     }
 
+    /// Decodes a password or a user name, without a final line end.
+    pub(crate) fn credential(&self) -> Option<SecretString> {
+        self.text()
+            .map(|text| secret::without_line_end(&text).into())
+    }
+
     /// Parses a string using `read`. `what` names the expected format in the error message.
     pub(crate) fn parsed<T>(&self, what: &str, read: impl FnOnce(&str) -> Option<T>) -> Option<T> {
         let text = self.text()?;

@@ -108,6 +108,11 @@ fn unescaped_user<'a>(address: &'a str, authority: &str) -> Option<&'a str> {
     (is_user && (!has_port(authority) || has_port(rest.split('/').next()?))).then_some(user)
 }
 
+/// Removes the line end that a password has if it comes from a file.
+pub fn without_line_end(password: &str) -> &str {
+    password.trim_end_matches(['\r', '\n'])
+}
+
 /// Redacts the password in a URL, for display.
 pub fn without_password(address: &str) -> String {
     let mut shown = address.to_owned();
@@ -246,16 +251,27 @@ pub(crate) fn unparsed(text: &Text, line: usize) -> Option<Span> {
     let (content, start) = text.line(line);
     let end = start + content.len();
     let whole = Some(Span { start, end });
-    if let Some(after) = after_secret(content) {
+    if let Some(after) = after_secret(content)
+        .into_iter()
+        .chain(first_password(content))
+        .min()
+    {
         let start = start + after;
         return Some(Span { start, end });
     }
     let trimmed = content.trim();
     let is_blob = trimmed.len() >= 40 && !trimmed.contains(' ');
-    if is_blob || continues_secret(text, line) {
+    if is_blob || is_secret_text(content) || continues_secret(text, line) {
         return whole;
     }
     None
+}
+
+/// Returns the offset of the first password in a URL.
+fn first_password(line: &str) -> Option<usize> {
+    let mut words = line.split([' ', '\t', '"', '\'']);
+    let password = words.find_map(|word| passwords(word).into_iter().next())?;
+    line.find(&format!("{password}@"))
 }
 
 /// Returns the offset of the value that follows a secret's name. Stray quotes in the name are
@@ -367,5 +383,8 @@ mod tests {
         assert_eq!(hidden("key: |\n  b: c\n", 1).as_deref(), Some("  b: c"));
         assert_eq!(hidden("{password:\nx: y}\n", 1).as_deref(), Some("x: y}"));
         assert_eq!(hidden("password: x\nrole: [\n", 1), None);
+        for line in [" A: http://eve:h@p/key: x", " A: 'eve:h@p/key: x"] {
+            assert_eq!(hidden(line, 0).as_deref(), Some("h@p/key: x"));
+        }
     }
 }

@@ -56,7 +56,11 @@ pub(crate) fn parsed(text: &Text, duplicates: Duplicates) -> Result<Parsed, Diag
 /// # Errors
 ///
 /// Fails if any check finds an error, reporting only these problems to avoid follow-on errors.
-fn check_pasted_text(parsed: &Parsed, text: &Text, problems: &Problems) -> Result<(), Diagnostics> {
+pub(crate) fn check_pasted_text(
+    parsed: &Parsed,
+    text: &Text,
+    problems: &Problems,
+) -> Result<(), Diagnostics> {
     let found = Problems::default();
     let keys = parsed.problems.iter();
     let keys = keys.filter(|problem| problem.code == Code::KeyNotText);

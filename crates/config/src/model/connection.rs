@@ -261,7 +261,7 @@ fn decode_win_rm(block: &Value<'_>) -> Option<WinRmEndpoint> {
     let port = fields.take("port").and_then(|value| value.port());
     let password = fields.take("password").and_then(|value| {
         value.check_plain_secret("WINRM_PASSWORD");
-        value.secret()
+        value.credential()
     });
     let use_https = fields.switch("useHTTPS");
     let insecure = fields.switch("insecure");

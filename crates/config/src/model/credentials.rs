@@ -4,6 +4,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::decoding::decode::Value;
 use crate::diagnostics::code::Code;
+use crate::diagnostics::secret::without_line_end;
 use crate::parsing::flags::Flags;
 
 /// Moves a credential from `flags` into `field`, so that no password ends up on a command line. If
@@ -31,7 +32,11 @@ pub(crate) fn take(
             place.add(problem.hint(format!("set `spec.mke.{name}` to the value itself")));
         }
     }
-    let values: Vec<String> = flags.values(flag).iter().map(ToString::to_string).collect();
+    let values: Vec<String> = flags
+        .values(flag)
+        .iter()
+        .map(|value| without_line_end(value).to_owned())
+        .collect();
     if values.iter().all(String::is_empty) {
         let problem = place.wrong(Code::AdminWithoutValue, format!("`{flag}` has no value"));
         place.add(problem.hint(format!("set `spec.mke.{name}`")));

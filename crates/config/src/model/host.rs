@@ -223,7 +223,7 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
 
 fn sudo_password(value: &Value<'_>) -> Option<SecretString> {
     value.check_plain_secret("SUDO_PASSWORD");
-    let password = value.secret()?;
+    let password = value.credential()?;
     let text = password.expose_secret();
     if text.contains(['\n', '\r', '\0']) {
         // sudo would take the rest for another attempt, or leave it as input of the command.

@@ -133,10 +133,10 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mke> {
     let given = fields.text("imageRepo");
     let mut user = fields
         .take_filled("adminUsername")
-        .and_then(|value| value.secret());
+        .and_then(|value| value.credential());
     let mut password = fields.take_filled("adminPassword").and_then(|value| {
         value.check_plain_secret("MKE_ADMIN_PASSWORD");
-        value.secret()
+        value.credential()
     });
     for field in [&mut user, &mut password] {
         *field = field.take().filter(|text| !text.expose_secret().is_empty());

@@ -13,6 +13,8 @@ pub const MAX_DOCUMENT_SIZE: usize = 1 << 20;
 pub(crate) const DEFAULT_FILE: &str = "launchpad.yaml";
 /// The name of a document that was read from standard input.
 pub const STDIN: &str = "<stdin>";
+/// The name of the built-in example, which has no file.
+pub const EXAMPLE: &str = "<example>";
 
 /// The header of configurations that launchpad generates for simulated hosts. Documents with this
 /// header get no warnings about passwords or `hostKey`.
@@ -62,8 +64,7 @@ impl Text {
     pub(crate) fn command_line(&self, command: Suggest<'_>, kept: &KeptFlags) -> String {
         let path = match self.name.as_str() {
             STDIN => Some("-"),
-            // Built-in documents have no file.
-            name if name == DEFAULT_FILE || name.starts_with('<') => None,
+            DEFAULT_FILE | EXAMPLE => None,
             name => Some(name),
         };
         command.line(path, kept)

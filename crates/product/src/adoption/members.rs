@@ -11,6 +11,7 @@ use crate::facts::{EngineState, Facts, Node, SwarmState};
 
 /// A node, with the host that runs it.
 pub(super) struct Member<'a> {
+    pub(super) id: &'a str,
     pub(super) node: &'a Node,
     pub(super) ssh: &'a SshEndpoint,
     pub(super) facts: Result<&'a Facts, &'a Failure>,
@@ -59,7 +60,15 @@ pub(super) fn list<'a>(
         );
         let host = host.filter(|(_, facts)| !facts.is_ok_and(|facts| is_other(facts, id)));
         match host.filter(|_| !members.contains_key(&order)) {
-            Some((ssh, facts)) => drop(members.insert(order, Member { node, ssh, facts })),
+            Some((ssh, facts)) => drop(members.insert(
+                order,
+                Member {
+                    id,
+                    node,
+                    ssh,
+                    facts,
+                },
+            )),
             None => notes.push(unlisted(id, node, address)),
         }
     }

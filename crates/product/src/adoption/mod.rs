@@ -59,6 +59,7 @@ impl Manager {
 pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adopted {
     let mut notes = Vec::new();
     let members = members::list(manager, readings, &mut notes);
+    notes.extend(bastion(&members));
     let channel = releases::channel(&members, &mut notes);
     let msr = releases::msr(&members, &mut notes);
     let hosts = members.iter().map(|member| {
@@ -66,7 +67,10 @@ pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adop
         host.labels = settings::labels(member.node, &mut host.notes);
         match member.facts {
             Ok(facts) => add_facts(&mut host, facts, &channel),
-            Err(failure) => host.to_do = Some(to_do(failure)),
+            Err(failure) => {
+                host.to_do = Some(to_do(member, failure));
+                host.notes.extend(down_node(member));
+            }
         }
         host
     });
@@ -85,12 +89,40 @@ pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adop
     }
 }
 
-fn to_do(failure: &Failure) -> String {
+/// Returns a note if other hosts are reached through the first manager.
+fn bastion(members: &[Member<'_>]) -> Option<String> {
+    let name = &members.first()?.node.hostname;
+    members.iter().any(|one| one.ssh.bastion.is_some()).then(|| {
+        format!(
+            "the manager {name} is the `bastion` of other hosts, so no command reaches them while \
+             it is down; if there is another route to them, change `bastion`"
+        )
+    })
+}
+
+fn to_do(member: &Member<'_>, failure: &Failure) -> String {
+    let cure = match member.node.is_down() {
+        true => "start it",
+        false => "correct its connection",
+    };
     format!(
-        "this host could not be read ({}), so its settings are unknown: correct its connection, \
-         remove `mcrupgradeskip`, then check its plan",
+        "this host could not be read ({}), so its settings are unknown: {cure}, remove \
+         `mcrupgradeskip`, then check its plan",
         failure.message
     )
+}
+
+fn down_node(Member { id, node, .. }: &Member<'_>) -> Option<String> {
+    let demote = node
+        .is_manager()
+        .then(|| format!("`docker node demote {id}` and "));
+    node.is_down().then(|| {
+        format!(
+            "the swarm lists this node as down. If its host is gone for good, delete its entry, and \
+             run {}`docker node rm {id}` on a manager",
+            demote.unwrap_or_default()
+        )
+    })
 }
 
 fn role(member: &Member<'_>, has_msr: bool) -> Role {

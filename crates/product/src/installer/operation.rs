@@ -166,7 +166,11 @@ impl Operation {
         for secret in &self.secrets {
             match secret {
                 Secret::Variable(name, value) => {
-                    environment.push_str(&format!("{name}={}\n", value.expose_secret()));
+                    match config::without_line_end(value.expose_secret()) {
+                        // In an env-file, the next line would set another variable.
+                        value if value.contains('\n') => texts.push(secret),
+                        value => environment.push_str(&format!("{name}={value}\n")),
+                    }
                 }
                 Secret::Text(..) => texts.push(secret),
             }

@@ -6,6 +6,7 @@ use super::write::tree;
 use crate::decoding::decode::{Context, Value};
 use crate::decoding::world::EmptyWorld;
 use crate::diagnostics::problem::Problems;
+use crate::migration::read::check_pasted_text;
 use crate::model::engine;
 use crate::model::host::{self, Host};
 use crate::parsing::parse::{Duplicates, parse};
@@ -37,8 +38,9 @@ pub fn is_configurable(section: Section, key: &str, value: &Json, channel: &str)
 
 fn decode(entry: &Json) -> Option<Host> {
     let text = Text::new(String::new(), yaml_out::write(&tree(entry)));
-    let root = parse(&text, Duplicates::Refused).ok()?.root;
+    let parsed = parse(&text, Duplicates::Refused).ok()?;
     let problems = Problems::default();
+    check_pasted_text(&parsed, &text, &problems).ok()?;
     let cx = Context::new(&EmptyWorld, &problems, &[]);
-    host::decode(&Value::root(&cx, &root), 0).filter(|_| !problems.has_errors())
+    host::decode(&Value::root(&cx, &parsed.root), 0).filter(|_| !problems.has_errors())
 }

@@ -31,6 +31,28 @@ impl Defaults {
         }
     }
 
+    /// Like [`Self::extract`], for connections. They must survive a change of the role, so roles
+    /// have no defaults. A bastion that only one host lacks is shared, and that host gets `null`.
+    pub(super) fn of_connections(hosts: &mut [(Role, Settings)]) -> Self {
+        const BASTION: &str = "bastion";
+        let mut all = take_shared(hosts, None);
+        let blocks = known(hosts, None).into_iter();
+        let (behind, mut direct): (Vec<_>, Vec<_>) =
+            blocks.partition(|it| it.contains_key(BASTION));
+        if let ([first, _, ..], [direct]) = (&behind[..], &mut direct[..])
+            && behind.iter().all(|block| block[BASTION] == first[BASTION])
+        {
+            direct.insert(BASTION.to_owned(), Json::Null);
+            for block in behind {
+                all.extend(block.remove_entry(BASTION));
+            }
+        }
+        Self {
+            all,
+            roles: BTreeMap::new(),
+        }
+    }
+
     /// Returns the defaults of a role, or those of all hosts.
     pub(super) fn of(&self, role: Option<Role>) -> Option<&Block> {
         let block = role.map_or(Some(&self.all), |role| self.roles.get(&role));
@@ -38,13 +60,17 @@ impl Defaults {
     }
 }
 
-fn take_shared(hosts: &mut [(Role, Settings)], role: Option<Role>) -> Block {
+fn known(hosts: &mut [(Role, Settings)], role: Option<Role>) -> Vec<&mut Block> {
     let hosts = hosts.iter_mut();
     let hosts = hosts.filter(|(own, _)| role.is_none_or(|role| role == *own));
-    let mut blocks = Vec::from_iter(hosts.filter_map(|(_, settings)| match settings {
+    Vec::from_iter(hosts.filter_map(|(_, settings)| match settings {
         Settings::Known(block) => Some(block),
         Settings::Inherited | Settings::Unmanaged => None,
-    }));
+    }))
+}
+
+fn take_shared(hosts: &mut [(Role, Settings)], role: Option<Role>) -> Block {
+    let mut blocks = known(hosts, role);
     let [first, others @ ..] = blocks.as_slice() else {
         return Block::new();
     };

@@ -82,7 +82,9 @@ fn hosts(lines: &mut Lines, hosts: &[AdoptedHost]) {
         column(|host| host.environment.clone()),
         column(|host| host.labels.clone()),
     ];
-    let defaults = columns.each_mut().map(|column| Defaults::extract(column));
+    let [ssh, others @ ..] = &mut columns;
+    let mut defaults = vec![Defaults::of_connections(ssh)];
+    defaults.extend(others.iter_mut().map(|column| Defaults::extract(column)));
     host_defaults(lines, &defaults);
     lines.line(2, "hosts:");
     for (index, (host, name)) in hosts.iter().zip(names(hosts)).enumerate() {
@@ -213,6 +215,10 @@ fn products(lines: &mut Lines, adopted: &Adopted) {
     lines.line(2, "mke:");
     lines.value(4, "version", &adopted.mke_version);
     administrator(lines, adopted.administrator.as_deref());
+    lines.comment(
+        4,
+        "If MKE was installed without Kubernetes, add the flag `--swarm-only`: drains need it.",
+    );
     install_flags(lines, &adopted.mke_flags);
     if let Some(msr) = &adopted.msr {
         lines.line(2, "msr:");

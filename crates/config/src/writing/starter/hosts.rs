@@ -189,11 +189,13 @@ fn numbers(text: &str) -> Option<Vec<String>> {
             return None;
         }
         let (low, high): (usize, usize) = (first.parse().ok()?, last.parse().ok()?);
-        if low > high || high - low > MAX_HOSTS {
+        if low > high {
             return None;
         }
         let width = first.len();
-        let numbers = (low..=high).step_by(step);
+        // One more than the limit is enough for the caller to report it.
+        let room = (MAX_HOSTS + 1).saturating_sub(found.len());
+        let numbers = (low..=high).step_by(step).take(room);
         found.extend(numbers.map(|number| format!("{number:0width$}")));
     }
     Some(found)
@@ -300,6 +302,7 @@ mod tests {
             ("a,b,a", "it is listed twice"),
             ("me:pw@a", "without a password"),
             ("10.0.0.0-10.255.0.0", "more than 5000 hosts"),
+            ("n[1-10000]", "more than 5000 hosts"),
             ("n[0-99]-[0-99]-[0-99]", "more than 5000 hosts"),
         ] {
             let message = parse_hosts(text).unwrap_err().to_string();

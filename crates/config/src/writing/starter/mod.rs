@@ -96,6 +96,12 @@ pub enum StarterError {
         ),
     })]
     EvenManagers(usize),
+    /// The inventory gives roles to its hosts, but too few are managers.
+    #[error(
+        "{wanted} needed, but the inventory has {listed}: list managers in a group named `managers`, \
+         `masters`, `controllers` or `control_plane`"
+    )]
+    TooFewManagers { wanted: String, listed: usize },
     /// There are not enough hosts for the requested roles.
     #[error("{wanted} requested, but the number of hosts is {hosts}")]
     TooFew {
@@ -181,8 +187,18 @@ fn roles(starter: &Starter) -> Result<Vec<Assigned>, StarterError> {
         .iter()
         .filter(|one| one.role == Role::Manager)
         .count();
+    let free = assigned.iter().filter(|one| one.may_be_manager()).count();
+    let needed = starter.managers.unwrap_or(1);
+    let has_roles = starter.hosts.iter().any(|host| host.role.is_some());
     match starter.managers {
         Some(count) if !is_odd(count) => return Err(StarterError::EvenManagers(count)),
+        _ if has_roles && needed > free => {
+            let wanted = match needed {
+                1 => "a manager is".to_owned(),
+                many => format!("{many} managers are"),
+            };
+            return Err(StarterError::TooFewManagers { wanted, listed });
+        }
         Some(count) if count > rest => {
             let wanted = format!("{count} managers");
             return Err(StarterError::TooFew {
@@ -191,7 +207,7 @@ fn roles(starter: &Starter) -> Result<Vec<Assigned>, StarterError> {
             });
         }
         Some(count) => make_managers(&mut assigned, count),
-        None if listed == 0 => make_managers(&mut assigned, propose_managers(rest)),
+        None if listed == 0 => make_managers(&mut assigned, propose_managers(free)),
         None if is_odd(listed) => {}
         None => demote_last_manager(&mut assigned, listed),
     }
@@ -210,18 +226,19 @@ impl Assigned {
             to_do: None,
         }
     }
+
+    /// A host that the inventory lists as a worker never becomes a manager.
+    fn may_be_manager(&self) -> bool {
+        self.role != Role::Msr && self.host.role != Some(Role::Worker)
+    }
 }
 
 /// Selects `count` managers, preferring hosts that are already listed as managers.
 fn make_managers(assigned: &mut [Assigned], count: usize) {
     let mut order: Vec<usize> = (0..assigned.len())
-        .filter(|index| assigned[*index].role != Role::Msr)
+        .filter(|index| assigned[*index].may_be_manager())
         .collect();
-    order.sort_by_key(|index| match assigned[*index].host.role {
-        Some(Role::Manager) => 0,
-        None => 1,
-        Some(Role::Worker | Role::Msr) => 2,
-    });
+    order.sort_by_key(|index| assigned[*index].host.role.is_none());
     for (place, index) in order.into_iter().enumerate() {
         let role = if place < count {
             Role::Manager
@@ -341,6 +358,28 @@ mod tests {
             "1 manager, 2 workers, 1 host for MSR"
         );
         assert!(assigned[1].to_do.as_deref().unwrap().contains("2 managers"));
+    }
+
+    #[test]
+    fn listed_workers_never_become_managers() {
+        for (text, managers, start) in [
+            ("[ucp]\na\n[worker]\nb\nc\nd\n", None, "a manager is needed"),
+            (
+                "[managers]\na\n[worker]\nb\nc\n",
+                Some(3),
+                "3 managers are needed",
+            ),
+        ] {
+            let starter = Starter {
+                hosts: parse_inventory(text).unwrap().hosts,
+                managers,
+                ..Starter::default()
+            };
+
+            let message = roles(&starter).unwrap_err().to_string();
+
+            assert!(message.starts_with(start), "{message}");
+        }
     }
 
     #[test]
