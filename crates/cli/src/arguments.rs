@@ -16,7 +16,7 @@ mod syntax;
 
 use clap::{ColorChoice, Parser, Subcommand};
 
-pub(crate) use self::help::{command, suggest_command};
+pub(crate) use self::help::{command, suggest_command, suggest_flag};
 pub(crate) use self::kept::kept_flags;
 pub(crate) use self::recipients::Recipients;
 pub(crate) use self::secrets::{refuse_redacted, repeated};
@@ -135,11 +135,11 @@ pub(crate) enum Command {
     /// Check configurations without connecting to any host
     #[command(after_help = "Example: launchpad validate prod.yaml staging.yaml")]
     Validate(ValidateArguments),
-    /// Explain an error code, with examples
+    /// Explain an error code, or the id of a check
     #[command(after_help = "Example: launchpad explain LP-C0012")]
     Explain(ExplainArguments),
     /// Convert an old configuration to the current format
-    #[command(after_help = "Example: launchpad migrate --diff -c old.yaml")]
+    #[command(after_help = "Example: launchpad migrate old.yaml --diff")]
     Migrate(MigrateArguments),
     /// Run a command on hosts, or open a shell on one
     #[command(after_help = "Examples: launchpad exec --target 10.0.0.11\n          \
@@ -156,7 +156,7 @@ pub(crate) enum Command {
     Download(DownloadArguments),
     /// Simulate a command without touching real hosts
     #[cfg(feature = "fleet")]
-    #[command(after_help = "Example: launchpad rehearse prod.yaml --from installed")]
+    #[command(after_help = "Example: launchpad rehearse prod.yaml --from old.yaml")]
     Rehearse(RehearseArguments),
     /// Start simulated hosts for the tutorial and for drills
     #[cfg(feature = "fleet")]
@@ -212,6 +212,10 @@ impl Arguments {
             Command::Rehearse(it) => (&mut it.path, &mut it.cluster),
             #[cfg(feature = "fleet")]
             Command::Fleet(FleetCommand::Up(it)) => (&mut it.path, &mut it.cluster),
+            Command::Migrate(it) => {
+                it.config = it.path.take().or(it.config.take());
+                return self;
+            }
             _ => return self,
         };
         if let Some(path) = path.take() {

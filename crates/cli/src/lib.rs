@@ -171,8 +171,12 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
 
 /// Prints help to stdout or a usage error to stderr, and returns the exit status.
 async fn usage(world: &mut World, recipients: &Recipients, error: &clap::Error) -> u8 {
-    let text = match error.get(ContextKind::InvalidSubcommand) {
-        Some(ContextValue::String(word)) => arguments::suggest_command(word),
+    let context = [ContextKind::InvalidSubcommand, ContextKind::InvalidArg];
+    let text = match context.map(|kind| error.get(kind)) {
+        [Some(ContextValue::String(word)), _] => arguments::suggest_command(word),
+        [_, Some(ContextValue::String(flag))] if error.kind() == ErrorKind::UnknownArgument => {
+            arguments::suggest_flag(&recipients.command, flag)
+        }
         _ => None,
     };
     let text = text.unwrap_or_else(|| error.render().to_string());

@@ -65,6 +65,7 @@ pub use releases::version::{Version, VersionError};
 pub use schema::json_schema;
 pub use sys::LocalShell;
 pub use text::command_line::{KeptFlags, Suggest, option};
+pub use text::shown::nearest;
 pub use text::source::{EXAMPLE, MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
 pub use validation::reads::Reads;
 pub use validation::releases::Incompatibility;

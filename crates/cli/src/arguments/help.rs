@@ -57,6 +57,15 @@ const SUGGESTIONS: &[(&[&str], &str)] = &[
     (&["simulate", "test"], "rehearse"),
 ];
 
+/// Flags of other tools, and the launchpad flags to try in their place, in this order.
+const FOREIGN_FLAGS: &[(&[&str], &[&str])] = &[
+    (&["-o", "--format"], &["--json", "--out"]),
+    (
+        &["--auto-approve", "--assume-yes", "--no-confirm"],
+        &["--yes", "--force"],
+    ),
+];
+
 /// Returns the command line definition, with commands grouped in the help text.
 pub(crate) fn command() -> clap::Command {
     let plain = with_json_flag(Arguments::command());
@@ -96,6 +105,24 @@ pub(crate) fn suggest_command(word: &str) -> Option<String> {
     let (_, instead) = known?;
     Some(format!(
         "error: launchpad has no command `{word}`\n  hint: use `launchpad {instead}`"
+    ))
+}
+
+/// Returns an error message that suggests the equivalent of an unknown flag, if the command has one.
+pub(crate) fn suggest_flag(name: &str, flag: &str) -> Option<String> {
+    let (_, candidates) = FOREIGN_FLAGS
+        .iter()
+        .find(|(flags, _)| flags.contains(&flag))?;
+    let program = command();
+    let command = name
+        .split(' ')
+        .try_fold(&program, |command, name| command.find_subcommand(name))?;
+    let shown = || command.get_arguments().filter(|one| !one.is_hide_set());
+    let instead = candidates
+        .iter()
+        .find(|flag| shown().any(|one| one.get_long() == flag.strip_prefix("--")))?;
+    Some(format!(
+        "error: `{name}` has no flag `{flag}`\n  hint: use `{instead}`"
     ))
 }
 

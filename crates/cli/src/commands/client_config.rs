@@ -203,7 +203,7 @@ impl Outcome<'_> {
             let days = until.duration_since(self.now).as_hours() / 24;
             let date = until.strftime("%Y-%m-%d");
             text.push_str(&format!(
-                "It is valid until {date} ({days} days). Then run this command again.\n"
+                "Expires on {date} (in {days} days). To renew it, run this command again.\n"
             ));
         }
         text.push('\n');

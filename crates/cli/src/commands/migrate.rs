@@ -15,6 +15,9 @@ use crate::world::World;
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct MigrateArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
     /// Configuration file; `-` reads standard input [default: launchpad.yaml]
     #[arg(long, short = 'c', value_name = "PATH")]
     pub(crate) config: Option<String>,

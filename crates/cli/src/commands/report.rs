@@ -31,7 +31,7 @@ pub(crate) struct ReportArguments {
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Option<String>,
     /// Output file, or `-` for standard output [default: `report.html` in the run directory]
-    #[arg(long, visible_alias = "out", value_name = "FILE")]
+    #[arg(long = "out", visible_alias = "output", value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) common: Common,

@@ -1,5 +1,7 @@
 //! The result of a command, for `--output json` and `--notify`.
 
+use std::borrow::Cow;
+
 use phase::event::NextCommand;
 use phase::{Domain as _, Ending, Failure};
 use product::run::MkeDomain;
@@ -125,7 +127,17 @@ pub(crate) fn print_plan(
     finished: &Finished,
     print: &PlanPrinting,
 ) -> Result<(), CliError> {
-    output::print_steps(world, &finished.report.plan, finished.titles(), print)?;
+    let mut plan = Cow::Borrowed(&finished.report.plan);
+    // The terminal already shows the name of the cluster, and the warnings with their hints.
+    if print.output == OutputFormat::Table
+        && world.stdout.is_terminal
+        && world.stderr.is_terminal
+        && !world.is_quiet
+    {
+        plan.to_mut().cluster.clear();
+        plan.to_mut().warnings.clear();
+    }
+    output::print_steps(world, &plan, finished.titles(), print)?;
     let missing = finished.report.excluded.len();
     if missing > 0 {
         let hosts = match missing {

@@ -98,6 +98,12 @@ async fn habits_from_other_tools_get_a_hint() {
             &["exec", "-A", "-o", "json", "uptime"][..],
             "use `--output json`",
         ),
+        (&["status", "-o", "json"], "use `--json`"),
+        (&["backup", "list", "-o", "json"], "use `--json`"),
+        (&["init", "-o", "prod.yaml"], "use `--out`"),
+        (&["init", "--output", "json"], "takes a path, not a format"),
+        (&["apply", "--auto-approve"], "use `--yes`"),
+        (&["explain", "no-leder"], "did you mean `no-leader`?"),
         (&["apply", file], "pass `--plan /"),
         (
             &["roll", "--", "apt-get update && true"],
@@ -122,4 +128,115 @@ async fn habits_from_other_tools_get_a_hint() {
         .expect(&format!("report {} --output json", events.display()), 0)
         .await;
     assert_has(&report.stderr, "writing to a file named `json`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn explain_accepts_every_id_in_brackets() {
+    let checks = product::check_id::CheckId::ALL.iter().map(|id| id.as_str());
+    let fleet = empty_fleet();
+
+    for id in checks.chain(["LP-C0012", "live", "restart", "reboot", "destroy"]) {
+        let ran = run(&fleet, "", &format!("explain [{id}]")).await;
+
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        assert_has(&ran.stdout, &format!("[{id}]: "));
+        assert!(!ran.stdout.contains("]("), "{}", ran.stdout);
+    }
+}
+
+/// The examples that cannot succeed on these hosts, with the start of their error.
+const REFUSED_EXAMPLES: [(&str, &str); 3] = [
+    ("bundle ", "jammy.example.com"),
+    ("exec --target ", "terminal"),
+    ("recover ", "[needless-recovery]"),
+];
+
+#[tokio::test(start_paused = true)]
+async fn examples_in_the_help_work() {
+    let commands = commands();
+    let help = commands.values().filter_map(Command::get_after_help);
+    let help = Vec::from_iter(help.map(ToString::to_string)).join("\n");
+    let pattern = regex::Regex::new(r"(?m)^(?:Examples?:)? +launchpad ([^>\n]*)").unwrap();
+    let examples = Vec::from_iter(pattern.captures_iter(&help).map(|it| it[1].to_owned()));
+    assert!(examples.len() > 25, "{examples:?}");
+    let cluster = async || Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
+    let site = cluster().await;
+    let made = site.expect("backup", 0).await;
+    let (backup, mut home) = (made.stdout.trim(), made.home);
+    let (config, work) = (site.config(), home.path().join("work"));
+    let old = config
+        .replace("mke/v1.6", "mke/v1.5")
+        .replace("3.8.8", "3.8.7");
+    for (name, text) in [
+        ("prod.yaml", &config),
+        ("staging.yaml", &config),
+        ("old.yaml", &old),
+        ("ca.crt", &old),
+    ] {
+        std::fs::write(work.join(name), text).unwrap();
+    }
+    std::fs::copy(format!("{backup}.key"), work.join("backup.key")).unwrap();
+
+    let mut failed = Vec::new();
+    for example in examples {
+        let site = cluster().await;
+        let line = example
+            .replace("BACKUP.tar.gpg", backup)
+            .replace("/mnt/", "");
+        // The hosts have other names, and run Ubuntu.
+        let line = line.replace("--target 10.0.0.11", "--target m1");
+        let line = line.replace("dnf -y upgrade", "apt-get update");
+        if line.starts_with("download") {
+            for name in site.hosts.keys() {
+                site.on(name, "touch /var/log/syslog").await;
+            }
+        }
+        let given = Given {
+            home: Some(home),
+            answer: Some("yes"),
+            ..Given::default()
+        };
+        let ran = run_words(
+            &site.fleet,
+            &config,
+            &Vec::from_iter(line.split_whitespace()),
+            given,
+        )
+        .await;
+        let is_right = match REFUSED_EXAMPLES
+            .iter()
+            .find(|(start, _)| line.starts_with(start))
+        {
+            Some((_, reason)) => ran.stderr.contains(reason),
+            None => [0, 3].contains(&ran.status),
+        };
+        failed.extend((!is_right).then(|| format!("{example}: {}", ran.stderr)));
+        home = ran.home;
+    }
+
+    assert!(failed.is_empty(), "{}", failed.join("\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn plan_on_a_terminal_shows_each_warning_and_the_name_once() {
+    let site = Site::bare(&["m1"], &[]);
+    let (home, screen) = (tempfile::tempdir().unwrap(), Capture::default());
+    std::fs::write(home.path().join("launchpad.yaml"), site.config()).unwrap();
+    let mut world = harness::world(&site.fleet, 1, &screen, &screen);
+    harness::move_in(&mut world, home.path(), home.path());
+    (world.stdout.is_terminal, world.stderr.is_terminal) = (true, true);
+
+    let status = harness::run_unjudged(world, &["plan"]).await;
+
+    let text = screen.text();
+    let count = |part| text.matches(part).count();
+    assert_eq!(
+        (
+            status,
+            count("[LP-C0084]"),
+            count("`toy`:") + count("`toy`,")
+        ),
+        (3, 1, 1),
+        "{text}"
+    );
 }

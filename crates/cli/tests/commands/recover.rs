@@ -492,7 +492,11 @@ async fn an_interrupted_wait_is_not_reported_as_done() {
     let (ran, ()) = tokio::join!(site.expect_with(given, RECOVER, 130), press);
 
     assert_has(&ran.stderr, "the wait for MKE was interrupted");
-    assert!(!ran.stderr.contains("Wait for MKE: done"), "{}", ran.stderr);
+    assert!(
+        !ran.stderr.contains("Check whether MKE returns: done"),
+        "{}",
+        ran.stderr
+    );
     site.expect(RECOVER, 0).await;
 }
 
@@ -514,6 +518,6 @@ async fn one_timeout_covers_the_recovery_and_the_restore() {
         .expect(&format!("{recover} --timeout {limit}s"), 1)
         .await;
 
-    assert_has(&ran.stderr, "Wait for MKE: done");
+    assert_has(&ran.stderr, "Check whether MKE returns: done");
     site.expect(&recover, 0).await;
 }

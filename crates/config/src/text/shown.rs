@@ -47,7 +47,7 @@ pub(crate) fn visible(c: char) -> char {
 }
 
 /// Returns the name closest to `written`, if the difference is small enough to be a typo.
-pub(crate) fn nearest<'a>(written: &str, names: &[&'a str]) -> Option<&'a str> {
+pub fn nearest<'a>(written: &str, names: &[&'a str]) -> Option<&'a str> {
     let length = written.chars().count();
     if length > 40 {
         return None;

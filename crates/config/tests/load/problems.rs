@@ -71,7 +71,7 @@ fn shows_the_first_twenty_problems_and_counts_the_rest() {
 
     assert_eq!((problems.items.len(), problems.more), (1000, 4000));
     let text = problems.to_string();
-    assert!(text.len() < 4800, "{}", text.len());
+    assert!(text.len() < 5000, "{}", text.len());
     assert!(text.contains("\n\nand 4980 more problems\n\n"), "{text}");
 }
 

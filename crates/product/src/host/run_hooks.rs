@@ -160,9 +160,10 @@ pub(crate) async fn run(
             .await
             .map_err(|error| explain(&format!("hook {number} could not be run"), &error))?;
         if !ended.status.success() {
+            let mask = cx.run.mask(id, config::Section::Hooks);
             return Err(Failure::new(format!("hook {number} failed"))
                 .command(FailedCommand {
-                    command: format!("hook {number} of {}", commands.len()),
+                    command: mask.configured("", &json!(text)),
                     status: ended.status.to_string(),
                     stderr_tail: last_lines(&ended.stderr),
                 })

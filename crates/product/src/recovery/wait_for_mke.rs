@@ -47,7 +47,7 @@ impl Phase<MkeDomain> for WaitForMke {
     }
 
     fn title(&self) -> &'static str {
-        "Wait for MKE"
+        "Check whether MKE returns"
     }
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
@@ -89,6 +89,12 @@ impl Phase<MkeDomain> for WaitForMke {
             // Without the label, no later `recover` restores MKE.
             mke_store::confirm(cx, step.host, hosts).await?;
             clear(cx, step.host, &hosts[step.host].facts, &[RECOVERING]).await?;
+        } else {
+            cx.warn(
+                None,
+                "MKE has not become healthy, so its restore is planned next",
+                None,
+            );
         }
         Ok(())
     }

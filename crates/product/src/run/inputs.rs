@@ -112,10 +112,14 @@ impl fmt::Display for DrainSettings {
             "skip" => "the worker is skipped",
             _ => "the run stops",
         };
+        let limit = match self.drain_seconds {
+            seconds @ 120.. if seconds % 60 == 0 => format!("{} minutes", seconds / 60),
+            seconds => format!("{seconds} s"),
+        };
         write!(
             f,
-            "at most {} unavailable at a time; if one is not empty after {} s, {then}",
-            self.max_unavailable, self.drain_seconds
+            "at most {} unavailable at a time; if a drain takes over {limit}, {then}",
+            self.max_unavailable
         )?;
         match self.only.is_empty() {
             true => Ok(()),

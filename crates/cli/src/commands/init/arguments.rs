@@ -65,7 +65,7 @@ pub(crate) struct InitArguments {
     #[arg(long, requires = "from_cluster", help_heading = "Hosts")]
     pub(crate) ask_sudo_password: bool,
     /// File to create [default: launchpad.yaml on a terminal, otherwise standard output]
-    #[arg(long, visible_alias = "out", value_name = "FILE")]
+    #[arg(long = "out", visible_alias = "output", value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     /// Overwrite the output file if it exists
     #[arg(long, short = 'f', requires = "output")]

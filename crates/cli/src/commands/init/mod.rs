@@ -28,6 +28,13 @@ const MAX_INVENTORY_SIZE: usize = 16 << 20;
 pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<u8, CliError> {
     let target = match arguments.output.as_deref() {
         Some(path) if path == Path::new("-") => None,
+        // In other commands, `--output json` selects a format.
+        Some(path) if path == Path::new("json") => {
+            let hint = "name the file, as in `--out prod.yaml`; for a file named `json`, use `--out ./json`";
+            return Err(
+                usage("`init` writes YAML, and `--output` takes a path, not a format").hint(hint),
+            );
+        }
         None if world.stdout.is_terminal => Some(Path::new(DEFAULT_NAME)),
         given => given,
     };
