@@ -158,7 +158,8 @@ pub enum AccessError {
 
 /// Runs the access check on a host. `places` are directories that root must be able to write to.
 pub async fn ask(host: &Host, places: &[&str]) -> Result<Access, AccessError> {
-    let command = Command::script(format!("{TRY}{SCRIPT}"), Effect::Read)
+    let script = host.privilege_script(&format!("{TRY}{SCRIPT}"));
+    let command = Command::script(script, Effect::Read)
         .on_windows(&windows::INSPECT_ACCESS)
         .args(places.iter().copied())
         .title("check the home directory")

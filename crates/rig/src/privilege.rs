@@ -66,12 +66,17 @@ pub enum PasswordFault {
     RejectedBy(String),
     /// It is correct, but the rules of sudo do not allow the command.
     NotAllowed,
+    /// sudo has got it on this host, and has failed without saying that it is wrong.
+    Failed,
+    /// sudo has got it on the host with this name, and it may have been wrong.
+    FailedOn(String),
 }
 
 /// The detection script. Tests each method with a real command, because `sudo -l` also succeeds if
 /// the user may only run some commands.
 ///
-/// If `$uncached` is `-k`, a password that sudo remembers does not count.
+/// If `$has_password` is set, sudo is only looked for: some releases count `sudo -n` as a failed
+/// login.
 ///
 /// The first output line names the method that works. If none works, the following lines contain
 /// each program's messages, prefixed with its name. The discovery script uses the same format.
@@ -116,6 +121,18 @@ const NOT_ALLOWED: &[&str] = &[
     "afraid I can't do that",
     "Operation not permitted",
 ];
+
+/// The messages of sudo and sudo-rs for a wrong password.
+const WRONG_PASSWORD: &[&str] = &[
+    "incorrect password",
+    "incorrect authentication",
+    "try again",
+    "Authentication fail",
+];
+
+/// The hint for a sudo that fails after it has got the password.
+const TEST_SUDO: &str = "run `sudo -k sh -c 'sh -c id'` on the host as this user, and fix the error that it \
+                         reports. If sudoers has `noexec`, add `Defaults:USER !noexec`";
 
 /// Known error messages and their fixes. The first match is used.
 const REMEDIES: &[(&[&str], &str)] = &[
@@ -174,20 +191,21 @@ impl NoPrivilege {
         }
     }
 
-    /// Takes the error message from the standard error of sudo. After a password, any message that
-    /// is not known counts as its rejection.
-    pub(crate) fn of_sudo(stderr: &str, got_password: bool) -> Self {
-        let mut lines = stderr
+    /// Takes the error message from the standard error of sudo. A password counts as rejected only if
+    /// sudo `asks_again`, or says so.
+    pub(crate) fn of_sudo(stderr: &str, got_password: bool, asks_again: bool) -> Self {
+        let lines = stderr
             .lines()
             .map(str::trim)
             .filter(|line| !line.is_empty());
+        let last = lines.clone().next_back().unwrap_or("nothing");
         let is_rule = |line: &&str| NOT_ALLOWED.iter().any(|mark| line.contains(mark));
         let (said, fault) = match lines.clone().find(is_rule) {
             Some(line) => (line, PasswordFault::NotAllowed),
-            None => (
-                lines.next_back().unwrap_or("nothing"),
-                PasswordFault::Rejected,
-            ),
+            None if asks_again || WRONG_PASSWORD.iter().any(|mark| stderr.contains(mark)) => {
+                (last, PasswordFault::Rejected)
+            }
+            None => (last, PasswordFault::Failed),
         };
         Self {
             password: got_password.then_some(fault),
@@ -215,6 +233,10 @@ impl NoPrivilege {
                     "the sudo password was not tried, because `{host}` has rejected it"
                 );
             }
+            Some(PasswordFault::Failed) => return format!("sudo fails with `{said}`"),
+            Some(PasswordFault::FailedOn(host)) => {
+                return format!("the sudo password was not tried, because sudo fails on `{host}`");
+            }
             None => {}
         }
         match (&self.sudo, &self.doas) {
@@ -235,7 +257,12 @@ impl NoPrivilege {
         }
         match self.password {
             Some(PasswordFault::NotAllowed) => return ALLOW_ALL.to_owned(),
-            Some(_) => return CHECK_PASSWORD.to_owned(),
+            Some(PasswordFault::Failed | PasswordFault::FailedOn(_)) => {
+                return TEST_SUDO.to_owned();
+            }
+            Some(PasswordFault::Rejected | PasswordFault::RejectedBy(_)) => {
+                return CHECK_PASSWORD.to_owned();
+            }
             None => {}
         }
         let Some(said) = self.sudo.as_ref().or(self.doas.as_ref()) else {

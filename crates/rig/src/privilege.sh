@@ -13,9 +13,18 @@ $said
 "
   return 1
 }
+try_sudo() {
+  if [ -z "${has_password:-}" ]; then
+    try_root sudo -n --
+    return
+  fi
+  ! command -v sudo >/dev/null 2>&1 || refused='sudo> not tried
+'
+  return 1
+}
 refused=
 if [ "$(id -u)" = 0 ]; then as=root
-elif try_root sudo -n ${uncached:-} --; then as=sudo
+elif try_sudo; then as=sudo
 elif try_root doas -n; then as=doas
 else as=none
 fi

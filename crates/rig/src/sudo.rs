@@ -113,6 +113,7 @@ impl SudoPassword {
             command: "sudo".to_owned(),
             limit: TIMEOUT,
         })?;
+        let asks_again = matches!(turn, Turn::Asks);
         match turn {
             Turn::StartsShell if was_sent => {
                 *own = Verdict::Accepted;
@@ -132,12 +133,22 @@ impl SudoPassword {
                 })?;
             }
         }
-        let reason = NoPrivilege::of_sudo(&said, was_sent);
-        if reason.password == Some(PasswordFault::Rejected) {
+        let reason = NoPrivilege::of_sudo(&said, was_sent, asks_again);
+        let for_others = match reason.password {
+            Some(PasswordFault::Rejected) => Some(PasswordFault::RejectedBy(self.host.clone())),
+            // The password was right if the root shell has started before it failed.
+            Some(PasswordFault::Failed) if said.lines().any(|line| line.ends_with(SUDO_READY)) => {
+                None
+            }
+            // An unknown message may be a rejection in another language.
+            Some(PasswordFault::Failed) => Some(PasswordFault::FailedOn(self.host.clone())),
+            _ => None,
+        };
+        if for_others.is_some() {
             let before = std::mem::replace(&mut *own, Verdict::Rejected(reason.clone()));
             if let Some(mut overall) = first {
                 *overall = Verdict::Rejected(NoPrivilege {
-                    password: Some(PasswordFault::RejectedBy(self.host.clone())),
+                    password: for_others,
                     ..NoPrivilege::default()
                 });
             } else if before == Verdict::Accepted {
@@ -149,6 +160,11 @@ impl SudoPassword {
             }
         }
         Err(refused(reason))
+    }
+
+    /// Returns whether sudo has asked this host for the password, and accepted it.
+    pub(crate) async fn was_accepted(&self) -> bool {
+        *self.own.lock().await == Verdict::Accepted
     }
 
     /// Answers the first prompt. Returns whether there was one, and what sudo did and said last.

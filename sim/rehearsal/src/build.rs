@@ -5,9 +5,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use config::{Config, Endpoint, Host, Role};
-use fleet::Fleet;
 use fleet::build::{BuildError, HostSpec};
 use fleet::scenario::{Entry, HostTraits, Position, Scenario};
+use fleet::{Fleet, HostId};
+use secrecy::ExposeSecret as _;
 
 /// Default profile for `winRM` hosts. The scenario can override it.
 const WINDOWS: &str = "windows-2022";
@@ -56,8 +57,9 @@ pub fn fleet_of(
             Ok(mut spec) => {
                 let address = spec.aliases.first().map_or("", String::as_str);
                 spec.guests = bastions.get(address).cloned().unwrap_or_default();
-                if let Err(error) = fleet.add_host(&spec) {
-                    problems.push(not_built(host, &spec, scenario, &error));
+                match fleet.add_host(&spec) {
+                    Ok(id) => problems.extend(set_sudo_password(&fleet, id, host).err()),
+                    Err(error) => problems.push(not_built(host, &spec, scenario, &error)),
                 }
             }
             Err(problem) => problems.push(problem),
@@ -82,6 +84,16 @@ pub fn fleet_of(
     } else {
         Err(problems)
     }
+}
+
+/// Makes `sudoPassword` the password of the login user. The scenario can set another one.
+fn set_sudo_password(fleet: &Fleet, id: HostId, host: &Host) -> Result<(), Problem> {
+    let is_windows = fleet.host(id, |host| host.windows.is_some());
+    let Some(password) = host.sudo_password.as_ref().filter(|_| !is_windows) else {
+        return Ok(());
+    };
+    let set = fleet.set_password(id, password.expose_secret());
+    set.map_err(|error| problem(host, error.to_string()))
 }
 
 /// Returns the hosts of `config`, followed by the hosts that appear only in `before`.

@@ -10,6 +10,7 @@ use phase::plan::Edit;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
 use rig::Host;
 use rig::command::{Command, Effect};
+use rig::privilege::Privilege;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -139,21 +140,25 @@ pub(crate) async fn run(
     let host = cx.run.host(id)?;
     for (index, text) in commands.iter().enumerate() {
         let number = index + 1;
+        let as_root = match without_sudo(text) {
+            Some(rest) if needs_sudo_password(host).await? => Some(rest),
+            Some(_) | None => None,
+        };
         // Pass the variables explicitly: the session may predate changes to /etc/environment.
         let environment = cx.run.environment(id).into_iter();
         let command = environment
             .fold(
-                Command::raw(text, Effect::Change),
+                Command::raw(as_root.unwrap_or(text), Effect::Change),
                 |command, (name, value)| command.env(name, value),
             )
             .title(format!("hook {number} of {}", commands.len()))
             .timeout(HOOK_TIMEOUT);
-        let command =
-            match is_restricted && command.is_user_docker_command() && !may_use_engine(host).await?
-            {
-                true => command.elevated(),
-                false => command,
-            };
+        let is_elevated = as_root.is_some()
+            || is_restricted && command.is_user_docker_command() && !may_use_engine(host).await?;
+        let command = match is_elevated {
+            true => command.elevated(),
+            false => command,
+        };
         let mut show = |line: &str| cx.progress(id, format!("hook {number}: {line}"));
         let ended = host
             .stream(command, &mut show)
@@ -167,10 +172,26 @@ pub(crate) async fn run(
                     status: ended.status.to_string(),
                     stderr_tail: last_lines(&ended.stderr),
                 })
-                .hint(hint(&ended.stderr)));
+                .hint(hint(&ended.stderr, host.has_sudo_password())));
         }
     }
     Ok(())
+}
+
+/// Returns what a root shell runs for a hook that begins with `sudo`. With options, sudo stays in
+/// the command; it asks root for no password.
+fn without_sudo(hook: &str) -> Option<&str> {
+    let (first, rest) = hook.trim_start().split_once([' ', '\t'])?;
+    let rest = rest.trim_start();
+    let has_options = rest.starts_with(['-', '\\', '"', '\'', '$']);
+    let is_sudo = matches!(first, "sudo" | "/usr/bin/sudo" | "/bin/sudo");
+    is_sudo.then_some(if has_options { hook } else { rest })
+}
+
+async fn needs_sudo_password(host: &Host) -> Result<bool, Failure> {
+    let privilege = host.privilege().await;
+    let privilege = privilege.map_err(|error| explain("cannot become root", &error))?;
+    Ok(privilege == Privilege::SudoWithPassword)
 }
 
 /// Returns whether the login user can access the engine without becoming root.
@@ -185,9 +206,19 @@ async fn may_use_engine(host: &Host) -> Result<bool, Failure> {
     }
 }
 
-fn hint(stderr: &str) -> &'static str {
+fn hint(stderr: &str, has_sudo_password: bool) -> &'static str {
     // The rest of the message differs between client versions.
-    if stderr.contains("permission denied") && stderr.contains("docker.sock") {
+    let lacks_engine = stderr.contains("permission denied") && stderr.contains("docker.sock");
+    let lacks_password = [
+        "password is required",
+        "terminal is required",
+        "authentication is required",
+    ]
+    .iter()
+    .any(|text| stderr.contains(text));
+    if has_sudo_password && (lacks_engine || lacks_password) {
+        "only a hook that begins with `sudo` gets the sudo password: write `sudo sh -c '…'`"
+    } else if lacks_engine {
         "the login user may not use the container engine: write `sudo docker` in the hook"
     } else {
         "check `hooks` of this host"

@@ -45,18 +45,23 @@ impl Host {
         self.inner.options.sudo_password.is_some()
     }
 
+    /// Prepares a script that begins with [`TRY`](crate::privilege::TRY) for this host.
+    pub(crate) fn privilege_script(&self, script: &str) -> String {
+        let has_password = if self.has_sudo_password() { "yes" } else { "" };
+        format!("has_password={has_password}\n{script}")
+    }
+
     async fn detect_privilege(&self) -> Result<Result<Privilege, NoPrivilege>, CommandError> {
-        // Credentials that sudo has cached would expire during the run.
-        let uncached = if self.has_sudo_password() { "-k" } else { "" };
-        let command = Command::script(format!("uncached={uncached}\n{DETECT}"), Effect::Read)
+        let command = Command::script(self.privilege_script(DETECT), Effect::Read)
             .on_windows(&windows::DETECT_PRIVILEGE)
             .title("find out how to become root")
             .timeout(Duration::from_secs(30));
         let found = Privilege::detected(&self.run(command).await?.stdout_text());
-        let is_refused = found.as_ref().is_err_and(|refusal| refusal.sudo.is_some());
-        if !is_refused || !self.has_sudo_password() {
+        let has_sudo = found.as_ref().is_err_and(|refusal| refusal.sudo.is_some());
+        let password = self.inner.options.sudo_password.as_ref();
+        let Some(password) = password.filter(|_| has_sudo) else {
             return Ok(found);
-        }
+        };
         let command = Command::read("true")
             .title("test the sudo password")
             .timeout(Duration::from_secs(30));
@@ -66,7 +71,13 @@ impl Host {
             elevation: self.elevation(Privilege::SudoWithPassword),
         };
         match self.dispatch_in(Dialect::Posix, &test, &mut |_| {}).await {
-            Ok(_) => Ok(Ok(Privilege::SudoWithPassword)),
+            Ok(_) if password.was_accepted().await => Ok(Ok(Privilege::SudoWithPassword)),
+            // sudo has not asked, although it was told to ignore cached credentials.
+            Ok(_) => Ok(Ok(Privilege::Sudo)),
+            // The root shell may not start programs, as with `noexec`.
+            Err(CommandError::NoShell { printed, .. }) => {
+                Ok(Err(NoPrivilege::of_sudo(&printed, true, false)))
+            }
             Err(CommandError::Privilege { source, .. }) => Ok(Err(source)),
             Err(error) => Err(error),
         }

@@ -17,6 +17,8 @@ enum Sudo {
     NeedsTerminal,
     DoesNotKnowUser,
     LosesConnection,
+    /// Reads the password, prints a text, and exits.
+    Fails(&'static str),
 }
 
 fn start(host: &str, sudo: Sudo, received: &Received) -> Process {
@@ -42,6 +44,12 @@ fn start(host: &str, sudo: Sudo, received: &Received) -> Process {
                 say(SUDO_PROMPT).await;
                 read().await;
                 say("ops is not in the sudoers file.\nThis incident has been reported.\n").await;
+                return Ok(ExitStatus::Code(1));
+            }
+            Sudo::Fails(text) => {
+                say(SUDO_PROMPT).await;
+                read().await;
+                say(text).await;
                 return Ok(ExitStatus::Code(1));
             }
             Sudo::LosesConnection => {
@@ -184,4 +192,26 @@ async fn a_user_without_a_rule_on_one_host_does_not_stop_the_others() {
         .await;
 
     assert_eq!(errors, ["sudo says `ops is not in the sudoers file.`"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_password_is_called_rejected_only_if_sudo_says_so() {
+    for (text, first, second) in [
+        (
+            "sudo: 1 incorrect password attempt\n",
+            "sudo rejects the password: `sudo: 1 incorrect password attempt`",
+            "the sudo password was not tried, because `a` has rejected it",
+        ),
+        (
+            "sudo: unable to allocate pty\n",
+            "sudo fails with `sudo: unable to allocate pty`",
+            "the sudo password was not tried, because sudo fails on `a`",
+        ),
+    ] {
+        let site = Site::default();
+
+        let errors = site.run(&[("a", Sudo::Fails(text)), ("b", RIGHT)]).await;
+
+        assert_eq!(errors, [first, second]);
+    }
 }

@@ -5,6 +5,7 @@
 
 use fleet::host::SudoRequirement;
 use futures_util::future::BoxFuture;
+use sha_crypt::{PasswordVerifier as _, ShaCrypt};
 
 use super::privilege::{
     Maker, SECURE_PATH, Transition, Verdict, become_user, complain_of_command, judge,
@@ -37,13 +38,19 @@ const ACTIONS: &str = "expected one of these actions: --help, --version, --remov
 
 /// Options of sudo-rs that are not simulated, besides those that take part in others.
 const OTHER: &[&str] = &[
-    "-A", "-B", "-b", "-K", "-p", "-D", "-g", "-U", "-e", "-s", "-h", "--help", "--shell", "--edit",
+    "-A", "-B", "-b", "-K", "-D", "-g", "-U", "-e", "-s", "-h", "--help", "--shell", "--edit",
 ];
+
+/// How often it asks for a password: the default of `passwd_tries`.
+const ATTEMPTS: usize = 3;
 
 /// What it is asked for.
 #[derive(Debug, Default)]
 struct Call {
     never_asks: bool,
+    /// Whether a password is read from standard input.
+    reads_input: bool,
+    prompt: Option<String>,
     /// The option that wants the environment kept, as it was written.
     keeps: Option<String>,
     target: String,
@@ -67,7 +74,25 @@ fn run(invocation: &mut Invocation, maker: Maker) -> BoxFuture<'_, u8> {
             }
             return 1;
         }
-        let verdict = verdict(invocation, maker, &call);
+        let mut verdict = verdict(invocation, maker, &call);
+        // sudo-rs reads its rules first; sudo.ws reveals them only to an authenticated user.
+        let asks = match maker {
+            Maker::Ws => !matches!(verdict, Verdict::Free | Verdict::WithoutTerminal),
+            Maker::Rs => verdict == Verdict::WithPassword,
+        };
+        if asks && call.reads_input && !call.never_asks {
+            if !authenticate(invocation, maker, &call).await {
+                return 1;
+            }
+            if verdict == Verdict::Stranger {
+                let user = invocation.credentials.user.clone();
+                invocation.complain(&format!("{user} is not in the sudoers file."));
+                return 1;
+            }
+            if verdict == Verdict::WithPassword {
+                verdict = Verdict::Free;
+            }
+        }
         if let Some(status) = refuse(invocation, maker, &call, verdict) {
             return status;
         }
@@ -115,7 +140,9 @@ fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
             "--" => break,
             "-n" | "--non-interactive" => call.never_asks = true,
             "-E" | "--preserve-env" => call.keeps = Some(word),
-            "-H" | "--set-home" | "-S" | "--stdin" | "-k" => {}
+            "-H" | "--set-home" | "-k" => {}
+            "-S" | "--stdin" => call.reads_input = true,
+            "-p" | "--prompt" => call.prompt = words.next(),
             "-i" | "--login" => call.logs_in = true,
             "-v" | "--validate" => call.validates = true,
             "-l" | "--list" => call.lists = true,
@@ -142,6 +169,51 @@ fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
     }
     call.command = words.collect();
     Ok(call)
+}
+
+/// Asks for the password of the user on standard input. Returns whether it was given.
+async fn authenticate(invocation: &mut Invocation, maker: Maker, call: &Call) -> bool {
+    let user = invocation.credentials.user.clone();
+    let prompt = match (maker, &call.prompt) {
+        (Maker::Ws, Some(prompt)) => prompt.clone(),
+        (Maker::Ws, None) => format!("[sudo] password for {user}: "),
+        (Maker::Rs, prompt) => {
+            let prompt = prompt.as_deref().unwrap_or("authenticate");
+            format!("[sudo: {prompt}] Password: ")
+        }
+    };
+    let shadow = invocation.host(|host| host.files.text("/etc/shadow"));
+    let shadow = shadow.unwrap_or_default();
+    let mut entries = shadow.lines().filter_map(|line| line.split_once(':'));
+    let entry = entries.find(|(name, _)| *name == user);
+    let hash = entry.and_then(|(_, rest)| rest.split(':').next());
+    let mut failures = 0;
+    while failures < ATTEMPTS {
+        if failures > 0 {
+            invocation.complain(match maker {
+                Maker::Ws => "Sorry, try again.",
+                Maker::Rs => "sudo: Authentication failed, try again.",
+            });
+        }
+        invocation.print_error(&prompt);
+        invocation.flush().await;
+        let line = invocation.stdin.read_line().await.unwrap_or_default();
+        if line.is_empty() {
+            invocation.complain("\nsudo: no password was provided");
+            break;
+        }
+        let password = line.strip_suffix(b"\n").unwrap_or(&line);
+        if hash.is_some_and(|hash| ShaCrypt::default().verify_password(password, hash).is_ok()) {
+            return true;
+        }
+        failures += 1;
+    }
+    invocation.complain(&match failures {
+        0 => "sudo: a password is required".to_owned(),
+        1 => "sudo: 1 incorrect password attempt".to_owned(),
+        _ => format!("sudo: {failures} incorrect password attempts"),
+    });
+    false
 }
 
 /// Returns where a program is that somebody else is to run.

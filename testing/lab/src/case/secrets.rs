@@ -60,6 +60,10 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
         .with(
             "/spec/hostDefaults/all/sudoPassword",
             json!("${SUDO_PASSWORD}"),
+        )
+        .with(
+            "/spec/hostDefaults/all/hooks/maintenance",
+            json!({ "before": ["sudo touch /root/hook"], "after": ["sudo -u root rm /root/hook"] }),
         );
     let path = scene.save(&config)?;
     let launchpad = scene
