@@ -57,6 +57,13 @@ spec:
             - uptime
           after:
             - df -h /var
+      files:
+        - dst: /etc/site/name
+          data: production
+          # src: ./name
+          perm: 0644
+          user: root
+          group: root
       # imageDir: ./images
       sudodocker: false
       sudooverride: false

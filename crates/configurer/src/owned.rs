@@ -43,6 +43,13 @@ pub struct Owned {
     /// Whole files, with the hashes of their contents.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, String>,
+    /// The entries of `files` that did not exist before launchpad wrote them, with the SHA-256 of
+    /// their last content.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub created_files: BTreeMap<String, String>,
+    /// The directories that launchpad created for entries of `files`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub created_directories: BTreeSet<String>,
     /// Engine packages that launchpad installed.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub packages: BTreeSet<String>,

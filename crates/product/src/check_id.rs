@@ -40,6 +40,7 @@ checks! {
     OwnershipRecord "ownership-record" Required Run "the record of what launchpad has created cannot be read"
     PackageDatabase "package-database" Required Run "the package manager cannot read its database"
     Environment "environment" Required Run "a variable of `environment` cannot be set"
+    HostFile "host-file" Required Run "an entry of `files` cannot be written to its path"
     LocalhostName "localhost-name" Skippable HostChanges "`localhost` does not resolve"
     InternalAddress "internal-address" Required Run "the internal address is not an address of the host"
     HostName "host-name" Skippable Run "Kubernetes does not accept the host name"

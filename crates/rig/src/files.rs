@@ -3,16 +3,23 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use secrecy::{ExposeSecret, SecretString};
+use tokio::io::AsyncWriteExt as _;
 
+use crate::attached::Attached;
 use crate::command::{Command, Effect};
 use crate::error::CommandError;
 use crate::hash::sha256;
 use crate::host::Host;
+use crate::transfer::read_text;
 use crate::windows;
 
 /// Timeout for an operation on a small file.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The slowest transfer that does not time out. Up to 32 uploads share the link of this machine.
+const MIN_BYTES_PER_SECOND: u64 = 8 << 10;
 
 /// Reads the file at $1. Exits with status 44 if it does not exist.
 const READ: &str = include_str!("scripts/read_file.sh");
@@ -98,13 +105,7 @@ impl Files<'_> {
         spec: &FileSpec<'_>,
         content: &SecretString,
     ) -> Result<Written, CommandError> {
-        let command = Command::script(WRITE, Effect::Change)
-            .on_windows(&windows::WRITE_FILE)
-            .args([spec.path, spec.mode, spec.owner])
-            .arg(sha256(content.expose_secret()))
-            .title(format!("write {}", spec.path))
-            .timeout(TIMEOUT)
-            .elevated();
+        let command = write_command(spec, &sha256(content.expose_secret())).timeout(TIMEOUT);
         let command = if content.expose_secret().len() < 4096 && looks_secret(spec) {
             command.secret_stdin(content.clone())
         } else {
@@ -114,6 +115,51 @@ impl Files<'_> {
         Ok(match output.stdout_text().trim() {
             "same" => Written::Unchanged,
             _ => Written::Changed,
+        })
+    }
+
+    /// Like [`write`](Self::write), for binary content of up to some MiB with the SHA-256 `sum`. The
+    /// content is streamed, and counts against the upload limit shared by all hosts.
+    pub fn write_bytes<'c>(
+        &'c self,
+        spec: &'c FileSpec<'_>,
+        content: &'c [u8],
+        sum: &'c str,
+    ) -> BoxFuture<'c, Result<(), CommandError>> {
+        Box::pin(async move {
+            // The semaphore is never closed.
+            let _upload = self.host.shared_limits().uploads.acquire().await.ok();
+            let command = write_command(spec, sum);
+            let shown = command.to_string();
+            let limit = TIMEOUT + Duration::from_secs(content.len() as u64 / MIN_BYTES_PER_SECOND);
+            let send = async {
+                let Attached {
+                    mut stdin,
+                    stdout,
+                    stderr,
+                    mut ending,
+                } = self.host.attach(command, true).await?;
+                let write = async {
+                    // Ignore write errors: if the command has exited, its status shows why.
+                    let _ = stdin.write_all(content).await;
+                    let _ = stdin.shutdown().await;
+                };
+                let ((), _, stderr) = tokio::join!(write, read_text(stdout), read_text(stderr));
+                Ok((ending.wait().await?, stderr))
+            };
+            match tokio::time::timeout(limit, send).await {
+                Ok(Ok((status, _))) if status.success() => Ok(()),
+                Ok(Ok((status, stderr))) => Err(CommandError::Exited {
+                    command: shown,
+                    status,
+                    stderr,
+                }),
+                Ok(Err(error)) => Err(error),
+                Err(_elapsed) => Err(CommandError::TimedOut {
+                    command: shown,
+                    limit,
+                }),
+            }
         })
     }
 
@@ -127,6 +173,14 @@ impl Files<'_> {
             .elevated();
         self.host.run(command).await.map(drop)
     }
+}
+
+fn write_command(spec: &FileSpec<'_>, sum: &str) -> Command {
+    Command::script(WRITE, Effect::Change)
+        .on_windows(&windows::WRITE_FILE)
+        .args([spec.path, spec.mode, spec.owner, sum])
+        .title(format!("write {}", spec.path))
+        .elevated()
 }
 
 /// Returns whether only the owner can access the file. The content of such files is redacted.

@@ -376,7 +376,7 @@ async fn copy(
 }
 
 /// Reads a stream to EOF, and returns the first [`MAX_OUTPUT`] bytes as text.
-async fn read_text(mut stderr: impl AsyncRead + Unpin) -> String {
+pub(crate) async fn read_text(mut stderr: impl AsyncRead + Unpin) -> String {
     let mut kept = Vec::new();
     let _ = (&mut stderr).take(MAX_OUTPUT).read_to_end(&mut kept).await;
     let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;

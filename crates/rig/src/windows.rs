@@ -70,7 +70,7 @@ pub const INSPECT_ACCESS: Script = script!("look_at_access", New);
 /// Prints the file at $1. Exits with status 44 if it does not exist.
 pub const READ_FILE: Script = script!("read_file", Ansible);
 /// Writes a file. Arguments: $1 path, $2 mode, $3 owner, $4 SHA-256. An owner-only mode restricts
-/// access to administrators.
+/// access to administrators. So does an empty mode, unless the file exists.
 pub const WRITE_FILE: Script = script!("write_file", New, SUM_FILE, PLACE_FILE);
 /// Removes the paths given as arguments.
 pub const REMOVE_PATHS: Script = script!("remove_paths", Launchpad);

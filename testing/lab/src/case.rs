@@ -8,6 +8,7 @@ mod change;
 mod converged;
 mod engine;
 mod fault;
+mod files;
 mod frozen;
 mod images;
 mod install;
@@ -241,6 +242,16 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |scene| Box::pin(shortage::run(scene)),
+    },
+    Case {
+        name: "hard/files",
+        about: "new hosts pull from a registry whose CA is in `files`; a reset removes only what was created",
+        // It starts the worker itself.
+        hosts: &["m1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |scene| Box::pin(files::run(scene)),
     },
     Case {
         name: "hard/ports",

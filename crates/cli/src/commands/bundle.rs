@@ -126,6 +126,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
         environment: Default::default(),
         labels: Default::default(),
         hooks: Default::default(),
+        files: Vec::new(),
         image_dir: None,
         sudodocker: false,
         sudooverride: false,

@@ -42,7 +42,7 @@ pub(crate) struct RecoverArguments {
 
 pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Result<u8, CliError> {
     let options = &arguments.options;
-    let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
+    let config = configuration::load(world, &options.cluster, Reads::WithoutFiles).await?;
     let mut request = restore::request(world, "recover", options)?;
     let lost: BTreeSet<String> = arguments.lost.iter().cloned().collect();
     request.inputs.optional = optional_hosts(&config, &lost);

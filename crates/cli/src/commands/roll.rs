@@ -102,7 +102,7 @@ impl RollWork {
 pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<u8, CliError> {
     let work = &arguments.work;
     check_command(&work.program)?;
-    let config = configuration::load(world, &arguments.cluster, Reads::Everything).await?;
+    let config = configuration::load(world, &arguments.cluster, Reads::WithoutFiles).await?;
     check_program(
         &work.program,
         &connecting::redactor(&arguments.cluster, &config, &[]),

@@ -192,3 +192,16 @@ async fn held_packages_stop_a_reset_until_the_hint_is_followed() {
         assert_eq!(reset.status, 0, "{}", reset.stderr);
     }
 }
+
+/// Engines from 29.2 create `policy` when they pull a signed image.
+#[tokio::test(start_paused = true)]
+async fn prune_removes_the_signature_policy_of_the_engine() {
+    let hosts = installed().await;
+    on_all(&hosts, "mkdir -p /var/lib/docker/policy/tuf").await;
+    let config = CONFIG.replace("stable-20.10}", "stable-20.10, prune: true}");
+
+    let ran = run(&hosts, &config, "reset --force").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    on_all(&hosts, "test ! -e /var/lib/docker").await;
+}

@@ -4,14 +4,16 @@
 //! unknown.
 
 use std::cell::RefCell;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use secrecy::SecretString;
 use textfile::NotText;
 
+use crate::decoding::content::Content;
 use crate::decoding::substitute::is_emptied;
-use crate::decoding::world::{MAX_FILE_SIZE, World, expand};
+use crate::decoding::world::{MAX_FILE_SIZE, MAX_SETTING_SIZE, World, expand};
 use crate::diagnostics::code::Code;
 use crate::diagnostics::diagnostic::unknown;
 use crate::diagnostics::problem::{Problem, Problems};
@@ -37,6 +39,8 @@ pub(crate) struct Context<'a> {
     unknown: RefCell<Vec<String>>,
     /// The directory of the document, for hints only.
     directory: &'a Path,
+    /// The sources of `files` that were read so far. `None` if that has failed.
+    contents: RefCell<HashMap<PathBuf, Option<Arc<Content>>>>,
 }
 
 impl<'a> Context<'a> {
@@ -49,6 +53,7 @@ impl<'a> Context<'a> {
             ignores_unknown: false,
             unknown: RefCell::default(),
             directory: Path::new(""),
+            contents: RefCell::default(),
         }
     }
 
@@ -363,23 +368,39 @@ impl<'c> Value<'c> {
     /// Reads the file that the value refers to, and returns its path and content.
     pub(crate) fn file(&self) -> Option<(PathBuf, Vec<u8>)> {
         let path = self.local_path()?;
-        let full = self.cx.world.current_dir().join(&path);
+        let content = self.read(&path, MAX_SETTING_SIZE)?;
+        Some((path, content))
+    }
+
+    /// Like [`Self::file`], for a file that many hosts may share. Each path is read, and reported,
+    /// only once.
+    pub(crate) fn content(&self) -> Option<(PathBuf, Arc<Content>)> {
+        let path = self.local_path()?;
+        let mut contents = self.cx.contents.borrow_mut();
+        let read = || self.read(&path, MAX_FILE_SIZE).map(Content::new);
+        let known = contents.entry(path.clone());
+        let content = known.or_insert_with(|| read().map(Arc::new)).clone()?;
+        Some((path, content))
+    }
+
+    fn read(&self, path: &Path, limit: usize) -> Option<Vec<u8>> {
+        let full = self.cx.world.current_dir().join(path);
         match self.cx.world.read(&full) {
-            Ok(content) if content.len() > MAX_FILE_SIZE => {
-                let limit = MAX_FILE_SIZE >> 20;
+            Ok(content) if content.len() > limit => {
+                let limit = limit >> 20;
                 let message = format!("{} is larger than {limit} MiB", self.full_path());
                 let problem = self.wrong(Code::FileTooLarge, message);
                 self.add(problem.hint("choose another file"));
                 None
             }
-            Ok(content) => Some((path, content)),
+            Ok(content) => Some(content),
             Err(error) => {
                 let why = match error.kind() {
                     std::io::ErrorKind::NotFound => "there is no such file".to_owned(),
                     _ => error.to_string(),
                 };
                 let message = format!("cannot read {}: {why}", self.full_path());
-                let hint = self.unreadable_hint(&path, &full);
+                let hint = self.unreadable_hint(path, &full);
                 self.add(self.wrong(Code::FileUnreadable, message).hint(hint));
                 None
             }
@@ -390,7 +411,9 @@ impl<'c> Value<'c> {
     fn unreadable_hint(&self, path: &Path, full: &Path) -> &'static str {
         let world = self.cx.world;
         let beside = world.current_dir().join(self.cx.directory).join(path);
-        if !path.is_relative() {
+        if path.to_string_lossy().contains(['*', '?']) {
+            "patterns are not expanded: name one file"
+        } else if !path.is_relative() {
             "correct the path, or its permissions"
         } else if !world.exists(full) && world.exists(&beside) {
             "the file is next to the configuration, but relative paths start from the working \

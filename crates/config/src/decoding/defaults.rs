@@ -2,9 +2,12 @@
 //!
 //! Defaults are merged into each host before decoding, so later stages need not handle them.
 
+use std::collections::BTreeSet;
+
 use crate::diagnostics::code::Code;
 use crate::diagnostics::problem::Problem;
 use crate::schema::{CONNECTIONS, HOST};
+use crate::text::host_path::path_key;
 use crate::text::node::{Entry, Kind, Node};
 
 /// Maximum number of values that defaults may add, summed over all hosts.
@@ -59,11 +62,29 @@ fn fill(own: &mut Node, given: &Node, is_host: bool) {
     };
     for entry in given {
         if let Some(there) = own.iter_mut().find(|there| there.key == entry.key) {
-            fill(&mut there.value, &entry.value, false);
+            match is_host && entry.key == "files" {
+                true => fill_files(&mut there.value, &entry.value),
+                false => fill(&mut there.value, &entry.value, false),
+            }
         } else if !is_host || is_inheritable(entry) {
             own.push(entry.clone());
         }
     }
+}
+
+/// Adds the entries of `files` whose `dst` the host does not have yet.
+fn fill_files(own: &mut Node, given: &Node) {
+    let (Kind::List(own), Kind::List(given)) = (&mut own.kind, &given.kind) else {
+        return;
+    };
+    let taken: BTreeSet<String> = own.iter().filter_map(destination).collect();
+    let is_missing = |file: &&Node| destination(file).is_none_or(|dst| !taken.contains(&dst));
+    own.extend(given.iter().filter(is_missing).cloned());
+}
+
+/// Returns the key of the `dst` of an entry of `files`.
+pub(crate) fn destination(file: &Node) -> Option<String> {
+    Some(path_key(&file.field("dst")?.value.scalar()?.text))
 }
 
 /// Returns whether hosts may inherit this entry. Connection blocks are not inherited, because each

@@ -8,9 +8,9 @@ use secrecy::SecretString;
 
 use crate::decoding::world::World;
 use crate::diagnostics::secret;
-use crate::diagnostics::secret_values::{MIN_LENGTH, has_token, in_text, supplies_secret};
+use crate::diagnostics::secret_values::{MIN_LENGTH, has_token, in_file, in_text, supplies_secret};
 use crate::text::expression::expand_with;
-use crate::text::node::{Kind, Node, Scalar};
+use crate::text::node::{self, Kind, Node, Scalar};
 
 /// Keys and flags whose values are launchpad's own passwords and licenses.
 const OWN: &[&str] = &[
@@ -26,7 +26,7 @@ const OWN: &[&str] = &[
 ];
 
 /// The keys of a host whose values launchpad only passes on.
-const FREE_TEXT: &[&str] = &["hooks", "environment", "mcrConfig", "labels"];
+const FREE_TEXT: &[&str] = &["hooks", "environment", "mcrConfig", "labels", "data"];
 
 /// The secrets in the values of a document.
 #[derive(Default)]
@@ -75,6 +75,12 @@ impl Embedded {
                 .into_iter()
                 .filter(|value| has_token(value, &public)),
         );
+        for data in file_data(root) {
+            values.extend(in_file(data).into_iter().map(str::to_owned));
+            if data.len() >= MIN_LENGTH && !public.contains(data) {
+                values.insert(data.to_owned());
+            }
+        }
         let decoded = values
             .iter()
             .map(|value| percent_decode_str(value).decode_utf8());
@@ -83,6 +89,17 @@ impl Embedded {
         found.values = values.into_iter().map(SecretString::from).collect();
         found
     }
+}
+
+/// Returns the `data` of the files of all hosts, without surrounding white space.
+fn file_data(root: &Node) -> BTreeSet<&str> {
+    fn items<'n>(node: &'n Node, path: &str) -> impl Iterator<Item = &'n Node> + use<'n> {
+        let list = node::value(node, path);
+        (0..).map_while(move |index| list?.item(index))
+    }
+    let files = items(root, "spec.hosts").flat_map(|host| items(host, "files"));
+    let data = files.filter_map(|file| file.field("data")?.value.scalar());
+    data.map(|scalar| scalar.text.trim()).collect()
 }
 
 /// Calls `take` with each scalar, its key, and whether it is below one of [`FREE_TEXT`].

@@ -15,10 +15,77 @@ use crate::text::node::{Kind, Node, Scalar};
 use crate::text::shown::line;
 use crate::text::source::{Span, Text};
 
+/// Variables that describe the machine or the session in which launchpad runs.
+const LOCAL_VARIABLES: &[&str] = &[
+    "COMPUTERNAME",
+    "HOME",
+    "HOSTNAME",
+    "LOGNAME",
+    "PATH",
+    "PWD",
+    "SHELL",
+    "TMPDIR",
+    "UID",
+    "USER",
+    "USERPROFILE",
+];
+
 /// Recursively substitutes variables in all values of `node`.
 pub(crate) fn substitute(node: &mut Node, text: &Text, world: &dyn World, problems: &Problems) {
     let secrets = secret::spans(node).into_iter().collect();
+    check_local_variables(node, None, world, problems);
     visit(node, text, world, &secrets, problems);
+}
+
+/// Warns about [`LOCAL_VARIABLES`] in values that are used on hosts. `section` is the key of such
+/// values that `node` is below.
+fn check_local_variables(
+    node: &Node,
+    section: Option<&str>,
+    world: &dyn World,
+    problems: &Problems,
+) {
+    match (&node.kind, section) {
+        (Kind::List(items), _) => {
+            for item in items {
+                check_local_variables(item, section, world, problems);
+            }
+        }
+        (Kind::Map(entries), _) => {
+            for entry in entries {
+                let key = entry.key.as_str();
+                let begins = ["hooks", "environment", "data"].contains(&key);
+                let section = section.or(begins.then_some(key));
+                check_local_variables(&entry.value, section, world, problems);
+            }
+        }
+        (Kind::Scalar(scalar), Some(section)) => {
+            expand(&scalar.text, &|name| {
+                let value = world.var(name)?;
+                if LOCAL_VARIABLES.contains(&name) {
+                    let place = node.origin.unwrap_or(node.span);
+                    problems.add(local_variable(name, section, place));
+                }
+                Some(value)
+            });
+        }
+        (Kind::Scalar(_), None) => {}
+    }
+}
+
+fn local_variable(name: &str, section: &str, place: Span) -> Problem {
+    let message =
+        format!("`${name}` in `{section}` gets the value of this machine, not that of the host");
+    let hint = match (section, name) {
+        ("environment", _) => format!(
+            "write the value itself; `$${name}` keeps the text `${name}`, which hosts do not expand"
+        ),
+        ("hooks", "HOSTNAME") => "write `$(hostname)`, or `$$HOSTNAME` if the host's `/bin/sh` \
+                                  sets that variable"
+            .to_owned(),
+        _ => format!("write `$${name}` to send `${name}` to the host"),
+    };
+    Problem::warning(Code::LocalVariable, place, message).hint(hint)
 }
 
 fn visit(

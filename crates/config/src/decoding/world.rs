@@ -61,8 +61,11 @@ impl World for EmptyWorld {
     }
 }
 
-/// Maximum size of a file that a configuration refers to, in bytes.
-pub const MAX_FILE_SIZE: usize = 4 << 20;
+/// Maximum size of the `src` of a file for hosts, in bytes. No other file may be larger.
+pub const MAX_FILE_SIZE: usize = 16 << 20;
+
+/// Maximum size of a certificate, license or other setting in a file, in bytes.
+pub(crate) const MAX_SETTING_SIZE: usize = 4 << 20;
 
 /// The error returned if no configuration file exists.
 #[derive(Debug, thiserror::Error)]

@@ -207,7 +207,8 @@ fn collect(node: &Node, parent: &str, found: &mut Vec<Span>) {
             for Entry { key, value, .. } in entries {
                 let is_variable = parent == "environment"
                     && (is_secret_host_variable(key) || has_default(value) || has_password(value));
-                if is_variable || is_secret_name(key) {
+                let is_content = parent == "files" && key == "data";
+                if is_variable || is_content || is_secret_name(key) {
                     hide(value, found);
                 } else {
                     collect(value, key, found);

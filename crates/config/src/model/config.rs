@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use endpoint::Endpoint;
 use secrecy::{ExposeSecret as _, SecretString};
 
+use crate::decoding::defaults;
 use crate::decoding::embedded::Embedded;
 use crate::diagnostics::code::Code;
 use crate::diagnostics::diagnostic::Diagnostic;
@@ -21,6 +22,7 @@ use crate::model::msr::Msr;
 use crate::model::update::Update;
 use crate::parsing::flags::Flags;
 use crate::text::command_line::{KeptFlags, Suggest};
+use crate::text::host_path::path_key;
 use crate::text::node::{self, Node};
 use crate::text::source::{Position, Span, Text};
 
@@ -173,6 +175,17 @@ impl Config {
     /// Returns whether an environment variable supplies one of launchpad's own passwords or licenses.
     pub fn is_own_secret(&self, variable: &str) -> bool {
         self.document.embedded.own_variables.contains(variable)
+    }
+
+    /// Returns whether `hostDefaults` gives a host a file with this `dst`.
+    pub fn is_default_file(&self, host: &Host, dst: &str) -> bool {
+        let key = Some(path_key(dst));
+        [host.role.to_string().as_str(), "all"].iter().any(|part| {
+            let path = format!("spec.hostDefaults.{part}.files");
+            let list = node::value(&self.document.root, &path);
+            let mut files = (0..).map_while(|index| list?.item(index));
+            files.any(|file| defaults::destination(file) == key)
+        })
     }
 
     /// Returns the managers in configuration order.

@@ -14,6 +14,7 @@ use crate::diagnostics::secret;
 use crate::model::address::{self, AddressError};
 use crate::model::connection;
 use crate::model::engine;
+use crate::model::files::{self, HostFile};
 use crate::model::labels;
 use crate::schema;
 use crate::text::node;
@@ -94,6 +95,8 @@ pub struct Host {
     /// The desired labels of the swarm node.
     pub labels: BTreeMap<String, String>,
     pub hooks: Hooks,
+    /// The files to write, including those of `hostDefaults`.
+    pub files: Vec<HostFile>,
     /// The local directory of image archives, with `~` expanded.
     pub image_dir: Option<PathBuf>,
     /// Whether to run docker commands with sudo.
@@ -194,6 +197,7 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
     let environment = fields.take("environment").map(|value| environment(&value));
     let labels = fields.take("labels").map(|value| labels::decode(&value));
     let hooks = fields.take("hooks").and_then(|value| hooks(&value));
+    let files = fields.take("files").map(|value| files::decode(&value));
     let image_dir = fields.take("imageDir").and_then(|value| value.local_path());
     let sudodocker = fields.switch("sudodocker");
     let sudooverride = fields.switch("sudooverride");
@@ -212,6 +216,7 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
         environment: environment.unwrap_or_default(),
         labels: labels.unwrap_or_default(),
         hooks: hooks.unwrap_or_default(),
+        files: files.unwrap_or_default(),
         image_dir: image_dir.filter(|path| !path.as_os_str().is_empty()),
         sudodocker,
         sudooverride,

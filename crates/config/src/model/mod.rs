@@ -7,6 +7,7 @@ pub(crate) mod config;
 pub(crate) mod connection;
 pub(crate) mod credentials;
 pub(crate) mod engine;
+pub(crate) mod files;
 pub(crate) mod host;
 pub(crate) mod labels;
 pub(crate) mod mcr;

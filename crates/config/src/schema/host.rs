@@ -96,6 +96,13 @@ pub(crate) static HOST: Block = Block {
         )
         .example("{apply: {before: [uptime]}}"),
         key(
+            "files",
+            Kind::Many(&FILE),
+            "files to write to the host. See [below](#files)",
+        )
+        .newer()
+        .example("[{dst: /etc/site/ca.crt, src: ./ca.crt}]"),
+        key(
             "imageDir",
             Kind::Path,
             "local directory with archives from `docker save`. An archive is loaded if the host lacks \
@@ -182,6 +189,57 @@ pub(crate) static HOST_DEFAULTS: Block = Block {
         ("managers", "it is called `manager`, like the role"),
         ("workers", "it is called `worker`, like the role"),
         ("hosts", "it is called `all`"),
+    ],
+};
+
+pub(crate) static FILE: Block = Block {
+    name: "file",
+    title: "File",
+    about: "A file to write to the host, with either `src` or `data`.",
+    keys: &[
+        key(
+            "dst",
+            Kind::HostPath,
+            "absolute path on the host, with the file name",
+        )
+        .required()
+        .example("/etc/site/ca.crt"),
+        key(
+            "src",
+            Kind::File,
+            "local file with the content, up to 16 MiB",
+        )
+        .example("./ca.crt"),
+        key("data", Kind::Secret, "the content, instead of `src`").example("\"${SITE_TOKEN}\""),
+        key(
+            "perm",
+            Kind::Mode,
+            "permissions, always octal. Not on Windows",
+        )
+        .otherwise("unchanged; 0600 for a new file")
+        .example("0644"),
+        key(
+            "user",
+            Kind::User,
+            "name or id of the owner. Not on Windows",
+        )
+        .otherwise("unchanged; root for a new file")
+        .example("ops"),
+        key(
+            "group",
+            Kind::User,
+            "name or id of the group. Not on Windows",
+        )
+        .otherwise("unchanged; root for a new file")
+        .example("adm"),
+    ],
+    former: &[
+        ("name", "remove it: a file is identified by `dst`"),
+        ("dstDir", "write the directory and the file name in `dst`"),
+        ("dirPerm", "remove it: new directories get the mode 0755"),
+        ("content", "it is called `data`"),
+        ("mode", "it is called `perm`"),
+        ("owner", "it is called `user`"),
     ],
 };
 

@@ -204,6 +204,8 @@ fn value(kind: &Kind, is_optional: bool) -> Value {
         Kind::Url => matching("^\\S*://\\S*$", is_optional),
         Kind::Channel => matching("^[0-9A-Za-z][0-9A-Za-z._~+/-]*$", false),
         Kind::Version => matching("^v?[0-9]", false),
+        Kind::HostPath => matching("^/|^[A-Za-z]:[\\\\/]", is_optional),
+        Kind::Mode => matching("^(0o)?[0-7]{3,}$", is_optional),
         Kind::Switch => {
             json!({"anyOf": [{"type": "boolean"}, {"enum": SWITCH_WORDS}, variable()]})
         }
@@ -242,12 +244,13 @@ fn value(kind: &Kind, is_optional: bool) -> Value {
         Kind::Shared(block) => json!({"$ref": format!("#/$defs/{}Settings", block.name)}),
         Kind::One(below) => json!({"$ref": format!("#/$defs/{}", below.name)}),
         Kind::Many(below) => {
-            let manager = json!({"anyOf": [{"const": "manager"}, variable()]});
-            json!({
-                "type": "array",
-                "items": {"$ref": format!("#/$defs/{}", below.name)},
-                "contains": {"required": ["role"], "properties": {"role": manager}},
-            })
+            let item = json!({"$ref": format!("#/$defs/{}", below.name)});
+            let mut list = json!({"type": "array", "items": item});
+            if below.key("role").is_some() {
+                let manager = json!({"anyOf": [{"const": "manager"}, variable()]});
+                list["contains"] = json!({"required": ["role"], "properties": {"role": manager}});
+            }
+            list
         }
     }
 }

@@ -110,7 +110,8 @@ fn kind(kind: &Kind) -> String {
         Kind::Address => "name or address".to_owned(),
         Kind::Url => "URL".to_owned(),
         Kind::Version => "version".to_owned(),
-        Kind::Path => "path".to_owned(),
+        Kind::Path | Kind::HostPath => "path".to_owned(),
+        Kind::Mode => "mode".to_owned(),
         Kind::File => "file".to_owned(),
         Kind::Switch => "true or false".to_owned(),
         Kind::Number(least, u32::MAX) => format!("number, {least} or more"),
@@ -134,6 +135,7 @@ fn section(block: &str) -> &'static str {
     match block {
         "host" => "#spechosts",
         "hostDefaults" => "#spechostdefaults",
+        "file" => "#files",
         "ssh" => "#ssh",
         "openSSH" => "#openssh",
         "winRM" => "#winrm",

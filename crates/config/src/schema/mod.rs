@@ -26,7 +26,7 @@ mod tests;
 pub(crate) use compatibility::{COMPATIBILITY, GAP, REGISTRY, RELEASE, TESTED};
 pub(crate) use connection::{CONNECTIONS, LOCALHOST, OPEN_SSH, SSH, WIN_RM};
 pub(crate) use document::{BACKUP, CLUSTER, DOCUMENT, METADATA, SPEC, UPDATE};
-pub(crate) use host::{HOOK_PAIR, HOOKS, HOST, HOST_DEFAULTS};
+pub(crate) use host::{FILE, HOOK_PAIR, HOOKS, HOST, HOST_DEFAULTS};
 pub use json::json_schema;
 pub(crate) use products::{CLOUD, MCR, MKE, MSR};
 
@@ -101,6 +101,10 @@ pub(crate) enum Kind {
     Path,
     /// A local file that is read during loading.
     File,
+    /// The absolute path of a file on a host.
+    HostPath,
+    /// Permission bits, in octal.
+    Mode,
     /// A boolean.
     Switch,
     /// An integer in this inclusive range.

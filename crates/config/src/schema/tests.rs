@@ -122,7 +122,10 @@ fn document(placed: &Placed, yaml: &str) -> (String, String) {
         block = block.key(name).unwrap().block().unwrap();
         let at_key = &mut at[name];
         if at_key.is_null() {
-            *at_key = minimal_block(block);
+            *at_key = match step.ends_with("[]") {
+                true => json!([minimal_block(block)]),
+                false => minimal_block(block),
+            };
         }
         at = if step.ends_with("[]") {
             &mut at_key[0]
@@ -161,6 +164,8 @@ fn valid_values(kind: &Kind) -> Vec<String> {
         Kind::Text | Kind::Secret | Kind::Path | Kind::File => texts(&["0123", "''", "yes"]),
         Kind::ClusterName | Kind::Alias | Kind::User | Kind::LongText => texts(&["abc", "123"]),
         Kind::Url => texts(&["http://x/y"]),
+        Kind::HostPath => texts(&["/a b", r"C:\a", "c:/a"]),
+        Kind::Mode => texts(&["644", "'0644'", "0o644", "4755"]),
         Kind::One(_) | Kind::Many(_) => Vec::new(),
         Kind::Shared(_) => texts(&["{}", "{ssh: {port: 22}, winRM: {user: ops}, hooks: {}}"]),
     }
@@ -176,6 +181,8 @@ fn invalid_values(kind: &Kind) -> Vec<String> {
         Kind::HostName => texts(&["a b", "'a,b'", "-a", "10.0.0.1", "localhost", "[a]"]),
         Kind::Address => texts(&["a b", "'10.0.0.1:22'", "a_b", "[a]", "{a: b}"]),
         Kind::Alias | Kind::User => texts(&["a b", "-x", "[a]"]),
+        Kind::HostPath => texts(&["a", "~/a", "C:a", "''", "[a]"]),
+        Kind::Mode => texts(&["'999'", "u+x", "'64'", "[644]"]),
         Kind::LongText => texts(&["ab", "[abc]"]),
         Kind::Url => texts(&["packages.example.net", "[a]"]),
         Kind::Channel => texts(&["a b", "../x", "''", "[a]"]),

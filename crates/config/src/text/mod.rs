@@ -3,6 +3,7 @@
 pub(crate) mod command_line;
 pub(crate) mod documents;
 pub(crate) mod expression;
+pub(crate) mod host_path;
 pub(crate) mod node;
 pub(crate) mod scalar;
 pub(crate) mod shown;

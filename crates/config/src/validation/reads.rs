@@ -11,6 +11,8 @@ use crate::text::source::Span;
 pub enum Reads {
     /// All sections: `apply` and `plan`.
     Everything,
+    /// All sections but the `files` of hosts: `roll` and `recover`.
+    WithoutFiles,
     /// Everything except secret values: `describe config`, which redacts secrets.
     Shown,
     /// The hosts and their connection settings: `exec`, `upload`, `download`, `check`.
@@ -48,7 +50,8 @@ impl Reads {
                 let holds = |secret: &Span| secret.start <= span.start && span.end <= secret.end;
                 return problem.code != Code::VariableNotSet || !secrets.iter().any(holds);
             }
-            Self::Hosts
+            Self::WithoutFiles
+            | Self::Hosts
             | Self::Cluster
             | Self::Backups
             | Self::Login
@@ -65,6 +68,8 @@ impl Reads {
             Step::Index(_) => None,
         });
         match keys.collect::<Vec<_>>().as_slice() {
+            ["spec", "hosts", "files", ..] | ["spec", "hostDefaults", _, "files", ..] => false,
+            _ if self == Self::WithoutFiles => true,
             ["spec", "hosts", rest @ ..] | ["spec", "hostDefaults", _, rest @ ..] => {
                 self.has_of_host(problem.code, rest)
             }

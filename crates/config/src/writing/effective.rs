@@ -11,6 +11,7 @@ use crate::diagnostics::secret_values::{MIN_LENGTH, is_secret_label};
 use crate::model::backup::Backup;
 use crate::model::certificates::CertificateParts;
 use crate::model::config::{Config, Secrets};
+use crate::model::files::HostFile;
 use crate::model::host::{Hooks, Host};
 use crate::model::mcr::Mcr;
 use crate::model::mke::Mke;
@@ -264,12 +265,33 @@ impl Writer<'_> {
         if host.hooks != Hooks::default() {
             map.put("hooks", self.hooks(&host.hooks, &below("hooks")));
         }
+        let files = Vec::from_iter(host.files.iter().map(|file| self.host_file(file)));
+        map.some("files", (!files.is_empty()).then_some(Tree::List(files)));
         map.some("imageDir", host.image_dir.as_deref().map(path));
         map.put("sudodocker", switch(host.sudodocker));
         map.put("sudooverride", switch(host.sudooverride));
         let password = host.sudo_password.as_ref();
         map.some("sudoPassword", password.map(|it| self.secret(it)));
         map.put("mcrupgradeskip", switch(host.mcrupgradeskip));
+        map.done()
+    }
+
+    fn host_file(&self, file: &HostFile) -> Tree {
+        let (mut map, content) = (Map::default(), file.content.expose());
+        map.put("dst", plain(&file.dst));
+        match &file.src {
+            Some(src) => {
+                let name = escaped(&src.display().to_string());
+                map.put("src", Tree::Noted(name, format!("{} bytes", content.len())));
+            }
+            None => {
+                let text = String::from_utf8_lossy(content).into_owned();
+                map.put("data", self.secret(&text.into()));
+            }
+        }
+        map.some("perm", file.perm.map(|mode| plain(&format!("{mode:04o}"))));
+        map.some("user", file.user.as_deref().map(plain));
+        map.some("group", file.group.as_deref().map(plain));
         map.done()
     }
 

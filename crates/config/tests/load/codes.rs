@@ -11,6 +11,7 @@ pub(crate) fn machine() -> Machine {
     Machine::default()
         .var("MKE_PASSWORD", "a password")
         .var("MKE_USER", "admin")
+        .var("HOSTNAME", "ci-runner")
         .var("WINRM_PASSWORD", "a password")
         .file("/work/license.lic", "{}")
         .file("/work/mke.toml", "[auth]")

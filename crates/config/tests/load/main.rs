@@ -6,6 +6,7 @@ mod copied;
 mod damage;
 mod defaults;
 mod fake;
+mod files;
 mod labels;
 mod limits;
 mod mutations;

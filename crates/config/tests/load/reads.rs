@@ -48,6 +48,10 @@ const STOPS: &[(Code, &str)] = &[
     (Code::Fingerprint, "s"),
     (Code::Sha256, "s"),
     (Code::BrokenProvider, "s"),
+    (Code::FileEntry, "s"),
+    (Code::Destination, "s"),
+    (Code::RepeatedDestination, "s"),
+    (Code::ManagedPath, "s"),
 ];
 
 #[test]

@@ -129,6 +129,12 @@ impl RemovalOps for Linux {
         actions
     }
 
+    fn remove_empty_directories(&self, directories: &[&str]) -> Action {
+        let script = "rmdir -- \"$@\" 2>/dev/null || true";
+        let title = "remove empty directories";
+        Action::script(title, script, directories, CLEANUP_TIMEOUT)
+    }
+
     /// Removes the record and its directory last, so that an interrupted cleanup can be detected by
     /// the presence of the record.
     fn clean_up(&self, files: &[String], record: Option<&Owned>) -> Vec<Action> {

@@ -30,6 +30,9 @@ pub trait RemovalOps {
     /// Removes files and directories that launchpad owns.
     fn remove_files(&self, files: &[String]) -> Vec<Action>;
 
+    /// Removes those of `directories` that are empty, in the given order.
+    fn remove_empty_directories(&self, directories: &[&str]) -> Action;
+
     /// Removes the remaining owned files, and any directories left empty. Saves `record`, or
     /// deletes the ownership record if `record` is empty. `None` leaves the record unchanged.
     fn clean_up(&self, files: &[String], record: Option<&Owned>) -> Vec<Action>;

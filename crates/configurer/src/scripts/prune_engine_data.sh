@@ -25,7 +25,7 @@ done
 for path in "$data"/* "$data"/.[!.]*; do
   [ -e "$path" ] || [ -h "$path" ] || continue
   case $is_engines${path##*/} in
-    yesbuilder|yesbuildkit|yescontainerd|yescontainers|yesengine-id|yesimage|yesnetwork|yesplugins|\
+    yesbuilder|yesbuildkit|yescontainerd|yescontainers|yesengine-id|yesimage|yesnetwork|yesplugins|yespolicy|\
     yesnuke-graph-directory.sh|yesrootfs|yesruntimes|yesswarm|yestmp|yestrust|yesvolumes|yesaufs|yesbtrfs|\
     yesdevicemapper|yesdocker.lic|yesfuse-overlayfs|yesoverlay|yesoverlay2|yesvfs|yeszfs|yes[0-9]*.[0-9]*) remove "$path" ;;
     lost+found|yeslost+found) ;;

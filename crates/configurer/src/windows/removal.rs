@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use rig::Command;
 
-use super::{DIRECTORY, REPOSITORY, Windows, change_command, scripts, with_installer};
+use super::{
+    DIRECTORY, REPOSITORY, SHORT_TIMEOUT, Windows, change_command, scripts, with_installer,
+};
 use crate::action::Action;
 use crate::owned::Owned;
 use crate::platform::{OwnedFiles, Removal, RemovalOps, SystemOps};
@@ -53,6 +55,12 @@ impl RemovalOps for Windows {
             [] => Vec::new(),
             _ => vec![Action::Remove { paths }],
         }
+    }
+
+    fn remove_empty_directories(&self, directories: &[&str]) -> Action {
+        let script = &scripts::REMOVE_EMPTY_DIRECTORIES;
+        let command = change_command(script, "remove empty directories", SHORT_TIMEOUT);
+        Action::Run(command.args(directories.iter().copied()))
     }
 
     fn clean_up(&self, files: &[String], record: Option<&Owned>) -> Vec<Action> {

@@ -39,6 +39,7 @@ scripts! {
     COLLECT_PACKAGES = "collect_packages", New [SUM_FILE, FETCH, OWN_PATH, INSTALLER];
     RECEIVE_PACKAGES = "receive_packages", New [OWN_PATH];
     REMOVE_OWN_PATH = "remove_own_path", New [OWN_PATH];
+    REMOVE_EMPTY_DIRECTORIES = "remove_empty_directories", New;
     READ_BOOT = "read_boot", Launchpad [GET_BOOT];
     REQUEST_REBOOT = "request_reboot", Launchpad;
     START_ENGINE = "start_engine", New [GET_BOOT, ASK_ENGINE];

@@ -9,6 +9,7 @@ use crate::engine::probe_sources::ProbeSources;
 use crate::facts::Facts;
 use crate::host::prepare_hosts::PrepareHosts;
 use crate::host::run_hooks::{HookStage, RunHooks};
+use crate::host::write_files::WriteFiles;
 use crate::images::authenticate_docker::AuthenticateDocker;
 use crate::images::list_mke_images::ListMkeImages;
 use crate::images::pull_mke_images::PullMkeImages;
@@ -60,16 +61,17 @@ pub fn command(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
 
 /// Returns a command that also looks up what an installation needs.
 pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<MkeDomain> {
-    let mut manager = command(connecting, Use::Run);
+    let mut manager = command(connecting, Use::RunWithFiles);
     manager.observe.push(Box::new(msr));
     manager.observe.push(Box::new(ReadImages));
     manager.observe.push(Box::new(ProbeSources));
     manager
 }
 
-/// Gives every host an engine and its settings.
+/// Gives every host its files, an engine and its settings.
 pub(super) fn engines() -> List {
     vec![
+        Box::new(WriteFiles),
         Box::new(DisableOldSources),
         Box::new(PrepareHosts),
         Box::new(CheckPorts),
@@ -128,6 +130,7 @@ pub(super) fn finish(last: List) -> List {
 pub(super) fn start_engines(first: FirstPlan) -> Repair<MkeDomain> {
     let mut list: List = vec![
         Box::new(RunHooks(HookStage::BeforeApply)),
+        Box::new(WriteFiles),
         Box::new(DisableOldSources),
         Box::new(PrepareHosts),
         Box::new(ConfigureMcr),

@@ -9,7 +9,7 @@ use phase::{Context, Disruption, Failure, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::facts::Facts;
+use crate::facts::{Facts, PathState};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 type HostState = phase::HostState<MkeDomain>;
@@ -72,9 +72,18 @@ fn left(prune: bool, host: &HostState) -> Vec<String> {
         notes
             .foreign_data
             .iter()
+            .filter(|path| !is_gone(facts, path))
             .map(|path| format!("{}, which was not created by the engine", quoted(path))),
     );
     left
+}
+
+/// Returns whether a path is known to be absent. Entries of `files` are removed after the engine's
+/// data, and Windows has the certificates of registries among that data.
+fn is_gone(facts: &Facts, path: &str) -> bool {
+    let key = config::path_key(path);
+    let mut states = facts.files.paths.iter();
+    states.any(|(one, state)| matches!(state, PathState::Absent(_)) && config::path_key(one) == key)
 }
 
 /// Describes the engine data that a reset keeps if `spec.mcr.prune` is off, and lists the hosts.

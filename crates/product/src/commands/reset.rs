@@ -14,6 +14,7 @@ use crate::engine::uninstall_mcr::{UninstallMcr, held_packages};
 use crate::facts::Facts;
 use crate::host::checks::{file_systems, package_database, privilege, system};
 use crate::host::clean_up_hosts::CleanUpHosts;
+use crate::host::remove_files::RemoveFiles;
 use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::mke::uninstall_mke::UninstallMke;
 use crate::msr::uninstall_msr::UninstallMsr;
@@ -36,9 +37,11 @@ pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
             Box::new(UninstallMcr),
             Box::new(CleanUpHosts),
             Box::new(RunHooks(HookStage::AfterReset)),
+            // The hooks may use these files.
+            Box::new(RemoveFiles),
             Box::new(ReportLeftovers),
         ],
-        ..command(connecting, Use::Run)
+        ..command(connecting, Use::RunWithFiles)
     }
 }
 

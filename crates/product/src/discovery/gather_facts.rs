@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use phase::{ConcurrencyClass, Context, Failure, HostId, Observe, Polled, Polling};
 use serde_json::{Value, json};
 
+use crate::discovery::watched_paths::gather_with_files;
 use crate::discovery::{emit_fact, emit_products, emit_versions, gather, run_script};
 use crate::facts::{Facts, NodeState};
 use crate::run::{MkeDomain, Run};
@@ -17,6 +18,8 @@ pub struct GatherFacts(pub Use);
 pub enum Use {
     /// Planning or applying changes.
     Run,
+    /// Like `Run`, for a command that writes or removes the `files` of hosts.
+    RunWithFiles,
     /// Producing an interactive report while the user waits.
     Report,
     /// Like `Report`, for the table of `describe hosts`, which needs few facts.
@@ -27,6 +30,7 @@ impl Use {
     async fn gather(self, run: &Run, id: HostId) -> Result<Facts, Failure> {
         match self {
             Self::Run | Self::Report => gather(run, id).await,
+            Self::RunWithFiles => gather_with_files(run, id).await,
             Self::HostTable => Ok(run_script(run, id, |script| script.table_command())
                 .await?
                 .0),
@@ -92,7 +96,7 @@ impl Observe<MkeDomain> for GatherFacts {
         *facts = self.0.gather(&cx.run, id).await?;
         // Facts gathered during an election are unusable, so wait for it to finish.
         let waits = match self.0 {
-            Use::Run => RUN_TIMEOUTS,
+            Use::Run | Use::RunWithFiles => RUN_TIMEOUTS,
             Use::Report | Use::HostTable => REPORT_TIMEOUTS,
         };
         for (missing, limit) in waits {
@@ -107,7 +111,9 @@ impl Observe<MkeDomain> for GatherFacts {
         let address = facts.network.internal_address.clone();
         emit_fact(cx, id, "internal_address", address.into());
         match self.0 {
-            Use::Run | Use::Report => emit_versions(cx, id, &Facts::default(), facts),
+            Use::Run | Use::RunWithFiles | Use::Report => {
+                emit_versions(cx, id, &Facts::default(), facts)
+            }
             Use::HostTable => {
                 // Events keep their keys, also for the values that were not read.
                 let mut engine = json!(facts.engine);

@@ -2,6 +2,7 @@
 
 pub mod gather_facts;
 pub mod snapshot;
+mod watched_paths;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -51,9 +52,11 @@ pub(crate) async fn gather_with(
     id: HostId,
     limit: Option<Duration>,
 ) -> Result<Facts, Failure> {
+    let paths = watched_paths::of(run, id);
     let command = |discovery: &Discovery<'_>| match limit {
         Some(limit) => discovery.brief_command(limit),
-        None => discovery.command(),
+        None if paths.is_empty() => discovery.command(),
+        None => discovery.command_with_paths(&paths),
     };
     Ok(run_script(run, id, command).await?.0)
 }
@@ -77,6 +80,9 @@ async fn run_script(
     let config = run.host_config(id);
     let mark = mark(run);
     let failed = |error| explain("cannot gather the facts", &error);
+    if host.has_sudo_password() {
+        Box::pin(run.test_sudo_on_a_manager()).await;
+    }
     let sudo = Sudo::of(host, config.sudooverride).await.map_err(failed)?;
     let discovery = Discovery {
         mark: &mark,
@@ -108,6 +114,7 @@ async fn run_script(
             .caused_by(&error)
             .hint(format!("run `{check}` to diagnose the login"))
     })?;
+    facts.files.compare(&config.files);
     Sudo::explain(host, &mut facts).await;
     let found = Privilege::parse(&facts.system.privilege);
     if !host.has_sudo_password() {

@@ -380,8 +380,8 @@ fn unreachable_hint(source: &str, error: &str) -> String {
                          `update-ca-trust`), then run again"
             .to_owned(),
         (true, false) => format!(
-            "put the CA certificate of the registry into `/etc/docker/certs.d/{source}/ca.crt` on \
-             the host, then run again"
+            "add the CA certificate of the registry to `files`, with the `dst` \
+             `/etc/docker/certs.d/{source}/ca.crt`"
         ),
         (false, _) => {
             "check the host's route, DNS, proxy (`environment`) and CA certificates, and \

@@ -12,6 +12,7 @@ use crate::engine::configure_mcr;
 use crate::engine::offers::{self, Interest};
 use crate::engine::versions::{installs_packages, is_upgraded, needs_engine};
 use crate::facts::Facts;
+use crate::host::files;
 use crate::host::prepare_hosts::changes_proxies;
 use crate::images::{availability, has_release};
 use crate::run::failure::explain;
@@ -54,6 +55,21 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
     let repository = (uses_packages && bundle.is_none() && installs_packages(run, id, facts))
         .then(|| platform.repository(&run.engine_source()));
     (Sources { places, repository }, names)
+}
+
+/// Returns whether the probe of a registry has failed only in TLS, and `files` has certificates for
+/// that registry. The probe runs before they are written, and may not be allowed to read them.
+fn is_trusted_by_files(
+    run: &Run,
+    id: HostId,
+    facts: &Facts,
+    registry: &str,
+    problem: &str,
+) -> bool {
+    let directory = facts.paths().certificates_of(registry);
+    // curl exits with 35 if a trusted CA has the same name and another key.
+    let is_of_tls = problem.contains("certificate") || problem.starts_with("curl: (35)");
+    is_of_tls && files::wanted(run, id, facts).any(|file| config::is_below(&file.dst, &directory))
 }
 
 /// Returns the reason to read the channel for a host, if any.
@@ -151,12 +167,15 @@ impl Observe<MkeDomain> for ProbeSources {
         }
         for (url, problem) in seen.unreachable {
             let name = names.get(&url).cloned().unwrap_or(url);
-            facts.probed.unreachable_sources.insert(name, problem);
+            if !is_trusted_by_files(&cx.run, id, facts, &name, &problem) {
+                facts.probed.unreachable_sources.insert(name, problem);
+            }
         }
         facts.probed.lacks_repositories = seen.lacks_repositories;
         facts.probed.package_sources = seen.packages;
-        // The engine can only answer for its current proxies and mirrors.
+        // The engine can only answer for its current proxies, mirrors and certificates.
         let keeps_settings = !changes_proxies(&cx.run, id, facts)
+            && !files::changes_below(&cx.run, id, facts, facts.paths().registry_certificates)
             && configure_mcr::change(&cx.run, id, facts).is_none();
         if keeps_settings && facts.probed.unreachable_sources.is_empty() {
             availability::probe(&cx.run, id, facts).await?;

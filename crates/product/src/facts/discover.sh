@@ -1,7 +1,8 @@
 # Prints every fact of a host as data; changes nothing on it.
 #
 # $1 mark of this run, first on every header line
-# $2 `detect`, `override` (sudooverride: take sudo without trying it), or `elevated` (sudo has started this script)
+# $2 `detect`, `override` (sudooverride: take sudo without trying it), `elevated` (sudo has started this script), or
+#    `no-sudo` (sudo would count another failed login)
 # $3 port of the MKE controller
 # $4 where the engine keeps its data; /var/lib/docker unless told
 # $5 names of the containers of installers; what they install has names that begin with them
@@ -9,6 +10,7 @@
 # $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the swarm's certificates
 #    and IP forwarding.
 #    Or `table`, for `describe hosts`: prints only the name, system, addresses, engine and swarm of the host
+# $8 paths of `files`, one on each line
 #
 # A header line is `<mark> <part> <exit status>`; the lines of its output follow. A part that does
 # not end within its limit has status 124 or 137.
@@ -19,19 +21,21 @@ case $4 in /*) data=$4 ;; *) data=/var/lib/docker ;; esac
 installers=$5
 replica_port=$6
 brief=$7
+paths=$8
 
 # Prints the facts. $1 how it becomes root, $2.. the command that does. Root runs what comes on standard input:
 # arguments of sudo go to the log of the host, and a second round through it would cost as much again.
 ask_as() {
   as=$1
   shift
-  "$@" /bin/sh -s "$mark" "$port" "$data" "$as" "$refused" "$installers" "$replica_port" "$brief" <<'BODY'
+  "$@" /bin/sh -s "$mark" "$port" "$data" "$as" "$refused" "$installers" "$replica_port" "$brief" "$paths" <<'BODY'
 mark=$1
 port=$2
 data=$3
 as=$4
 installers=$6
 replica_port=$7
+paths=$9
 case $8 in table) all='' brief='' ;; *) all=yes brief=$8 ;; esac
 patience=${brief:-20}
 case $(id -u),$as in
@@ -223,6 +227,28 @@ if [ -n "$all" ]; then
   for left in /run/launchpad/docker-config-* /var/tmp/launchpad-packages-*; do [ ! -e "$left" ] || text=$text${text:+$nl}$left; done
   say leftovers 0
 fi
+# Prints what is at a path: `file:SHA-256:MODE:UID:GID:USER:GROUP:INODE`, `absent:MISSING DIRECTORIES`, or one word.
+state() {
+  if [ -h "$1" ]; then echo link
+  elif [ -d "$1" ]; then echo directory
+  elif [ -f "$1" ]; then
+    sum=$(timeout -k 2 20 sha256sum <"$1") && echo "file:${sum%% *}:$(stat -c %a:%u:%g:%U:%G:%i -- "$1")" || echo unreadable
+  elif [ -e "$1" ]; then echo special
+  else
+    missing=0 above=${1%/*}
+    while [ -n "$above" ] && [ ! -d "$above" ]; do
+      if [ -e "$above" ] || [ -h "$above" ]; then echo blocked; return; fi
+      missing=$((missing + 1)) above=${above%/*}
+    done
+    echo "absent:$missing"
+  fi
+}
+if [ -n "$paths" ]; then
+  text=$(printf '%s\n' "$paths" | while IFS= read -r path; do
+    case $path in /*) printf '%s\t%s\n' "$(state "$path" 2>/dev/null)" "$path" ;; esac
+  done)
+  say paths 0
+fi
 if [ -z "$all" ] && command -v dockerd >/dev/null; then
   : # The table needs the unit only to tell whether an engine is installed.
 elif [ -n "$systemd" ]; then
@@ -352,5 +378,5 @@ elif [ "$mode" = elevated ]; then ask_as sudo
 elif [ "$mode" = override ]; then ask_as sudo sudo -n --
 else
   exec 3>&1
-  try sudo -n -- || try doas -n || ask_as none
+  { [ "$mode" != no-sudo ] && try sudo -n --; } || try doas -n || ask_as none
 fi

@@ -34,6 +34,8 @@ pub enum Sudo {
     Override,
     /// It is started as root, because sudo needs a password.
     Elevated,
+    /// It tries only doas, because sudo has refused, and may count another attempt as a failed login.
+    Never,
 }
 
 impl Sudo {
@@ -49,12 +51,13 @@ impl Sudo {
         match host.privilege().await {
             Ok(Privilege::SudoWithPassword) => Ok(Self::Elevated),
             // The facts report a host that has no way to become root.
-            Ok(_) | Err(CommandError::Privilege { .. }) => Ok(Self::Detect),
+            Ok(Privilege::Doas) | Err(CommandError::Privilege { .. }) => Ok(Self::Never),
+            Ok(_) => Ok(Self::Detect),
             Err(error) => Err(error),
         }
     }
 
-    /// Adds why the sudo password of a host does not help. The script knows only that sudo asks.
+    /// Adds why the sudo password of a host does not help. The script has not tried sudo.
     pub async fn explain(host: &Host, facts: &mut Facts) {
         if host.has_sudo_password()
             && let Some(reason) = &mut facts.system.no_privilege
@@ -72,6 +75,7 @@ impl Discovery<'_> {
             Sudo::Detect => "detect",
             Sudo::Override => "override",
             Sudo::Elevated => "elevated",
+            Sudo::Never => "no-sudo",
         };
         let installers: Vec<&str> = TOOLS.iter().map(|tool| tool.container).collect();
         let command = Command::script(SCRIPT, Effect::Read)
@@ -86,8 +90,13 @@ impl Discovery<'_> {
             .sensitive_output();
         match self.sudo {
             Sudo::Elevated => command.elevated(),
-            Sudo::Detect | Sudo::Override => command,
+            Sudo::Detect | Sudo::Override | Sudo::Never => command,
         }
+    }
+
+    /// Like [`Discovery::command`], and also reads what is at each of `paths`.
+    pub fn command_with_paths(&self, paths: &[String]) -> Command {
+        self.command().arg("").arg(paths.join("\n"))
     }
 
     /// Like [`Discovery::command`], but each query of the engine ends after `limit`, and the

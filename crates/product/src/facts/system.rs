@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::HostFile;
 use configurer::ports::Firewall;
 use rig::access::Place;
 use rig::privilege::NoPrivilege;
 use serde::Serialize;
 
+use crate::facts::paths::PathState;
 use crate::facts::string_enum::string_enum;
 
 /// The operating system, the hardware and the login of a host.
@@ -121,6 +123,14 @@ pub struct Files {
     /// SHA-256 of secret files, by path: engine licenses and cloud provider configurations.
     #[serde(rename = "secret_files")]
     pub secret_hashes: BTreeMap<String, String>,
+    /// What is at the paths of `files`, and at those that launchpad created for it. Only read by the
+    /// commands that write or remove these files.
+    #[serde(skip)]
+    pub paths: BTreeMap<String, PathState>,
+    /// For each of these paths that has a file: whether it matches an entry of `files`. Plans and
+    /// postconditions use this instead of a checksum.
+    #[serde(rename = "file_matches", skip_serializing_if = "BTreeMap::is_empty")]
+    pub matches: BTreeMap<String, bool>,
     #[serde(skip)]
     pub texts: Texts,
     /// The ownership record: everything that launchpad created on this host.
@@ -138,6 +148,21 @@ pub struct Files {
     /// Temporary directories left by a killed run.
     #[serde(skip)]
     pub leftovers: Vec<String>,
+}
+
+impl Files {
+    /// Derives [`matches`](Self::matches) from [`paths`](Self::paths).
+    pub(crate) fn compare(&mut self, wanted: &[HostFile]) {
+        let compare = |(path, state): (&String, &PathState)| {
+            let PathState::File(file) = state else {
+                return None;
+            };
+            let entry = wanted.iter().find(|one| one.dst == *path);
+            let matches = entry.is_some_and(|entry| file.differences(entry).is_empty());
+            Some((path.clone(), matches))
+        };
+        self.matches = self.paths.iter().filter_map(compare).collect();
+    }
 }
 
 /// SHA-256 of the files that launchpad may write.

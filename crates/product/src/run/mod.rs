@@ -17,6 +17,7 @@ pub mod lost;
 pub(crate) mod receive;
 pub mod retry;
 pub(crate) mod settings;
+mod sudo;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -146,6 +147,7 @@ impl Run {
     /// Stores the handle of a connected host. Does nothing if the host already has a handle.
     pub fn connected(&self, id: HostId, host: Host) {
         drop(self.hosts[id.0].set(host));
+        self.cache::<sudo::FirstTest>().connected.notify_waiters();
     }
 
     /// Fails if the host was never connected.

@@ -9,6 +9,7 @@ if [ -f "$path" ] && [ "$(stat -c '%a %U:%G' -- "$path")" = "${mode#0} $owner" ]
   echo same
   exit 0
 fi
+umask 022
 mkdir -p -- "$dir"
 umask 077
 temp=$dir/.$(basename -- "$path").launchpad-$$
@@ -16,7 +17,8 @@ trap 'rm -f -- "$temp"' EXIT
 trap 'exit 1' HUP INT TERM
 cat > "$temp"
 [ "$(sha256sum < "$temp" | cut -d' ' -f1)" = "$sum" ] || { echo 'the content arrived incomplete' >&2; exit 1; }
-chmod "$mode" "$temp"
+# In this order, because chown clears the set-user-ID bit.
 chown "$owner" "$temp"
-mv -f -- "$temp" "$path" 2>/dev/null || { cat "$temp" > "$path"; chmod "$mode" "$path"; chown "$owner" "$path"; }
+chmod "$mode" "$temp"
+mv -f -- "$temp" "$path" 2>/dev/null || { cat "$temp" > "$path"; chown "$owner" "$path"; chmod "$mode" "$path"; }
 echo written

@@ -223,6 +223,7 @@ const MADE: &[&str] = &[
     "network",
     "panic.log",
     "plugins",
+    "policy",
     "runtimes",
     "swarm",
     "tmp",

@@ -25,6 +25,10 @@ pub(super) const SCRIPTS: &[Script] = &[
         run: remove_own,
     },
     Script {
+        name: "remove_empty_directories",
+        run: remove_empty,
+    },
+    Script {
         name: "receive_file",
         run: receive,
     },
@@ -87,11 +91,46 @@ fn remove_own(call: &mut Call) -> BoxFuture<'_, Outcome> {
 pub(super) fn remove_own_path(call: &Call, path: &str) -> Result<(), String> {
     call.remove(path)?;
     let (above, _) = path.rsplit_once('\\').unwrap_or_default();
-    let place = call.place(above);
+    remove_if_empty(call, above)
+}
+
+fn remove_empty(call: &mut Call) -> BoxFuture<'_, Outcome> {
+    Box::pin(async move {
+        for path in &call.arguments {
+            remove_if_empty(call, path)?;
+        }
+        Ok(0)
+    })
+}
+
+fn remove_if_empty(call: &Call, directory: &str) -> Result<(), String> {
+    let place = call.place(directory);
     let names = call.on_host(|host| host.files.list(&place, &Credentials::root()));
     match names.is_ok_and(|names| names.is_empty()) {
-        true => call.remove(above),
+        true => call.remove(directory),
         false => Ok(()),
+    }
+}
+
+/// Returns what is at a path, as `Get-State` of the discovery script prints it.
+pub(super) fn state(call: &Call, path: &str) -> String {
+    let exists = |path: &str| {
+        let place = call.place(path);
+        call.on_host(|host| host.files.exists(&place))
+    };
+    if let Some(content) = call.read(path) {
+        return format!("file:{}", sum(&content.whole()));
+    }
+    if exists(path) {
+        return "directory".to_owned();
+    }
+    let mut above = path
+        .rmatch_indices('\\')
+        .map(|(end, _)| &path[..end])
+        .enumerate();
+    match above.find(|(_, directory)| exists(directory)) {
+        Some((missing, found)) if call.read(found).is_none() => format!("absent:{missing}"),
+        Some(_) | None => "blocked".to_owned(),
     }
 }
 

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 
 use super::Script;
-use super::file::sum;
+use super::file::{state, sum};
 use crate::call::{Call, Outcome};
 use crate::json::parse;
 
@@ -224,6 +224,11 @@ fn discover(call: &mut Call) -> BoxFuture<'_, Outcome> {
         facts["repository"] = text_of(call, &format!(r"{OWN}\repository.txt")).into();
         facts["owned"] = owned.into();
         facts["licenses"] = json!(licenses);
+        let paths = call.argument(7).split('\n');
+        let paths = paths.filter(|path| path.get(1..2) == Some(":"));
+        facts["paths"] = paths
+            .map(|path| format!("{}\t{path}", state(call, path)))
+            .collect();
         facts["has_data"] =
             (has(&format!(r"{data}\windowsfilter")) || has(&format!(r"{data}\image"))).into();
         facts["leftovers"] = leftovers.map(|name| format!(r"{OWN}\{name}")).collect();

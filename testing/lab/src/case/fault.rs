@@ -366,6 +366,14 @@ END
         },
     },
     Fault {
+        name: "ca-missing",
+        case: "hard/files",
+        moment: "after-apply",
+        about: "the new host lacks the CA of the registry",
+        sign: "the errors of TLS on w1",
+        plant: |lab| Box::pin(on(lab, "w1", "rm /etc/docker/certs.d/private.lab/ca.crt")),
+    },
+    Fault {
         name: "port-left-open",
         case: "hard/ports",
         moment: "after-test",

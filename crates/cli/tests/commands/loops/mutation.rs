@@ -98,6 +98,12 @@ const VALUES: &[(&str, &str)] = &[
         r#"{"apply": {"before": ["hostname"], "after": ["id"]}}"#,
     ),
     ("host.labels", r#"{"zone": "east"}"#),
+    (
+        "host.files",
+        r#"[{"dst": "/etc/site/token", "data": "token of the site"},
+            {"dst": "/etc/issue", "data": "Welcome\n", "perm": "0664", "user": "ubuntu", "group": "0"}]"#,
+    ),
+    ("host.sudoPassword", r#""password of the user""#),
     ("host.sudodocker", "true"),
     ("host.sudooverride", "true"),
     ("host.mcrupgradeskip", "true"),
@@ -167,10 +173,6 @@ const REFUSABLE: &[&str] = &[
 
 /// Keys without a mutation, grouped by reason. `BLOCK.*` matches all keys of a block.
 const LEFT_OUT: &[(&str, &[&str])] = &[
-    (
-        "simulated sudo takes no password; the lab case `secrets` uses one",
-        &["host.sudoPassword"],
-    ),
     ("it has only one value", &["document.apiVersion"]),
     (
         "it only holds other keys",
@@ -189,8 +191,9 @@ const LEFT_OUT: &[(&str, &[&str])] = &[
         &["spec.backup", "backup.*"],
     ),
     (
-        "it is part of the value of `host.hooks` or `mke.cloud`",
+        "it is part of the value of `host.hooks`, `host.files` or `mke.cloud`",
         &[
+            "file.*",
             "hooks.apply",
             "hooks.maintenance",
             "hookPair.before",

@@ -1,5 +1,6 @@
 //! Test cases for writing, reading, removing, uploading and downloading files.
 
+use product::facts::{FileState, PathState};
 use rig::files::{FileSpec, Written};
 use rig::transfer::{LocalFile, TransferError, UploadTarget, Uploaded};
 use secrecy::SecretString;
@@ -66,6 +67,51 @@ pub(crate) async fn files_are_uploaded_and_downloaded(worker: &Worker) {
     ] {
         worker.fails(script("send_file").arg(path), 44, told).await;
     }
+}
+
+pub(crate) async fn configured_files_are_found_written_and_removed(worker: &Worker) {
+    let (directory, files) = (format!(r"{SCRATCH}\a [b]"), worker.host.files());
+    let path = format!("{directory}\\it's \u{e4}");
+    let paths = [path.clone(), directory.clone(), format!(r"{path}\below")];
+    let states = async |count: usize| {
+        let mut found = worker.facts_with(&paths[..count]).await.files.paths;
+        Vec::from_iter(
+            paths[..count]
+                .iter()
+                .map(|path| found.remove(path).unwrap()),
+        )
+    };
+    let spec = FileSpec {
+        path: &path,
+        mode: "",
+        owner: "",
+    };
+    let remove = async || {
+        let action = worker
+            .platform
+            .remove_empty_directories(&[&directory, r"C:\none"]);
+        configurer::carry_out(&worker.host, &action).await.unwrap();
+    };
+    worker.write(&format!(r"{SCRATCH}\other"), "").await;
+    assert_eq!(states(1).await, [PathState::Absent(1)]);
+
+    for content in [Vec::new(), all_bytes(100_000)] {
+        let sha256 = rig::hash::sha256(&content);
+        files.write_bytes(&spec, &content, &sha256).await.unwrap();
+        remove().await;
+
+        let attributes = None;
+        let expected = [
+            PathState::File(FileState { sha256, attributes }),
+            PathState::Unusable("is a directory"),
+            PathState::Unusable("is below something that is not a directory"),
+        ];
+        assert_eq!(states(3).await, expected);
+    }
+
+    files.remove(&[&path]).await.unwrap();
+    remove().await;
+    assert_eq!(states(1).await, [PathState::Absent(1)]);
 }
 
 pub(crate) async fn corrupt_content_is_rejected(worker: &Worker) {

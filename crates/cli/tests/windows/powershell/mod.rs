@@ -64,6 +64,7 @@ cases! {
     commands::terminating_a_missing_process_succeeds: BARE,
     files::files_are_written_read_and_removed: BARE,
     files::files_are_uploaded_and_downloaded: BARE,
+    files::configured_files_are_found_written_and_removed: BARE,
     files::corrupt_content_is_rejected: BARE,
     files::input_larger_than_the_window_does_not_block: BARE,
     system::an_administrator_is_recognised: BARE,
@@ -106,6 +107,7 @@ const NEVER_FAIL: &[&str] = &[
 /// `removals_fail_if_a_file_is_locked` covers these scripts under real PowerShell.
 const FAILURE_NOT_SIMULATED: &[&str] = &[
     "prune_engine",
+    "remove_empty_directories",
     "remove_engine_data",
     "remove_own_path",
     "remove_paths",

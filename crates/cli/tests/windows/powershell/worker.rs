@@ -207,6 +207,11 @@ impl Worker {
 
     /// Gathers the facts, including the variables `CASE_ONE` and `CASE_TWO`.
     pub(crate) async fn facts(&self) -> Facts {
+        self.facts_with(&[]).await
+    }
+
+    /// Like [`Worker::facts`], with the states of `paths`.
+    pub(crate) async fn facts_with(&self, paths: &[String]) -> Facts {
         let discovery = Discovery {
             mark: "PART",
             sudo: product::facts::Sudo::Detect,
@@ -222,7 +227,11 @@ impl Worker {
             now: 0.0,
             clock_margin: 0.0,
         };
-        parse(&self.ok(discovery.command()).await, &question).unwrap()
+        parse(
+            &self.ok(discovery.command_with_paths(paths)).await,
+            &question,
+        )
+        .unwrap()
     }
 
     /// Returns the command that `reset` uses to remove all containers, images and volumes.

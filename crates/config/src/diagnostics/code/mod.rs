@@ -88,6 +88,7 @@ codes! {
     0026 Error UnclosedBrace "the closing brace of `${` is missing"
     0027 Warning NestedDefault "a default mixes a variable with other text"
     0028 Warning UnknownOperator "an operator in `${…}` is not supported"
+    0029 Warning LocalVariable "a value for hosts uses a variable that describes this machine"
     // Document structure.
     0030 Error MissingKey "a key is missing"
     0031 Error EmptyKey "a key has no value"
@@ -178,6 +179,11 @@ codes! {
     0103 Warning NewerRelease "the release is newer than any that launchpad knows"
     // Backups.
     0104 Warning RelativeBackups "the backup directory is a relative path"
+    // Files on hosts.
+    0111 Error FileEntry "invalid entry of `files`"
+    0112 Error Destination "`dst` is not the absolute path of a file"
+    0113 Error RepeatedDestination "two entries of `files` have the same `dst`"
+    0114 Error ManagedPath "`dst` is a path that launchpad manages"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.
@@ -284,6 +290,7 @@ mod tests {
             ("LP-X0013", Some(Code::AliasInItself)),
             ("LP-C9999", None),
             ("LP-C0009", Some(Code::Syntax)),
+            ("LP-C0115", Some(Code::ManagedPath)),
             ("LP-C0300", Some(Code::MissingKey)),
             ("LP-C0007", Some(Code::Unreadable)),
             ("-1", None),

@@ -1,6 +1,7 @@
 # Prints the facts of a host as JSON, below a header like those of discover.sh; changes nothing.
-# $mark begins each header, $data is where the engine keeps its data. The others matter on Linux only.
-param($mark, $mode, $port, $data, $installers, $replica_port)
+# $mark begins each header, $data is where the engine keeps its data. $paths has one path on each line.
+# The others matter on Linux only.
+param($mark, $mode, $port, $data, $installers, $replica_port, $brief, $paths)
 # Missing facts must be `$null`: version 5.1 writes "no output" as `{}`.
 function Read-File($path) { if ([IO.File]::Exists($path)) { [IO.File]::ReadAllText($path) } else { $null } }
 function Get-Seconds($time) { ($time.ToUniversalTime() - [datetime]'1970-01-01').TotalSeconds }
@@ -42,6 +43,25 @@ $licenses = @{}
 foreach ($path in @("$data\docker.lic") + @([regex]::Matches("$owned", '"([^"]+docker\.lic)"') | ForEach-Object { $_.Groups[1].Value.Replace('\\', '\') })) {
   if ([IO.File]::Exists($path)) { $licenses[$path] = Get-Sum $path }
 }
+# The same lines as the part `paths` of discover.sh, without what Windows does not have.
+function Get-State($path) {
+  if ([IO.Directory]::Exists($path)) { return 'directory' }
+  if ([IO.File]::Exists($path)) {
+    if ([IO.File]::GetAttributes($path).HasFlag([IO.FileAttributes]::ReparsePoint)) { return 'link' }
+    return "file:$(Get-Sum $path)"
+  }
+  $missing = 0
+  $above = [IO.Path]::GetDirectoryName($path)
+  while ($above -and -not [IO.Directory]::Exists($above)) {
+    if ([IO.File]::Exists($above)) { return 'blocked' }
+    $missing++
+    $above = [IO.Path]::GetDirectoryName($above)
+  }
+  if ($above) { "absent:$missing" } else { 'blocked' }
+}
+$states = @(foreach ($path in "$paths".Split("`n")) {
+  if ($path -match '^[A-Za-z]:') { try { "$(Get-State $path)`t$path" } catch { "unreadable`t$path" } }
+})
 $facts = @{
   login = $me.Name; is_administrator = $is_administrator
   hostname = $network.HostName; fqdn = $fqdn; finds_itself = $finds_itself
@@ -53,7 +73,7 @@ $facts = @{
   settings = Read-File $settings; settings_changed = Get-Changed $settings
   proxies_changed = Get-Changed "$own\proxies-changed"; repository = Read-File "$own\repository.txt"
   environment = [Environment]::GetEnvironmentVariables('Machine')
-  owned = $owned; licenses = $licenses
+  owned = $owned; licenses = $licenses; paths = $states
   has_data = [IO.Directory]::Exists("$data\windowsfilter") -or [IO.Directory]::Exists("$data\image")
   leftovers = @(Get-ChildItem "$own\docker-config-*", "$own\packages-*" -ErrorAction SilentlyContinue |
     ForEach-Object { $_.FullName })

@@ -2,7 +2,7 @@
 # is printed.
 param($data)
 $known = 'builder', 'buildkit', 'containerd', 'containers', 'docker.lic', 'docker.pid', 'engine-id', 'image', 'lcow', 'network',
-  'panic.log', 'plugins', 'runtimes', 'swarm', 'tmp', 'trust', 'volumes', 'windowsfilter'
+  'panic.log', 'plugins', 'policy', 'runtimes', 'swarm', 'tmp', 'trust', 'volumes', 'windowsfilter'
 $settings = "$env:ProgramData\docker\config"
 foreach ($name in 'daemon.json', 'key.json') { if ([IO.File]::Exists("$settings\$name")) { [IO.File]::Delete("$settings\$name") } }
 if ([IO.Directory]::Exists($settings) -and -not [IO.Directory]::GetFileSystemEntries($settings)) { [IO.Directory]::Delete($settings) }

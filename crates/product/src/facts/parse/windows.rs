@@ -80,12 +80,18 @@ struct RawAddress {
 }
 
 pub(super) fn parse(text: &str, question: &ParseContext<'_>) -> Result<Facts, ParseError> {
-    let object = serde_json::from_str(text).map_err(|error| ParseError::NotJson {
-        reason: error.to_string(),
-        // The values in a malformed object may be secret.
-        printed: beginning(text.split_inclusive("\":").next().unwrap_or_default()),
-    })?;
+    let object: Map<String, Value> =
+        serde_json::from_str(text).map_err(|error| ParseError::NotJson {
+            reason: error.to_string(),
+            // The values in a malformed object may be secret.
+            printed: beginning(text.split_inclusive("\":").next().unwrap_or_default()),
+        })?;
     let seen = RawFacts::read(&object)?;
+    // Recordings of earlier releases lack this field.
+    let paths: Vec<String> = match object.contains_key("paths") {
+        true => field(&object, "paths")?,
+        false => Vec::new(),
+    };
     let os_release = format!(
         "ID={}\nVERSION_ID=\"{}\"\nPRETTY_NAME=\"{}\"\n",
         configurer::windows::ID,
@@ -133,6 +139,7 @@ pub(super) fn parse(text: &str, question: &ParseContext<'_>) -> Result<Facts, Pa
         files: Files {
             secret_hashes: seen.licenses.clone(),
             leftovers: seen.leftovers.clone(),
+            paths: crate::facts::paths::parse(&paths),
             ..Files::default()
         },
         has_engine_data: Known::Is(seen.has_data),

@@ -7,7 +7,8 @@ $temp = "$path.launchpad-$PID"
 try {
   $file = [IO.File]::Create($temp)
   try {
-    if ($private) { Set-Private $temp }
+    # Without a mode, an existing file keeps its permissions.
+    if ($private -or -not $mode) { Set-Private $temp }
     while ($null -ne ($piece = Read-Bytes)) { $file.Write($piece, 0, $piece.Length) }
   } finally { $file.Dispose() }
   if ((Get-Sum $temp) -ne $sum) { throw 'the content arrived incomplete' }

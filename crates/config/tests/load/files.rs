@@ -1,0 +1,165 @@
+//! Tests `files` of hosts, and variables of this machine in values for hosts.
+
+use std::sync::Arc;
+
+use config::{Code, MAX_FILE_SIZE, Reads, Secrets, Source, load_for};
+use secrecy::ExposeSecret as _;
+
+use crate::fake::{Machine, document, summaries};
+
+fn with_files(files: &str) -> String {
+    document(&format!("files: [{files}]"), "", "", "")
+}
+
+#[test]
+fn lists_merge_by_dst() {
+    let defaults = "hostDefaults:
+  all: {files: [{dst: /a, data: all}, {dst: /b, data: all}, {dst: /c, data: all}, {dst: C:/D, data: all}]}
+  manager: {files: [{dst: /b, data: role}, {dst: /a, data: role}]}";
+    let own = r"files: [{dst: /a, data: own}, {dst: c:\d, data: own}]";
+    let files = |own| {
+        let config = Machine::default().config(&document(own, "", "", defaults));
+        let files = config.hosts[0].files.iter();
+        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+        Vec::from_iter(files.map(|file| format!("{} {}", file.dst, text(file.content.expose()))))
+    };
+
+    assert_eq!(files(own), ["/a own", r"c:\d own", "/b role", "/c all"]);
+    assert_eq!(files("files: null"), [""; 0]);
+}
+
+#[test]
+fn a_mode_is_always_octal() {
+    for perm in ["0644", "644", "'644'", "\"0644\"", "0o644"] {
+        let text = with_files(&format!("{{dst: /a, data: a, perm: {perm}}}"));
+
+        let config = Machine::default().config(&text);
+
+        assert_eq!(config.hosts[0].files[0].perm, Some(0o644), "{perm}");
+    }
+}
+
+#[test]
+fn invalid_entries_are_errors() {
+    let machine = Machine::default()
+        .var("EMPTY", "")
+        .file("/work/large", vec![0; MAX_FILE_SIZE + 1]);
+    for (files, code) in [
+        ("{dst: /a, src: missing}", Code::FileUnreadable),
+        ("{dst: /a, src: '*.crt'}", Code::FileUnreadable),
+        ("{dst: /a, src: large}", Code::FileTooLarge),
+        ("{dst: /a, src: 'https://example.com/a'}", Code::FileEntry),
+        ("{dst: /a, src: large, data: a}", Code::FileEntry),
+        ("{dst: /a, data: '${EMPTY}'}", Code::VariableNotSet),
+        ("{dst: C:/a, data: a, perm: 644}", Code::FileEntry),
+        ("{dst: /a, data: a, perm: 17777}", Code::WrongType),
+        ("{dst: /a, data: a, user: 'a:b'}", Code::UserName),
+        ("{dst: a, data: a}", Code::Destination),
+        ("{dst: /a/, data: a}", Code::Destination),
+        ("{dst: \"/a\\n/b\", data: a}", Code::Destination),
+        ("{dst: /etc/x/../environment, data: a}", Code::Destination),
+        ("{dst: 'C:/a:stream', data: a}", Code::Destination),
+        (
+            "{dst: C:/A, data: a}, {dst: c:/a, data: a}",
+            Code::RepeatedDestination,
+        ),
+        (
+            "{dst: /a, data: a}, {dst: /a/b, data: a}",
+            Code::RepeatedDestination,
+        ),
+        (
+            "{dst: /a/b, data: a}, {dst: /a, data: a}",
+            Code::RepeatedDestination,
+        ),
+        ("{dst: /etc/docker, data: a}", Code::ManagedPath),
+        ("{dst: /data/docker.lic, data: a}", Code::ManagedPath),
+        (
+            "{dst: c:/program files/launchpad/a, data: a}",
+            Code::ManagedPath,
+        ),
+    ] {
+        let problems = machine.problems(with_files(files));
+
+        let codes = Vec::from_iter(problems.items.iter().map(|one| one.code));
+        assert_eq!(codes, [code], "{files}");
+    }
+}
+
+fn thousand_hosts() -> Source {
+    let host = |n| format!("  - {{role: worker, ssh: {{address: w{n}}}}}\n");
+    let hosts: String = (0..1000).map(host).collect();
+    let text = document(
+        "",
+        "",
+        "",
+        "hostDefaults: {all: {files: [{dst: /a, src: a}]}}",
+    );
+    Source {
+        name: "launchpad.yaml".to_owned(),
+        text: text.replace("  mcr:\n", &(hosts + "  mcr:\n")).into_bytes(),
+    }
+}
+
+#[test]
+fn a_thousand_hosts_share_one_copy_of_a_source() {
+    let machine = Machine::default().file("/work/a", vec![0; MAX_FILE_SIZE]);
+
+    let loaded = load_for(thousand_hosts(), &machine, Reads::Everything).unwrap();
+
+    let content = &loaded.config.hosts[0].files[0].content;
+    assert_eq!(Arc::strong_count(content), 1001);
+}
+
+#[test]
+fn a_missing_source_stops_only_commands_that_write_files() {
+    let load = |reads| load_for(thousand_hosts(), &Machine::default(), reads);
+
+    assert_eq!(load(Reads::Everything).unwrap_err().items.len(), 1);
+    for reads in [Reads::WithoutFiles, Reads::Removal, Reads::Cluster] {
+        assert_eq!(load(reads).unwrap().unread_errors, 1);
+    }
+}
+
+#[test]
+fn data_is_a_secret() {
+    let machine = Machine::default();
+    let config = machine.config(&with_files(
+        "{dst: /a, data: \"open sesame\\n\", perm: 644}",
+    ));
+
+    let excerpt = machine.problems(with_files("{dst: a, data: open sesame}"));
+
+    assert!(!excerpt.to_string().contains("sesame"), "{excerpt}");
+    assert!(!format!("{:?}", config.hosts[0].files).contains("sesame"));
+    assert!(!config.to_yaml(Secrets::Masked).contains("sesame"));
+    let secrets = config.secrets();
+    assert!(
+        secrets
+            .iter()
+            .any(|one| one.expose_secret() == "open sesame")
+    );
+    let again = machine.config(&config.to_yaml(Secrets::Shown));
+    let file = &again.hosts[0].files[0];
+    assert_eq!(
+        (file.content.expose(), file.perm),
+        (&b"open sesame\n"[..], Some(0o644))
+    );
+}
+
+#[test]
+fn variables_of_this_machine_in_values_for_hosts_are_warnings() {
+    let machine = Machine::default()
+        .var("HOME", "/home/me")
+        .var("PATH", "/bin");
+    let host = "hooks: {apply: {before: ['ls ${HOME}', 'ls $$HOME']}}
+environment: {PATH: '$PATH:/opt/bin'}
+imageDir: $HOME/images";
+
+    let found = summaries(&machine.findings(document(host, "", "", "")));
+
+    let [hook, variable] = &found[..] else {
+        unreachable!("{found:?}");
+    };
+    assert!(hook.contains("write `$$HOME`"), "{hook}");
+    assert!(variable.contains("`$PATH` in `environment`"), "{variable}");
+}

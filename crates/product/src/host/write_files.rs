@@ -1,0 +1,117 @@
+//! Writes the `files` of a host, and removes the created files that it no longer lists.
+
+use async_trait::async_trait;
+use config::HostFile;
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step, StepKind};
+use rig::CommandError;
+use rig::files::FileSpec;
+use serde_json::{Value, json};
+
+use crate::facts::{Facts, checksum};
+use crate::host::actions::execute;
+use crate::host::files::{FileChanges, wanted, written};
+use crate::run::failure::explain_or;
+use crate::run::{Aspect, Hosts, MkeDomain};
+
+pub(crate) struct WriteFiles;
+
+#[async_trait]
+impl Phase<MkeDomain> for WriteFiles {
+    type Change = FileChanges;
+
+    fn id(&self) -> &'static str {
+        "write-files"
+    }
+
+    fn title(&self) -> &'static str {
+        "Write files"
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<FileChanges> {
+        Plan::for_each(hosts, "every host has its files", |id, host| {
+            let wanted = Vec::from_iter(wanted(&hosts.run, id, &host.facts));
+            let change = FileChanges::decide(&wanted, &host.facts)?;
+            let kind = match change.only_removes() {
+                true => StepKind::Remove,
+                false => StepKind::Change,
+            };
+            let why = "`files` of the host differs";
+            Some(Step::new(id, change, why, Disruption::Live).of_kind(kind))
+        })
+    }
+
+    fn values(&self, step: &Step<&FileChanges>, hosts: &Hosts) -> Value {
+        let writes = step.change.writes(&hosts.run.host_config(step.host).files);
+        let value = |file: &HostFile| json!([checksum(file), file.perm, file.user, file.group]);
+        let values = Vec::from_iter(writes.map(|(_, file)| value(file)));
+        json!([step.change, values])
+    }
+
+    fn predict(&self, step: &Step<&FileChanges>, hosts: &mut Hosts) {
+        let wanted = hosts.run.host_config(step.host).files.clone();
+        step.change.predict(&wanted, &mut hosts[step.host].facts);
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&FileChanges>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let (id, change, facts) = (step.host, step.change, &hosts[step.host].facts);
+        let platform = facts.platform()?;
+        let files = &cx.run.host_config(id).files;
+        execute(cx, id, &change.removals(facts)?).await?;
+        // A record never forgets a file that exists, and never lacks one that is being written.
+        let mut planned = change.owned.clone();
+        for (write, file) in change.writes(files) {
+            write.record(file, &mut planned);
+        }
+        if planned != facts.files.owned {
+            execute(cx, id, &[platform.record(&planned)]).await?;
+        }
+        let mut done = change.owned.clone();
+        for (write, file) in change.writes(files) {
+            let Err(error) = send(cx, id, file, facts).await? else {
+                write.record(file, &mut done);
+                continue;
+            };
+            if error.exited().is_some() {
+                // Otherwise, a file that an administrator creates later would count as launchpad's.
+                done.created_directories = planned.created_directories;
+                // The first error is the one to report, and a stale entry only matters in that case.
+                let _ = execute(cx, id, &[platform.record(&done)]).await;
+            }
+            let hint = "check that the host has the `user` and `group` of this entry of `files`, \
+                        and that its directory is writable";
+            let what = format!("cannot write `{}`", file.dst);
+            return Err(explain_or(&what, &error, hint));
+        }
+        Ok(())
+    }
+}
+
+async fn send(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    file: &HostFile,
+    facts: &Facts,
+) -> Result<Result<(), CommandError>, Failure> {
+    let attributes = written(file, facts).attributes;
+    let (mode, owner) = attributes.map_or_else(Default::default, |all| {
+        let owner = format!("{}:{}", all.user.id, all.group.id);
+        (format!("{:04o}", all.mode), owner)
+    });
+    let spec = FileSpec {
+        path: &file.dst,
+        mode: &mode,
+        owner: &owner,
+    };
+    let files = cx.run.host(id)?.files();
+    let content = file.content.expose();
+    Ok(files.write_bytes(&spec, content, checksum(file)).await)
+}

@@ -1,0 +1,90 @@
+//! New hosts pull from a registry with a private CA after one `apply`, with that CA in `files`.
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+
+use super::Scene;
+use crate::lab::services::{self, PRIVATE_USER};
+use crate::lab::{Flavour, Host};
+use crate::recipe::keys;
+
+const PASSWORD: &str = "puller-of-files";
+const CA: &str = "/etc/docker/certs.d/private.lab/ca.crt";
+/// Has every byte value, and is larger than the buffers of a connection.
+const BINARY: &str = "/opt/site/a b/tool";
+/// Exists before the first run.
+const EXISTING: &str = "/etc/site.conf";
+
+/// The host that joins the installed cluster.
+const NEW: &str = "w1";
+
+/// Runs the test case.
+pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
+    let dir = scene.lab.dir().join("files");
+    keys::make_certificates(&dir, "Private CA")?;
+    let (ca, tls, binary) = (dir.join("ca.crt"), dir.join("tls"), dir.join("tool"));
+    services::start_private(&scene.lab.images, scene.lab.dir(), PASSWORD, (&ca, &tls)).await?;
+    let bytes: Vec<u8> = (0..=255).cycle().take(3_000_000).collect();
+    std::fs::write(&binary, &bytes).context("cannot write a file")?;
+    let launchpad = scene.launchpad()?.clone();
+    let launchpad = launchpad.env("REGISTRY_USERNAME", PRIVATE_USER);
+    scene.launchpad = Some(launchpad.env("REGISTRY_PASSWORD", PASSWORD));
+    let files = json!([
+        { "dst": CA, "src": ca },
+        { "dst": BINARY, "src": binary, "perm": "2750", "user": "lab", "group": 4 },
+        { "dst": EXISTING, "data": "ours\n" },
+    ]);
+    let manager = scene.lab.host("m1")?.clone();
+    let existing = format!("echo theirs >{EXISTING}; chown lab {EXISTING}; chmod 640 {EXISTING}");
+    manager.sh(&existing).await?;
+
+    run_with(scene, &files, &["apply"]).await?;
+    scene.lab.add_hosts(&[NEW.parse()?], Flavour::Bare).await?;
+    run_with(scene, &files, &["apply"]).await?;
+
+    scene.moment("after-apply").await?;
+    let new = scene.lab.host(NEW)?.clone();
+    let pull = "docker pull private.lab/mirantis/busybox:1 2>&1 | grep -c x509 || :";
+    check(scene, &new, "the errors of TLS", pull, "0").await?;
+    let log = scene.lab.service_log("private").await?;
+    let address = new.ip.to_string();
+    let is_pull = |line: &str| line.contains("/manifests/") && line.contains(&address);
+    scene.check(log.lines().any(is_pull), || {
+        format!("{NEW} has pulled nothing from the registry")
+    });
+    let stat = format!("stat -c '%a %U %g %s' '{BINARY}'; stat -c '%a %U' {EXISTING}");
+    let wanted = |rest| format!("2750 lab 4 {}\n{rest}", bytes.len());
+    check(scene, &manager, "the files", &stat, &wanted("640 lab")).await?;
+    check(scene, &new, "the files", &stat, &wanted("600 root")).await?;
+    let copy = new.exec(["cmp", BINARY, "-"]).input(bytes).succeeds().await;
+    scene.check(copy, || format!("{BINARY} differs from its source"));
+    run_with(scene, &files, &["plan"]).await?;
+
+    new.sh(&format!("echo edited >{EXISTING}")).await?;
+    run_with(scene, &json!([]), &["reset", "--force"]).await?;
+    let left = format!("cat {EXISTING}; ls -d /etc/docker/certs.d /opt/site 2>/dev/null || :");
+    check(scene, &manager, "what is left", &left, "ours").await?;
+    check(scene, &new, "what is left", &left, "edited").await
+}
+
+/// Runs a command that must succeed, with these `files` on all hosts.
+async fn run_with(scene: &mut Scene, files: &Value, words: &[&str]) -> Result<()> {
+    let config = scene.lab.config();
+    let config = config.with("/spec/mke/imageRepo", json!("private.lab/mirantis"));
+    let path = scene.save(&config.with("/spec/hostDefaults/all/files", files.clone()))?;
+    let words = [words, &["-c", &path]].concat();
+    scene.launchpad()?.run(&words).await?.expect(0)?;
+    Ok(())
+}
+
+async fn check(
+    scene: &mut Scene,
+    host: &Host,
+    what: &str,
+    script: &str,
+    wanted: &str,
+) -> Result<()> {
+    let found = host.sh(script).await?;
+    scene.check_equal(&format!("{what} on {}", host.name), found.text(), wanted);
+    Ok(())
+}
