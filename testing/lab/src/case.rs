@@ -18,6 +18,7 @@ mod mixed;
 mod msr;
 mod outages;
 mod ports;
+mod qualify;
 mod recovery;
 mod recovery_refusals;
 mod refusal;
@@ -363,6 +364,15 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |scene| Box::pin(frozen::run(scene)),
+    },
+    Case {
+        name: "hard/qualify",
+        about: "`./dev qualify` refuses a host with data, and takes bare hosts through all its steps",
+        hosts: &["m1", "w1", "w2"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |scene| Box::pin(qualify::run(scene)),
     },
     Case {
         name: "hard/msr",

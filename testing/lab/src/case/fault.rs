@@ -374,6 +374,14 @@ END
         plant: |lab| Box::pin(on(lab, "w1", "rm /etc/docker/certs.d/private.lab/ca.crt")),
     },
     Fault {
+        name: "qualify-leaves-data",
+        case: "hard/qualify",
+        moment: "after-qualify",
+        about: "a host keeps data of the engine after the qualification",
+        sign: "left on w1",
+        plant: |lab| Box::pin(on(lab, "w1", "mkdir -p /var/lib/docker/volumes")),
+    },
+    Fault {
         name: "port-left-open",
         case: "hard/ports",
         moment: "after-test",

@@ -51,6 +51,11 @@ impl Launchpad {
         })
     }
 
+    /// Returns the path of the binary.
+    pub(crate) fn binary(&self) -> &Path {
+        &self.binary
+    }
+
     /// Sets an environment variable for every run.
     pub(crate) fn env(mut self, name: &str, value: &str) -> Self {
         self.environment.push((name.to_owned(), value.to_owned()));

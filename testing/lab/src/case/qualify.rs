@@ -1,0 +1,75 @@
+//! `./dev qualify` passes on bare hosts, leaves them without an engine, and refuses the data of one.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use futures_util::future::try_join_all;
+
+use super::Scene;
+use crate::command::{Cmd, Finished, last_lines};
+use crate::lab::Host;
+use crate::lab::config::ADMIN_PASSWORD;
+use crate::lab::services::MKE_VERSIONS;
+use crate::paths::Paths;
+
+const DEADLINE: Duration = Duration::from_secs(25 * 60);
+
+/// The steps of a qualification with an upgrade.
+const STEPS: usize = 10;
+
+/// Runs the test case.
+pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
+    let hosts = scene.lab.hosts.clone();
+    let worker = scene.lab.host("w1")?.clone();
+    worker.sh("mkdir -p /var/lib/docker/volumes").await?;
+    let refused = qualify(scene).await?;
+    scene.check_equal("the exit status with data on w1", refused.code(), 2);
+    worker.sh("rm -r /var/lib/docker").await?;
+    let boots = try_join_all(hosts.iter().map(Host::boot_id)).await?;
+
+    let ran = qualify(scene).await?;
+
+    scene.say(&ran.stdout);
+    scene.check(ran.code() == 0, || {
+        format!("qualify has failed:\n{}", last_lines(&ran.stderr, 40))
+    });
+    scene.moment("after-qualify").await?;
+    let directory = scene.lab.dir().join("qualify/report");
+    let read = |name| std::fs::read_to_string(directory.join(name)).context("there is no report");
+    let (report, answers) = (read("report.md")?, read("answers.json")?);
+    let passed = report.matches("| passed |").count();
+    scene.check_equal("the steps that have passed", passed, STEPS);
+    scene.check(report.contains(MKE_VERSIONS[1]), || {
+        "the report lacks the new version of MKE".to_owned()
+    });
+    scene.check(!(report + &answers).contains(ADMIN_PASSWORD), || {
+        "the report has the administrator's password".to_owned()
+    });
+    for (host, boot) in hosts.iter().zip(boots) {
+        let is_new = host.boot_id().await? != boot;
+        scene.check(is_new, || format!("{} has not rebooted", host.name));
+        let script = "command -v dockerd; ls -d /var/lib/docker /var/lib/launchpad 2>/dev/null; :";
+        let left = host.sh(script).await?;
+        scene.check_equal(&format!("left on {}", host.name), left.text(), "");
+    }
+    Ok(())
+}
+
+async fn qualify(scene: &Scene) -> Result<Finished> {
+    let config = scene.save(&scene.lab.config())?;
+    Cmd::new(Paths::find()?.root.join("dev"))
+        .args([
+            "qualify",
+            &config,
+            "--upgrade-mke",
+            MKE_VERSIONS[1],
+            "--out",
+        ])
+        .arg(scene.lab.dir().join("qualify"))
+        .env("LAUNCHPAD", scene.launchpad()?.binary())
+        .env("HOME", scene.lab.home())
+        .input("yes\n")
+        .within(DEADLINE)
+        .finish()
+        .await
+}
