@@ -151,6 +151,13 @@ fn change_role(
     now: Duration,
     delay: Duration,
 ) {
+    let is_closed = world.swarm(swarm).nodes.get(id).is_some_and(|node| {
+        let wall = &world.hosts[node.host.0].ports.wall;
+        node.port
+            .to_string()
+            .parse()
+            .is_ok_and(|port| wall.keeps_out(port))
+    });
     let state = world.swarm_mut(swarm);
     let Some(node) = state.nodes.get_mut(id) else {
         return;
@@ -159,6 +166,10 @@ fn change_role(
         return;
     }
     node.is_manager = is_manager;
+    // The leader dials a new manager before it admits it. If that fails, the whole node stops.
+    if is_manager && is_closed {
+        (node.is_expelled, node.has_left) = (true, true);
+    }
     let host = node.host;
     let what = if is_manager {
         Happening::Promoted

@@ -16,7 +16,7 @@ pub struct Node {
     pub host_name: String,
     /// Whether it is a manager.
     pub is_manager: bool,
-    /// Whether it has the role of a manager, but a forced cluster has dropped it from the raft group.
+    /// Whether it has the role of a manager, but no vote: a cluster was forced, or its promotion has failed.
     pub is_expelled: bool,
     /// The index of the last change that it has received, if it is a manager that fell behind.
     pub last_index: Option<u64>,
