@@ -1,12 +1,16 @@
 //! The damaged states of a cluster. The matrix runs every command in each of them.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
+use fleet::access::Trouble;
 use fleet::build::HostSpec;
+use fleet::fault::Blow;
 use fleet::scenario::{Scenario, What};
 use fleet::{Fleet, HostId};
 
 use crate::EPOCH;
+use crate::describe::strike;
 use crate::loops::cluster::{block_on_simulated, settle};
 
 #[derive(Debug, Clone)]
@@ -37,6 +41,17 @@ pub(crate) enum Harm {
     Reinstall,
     /// The host has a copy of the swarm state of the host before it.
     Clone,
+    /// The host reaches no other host.
+    CutOff,
+    /// The host has another address than the one that it has joined with. That cuts a manager off.
+    NewAddress,
+    /// The node was pruned while its host was off. The host is on again.
+    Pruned,
+    /// The worker was promoted by hand with a closed port 2377, and the configuration omits it.
+    FailedPromotion,
+    /// The victim is the bastion of the other hosts, and refuses connections.
+    BastionDown,
+    Access(Trouble),
     /// The `do` of a scenario's event that does not end.
     Fault(String),
 }
@@ -175,6 +190,38 @@ pub(crate) fn all() -> Vec<Damage> {
             Harm::Reinstall,
             &["restore", "restore --swarm"],
         ),
+        state("manager cut off", THREE, "m3", Harm::CutOff, &["backup"]),
+        state(
+            "manager at a new address",
+            THREE,
+            "m3",
+            Harm::NewAddress,
+            &[],
+        ),
+        state("worker at a new address", PAIR, "w1", Harm::NewAddress, &[]),
+        state("pruned manager returns", THREE, "m3", Harm::Pruned, &[]),
+        state(
+            "pruned worker returns",
+            PAIR,
+            "w1",
+            Harm::Pruned,
+            &["apply"],
+        ),
+        state(
+            "failed promotion",
+            PAIR,
+            "w1",
+            Harm::FailedPromotion,
+            &["apply"],
+        ),
+        state("bastion down", THREE, "m1", Harm::BastionDown, &[]),
+        state(
+            "sudo refused",
+            THREE,
+            THREE,
+            Harm::Access(Trouble::SudoPassword),
+            &[],
+        ),
         state("cloned worker", "m1 w1 w2", "w2", Harm::Clone, &[]),
         state("uninstalled MKE", "m1", "m1", UNINSTALLED, &["restore"]),
         state("frozen MKE", "m1", "m1", FROZEN, &["restore"]),
@@ -259,6 +306,44 @@ impl Harm {
                      --advertise-addr $(docker info --format '{{.Swarm.NodeAddr}}')";
                 (HostId(0), force.to_owned())
             }
+            Self::CutOff => return cut_off(fleet, victim).await,
+            Self::NewAddress => {
+                fleet.host(victim, |host| {
+                    let addresses = host
+                        .interfaces
+                        .iter_mut()
+                        .flat_map(|one| &mut one.addresses);
+                    for (address, _) in addresses.filter(|(one, _)| *one == first_address(victim)) {
+                        *address = new_address(victim);
+                    }
+                });
+                if name.starts_with('m') {
+                    cut_off(fleet, victim).await;
+                }
+                return;
+            }
+            Self::Pruned => {
+                fleet.power_off(victim);
+                settle().await;
+                let prune = format!(
+                    "id=$(docker node inspect --format '{{{{.ID}}}}' {name}) && docker node demote $id && \
+                     docker node update --label-add com.mirantis.launchpad.pruned=$id m1 && docker node rm $id"
+                );
+                assert_eq!(fleet.run_script(HostId(0), &prune).await, 0);
+                return fleet.power_on(victim).await;
+            }
+            Self::FailedPromotion => {
+                fleet.host(victim, |host| {
+                    host.ports.wall.drop.push("2377".parse().unwrap())
+                });
+                (HostId(0), format!("docker node promote {name}"))
+            }
+            Self::BastionDown => {
+                return strike(fleet, victim.0, Blow::Access(Trouble::Refused, None)).await;
+            }
+            Self::Access(trouble) => {
+                return strike(fleet, victim.0, Blow::Access(*trouble, None)).await;
+            }
             Self::Fault(what) => {
                 if what == "api-answers" {
                     tokio::spawn(end_with_mke(fleet.clone(), victim));
@@ -267,7 +352,7 @@ impl Harm {
             }
             Self::Reinstall => {
                 let spare = hosts::fleet(u64::MAX - victim.0 as u64, EPOCH);
-                let spec = HostSpec::new(&name, [10, 0, 0, victim.0 as u8 + 1].into());
+                let spec = HostSpec::new(&name, first_address(victim));
                 return reinstall(fleet, victim, &spare, spare.add_host(&spec).unwrap());
             }
             Self::Clone => {
@@ -287,12 +372,28 @@ impl Harm {
     }
 }
 
+fn first_address(host: HostId) -> IpAddr {
+    [10, 0, 0, host.0 as u8 + 1].into()
+}
+
+/// Returns the address of a host after [`Harm::NewAddress`].
+pub(crate) fn new_address(host: HostId) -> IpAddr {
+    [10, 0, 0, host.0 as u8 + 101].into()
+}
+
+async fn cut_off(fleet: &Fleet, victim: HostId) {
+    let hosts = (0..fleet.world(|world| world.hosts.len())).map(HostId);
+    for other in hosts.filter(|other| *other != victim) {
+        strike(fleet, victim.0, Blow::Part(victim, other, None)).await;
+    }
+}
+
 /// Ends a fault of MKE when that installation is removed.
 async fn end_with_mke(fleet: Fleet, victim: HostId) {
     while fleet.world(|world| world.swarm(0).find_service("ucp-agent").is_ok()) {
         tokio::time::sleep(Duration::from_secs(5)).await;
     }
-    fleet.strike(victim, fleet::fault::Blow::Undo).await;
+    fleet.strike(victim, Blow::Undo).await;
 }
 
 /// Replaces a host with the bare host `fresh` of another fleet.

@@ -4,6 +4,8 @@
 //! refusal fails if the manual promises a repair, and on a healthy cluster unless the manual
 //! documents it. `MATRIX=TEXT,…` selects the cells whose name (`roll --reboot / autolock`) contains a text.
 
+mod diagnosis;
+
 use std::collections::BTreeMap;
 
 use fleet::snapshot::differences;
@@ -166,8 +168,21 @@ impl<'a> Scene<'a> {
             let id = machines.iter().position(|one| one.name == victim).unwrap();
             damage.harm.inflict(&scene.fleet, HostId(id)).await;
             let hosts = scene.document["spec"]["hosts"].as_array_mut().unwrap();
-            let is_omitted = matches!(damage.harm, Harm::Lost | Harm::Forced);
-            hosts.retain(|host| !is_omitted || host["name"] != victim);
+            match damage.harm {
+                Harm::Lost | Harm::Forced | Harm::FailedPromotion => {
+                    hosts.retain(|host| host["name"] != victim)
+                }
+                Harm::NewAddress => {
+                    hosts[id]["ssh"]["address"] = json!(damage::new_address(HostId(id)))
+                }
+                Harm::BastionDown => {
+                    let bastion = hosts[id]["ssh"].clone();
+                    for host in hosts.iter_mut().filter(|host| host["name"] != victim) {
+                        host["ssh"]["bastion"] = bastion.clone();
+                    }
+                }
+                _ => {}
+            }
         }
         settle().await;
         scene
