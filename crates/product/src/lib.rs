@@ -27,6 +27,7 @@
 //! | [`msr`] | MSR: replicas, install, upgrade, repair, removal |
 //! | [`drain`] | drains nodes, and returns them to service |
 //! | [`maintenance`] | rolling restarts and upgrades, and the removal of nodes |
+//! | `diagnosis` | the finding for each situation and standing, and the table of checks |
 //! | `recovery` | recovers a swarm that has lost its majority |
 //! | `restore` | restores backups |
 //! | [`offline_bundle`] | collects and validates offline bundles |
@@ -44,6 +45,7 @@ pub mod catalogue;
 pub mod check_id;
 pub mod client_bundle;
 pub mod commands;
+mod diagnosis;
 pub mod discovery;
 pub mod drain;
 pub mod engine;

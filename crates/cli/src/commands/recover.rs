@@ -8,7 +8,7 @@ use config::{Config, Reads, Suggest};
 use phase::{Effect, Ending};
 use product::archive::stored_backup::Part;
 use product::backup::store::VerifiedBackup;
-use product::commands::recover::{Sources, needs_restore, recover};
+use product::commands::recover::{Sources, recover};
 use product::run::Job;
 use product::run::lost::{has_rejoined, optional_hosts};
 
@@ -65,7 +65,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     match finished.report.ending {
         Ending::Planned => {
             outcome::print_plan(world, &finished, &options.print)?;
-            if needs_restore(hosts) {
+            if hosts.cluster.situation.needs_restore() {
                 world.say(
                     "The swarm is recovered, but MKE is not. Without `--dry-run`, the MKE \
                      restore is planned next",

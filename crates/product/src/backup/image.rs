@@ -12,7 +12,6 @@ use crate::images::read_images::{all_archives, list_images};
 use crate::images::upload_images::load;
 use crate::images::{availability, installer_names};
 use crate::run::{Hosts, MkeDomain};
-use crate::swarm::majority::former_managers;
 use crate::tool::MKE;
 
 /// Returns a manager that has the installer of a release, and the name of the image there. If no
@@ -57,7 +56,7 @@ pub(super) fn healthy_managers(hosts: &Hosts) -> Vec<HostId> {
     let healthy = hosts.facts().filter(|(_, facts)| {
         facts.swarm.is_manager && !facts.is_without_leader() && facts.mke_health().is_healthy()
     });
-    let former = former_managers(hosts);
+    let former = &hosts.cluster.old_managers().returned;
     let healthy = healthy.map(|(id, _)| id);
     let healthy = healthy.filter(|id| !former.contains(id));
     let (unwritable, writable): (Vec<_>, Vec<_>) =

@@ -5,7 +5,7 @@ use phase::Known;
 use crate::archive::stored_backup::{Condition, Origin, Reason};
 use crate::backup::image::healthy_managers;
 use crate::catalogue::{Catalogue, lineage};
-use crate::mke::{restore_marker, upgrade_mke};
+use crate::mke::upgrade_mke;
 use crate::run::Hosts;
 use crate::swarm::cluster_name;
 
@@ -38,7 +38,7 @@ pub fn origin(hosts: &Hosts, version: &str, reason: Reason) -> Origin {
 }
 
 fn condition(hosts: &Hosts) -> Condition {
-    if healthy_managers(hosts).is_empty() || restore_marker::finding(hosts).is_some() {
+    if healthy_managers(hosts).is_empty() || hosts.cluster.situation.has_unfinished_restore() {
         Condition::Unhealthy
     } else if hosts.cluster.is_mixed || !upgrade_mke::held(hosts).is_empty() {
         Condition::Upgrading

@@ -10,8 +10,8 @@ use secrecy::SecretString;
 
 use crate::archive::stored_backup::{Details, Origin, Part, Searched, StoredBackup, file_name};
 use crate::catalogue::lineage::RESTORED_FROM;
-use crate::mke::restore_marker::{MSR_PENDING, RESTORING};
 use crate::run::Run;
+use crate::run::marker::Marker;
 
 #[async_trait]
 pub trait BackupStore: Send + Sync {
@@ -81,9 +81,9 @@ impl VerifiedBackup {
     /// Returns the labels that record that its restore has begun.
     pub(crate) fn labels(&self, run: &Run) -> Vec<(&str, &str)> {
         let file = self.file_name();
-        let mut labels = vec![(RESTORING, file)];
+        let mut labels = vec![Marker::RestoringMke.with(file)];
         labels.extend(self.swarm().map(|swarm| (RESTORED_FROM, swarm.as_str())));
-        labels.extend(run.replaces_msr().then_some((MSR_PENDING, file)));
+        labels.extend(run.replaces_msr().then_some(Marker::PendingMsr.with(file)));
         labels
     }
 }

@@ -22,7 +22,6 @@ use crate::facts::{Certificate, Facts, UnitState};
 use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health;
-use crate::swarm::majority::former_managers;
 
 const BACK_UP: &str = include_str!("scripts/back_up_swarm.sh");
 const FAILED: &str = "cannot back up the swarm";
@@ -55,7 +54,7 @@ impl Phase<MkeDomain> for BackUpSwarm {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<CopyState> {
-        let former = former_managers(hosts);
+        let former = &hosts.cluster.old_managers().returned;
         let members = hosts.facts();
         let members = members.filter(|(id, facts)| !facts.nodes.is_empty() && !former.contains(id));
         let chosen = members.min_by_key(|(_, facts)| {

@@ -8,10 +8,9 @@ use crate::backup::store::Backups;
 use crate::backup::swarm::BackUpSwarm;
 use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
-use crate::mke::on_managers::is_unhealthy;
-use crate::mke::restore_marker;
 use crate::msr::back_up_msr::BackUpMsr;
 use crate::run::connect::Connecting;
+use crate::run::situation::Data;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::cluster_name;
 
@@ -37,10 +36,13 @@ pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Man
 
 /// Returns why none of the backups that are older than `new` may be removed.
 pub fn need_for_old_backups(hosts: &Hosts, new: &StoredBackup) -> Option<String> {
-    let unfinished = restore_marker::finding(hosts).map(|finding| finding.message);
+    let situation = &hosts.cluster.situation;
+    let unfinished = situation
+        .has_unfinished_restore()
+        .then(|| "a restore has not finished".to_owned());
     unfinished
         .or_else(|| cluster_name::mismatch(hosts).map(|(message, _)| message))
-        .or_else(|| is_unhealthy(hosts).then(|| "MKE is not healthy".to_owned()))
+        .or_else(|| (situation.mke == Data::Down).then(|| "MKE is not healthy".to_owned()))
         .or_else(|| {
             new.unproved()
                 .map(|_| "the new backup is unproved".to_owned())

@@ -5,6 +5,7 @@ use phase::{Failure, Finding, Manager};
 use serde::Serialize;
 
 use crate::commands::lists::command;
+use crate::diagnosis;
 use crate::discovery::gather_facts::Use;
 use crate::facts::{EngineState, Health, NodeState};
 use crate::host::checks::privilege;
@@ -172,7 +173,7 @@ pub fn gaps(hosts: &Hosts) -> Vec<Failure> {
         .facts()
         .filter(|(_, facts)| facts.is_unresponsive() && !facts.has_root());
     let findings = unasked.flat_map(|(id, facts)| privilege(id, facts));
-    let findings = findings.chain(swarm::checks::without_leader(hosts));
+    let findings = findings.chain(diagnosis::cluster::no_leader(hosts));
     let failure = |finding: Finding| {
         let mut failure = Failure::new(finding.message);
         failure.host = finding.host.map(|id| run.name(id).to_owned());

@@ -16,8 +16,6 @@ use crate::catalogue::Catalogue;
 use crate::commands::lists::{List, command};
 use crate::commands::restore::restore;
 use crate::discovery::gather_facts::Use;
-use crate::mke::on_managers::{has_mke, is_unhealthy};
-use crate::mke::restore_marker::{RECOVERING, RESTORING, is_forced};
 use crate::mke::wait_for_nodes::WaitForNodes;
 use crate::recovery::force_new_swarm::ForceNewSwarm;
 use crate::recovery::inspect_raft::InspectRaft;
@@ -27,9 +25,10 @@ use crate::recovery::wait_for_mke::WaitForMke;
 use crate::recovery::wait_for_workers::WaitForWorkers;
 use crate::restore::back_up_current_mke::BackUpCurrentMke;
 use crate::run::connect::Connecting;
+use crate::run::situation::Swarm;
 use crate::run::{Hosts, Job, MkeDomain, RestoreJob, Run, RunInputs};
+use crate::swarm::majority::has_mke;
 pub use crate::swarm::majority::loss as lost_majority;
-use crate::swarm::majority::{Leaderless, former_managers};
 
 /// Reads the backup directory during a run.
 #[async_trait]
@@ -59,17 +58,19 @@ pub fn recover(connecting: Connecting, backups: Backups, sources: Sources) -> Ma
         checks: vec![Box::new(ValidateRecovery(origin))],
         list: list(rejoin()),
         repair: Box::new(|hosts| {
-            let is_recovering = Leaderless::of(hosts).is_some() || is_forced(&hosts.cluster);
-            (is_recovering && has_mke(hosts) || needs_restore(hosts)).then(|| Repair {
+            let situation = &hosts.cluster.situation;
+            let is_recovering = matches!(situation.swarm, Swarm::Leaderless | Swarm::Forced(_));
+            (is_recovering && has_mke(hosts) || situation.needs_restore()).then(|| Repair {
                 list: list(Vec::new()),
                 first: None,
             })
         }),
-        next: Some(Box::new(RecoverMke {
+        next: Some(Box::new(Recovery {
             connecting,
-            backups: Some(backups),
+            backups,
             sources,
-            rejoin: None,
+            done: RecoveryStage::Swarm,
+            all_hosts: None,
         })),
         ..base
     }
@@ -91,73 +92,92 @@ fn rejoin() -> List {
     ]
 }
 
-fn stage(run: Arc<Run>, manager: Manager<MkeDomain>) -> Stage<MkeDomain> {
-    Stage {
-        roster: Roster::new(run.names()),
-        run,
-        manager,
-    }
+/// The stages, in order. Each after the first runs only if the situation needs it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RecoveryStage {
+    Swarm,
+    /// Backs up the unhealthy MKE.
+    Salvage,
+    Restore,
+    /// The former managers discard their state, and join again.
+    Rejoin,
 }
 
 #[derive(Clone)]
-struct RecoverMke {
+struct Recovery {
     connecting: Connecting,
-    /// The store for a backup of the unhealthy MKE. `None` once that was tried.
-    backups: Option<Backups>,
+    backups: Backups,
     sources: Sources,
-    /// The last stage, whose hosts are not in the stages before it.
-    rejoin: Option<Rejoin>,
+    done: RecoveryStage,
+    /// The run of the last stage, if there are former managers. The stages before it omit them.
+    all_hosts: Option<Arc<Run>>,
 }
 
 #[async_trait]
-impl NextStage<MkeDomain> for RecoverMke {
+impl NextStage<MkeDomain> for Recovery {
     async fn next(
         &self,
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
     ) -> Result<Option<Stage<MkeDomain>>, Failure> {
-        let connecting = self.connecting.clone();
-        let rejoin = self.rejoin.clone();
-        let rejoin = rejoin.or_else(|| Rejoin::of(hosts, &connecting));
-        if !needs_restore(hosts) {
-            return Ok(rejoin.map(|rejoin| rejoin.stage()));
-        }
-        let job = RestoreJob {
-            mke: true,
-            allows_foreign: self.sources.allows_foreign,
-            ..RestoreJob::default()
+        use RecoveryStage::{Rejoin, Restore, Salvage};
+        let situation = &hosts.cluster.situation;
+        let all_hosts = self
+            .all_hosts
+            .clone()
+            .or_else(|| with_former_managers(hosts));
+        let (done, (run, manager)) = match (self.done, situation.needs_restore(), &all_hosts) {
+            (RecoveryStage::Swarm, true, _) if situation.mke.restoring().is_none() => {
+                (Salvage, self.salvage(cx, hosts))
+            }
+            (RecoveryStage::Swarm | Salvage, true, _) => (Restore, self.restore(cx, hosts).await?),
+            (Rejoin, ..) | (.., None) => return Ok(None),
+            (.., Some(run)) => (Rejoin, (Arc::clone(run), self.manager(rejoin()))),
         };
-        let stored: Arc<[StoredBackup]> = self.sources.finder.list().into();
-        let inputs = RunInputs {
-            job: Job::Restore(job),
-            optional: BTreeSet::new(),
-            stored_backups: Arc::clone(&stored),
-            ..hosts.run.inputs.clone()
+        let next = Self {
+            done,
+            all_hosts,
+            ..self.clone()
         };
-        // Hosts that are not in the swarm, such as replacements, are left to `apply`.
-        let former = former_managers(hosts);
-        let members = hosts.ids().filter(|id| hosts[*id].facts.swarm.is_member());
-        let members = Vec::from_iter(members.filter(|id| !former.contains(id)));
-        let mut run = hosts.run.of_hosts(&members, inputs);
-        if self.backups.is_some() && unfinished_restore(hosts).is_none() {
-            let message =
-                "the swarm is recovered, but MKE is still unhealthy: trying to back it up anyway";
-            let hint = "the vendor warns that such a backup may lack data. To restore an earlier one, pass `--backup`";
-            cx.warn(None, message, self.sources.chosen.is_none().then_some(hint));
-            let back_up = BackUpCurrentMke::new(self.backups.clone(), Reason::Salvaged);
-            let next = Self {
-                backups: None,
-                rejoin,
-                ..self.clone()
-            };
-            let manager = Manager {
-                list: vec![Box::new(back_up)],
-                next: Some(Box::new(next)),
-                ..command(connecting, Use::Run)
-            };
-            return Ok(Some(stage(Arc::new(run), manager)));
+        let manager = Manager {
+            next: Some(Box::new(next)),
+            ..manager
+        };
+        Ok(Some(Stage {
+            roster: Roster::new(run.names()),
+            run,
+            manager,
+        }))
+    }
+}
+
+impl Recovery {
+    fn manager(&self, list: List) -> Manager<MkeDomain> {
+        Manager {
+            list,
+            ..command(self.connecting.clone(), Use::Run)
         }
-        let backup = self.choose(cx, hosts, &stored).await?;
+    }
+
+    fn salvage(&self, cx: &Context<MkeDomain>, hosts: &Hosts) -> (Arc<Run>, Manager<MkeDomain>) {
+        let message =
+            "the swarm is recovered, but MKE is still unhealthy: trying to back it up anyway";
+        let hint = "the vendor warns that such a backup may lack data. To restore an earlier one, pass `--backup`";
+        cx.warn(None, message, self.sources.chosen.is_none().then_some(hint));
+        let back_up = BackUpCurrentMke::new(Some(self.backups.clone()), Reason::Salvaged);
+        (
+            Arc::new(self.on_members(hosts)),
+            self.manager(vec![Box::new(back_up)]),
+        )
+    }
+
+    async fn restore(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+    ) -> Result<(Arc<Run>, Manager<MkeDomain>), Failure> {
+        let mut run = self.on_members(hosts);
+        let backup = self.choose(cx, hosts, &run.inputs.stored_backups).await?;
         let version = backup.version.as_deref().map(Version::parse);
         if let Some(Ok(version)) = version
             && version != run.config.mke.version
@@ -167,15 +187,35 @@ impl NextStage<MkeDomain> for RecoverMke {
             let hint = format!("unless you want to upgrade afterwards, set it to {version}");
             cx.warn(None, message, Some(&hint));
         }
-        let manager = Manager {
-            next: rejoin.map(|rejoin| Box::new(rejoin) as _),
-            ..restore(connecting, backup, None, job)
-        };
-        Ok(Some(stage(Arc::new(run), manager)))
+        Ok((
+            Arc::new(run),
+            restore(self.connecting.clone(), backup, None, self.job()),
+        ))
     }
-}
 
-impl RecoverMke {
+    fn job(&self) -> RestoreJob {
+        RestoreJob {
+            mke: true,
+            allows_foreign: self.sources.allows_foreign,
+            ..RestoreJob::default()
+        }
+    }
+
+    /// Returns a run on the members of the swarm. Other hosts, such as replacements, are left to `apply`.
+    fn on_members(&self, hosts: &Hosts) -> Run {
+        let inputs = RunInputs {
+            job: Job::Restore(self.job()),
+            optional: BTreeSet::new(),
+            stored_backups: self.sources.finder.list().into(),
+            ..hosts.run.inputs.clone()
+        };
+        let former = &hosts.cluster.old_managers().returned;
+        let members = hosts
+            .ids()
+            .filter(|id| hosts[*id].facts.swarm.is_member() && !former.contains(id));
+        hosts.run.of_hosts(&Vec::from_iter(members), inputs)
+    }
+
     /// Returns the backup of `--backup`, that of an unfinished restore, or else the newest one of the
     /// running release that passes verification.
     async fn choose(
@@ -189,7 +229,8 @@ impl RecoverMke {
         }
         let (catalogue, release) = (Catalogue::new(hosts, stored), running_release(hosts));
         let mut all = stored.iter();
-        let unfinished = all.find(|one| Some(one.name()) == unfinished_restore(hosts));
+        let unfinished =
+            all.find(|one| Some(one.name()) == hosts.cluster.situation.mke.restoring());
         let current = catalogue.current();
         let current = current.filter(|one| one.origin.version == release);
         for StoredBackup { file, .. } in Vec::from_iter(unfinished.into_iter().chain(current)) {
@@ -226,55 +267,13 @@ fn no_backup(hosts: &Hosts, release: &str) -> Failure {
     )))
 }
 
-/// The stage in which the former managers discard their state and join again.
-#[derive(Clone)]
-struct Rejoin {
-    run: Arc<Run>,
-    connecting: Connecting,
-}
-
-impl Rejoin {
-    fn of(hosts: &Hosts, connecting: &Connecting) -> Option<Self> {
-        (!former_managers(hosts).is_empty()).then(|| {
-            let inputs = RunInputs {
-                optional: BTreeSet::new(),
-                ..hosts.run.inputs.clone()
-            };
-            Self {
-                run: Arc::new(hosts.run.of_hosts(&Vec::from_iter(hosts.ids()), inputs)),
-                connecting: connecting.clone(),
-            }
-        })
-    }
-
-    fn stage(&self) -> Stage<MkeDomain> {
-        let manager = Manager {
-            list: rejoin(),
-            ..command(self.connecting.clone(), Use::Run)
-        };
-        stage(Arc::clone(&self.run), manager)
-    }
-}
-
-#[async_trait]
-impl NextStage<MkeDomain> for Rejoin {
-    async fn next(
-        &self,
-        _: &Context<MkeDomain>,
-        _: &Hosts,
-    ) -> Result<Option<Stage<MkeDomain>>, Failure> {
-        Ok(Some(self.stage()))
-    }
-}
-
-/// Returns whether MKE must be restored after the swarm was recovered.
-pub fn needs_restore(hosts: &Hosts) -> bool {
-    let has_failed = hosts.cluster.is_marked(RECOVERING) && is_unhealthy(hosts);
-    has_failed || unfinished_restore(hosts).is_some()
-}
-
-/// Returns the file name of the backup that an interrupted run has begun to restore.
-fn unfinished_restore(hosts: &Hosts) -> Option<&str> {
-    let (_, file) = hosts.cluster.marked(RESTORING).next()?;
-    Some(file)
+fn with_former_managers(hosts: &Hosts) -> Option<Arc<Run>> {
+    hosts.cluster.old_managers().returned.first()?;
+    let inputs = RunInputs {
+        optional: BTreeSet::new(),
+        ..hosts.run.inputs.clone()
+    };
+    Some(Arc::new(
+        hosts.run.of_hosts(&Vec::from_iter(hosts.ids()), inputs),
+    ))
 }

@@ -9,6 +9,7 @@ use phase::{Check, Finding, HostId, Manager};
 use crate::check_id::CheckId;
 use crate::commands::lists::command;
 use crate::commands::report_leftovers::{self, ReportLeftovers};
+use crate::diagnosis::{self, Reader};
 use crate::discovery::gather_facts::Use;
 use crate::engine::uninstall_mcr::{UninstallMcr, held_packages};
 use crate::facts::Facts;
@@ -21,7 +22,6 @@ use crate::msr::uninstall_msr::UninstallMsr;
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm;
-use crate::swarm::checks::{Purpose, one_swarm};
 use crate::swarm::leave_swarm::LeaveSwarm;
 use crate::swarm::unlisted_nodes::presumed_node;
 
@@ -63,7 +63,7 @@ impl Check<MkeDomain> for ValidateReset {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        let mut found = one_swarm(hosts, Purpose::Reset);
+        let mut found = diagnosis::findings(Reader::Reset, hosts);
         for (id, facts) in hosts.facts() {
             found.extend(system(id, facts));
             found.extend(privilege(id, facts));

@@ -1,9 +1,11 @@
 //! The phases of `roll`.
 
-use config::Role;
+use config::{Role, Suggest};
 use phase::{Check, Finding, Manager};
 
+use crate::check_id::CheckId;
 use crate::commands::lists::command;
+use crate::diagnosis::{self, Reader};
 use crate::discovery::gather_facts::Use;
 use crate::drain::return_nodes::ReturnNodes;
 use crate::maintenance::roll::Roll;
@@ -43,6 +45,13 @@ impl Check<MkeDomain> for ValidateRoll {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        validate_roll::findings(hosts)
+        let mut found = diagnosis::findings(Reader::Roll, hosts);
+        if found.is_empty() && hosts.cluster.nodes.is_empty() {
+            let status = hosts.run.config.command_line(Suggest::Status);
+            let hint = format!("see `{status}`; on hosts without a cluster, `exec` runs commands");
+            found.push(CheckId::NoSwarm.error(None, "no manager reports a swarm", hint));
+        }
+        found.extend(validate_roll::findings(hosts));
+        found
     }
 }

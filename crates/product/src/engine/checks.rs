@@ -407,6 +407,32 @@ pub(crate) fn hanging(hosts: &Hosts) -> Vec<Finding> {
     hanging.map(warning).collect()
 }
 
+/// Warns about hosts that keep the repository file that launchpad wrote for another `repoURL`.
+pub(crate) fn changed_repository(hosts: &Hosts) -> Option<Finding> {
+    let run = &hosts.run;
+    let url = run.config.mcr.repo_url.trim_end_matches('/');
+    // Only the location is compared, not the login.
+    let place = url.rsplit_once('@').map_or(url, |(_, place)| place);
+    let outdated = |(id, facts): (HostId, &Facts)| {
+        let text = facts.files.texts.repository.as_deref()?;
+        let path = facts.platform().ok()?.repository(&run.engine_source()).path;
+        let is_kept = !crate::engine::versions::installs_packages(run, id, facts);
+        let is_other = facts.files.owned.owns_file(path, text) && !text.contains(place);
+        (is_kept && is_other).then_some((run.name(id), path))
+    };
+    let (names, paths): (Vec<_>, Vec<_>) = hosts.facts().filter_map(outdated).unzip();
+    let path = paths.first().filter(|_| run.inputs.bundle.is_none())?;
+    Some(CheckId::RepositoryUrl.warning(
+        None,
+        format!(
+            "`spec.mcr.repoURL` has changed, but the previous repository stays on {} until the next upgrade of \
+             the engine",
+            phase::fold::some(&names)
+        ),
+        format!("to switch earlier, change the URL in the repository file of each host (`{path}`)"),
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

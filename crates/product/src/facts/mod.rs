@@ -37,9 +37,7 @@ pub use script::{Discovery, Sudo};
 pub use swarm::{
     Availability, Node, NodePlatform, NodeRole, NodeState, Reachability, Swarm, SwarmState,
 };
-pub(crate) use swarm::{
-    LABEL_CONFIGURED, LABEL_DRAINED, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS,
-};
+pub(crate) use swarm::{LABEL_CONFIGURED, LABEL_DRAINED, LABEL_PENDING_HOOKS};
 pub use system::{
     FileHashes, Files, Init, InterfaceAddress, Machine, Network, Os, Packages, System, Texts,
 };
@@ -120,6 +118,11 @@ impl Facts {
 
     pub fn replica_id(&self) -> Option<&String> {
         self.msr.as_ref()?.replica.as_ref()?.get()
+    }
+
+    /// Returns whether the host has any container or service of MKE.
+    pub(crate) fn has_mke(&self) -> bool {
+        !self.mke.containers.is_empty() || !self.mke.services.is_empty()
     }
 
     pub fn has_replica(&self) -> bool {

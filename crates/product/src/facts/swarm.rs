@@ -133,13 +133,6 @@ string_enum! {
 /// The error recorded for a manager that fails to list nodes or services.
 pub(crate) const SWARM_NOT_LISTED: &str = "cannot list the nodes and services of the swarm";
 
-/// Label of the manager that a swarm was recovered from. The value lists the node ids of the managers
-/// that were removed, separated by commas.
-pub(crate) const LABEL_REMOVED_MANAGERS: &str = "com.mirantis.launchpad.removed-managers";
-
-/// Label of managers that lists the ids of the last nodes that were pruned, separated by commas.
-pub(crate) const LABEL_PRUNED: &str = "com.mirantis.launchpad.pruned";
-
 /// Label of a node that launchpad has drained and will return to service. The value is the previous
 /// availability: `pause`, `drain`, or `true` for an active node.
 pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";

@@ -13,11 +13,9 @@ use serde_json::{Value, json};
 
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
-use crate::facts::{LABEL_REMOVED_MANAGERS, Node};
-use crate::mke::on_managers::is_unhealthy;
-use crate::mke::restore_marker::RECOVERY_MARKER;
+use crate::run::marker::Marker;
+use crate::run::situation::Data;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::majority::old_managers;
 use crate::swarm::node_changes::Change;
 use crate::swarm::prune::{is_gone, is_lost, wanted, wiped_host};
 use crate::swarm::{health, nodes};
@@ -75,15 +73,20 @@ async fn record(
     {
         return Ok(());
     }
-    let change = match listed.get(node).is_some_and(Node::is_expelled) {
+    let situation = &hosts.cluster.situation;
+    let change = match situation.old_managers.listed.contains(node) {
         // Its host may return as a manager of the old swarm.
         true => {
-            let ids = old_managers(hosts).join(",");
+            let ids = situation.old_managers.ids().join(",");
             // Without these nodes, nothing else shows that `recover` has work left. A restore
             // does that work itself.
-            let is_unfinished = is_unhealthy(hosts) && !cx.run.replaces_mke();
-            let marker = is_unfinished.then_some(RECOVERY_MARKER);
-            Change::set_labels(marker.into_iter().chain([(LABEL_REMOVED_MANAGERS, &*ids)]))
+            let is_unfinished = situation.mke == Data::Down && !cx.run.replaces_mke();
+            let marker = is_unfinished.then_some(Marker::Recovering.with("true"));
+            Change::set_labels(
+                marker
+                    .into_iter()
+                    .chain([Marker::RemovedManagers.with(&ids)]),
+            )
         }
         false => Change::RecordPruned(node.to_owned()),
     };

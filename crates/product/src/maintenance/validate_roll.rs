@@ -2,38 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use config::{Endpoint, Suggest};
+use config::Endpoint;
 use configurer::Boot;
 use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
-use crate::drain;
 use crate::drain::kubernetes::Kubernetes;
 use crate::facts::Facts;
 use crate::host;
-use crate::maintenance::{hooks, shutdown_words};
+use crate::maintenance::shutdown_words;
 use crate::run::Hosts;
-use crate::swarm::checks::Purpose;
-use crate::swarm::{self, cluster_name};
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    let mut found = swarm::checks::one_swarm(hosts, Purpose::Apply);
-    found.extend(swarm::checks::swarm_state(hosts));
-    found.extend(swarm::checks::leader(hosts));
-    if found.is_empty() {
-        found.extend(cluster(hosts));
-    }
-    found.extend(drain::checks::left_drained(hosts));
-    // The selected hosts get their hooks again.
-    let is_excluded = |one: &Finding| one.host.is_some_and(|id| !hosts.run.may_change(id));
-    found.extend(hooks::findings(hosts).into_iter().filter(is_excluded));
+    let mut found = Vec::new();
     found.extend(autolock(hosts));
     found.extend(pods(hosts));
     found.extend(mixed_systems(hosts));
     found.extend(shutdown(hosts));
-    for (id, facts) in hosts.facts() {
-        found.extend(running_installer(hosts, id, facts));
-    }
     for (id, facts) in selected(hosts) {
         found.extend(host::checks::privilege(id, facts));
         found.extend(facts.platform().err().map(|failure| {
@@ -46,34 +31,6 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 
 fn selected(hosts: &Hosts) -> impl Iterator<Item = (HostId, &Facts)> {
     hosts.facts().filter(|(id, _)| hosts.run.may_change(*id))
-}
-
-/// Reports that no manager answers for the cluster, or that it is another cluster.
-fn cluster(hosts: &Hosts) -> Option<Finding> {
-    if hosts.cluster.nodes.is_empty() {
-        let config = &hosts.run.config;
-        let hint = format!(
-            "see `{}`; on hosts without a cluster, `exec` runs commands",
-            config.command_line(Suggest::Status)
-        );
-        return Some(CheckId::NoSwarm.error(None, "no manager reports a swarm", hint));
-    }
-    let (message, hint) = cluster_name::mismatch(hosts)?;
-    Some(CheckId::ClusterName.error(None, message, hint))
-}
-
-/// Reports an installer, which a restart of any node may cause to fail.
-fn running_installer(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
-    let (name, _) = facts.installers.iter().find(|(_, one)| one.running)?;
-    let hint = format!(
-        "let it finish first: `{}`",
-        hosts.run.config.command_line(Suggest::Apply)
-    );
-    Some(CheckId::RunningInstaller.error(
-        id,
-        format!("the installer `{name}` is running on this host"),
-        hint,
-    ))
 }
 
 /// Warns that a command may lock a manager. The safety check refuses a reboot, which always does.

@@ -2,134 +2,16 @@
 
 use std::time::Duration;
 
-use config::{Hop, Suggest, Version};
+use config::{Hop, Version};
 use phase::{Finding, HostId};
 
-use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
-use crate::engine::{configure_mcr, versions};
-use crate::facts::{EngineState, Facts};
+use crate::engine::versions;
 use crate::installer::operation::{Found, Operation};
-use crate::mke::finish_mke_upgrade::unfinished_upgrade;
-use crate::mke::{hops, install_mke, restore_marker, upgrade_mke};
+use crate::mke::{hops, install_mke, upgrade_mke};
+use crate::run::Hosts;
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, Run};
-use crate::swarm::checks::is_unresponsive;
-use crate::swarm::cluster_name;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
-
-pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
-    if let Some(unfinished) = restore_marker::finding(hosts) {
-        return vec![unfinished];
-    }
-    // This check can be skipped, so it must not hide the others.
-    let recovery = restore_marker::unfinished_recovery(hosts);
-    recovery.into_iter().chain(installation(hosts)).collect()
-}
-
-/// Reports an MKE that is partly installed, partly removed, or in an unknown state.
-fn installation(hosts: &Hosts) -> Vec<Finding> {
-    let (run, cluster) = (&hosts.run, &hosts.cluster);
-    // During an upgrade, a manager has no proxy for a while.
-    let under_way = cluster.install_under_way.is_some() || unfinished_upgrade(hosts).is_some();
-    match &cluster.mke {
-        Mke::Partial if !under_way => vec![CheckId::MkeState.error(
-            cluster.leader,
-            "MKE is partly installed on the managers, but is not running: the install was \
-             interrupted, or the cluster is unhealthy",
-            format!(
-                "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
-                 stopped. If it has worked before, {}. Only if this is a failed first install, run `{}`: it \
-                 destroys the cluster, with the swarm, MKE's data and MSR's images",
-                restore_marker::way_back(hosts),
-                run.config.command_line(Suggest::Reset)
-            ),
-        )],
-        // This is not an error if the run may bring an engine back: the restart phase starts
-        // stopped engines under systemd, and decisions about MKE are deferred until then.
-        Mke::Unknown
-            if run
-                .managers()
-                .iter()
-                .all(|id| is_unresponsive(hosts.facts_of(*id)))
-                && !may_fix_engine(hosts) =>
-        {
-            vec![CheckId::MkeState.error(
-                None,
-                format!(
-                    "no manager's engine answers, so it is unknown whether MKE is installed: {}",
-                    engine_errors(hosts)
-                ),
-                if hosts.facts().any(|(_, facts)| facts.is_hanging()) {
-                    format!(
-                        "the swarm may be electing a leader: run again in a minute; if that does \
-                         not help, restart the engines (`{}`) one by one",
-                        engine_command(hosts, "restart")
-                    )
-                } else {
-                    format!(
-                        "start the engines (`{}` on each of them) and run again",
-                        engine_command(hosts, "start")
-                    )
-                },
-            )]
-        }
-        Mke::Absent if !under_way => Vec::from_iter(
-            removal(hosts).map(|(message, hint)| CheckId::MkeState.warning(None, message, hint)),
-        ),
-        Mke::Absent | Mke::Installed(_) | Mke::Partial | Mke::Unknown => Vec::new(),
-    }
-}
-
-/// Returns a message and a hint if a cluster without MKE had it before. Its name is recorded only
-/// after an install.
-pub(crate) fn removal(hosts: &Hosts) -> Option<(&'static str, String)> {
-    let catalogue = Catalogue::of(hosts);
-    let message = if !cluster_name::recorded(&hosts.cluster).is_empty() {
-        "MKE was removed from this cluster, and `apply` installs an empty one"
-    } else {
-        catalogue.best().or_else(|| catalogue.before_install())?;
-        "there are backups of a cluster with this name, and `apply` installs an empty MKE"
-    };
-    let way_back = catalogue.way_back();
-    let hint = format!("to keep its users, settings and Kubernetes objects, {way_back}");
-    Some((message, hint))
-}
-
-/// Returns whether this run might repair a manager whose engine fails to start, either by changing
-/// the engine settings or by completing an interrupted installation.
-fn may_fix_engine(hosts: &Hosts) -> bool {
-    let run = &hosts.run;
-    hosts.facts().any(|(id, facts)| {
-        let changes = || configure_mcr::change(run, id, facts).is_some();
-        run.is_manager(id) && (!facts.packages.broken.is_empty() || changes())
-    })
-}
-
-/// Returns the command that starts or restarts the engine, based on the first manager's platform.
-fn engine_command(hosts: &Hosts, verb: &str) -> String {
-    let managers = hosts.run.managers();
-    let first = managers.first().and_then(|id| hosts.facts_of(*id));
-    first.map_or_else(
-        || Facts::default().engine_command(verb),
-        |facts| facts.engine_command(verb),
-    )
-}
-
-/// Lists the error from each manager's engine.
-fn engine_errors(hosts: &Hosts) -> String {
-    let run = &hosts.run;
-    let managers = run.managers().into_iter();
-    let said: Vec<String> = managers
-        .map(
-            |id| match hosts.facts_of(id).map(|facts| &facts.engine.state) {
-                Some(EngineState::Silent(said)) => format!("{}: {said}", run.name(id)),
-                _ => format!("{}: state unknown", run.name(id)),
-            },
-        )
-        .collect();
-    said.join("; ")
-}
 
 /// Checks that the configured release can be reached from the installed one in a single upgrade.
 pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
@@ -272,7 +154,8 @@ pub(crate) fn installer_other_than(hosts: &Hosts, ours: &[Operation]) -> Vec<Fin
 }
 
 /// Reports missing admin credentials if `nodesHealthRetry` needs them.
-pub(crate) fn credentials(run: &Run) -> Vec<Finding> {
+pub(crate) fn credentials(hosts: &Hosts) -> Vec<Finding> {
+    let run = &hosts.run;
     let mke = &run.config.mke;
     if mke.nodes_health_retry == 0 || (mke.admin_username.is_some() && mke.admin_password.is_some())
     {
@@ -297,7 +180,8 @@ pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
 }
 
 /// Warns about configured releases that the vendor no longer supports.
-pub(crate) fn end_of_life(run: &Run) -> Vec<Finding> {
+pub(crate) fn end_of_life(hosts: &Hosts) -> Vec<Finding> {
+    let run = &hosts.run;
     let now = Duration::from_secs_f64(run.clock.now().max(0.0));
     let ended = run.config.ended_releases(&run.inputs.compatibility, now);
     let hint = "it gets no more security fixes: plan an upgrade to a newer release";
@@ -306,7 +190,8 @@ pub(crate) fn end_of_life(run: &Run) -> Vec<Finding> {
 }
 
 /// Warns that the managers' addresses are used if no `--san` is given, as in the Go Launchpad.
-pub(crate) fn default_sans(run: &Run) -> Vec<Finding> {
+pub(crate) fn default_sans(hosts: &Hosts) -> Vec<Finding> {
+    let run = &hosts.run;
     if run.config.mke.install_flags.has("--san") {
         return Vec::new();
     }

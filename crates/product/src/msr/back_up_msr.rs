@@ -21,7 +21,6 @@ use crate::backup::stream::{IDLE_TIMEOUT, cannot_write};
 use crate::facts::Health;
 use crate::images::pull::pull_installer;
 use crate::images::read_images::list_images;
-use crate::mke::restore_marker::repeats_msr_restore;
 use crate::msr;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
@@ -73,7 +72,7 @@ impl Phase<MkeDomain> for BackUpMsr {
         if self.0.due(hosts).is_none() {
             return Plan::skip("no backup is needed");
         }
-        if repeats_msr_restore(hosts) {
+        if hosts.run.repeats_msr_restore(&hosts.cluster) {
             return Plan::skip("an earlier run has begun to replace MSR");
         }
         let replicas = msr::hosts_of_msr(hosts).filter_map(|(id, found)| {

@@ -13,16 +13,16 @@ use rig::Command;
 use serde::Serialize;
 
 use crate::discovery::poll_facts;
-use crate::facts::{Facts, LABEL_REMOVED_MANAGERS, SwarmState};
-use crate::mke::on_managers::has_mke;
-use crate::mke::restore_marker::{RECOVERY_MARKER, mark};
+use crate::facts::{Facts, SwarmState};
 use crate::recovery::addresses::Addresses;
 use crate::recovery::validate_recovery::select;
-use crate::run::cluster::removed_managers;
 use crate::run::failure::explain_or;
+use crate::run::marker::Marker;
+use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::majority::Leaderless;
-use crate::swarm::node_changes::Change;
+use crate::swarm::majority::has_mke;
+use crate::swarm::markers::mark;
 use crate::swarm::nodes;
 
 /// Timeout for the command, and then for the manager to lead. A small swarm has needed up to 16 s.
@@ -110,10 +110,10 @@ impl Phase<MkeDomain> for ForceNewSwarm {
             hosts[id].facts.update(facts);
         }
         if has_mke(hosts) {
-            mark(cx, id, &hosts[id].facts, &[RECOVERY_MARKER]).await?;
+            mark(cx, id, &hosts[id].facts, &[Marker::Recovering.with("true")]).await?;
         }
-        let removed = removed_managers(hosts.iter().map(|(_, host)| host));
-        record_and_remove(cx, id, &hosts[id].facts, &removed).await
+        let old = OldManagers::of(hosts.iter());
+        record_and_remove(cx, id, &hosts[id].facts, &old.ids()).await
     }
 }
 
@@ -141,9 +141,9 @@ fn force(hosts: &Hosts, swarm: &Leaderless<'_>) -> Option<Step<Force>> {
 
 /// Plans the removals that an interrupted run has left.
 fn finish(hosts: &Hosts) -> Option<Step<Force>> {
-    let expelled = hosts.cluster.expelled();
+    let expelled = hosts.cluster.old_managers().listed.iter();
     let removed: BTreeMap<String, String> = expelled
-        .map(|(id, node)| (id.clone(), node.hostname.clone()))
+        .map(|id| (id.clone(), hosts.cluster.nodes[id].hostname.clone()))
         .collect();
     // None of these nodes has a vote, so the safety check is the same for each.
     let first = removed.keys().next()?.clone();
@@ -191,16 +191,18 @@ pub(crate) async fn record_and_remove(
     cx: &Context<MkeDomain>,
     id: HostId,
     facts: &Facts,
-    removed: &BTreeSet<&str>,
+    removed: &[&str],
 ) -> Result<(), Failure> {
-    let own = facts.node_id();
-    let own = own.ok_or_else(|| Failure::new("the manager reports no node id"))?;
     if removed.is_empty() {
         return Ok(());
     }
-    let ids = Vec::from_iter(removed.iter().copied()).join(",");
-    let label = Change::set_labels([(LABEL_REMOVED_MANAGERS, ids.as_str())]);
-    nodes::change(cx, id, own, &cx.run.manager(id)?, &label).await?;
+    mark(
+        cx,
+        id,
+        facts,
+        &[Marker::RemovedManagers.with(&removed.join(","))],
+    )
+    .await?;
     for node in removed.iter().filter(|id| facts.nodes.contains_key(**id)) {
         nodes::remove(cx, id, node).await?;
     }

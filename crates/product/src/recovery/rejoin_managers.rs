@@ -11,9 +11,9 @@ use serde::Serialize;
 use crate::facts::MkeOnHost;
 use crate::mke::parts;
 use crate::recovery::wait_for_mke::has_healthy_mke;
+use crate::run::standing::Standing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::join_swarm::{Join, JoinSwarm};
-use crate::swarm::majority::former_managers;
 use crate::swarm::{health, leave};
 use crate::tool::{MKE, MKE_SERVER_CERTIFICATES, MKE_VOLUMES};
 
@@ -54,22 +54,20 @@ impl Phase<MkeDomain> for LeaveOldSwarm {
     }
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        let is_due = matches!(self, Self::FormerManagers) || !cluster.pruned.is_empty();
+        let is_due = matches!(self, Self::FormerManagers)
+            || cluster.with_standing(Standing::Pruned).next().is_some();
         Scope::Together(run.ids().filter(|_| is_due).collect())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Discard> {
         let (due, why) = match self {
             Self::FormerManagers => (
-                former_managers(hosts),
+                Standing::Former,
                 "its node was removed from the recovered swarm",
             ),
-            Self::PrunedHosts => (
-                hosts.cluster.pruned.clone(),
-                "its node was pruned from this swarm",
-            ),
+            Self::PrunedHosts => (Standing::Pruned, "its node was pruned from this swarm"),
         };
-        let steps = due.into_iter().map(|id| {
+        let steps = hosts.cluster.with_standing(due).map(|id| {
             let loss = format!(
                 "the old swarm state of `{}`, its running tasks, and its copy of MKE's data",
                 hosts.run.name(id)

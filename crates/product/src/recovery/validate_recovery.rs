@@ -8,14 +8,13 @@ use phase::{Check, Finding, HostId};
 use crate::archive::stored_backup::Origin;
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
-use crate::facts::{LABEL_REMOVED_MANAGERS, SwarmState};
-use crate::mke::on_managers::is_unhealthy;
-use crate::mke::restore_marker::{RESTORING, is_forced};
+use crate::facts::SwarmState;
 use crate::recovery::evidence;
 use crate::run::lost::{hosts_named, named_hosts};
+use crate::run::situation::{Data, Swarm};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::checks::unloaded_state;
-use crate::swarm::majority::{Leaderless, node_of, old_managers, stale_copy};
+use crate::swarm::majority::{Leaderless, node_of, stale_copy};
 use crate::swarm::unlisted_nodes::belongs_to;
 
 /// Holds the origin of the file in `--backup`, unless `--allow-foreign` accepts any.
@@ -286,18 +285,13 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
         );
         return Some(CheckId::ManagersLost.error(None, "no manager of the swarm answers", hint));
     }
-    let named = named_hosts(hosts);
-    let recovered = hosts.facts().find(|(id, facts)| {
-        let node = facts.node_id().and_then(|own| facts.nodes.get(own));
-        node.is_some_and(|node| node.labels.contains_key(LABEL_REMOVED_MANAGERS))
-            && named.contains(id)
-    });
-    if let Some((id, _)) = recovered {
+    let old = hosts.cluster.old_managers();
+    if let Some(&id) = named_hosts(hosts).intersection(&old.survivors).next() {
         let message = "`--lost` names the manager that the swarm was recovered from";
         let hint = "name only the managers whose state may be discarded";
         return Some(CheckId::LostManagers.error(id, message, hint));
     }
-    let was_recovered = !old_managers(hosts).is_empty();
+    let was_recovered = !old.ids().is_empty();
     (!was_recovered || names_a_later_loss(hosts)).then(|| {
         let hint = format!(
             "to replace a lost manager, remove it from `spec.hosts`, set `spec.cluster.prune: true`, and run `{}`",
@@ -325,9 +319,8 @@ fn names_a_later_loss(hosts: &Hosts) -> bool {
 
 /// Warns about an MKE that has failed only after the recovery had ended.
 fn unrelated_failure(hosts: &Hosts) -> Option<Finding> {
-    let cluster = &hosts.cluster;
-    let is_under_way = is_forced(cluster) || cluster.is_marked(RESTORING);
-    (is_unhealthy(hosts) && !is_under_way).then(|| {
+    let situation = &hosts.cluster.situation;
+    (situation.swarm == Swarm::Whole && situation.mke == Data::Down).then(|| {
         let message = "MKE is not healthy, but the recovery is not the cause: MKE was not changed";
         let hint = format!("see `{}`", hosts.run.config.command_line(Suggest::Status));
         CheckId::MkeHealth.warning(None, message, hint)

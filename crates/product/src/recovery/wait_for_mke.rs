@@ -9,11 +9,13 @@ use serde::Serialize;
 
 use crate::discovery::gather;
 use crate::facts::Facts;
-use crate::mke::on_managers::{has_mke, managers};
-use crate::mke::restore_marker::{RECOVERING, clear};
 use crate::recovery::mke_store;
 use crate::recovery::wait::wait_at_most;
+use crate::run::marker::Marker;
+use crate::run::situation::{ForcedBy, Swarm};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::majority::{current_managers, has_mke};
+use crate::swarm::markers::clear;
 
 pub(crate) struct WaitForMke;
 
@@ -34,8 +36,7 @@ pub(super) fn has_healthy_mke(hosts: &Hosts) -> bool {
 
 /// Returns whether the swarm was forced, and MKE has not been seen healthy since.
 fn is_recovering(hosts: &Hosts) -> bool {
-    let mut notes = hosts.iter().map(|(_, host)| &host.notes);
-    notes.any(|notes| !notes.removed_managers.is_empty()) || hosts.cluster.is_marked(RECOVERING)
+    hosts.cluster.situation.swarm == Swarm::Forced(ForcedBy::Launchpad)
 }
 
 #[async_trait]
@@ -85,10 +86,16 @@ impl Phase<MkeDomain> for WaitForMke {
         for id in Vec::from_iter(hosts.ids()) {
             hosts[id].facts.update(gather(&cx.run, id).await?);
         }
-        if managers(hosts).any(|facts| facts.mke_health().is_healthy()) {
+        if current_managers(hosts).any(|facts| facts.mke_health().is_healthy()) {
             // Without the label, no later `recover` restores MKE.
             mke_store::confirm(cx, step.host, hosts).await?;
-            clear(cx, step.host, &hosts[step.host].facts, &[RECOVERING]).await?;
+            clear(
+                cx,
+                step.host,
+                &hosts[step.host].facts,
+                &[Marker::Recovering],
+            )
+            .await?;
         } else {
             cx.warn(
                 None,

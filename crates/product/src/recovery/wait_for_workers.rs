@@ -14,7 +14,6 @@ use serde::Serialize;
 use crate::discovery::gather;
 use crate::facts::{Facts, NodeState, SwarmState};
 use crate::recovery::wait::wait_at_most;
-use crate::run::cluster::removed_managers;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 pub(crate) struct WaitForWorkers;
@@ -30,7 +29,7 @@ impl fmt::Display for Wait {
 
 /// Returns the running workers of the swarm that still know a removed manager, with their node ids.
 fn searching(hosts: &Hosts) -> Vec<(HostId, &str)> {
-    let removed = removed_managers(hosts.iter().map(|(_, host)| host));
+    let removed = &hosts.cluster.old_managers().removed;
     let workers = hosts.facts().filter(|(_, facts)| {
         let (swarm, mut known) = (&facts.swarm, facts.swarm.managers.keys());
         let is_worker = swarm.state == SwarmState::Active && !swarm.is_manager;

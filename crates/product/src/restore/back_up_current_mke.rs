@@ -8,7 +8,6 @@ use crate::archive::stored_backup::Reason;
 use crate::backup::back_up_mke::{BackUp, BackUpMke, unwaived};
 use crate::backup::store::Backups;
 use crate::facts::Health;
-use crate::mke::restore_marker::{RESTORING, repeats_msr_restore};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 #[derive(Clone)]
@@ -44,7 +43,9 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
-        if hosts.cluster.is_marked(RESTORING) || repeats_msr_restore(hosts) {
+        if hosts.cluster.situation.mke.restoring().is_some()
+            || hosts.run.repeats_msr_restore(&hosts.cluster)
+        {
             return Plan::skip("an earlier run has begun the restore");
         }
         // A backup of MSR is a part of one of MKE.

@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 
 use crate::backup::store::VerifiedBackup;
 use crate::mke::parts;
-use crate::mke::restore_marker::mark;
 use crate::mke::uninstall_mke::{Configs, Uninstall, UninstallMke, removal, run_uninstaller};
 use crate::mke::upgrade_mke::managers;
 use crate::restore::restore_mke::is_under_way;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::observed;
+use crate::swarm::markers::mark;
 
 pub(crate) struct RemoveMke(pub(crate) VerifiedBackup);
 

@@ -13,9 +13,10 @@ use serde::Serialize;
 use crate::backup::store::VerifiedBackup;
 use crate::facts::{MsrOnHost, Object};
 use crate::installer::inventory::{self, Product};
-use crate::mke::restore_marker::{RESTORING_MSR, mark};
 use crate::msr::{self, new_replica};
+use crate::run::marker::Marker;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::markers::mark;
 use crate::tool::MSR;
 
 pub(crate) struct RemoveMsr(pub(crate) VerifiedBackup);
@@ -72,7 +73,7 @@ impl Phase<MkeDomain> for RemoveMsr {
     ) -> Result<(), Failure> {
         let leader = hosts.cluster.leader;
         let leader = leader.ok_or_else(|| Failure::new("there is no manager"))?;
-        let labels = [(RESTORING_MSR, self.0.file_name())];
+        let labels = [Marker::RestoringMsr.with(self.0.file_name())];
         mark(cx, leader, &hosts[step.host].facts, &labels).await?;
         inventory::remove(cx, step.host, Product::Msr, is_removed)
             .await

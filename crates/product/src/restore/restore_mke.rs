@@ -17,12 +17,13 @@ use crate::catalogue::Catalogue;
 use crate::installer;
 use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::install_mke::settle;
-use crate::mke::restore_marker::{RECOVERING, RESTORING, clear, mark};
 use crate::mke::upgrade_mke::managers;
 use crate::restore::read;
+use crate::run::marker::Marker;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::observed;
 use crate::swarm::lineage_label;
+use crate::swarm::markers::{clear, mark};
 use crate::tool::MKE;
 
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -85,8 +86,10 @@ fn operation(run: &Run, backup: &VerifiedBackup) -> Operation {
 fn restoring_manager(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostId> {
     hosts
         .cluster
-        .marked(RESTORING)
-        .find(|(_, file)| *file == backup.file_name())?;
+        .situation
+        .mke
+        .restoring()
+        .filter(|file| *file == backup.file_name())?;
     let operation = operation(&hosts.run, backup);
     hosts.facts().find_map(|(id, facts)| {
         let found = facts.installers.get(MKE.container)?;
@@ -172,6 +175,6 @@ impl Phase<MkeDomain> for RestoreMke {
         })?;
         facts.update(settle(cx, id, &step.change.version).await?);
         lineage_label::record(cx, id, facts, &lineage).await?;
-        clear(cx, id, facts, &[RESTORING, RECOVERING]).await
+        clear(cx, id, facts, &[Marker::RestoringMke, Marker::Recovering]).await
     }
 }

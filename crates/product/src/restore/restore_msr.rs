@@ -20,11 +20,12 @@ use crate::discovery::gather;
 use crate::installer;
 use crate::installer::operation::Operation;
 use crate::mke::readiness;
-use crate::mke::restore_marker::{MSR_PENDING, RESTORING_MSR, clear, mark};
 use crate::msr;
 use crate::restore::read;
+use crate::run::marker::Marker;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::lineage_label;
+use crate::swarm::markers::{clear, mark};
 
 /// The flags of `install` that `restore` does not have, or that the backup determines.
 const OTHER_FLAGS: [&str; 6] = [
@@ -122,7 +123,7 @@ impl Phase<MkeDomain> for RestoreMsr {
         let leader = hosts.cluster.leader;
         let leader = leader.ok_or_else(|| Failure::new("there is no manager"))?;
         readiness::wait_for_node(cx, id, hosts, None).await?;
-        let labels = [(RESTORING_MSR, self.0.file_name())];
+        let labels = [Marker::RestoringMsr.with(self.0.file_name())];
         mark(cx, leader, &hosts[id].facts, &labels).await?;
         let operation = msr::with_login(cx, hosts, operation(hosts, step)).await?;
         let (facts, input) = (&mut hosts[id].facts, read(&self.0, Part::Msr)?);
@@ -140,7 +141,13 @@ impl Phase<MkeDomain> for RestoreMsr {
             let lineage = Catalogue::of(hosts).after_msr_restore(origin);
             lineage_label::record(cx, leader, &facts, &lineage).await?;
         }
-        clear(cx, leader, &facts, &[RESTORING_MSR, MSR_PENDING]).await
+        clear(
+            cx,
+            leader,
+            &facts,
+            &[Marker::RestoringMsr, Marker::PendingMsr],
+        )
+        .await
     }
 }
 

@@ -17,14 +17,14 @@ use crate::check_id::CheckId;
 use crate::discovery::poll_facts;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
-use crate::mke::restore_marker::mark;
 use crate::recovery::addresses::{self, Addresses};
 use crate::recovery::force_new_swarm::{force_on, record_and_remove};
 use crate::restore::read;
 use crate::restore::validate_backup::{repeated, unlisted_part};
 use crate::restore::validate_restore::restores_swarm;
-use crate::run::cluster::removed_managers;
+use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::markers::mark;
 
 const UNPACK: &str = include_str!("restore_swarm.sh");
 
@@ -53,7 +53,7 @@ impl fmt::Display for Restore {
 pub(crate) fn unfinished(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostId> {
     let cluster = &hosts.cluster;
     let is_restored = cluster.swarm_id.as_ref()?.get() == Some(backup.swarm()?);
-    let has_old_managers = cluster.expelled().next().is_some();
+    let has_old_managers = !cluster.old_managers().listed.is_empty();
     cluster
         .leader
         .filter(|_| hosts.run.restores_swarm() && is_restored && has_old_managers)
@@ -135,8 +135,8 @@ impl Phase<MkeDomain> for RestoreSwarm {
         let loss = "the nodes of all other managers that the backup lists";
         if let Some(leader) = unfinished(hosts, &self.0) {
             let why = "a new swarm was forced, but it still lists them";
-            let old = hosts.cluster.expelled();
-            let old = Vec::from_iter(old.map(|(id, _)| Resource::Node(id.clone())));
+            let old = hosts.cluster.old_managers().listed.iter();
+            let old = Vec::from_iter(old.cloned().map(Resource::Node));
             let step = Step::new(leader, Restore::Finish, why, Disruption::Live);
             return step.losing_all(LossKind::Manager, loss, old).into();
         }
@@ -186,14 +186,8 @@ impl Phase<MkeDomain> for RestoreSwarm {
             Restore::Finish => facts.clone(),
         };
         let host = HostState::<MkeDomain>::observed(facts);
-        let mut removed = removed_managers(std::iter::once(&host));
-        let expelled = host
-            .facts
-            .nodes
-            .iter()
-            .filter(|(_, node)| node.is_expelled());
-        removed.extend(expelled.map(|(node_id, _)| node_id.as_str()));
-        record_and_remove(cx, id, &host.facts, &removed).await
+        let old = OldManagers::of(std::iter::once((id, &host))).with_listed(&host.facts.nodes);
+        record_and_remove(cx, id, &host.facts, &old.ids()).await
     }
 }
 

@@ -7,7 +7,6 @@ use crate::archive::stored_backup::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part
 use crate::backup::store::VerifiedBackup;
 use crate::check_id::CheckId;
 use crate::facts::NodeState;
-use crate::mke::restore_marker::RESTORING_MSR;
 use crate::msr;
 use crate::restore::restore_msr::original_host;
 use crate::restore::validate_backup::unlisted_part;
@@ -52,7 +51,7 @@ impl Check<MkeDomain> for ValidateMsrRestore {
 /// Warns if the cluster will have no MSR, although the backup has one.
 fn left_out(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     backup.detail(Part::Msr, MSR_VERSION).zip(hosts.run.msr())?;
-    let message = match hosts.cluster.is_marked(RESTORING_MSR) {
+    let message = match hosts.cluster.situation.msr.restoring().is_some() {
         true => "the restore of MSR has not finished, and this run will not finish it",
         false => "MSR is not restored, and the next `apply` installs an empty one",
     };

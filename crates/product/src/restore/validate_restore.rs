@@ -8,17 +8,16 @@ use crate::archive::stored_backup::Part;
 use crate::backup::store::VerifiedBackup;
 use crate::catalogue::lineage::RESTORED_FROM;
 use crate::check_id::CheckId;
+use crate::diagnosis::{self, Reader};
+use crate::engine;
 use crate::facts::Node;
-use crate::mke::restore_marker::RESTORING;
 use crate::restore::restore_mke::is_under_way;
 use crate::restore::restore_swarm;
 use crate::restore::validate_backup::{origin, release, repeated};
 use crate::run::{Hosts, MkeDomain};
-use crate::swarm::checks::Purpose;
+use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::orphans;
-use crate::swarm::{self, prune};
 use crate::tool::{LABEL_OPERATION, MKE, Tool};
-use crate::{engine, mke};
 
 pub(super) const OTHER_ENGINE_HINT: &str = "`restore` keeps installed engines: restore the backup of another release, or restore on new hosts";
 
@@ -41,30 +40,17 @@ impl Check<MkeDomain> for ValidateRestore {
             false => found.extend(working_mke(hosts, &self.0)),
         }
         if restores_swarm(hosts) {
-            // Workers that have survived are in a swarm without managers until then.
             found.extend(restore_swarm::target(hosts, &self.0).err());
+            found.extend(diagnosis::findings(Reader::RestoreSwarm, hosts));
         } else {
-            found.extend(swarm::checks::one_swarm(hosts, Purpose::Apply));
+            found.extend(diagnosis::findings(Reader::Restore, hosts));
             found.extend(unused_swarm(hosts, &self.0));
             found.extend(existing_swarm(hosts, &self.0));
         }
-        found.extend(swarm::checks::swarm_state(hosts));
-        found.extend(swarm::checks::leader(hosts));
         found.extend(silent_engines(hosts));
         found.extend(deferred_settings(hosts));
         found.extend(running_installer(hosts, &MKE).filter(|_| !is_under_way(hosts, &self.0)));
-        found.extend(engine::checks::missing_channel(hosts));
-        found.extend(engine::checks::foreign_engine(hosts));
-        found.extend(engine::checks::without_repositories(hosts));
-        found.extend(engine::checks::conflicting_packages(hosts));
-        found.extend(mke::checks::old_engine(hosts));
         found.extend(installed_engine(hosts).filter(|_| hosts.run.replaces_mke()));
-        found.extend(mke::certificate_checks::findings(hosts));
-        // Otherwise the first plan removes the old managers, and this check runs again.
-        if restore_swarm::unfinished(hosts, &self.0).is_none() {
-            let old_nodes = prune::findings(hosts).into_iter();
-            found.extend(old_nodes.filter(|finding| finding.severity == Severity::Error));
-        }
         found
     }
 }
@@ -105,7 +91,7 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
 /// Requires a working MKE for a restore of MSR alone.
 fn working_mke(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let is_working = hosts.cluster.mke_version().is_some()
-        && !hosts.cluster.is_marked(RESTORING)
+        && hosts.cluster.situation.mke.restoring().is_none()
         && hosts
             .facts()
             .any(|(_, facts)| facts.mke_health().is_healthy());
@@ -162,7 +148,7 @@ fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let cluster = &hosts.cluster;
     let here = cluster.swarm_id.as_ref()?.get();
     let is_other = here.is_some() && here != backup.swarm();
-    if !hosts.run.restores_swarm() || !is_other && cluster.is_marked(RESTORING) {
+    if !hosts.run.restores_swarm() || !is_other && cluster.situation.mke.restoring().is_some() {
         return None;
     }
     let is_in_use = hosts

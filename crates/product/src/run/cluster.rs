@@ -8,10 +8,11 @@ use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
 use crate::facts::{
-    EngineState, Facts, LABEL_DRAINED, LABEL_PENDING_HOOKS, LABEL_PRUNED, LABEL_REMOVED_MANAGERS,
-    MsrOnHost, Node, Notes, SwarmState,
+    EngineState, Facts, LABEL_DRAINED, LABEL_PENDING_HOOKS, MsrOnHost, Node, Notes, SwarmState,
 };
 use crate::run::Run;
+use crate::run::situation::{OldManagers, Situation};
+use crate::run::standing::{Membership, Standing};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, UPGRADE_OPERATION};
 
 /// Facts that depend on all hosts. Phases need these because they see only the hosts in scope.
@@ -66,9 +67,11 @@ pub struct Cluster {
     /// The hosts that the run may change, and whose nodes launchpad has drained.
     #[serde(skip)]
     pub drained: BTreeSet<HostId>,
-    /// The hosts that still have the state of a node that was pruned from this swarm.
     #[serde(skip)]
-    pub pruned: BTreeSet<HostId>,
+    pub situation: Situation,
+    /// The standing of each configured host.
+    #[serde(skip)]
+    standings: Vec<Standing>,
     /// The node ids of the hosts that `--only` selects, or `None` without that flag.
     #[serde(skip)]
     pub selected_nodes: Option<BTreeSet<String>>,
@@ -131,9 +134,19 @@ impl Cluster {
         self.marked(label).next().is_some()
     }
 
-    /// Returns the nodes of the managers that a forced swarm has left without a vote.
-    pub(crate) fn expelled(&self) -> impl Iterator<Item = (&String, &Node)> {
-        self.nodes.iter().filter(|(_, node)| node.is_expelled())
+    pub fn standing(&self, host: HostId) -> Standing {
+        self.standings[host.0]
+    }
+
+    /// Returns the configured hosts that have a standing.
+    pub(crate) fn with_standing(&self, wanted: Standing) -> impl Iterator<Item = HostId> {
+        let all = self.standings.iter().enumerate();
+        all.filter(move |(_, one)| **one == wanted)
+            .map(|(index, _)| HostId(index))
+    }
+
+    pub(crate) fn old_managers(&self) -> &OldManagers {
+        &self.situation.old_managers
     }
 }
 
@@ -147,9 +160,8 @@ where
         .into_iter()
         .filter_map(|id| Some((id, &**hosts.get(&id)?)))
         .collect();
-    // Former managers may have elected a leader of their own, in a swarm with the same id.
-    let removed = removed_managers(managers.iter().map(|(_, host)| *host));
-    managers.retain(|(_, host)| host.facts.node_id().is_none_or(|id| !removed.contains(id)));
+    let old_managers = OldManagers::of(hosts.iter().map(|(id, host)| (*id, &**host)));
+    managers.retain(|(id, _)| !old_managers.returned.contains(id));
     let in_swarm = || {
         managers
             .iter()
@@ -195,14 +207,22 @@ where
     let first_release = releases.next();
     let nodes = nodes.clone().find(|nodes| !nodes.is_empty());
     let nodes = nodes.cloned().unwrap_or_default();
+    let situation = Situation::of(run, hosts, &nodes, old_managers);
+    let membership = Membership::new(&situation, &nodes);
+    let standing = |id| {
+        hosts.get(&id).map_or(Standing::NotRead, |host| {
+            membership.standing(id, &host.facts)
+        })
+    };
     Cluster {
+        standings: run.ids().map(standing).collect(),
+        situation,
         pending_hooks: labelled(hosts, &nodes, LABEL_PENDING_HOOKS)
             .filter(|id| !run.host_config(*id).hooks.maintenance.after.is_empty())
             .collect(),
         drained: labelled(hosts, &nodes, LABEL_DRAINED)
             .filter(|id| run.may_change(*id))
             .collect(),
-        pruned: pruned(hosts.iter().map(|(id, host)| (*id, &host.facts)), &nodes),
         is_mixed: has_upgrade_under_way
             || releases.any(|release| Some(release) != first_release)
             || steady_msr.is_none() && run.msr_hosts().iter().any(has_replica),
@@ -250,24 +270,6 @@ where
     }
 }
 
-/// Returns the hosts whose node is recorded as pruned, and is not among `nodes`. A manager may have
-/// become another cluster since, and a replica may have the last copy of a registry.
-pub(crate) fn pruned<'f>(
-    hosts: impl Iterator<Item = (HostId, &'f Facts)>,
-    nodes: &BTreeMap<String, Node>,
-) -> BTreeSet<HostId> {
-    let records = nodes
-        .values()
-        .filter_map(|node| node.labels.get(LABEL_PRUNED));
-    let recorded: BTreeSet<&str> = records.flat_map(|ids| ids.split(',')).collect();
-    let is_pruned = |(_, facts): &(HostId, &Facts)| {
-        let is_worker = facts.swarm.state == SwarmState::Active && !facts.swarm.is_manager;
-        let is_removed = |node| recorded.contains(node) && !nodes.contains_key(node);
-        is_worker && !facts.has_replica() && facts.node_id().is_some_and(is_removed)
-    };
-    hosts.filter(is_pruned).map(|(id, _)| id).collect()
-}
-
 /// Returns the hosts whose nodes have a label.
 fn labelled(
     hosts: &States<impl Domain<Facts = Facts>>,
@@ -278,39 +280,6 @@ fn labelled(
         let node = nodes.get(host.facts.node_id()?)?;
         node.labels.contains_key(label).then_some(*id)
     })
-}
-
-/// Returns the node ids of the managers that recoveries have removed, including that of this run.
-pub(crate) fn removed_managers<'h, D>(
-    hosts: impl Iterator<Item = &'h HostState<D>>,
-) -> BTreeSet<&'h str>
-where
-    D: Domain<Facts = Facts, Notes = Notes>,
-{
-    let hosts = Vec::from_iter(hosts);
-    let mut removed = BTreeSet::new();
-    for host in &hosts {
-        if host.facts.swarm.is_leader {
-            let others = hosts.iter().map(|other| &other.facts);
-            removed.extend(others.filter_map(|other| expelled_by(&host.facts, other)));
-        }
-        let nodes = host.facts.nodes.values().filter(|node| node.is_manager());
-        let labels = nodes.filter_map(|node| node.labels.get(LABEL_REMOVED_MANAGERS));
-        removed.extend(labels.flat_map(|ids| ids.split(',')));
-        removed.extend(host.notes.removed_managers.iter().map(String::as_str));
-    }
-    removed
-}
-
-/// Returns the node id of `other` if it still runs as a manager of the old swarm, after a new one was
-/// forced on `leader`. If that was done by hand, no label records it. A joining manager has no vote
-/// either, but it reaches the leader.
-fn expelled_by<'f>(leader: &Facts, other: &'f Facts) -> Option<&'f str> {
-    let id = other.node_id().filter(|_| other.swarm.is_manager)?;
-    let is_expelled = leader.nodes.get(id)?.is_expelled();
-    let seen = other.nodes.get(leader.node_id()?);
-    let is_apart = other.reports_no_leader() || seen.is_some_and(Node::is_down);
-    (is_expelled && is_apart).then_some(id)
 }
 
 /// Returns the version of the first MSR replica, unless an upgrade is under way or a replica fails

@@ -27,6 +27,7 @@ impl Run {
             clock: self.clock.clone(),
             names: self.names.clone(),
             hosts: self.hosts.clone(),
+            unread: self.unread.clone(),
             caches: self.caches.clone(),
             installer: self.installer.clone(),
         }

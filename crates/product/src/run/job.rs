@@ -120,6 +120,11 @@ impl Run {
         matches!(self.inputs.job, Job::Apply(_)) && self.may_change(id)
     }
 
+    /// Returns whether this run repeats a restore that has begun to replace MSR.
+    pub(crate) fn repeats_msr_restore(&self, cluster: &super::Cluster) -> bool {
+        self.replaces_msr() && cluster.situation.msr.restoring().is_some()
+    }
+
     /// Returns whether a workload can hold up or stop the run. Backups and recoveries only warn.
     pub(crate) fn protects_workloads(&self) -> bool {
         matches!(self.inputs.job, Job::Apply(_) | Job::Roll(_))

@@ -7,7 +7,6 @@ use phase::HostId;
 
 use crate::facts::Facts;
 use crate::run::Hosts;
-use crate::run::cluster::removed_managers;
 
 /// Returns whether `given` is one of the names and addresses that launchpad prints for a host.
 /// `name` is the host's entry in [`Config::host_names`].
@@ -70,7 +69,7 @@ pub fn has_rejoined(hosts: &Hosts, lost: &[String]) -> bool {
             .is_some_and(|facts| facts.swarm.is_manager)
     };
     // A host that has rejoined has a new node id, so the old ids can only be counted.
-    let removed = removed_managers(hosts.iter().map(|(_, host)| host));
+    let removed = &hosts.cluster.old_managers().removed;
     let rejoined = hosts
         .iter()
         .filter(|(_, host)| host.notes.has_left_old_swarm);

@@ -14,9 +14,12 @@ mod job;
 pub mod linux_host;
 pub mod lock;
 pub mod lost;
+pub mod marker;
 pub(crate) mod receive;
 pub mod retry;
 pub(crate) mod settings;
+pub mod situation;
+pub mod standing;
 mod sudo;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +49,8 @@ pub struct Run {
     names: Vec<String>,
     /// Host handles in configuration order. Each cell is set when its host connects.
     hosts: Vec<OnceCell<Host>>,
+    /// Why a host could not be read, in the same order.
+    unread: Vec<OnceCell<Failure>>,
     caches: Caches,
     /// The vendor installer for Windows hosts, without its content.
     installer: Installer,
@@ -63,6 +68,7 @@ impl Run {
             ..Installer::default()
         };
         Self {
+            unread: config.hosts.iter().map(|_| OnceCell::new()).collect(),
             installer,
             config,
             run_id,
@@ -148,6 +154,15 @@ impl Run {
     pub fn connected(&self, id: HostId, host: Host) {
         drop(self.hosts[id.0].set(host));
         self.cache::<sudo::FirstTest>().connected.notify_waiters();
+    }
+
+    /// Records why a host could not be read.
+    pub(crate) fn set_unread(&self, id: HostId, why: Failure) {
+        drop(self.unread[id.0].set(why));
+    }
+
+    pub(crate) fn unread(&self, id: HostId) -> Option<&Failure> {
+        self.unread[id.0].get()
     }
 
     /// Fails if the host was never connected.

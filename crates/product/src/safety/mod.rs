@@ -23,10 +23,11 @@ use phase::{
 
 use crate::facts::{EngineState, Facts, SwarmState};
 use crate::run::Hosts;
-use crate::run::cluster::pruned;
+use crate::run::situation::OldManagers;
+use crate::run::standing::{Membership, Standing};
 use crate::safety::quorum::Quorum;
 use crate::swarm::cluster_name;
-use crate::swarm::majority::{Leaderless, former_managers};
+use crate::swarm::majority::Leaderless;
 use crate::swarm::unlisted_nodes::presumed_node;
 
 /// Returns the hosts whose facts are needed to check that a step preserves quorum.
@@ -195,10 +196,16 @@ fn check_force(witnesses: &Hosts) -> Result<(), Hazard> {
 
 /// Checks that the swarm has already removed the node whose state a step discards.
 fn check_former(step: &AnyStep, witnesses: &Hosts) -> Result<(), Hazard> {
-    let is_pruned = |(id, facts): (HostId, &Facts)| {
-        witnesses.run.is_manager(id) && pruned(witnesses.facts(), &facts.nodes).contains(&step.host)
+    let own = witnesses.facts_of(step.host);
+    let is_pruned = |(id, manager): (HostId, &Facts)| {
+        let membership = Membership::new(&witnesses.cluster.situation, &manager.nodes);
+        witnesses.run.is_manager(id)
+            && own.is_some_and(|own| membership.standing(step.host, own) == Standing::Pruned)
     };
-    match former_managers(witnesses).contains(&step.host) || witnesses.facts().any(is_pruned) {
+    let is_former = OldManagers::of(witnesses.iter())
+        .returned
+        .contains(&step.host);
+    match is_former || witnesses.facts().any(is_pruned) {
         true => Ok(()),
         false => Err(Hazard::new(
             "neither a recovery nor `prune` has removed the node of the host",

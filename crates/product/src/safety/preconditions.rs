@@ -9,21 +9,21 @@ use phase::phases::Severity;
 use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep};
 
 use crate::check_id::CheckId;
+use crate::diagnosis::{self, Reader, cluster};
 use crate::engine::inspect_engine_storage::InspectEngineStorage;
 use crate::engine::next_start;
 use crate::facts::{Facts, MsrProblem};
 use crate::host::checks::file_systems;
 use crate::host::inspect_routes::{InspectRoutes, hosts_behind};
 use crate::maintenance::prove_settings::untested_settings;
+use crate::mke;
 use crate::mke::inspect_mke::{InspectMke, unasked_managers};
-use crate::mke::{self, restore_marker};
 use crate::msr;
 use crate::msr::inspect_msr::InspectMsr;
 use crate::recovery::evidence;
 use crate::recovery::probe_lost_managers::ProbeLostManagers;
 use crate::run::{Hosts, MkeDomain};
 use crate::safety::may_run_manager;
-use crate::swarm::checks::{self, Purpose};
 use crate::swarm::prune;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -203,13 +203,11 @@ fn unsteady(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec
     if !start.ids().any(is_stopped) {
         return Vec::new();
     }
-    let mut found = checks::one_swarm(start, Purpose::Apply);
-    found.extend(checks::swarm_state(start));
+    let mut found = diagnosis::findings(Reader::Restart, start);
     found.retain(|finding| finding.host.is_none_or(is_stopped));
-    found.extend(checks::leader(start));
     if !plan.has(Effect::RestoresMke) {
-        let restore = restore_marker::finding(start);
-        found.extend(restore.or_else(|| restore_marker::unfinished_recovery(start)));
+        found.extend(cluster::unfinished_restore(start));
+        found.extend(cluster::unfinished_recovery(start));
     }
     if !plan.has(Effect::UpgradesMke) && !plan.has(Effect::InstallsMke) {
         found.extend(mke::checks::installer_other_than(start, &[]));

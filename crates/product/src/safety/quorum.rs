@@ -7,7 +7,7 @@ use phase::{Hazard, HostId, Known, Verdict};
 
 use crate::facts::{Facts, Health, Node, Reachability, SwarmState};
 use crate::run::Hosts;
-use crate::swarm::majority::former_managers;
+use crate::run::situation::OldManagers;
 use crate::swarm::unlisted_nodes::belongs_to;
 
 /// The largest group size at which restarting one member loses the majority.
@@ -69,7 +69,7 @@ impl Quorum {
     /// `now` counts as down.
     pub(crate) fn of_swarm(start: &Hosts, now: &Hosts) -> Self {
         let run = &start.run;
-        let former = former_managers(now);
+        let former = OldManagers::of(now.iter()).returned;
         let views = now
             .facts()
             .filter(|(id, facts)| !facts.nodes.is_empty() && !former.contains(id));

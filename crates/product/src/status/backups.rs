@@ -4,10 +4,11 @@ use config::Suggest;
 use serde::Serialize;
 
 use super::DAY_SECONDS;
-use super::problem::{Problems, run_hint};
+use super::problem::Problems;
 use crate::archive::stored_backup::{Part, StoredBackup};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
+use crate::diagnosis::hint::run_hint;
 use crate::run::Hosts;
 
 const MAX_AGE_DAYS: i64 = 7;

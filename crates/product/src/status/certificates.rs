@@ -8,10 +8,11 @@ use phase::HostId;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use super::problem::{Problems, exec_hint, run_hint};
+use super::problem::Problems;
 use super::survey::Served;
 use super::{DAY_SECONDS, Survey};
 use crate::check_id::CheckId;
+use crate::diagnosis::hint::{exec_hint, run_hint};
 use crate::facts::{Certificate, Facts, Health};
 use crate::mke::certificates::configured;
 use crate::run::Run;

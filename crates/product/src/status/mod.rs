@@ -9,9 +9,7 @@
 //! | `survey` | asks the hosts |
 //! | `login` | logs in, and asks MKE about its nodes |
 //! | `problem` | problems, and how equal ones are folded |
-//! | `disasters` | the states that only a restore ends |
-//! | `hosts` | hosts that do not answer, engines, disks |
-//! | `nodes` | the swarm and its nodes |
+//! | `nodes` | what the managers say about the nodes |
 //! | `products` | MKE and MSR |
 //! | `services` | services that lack replicas |
 //! | `groups` | how many managers and replicas may fail |
@@ -19,9 +17,7 @@
 
 mod backups;
 mod certificates;
-mod disasters;
 mod groups;
-mod hosts;
 mod login;
 mod nodes;
 mod problem;
@@ -42,6 +38,7 @@ pub use self::survey::{Survey, survey};
 
 use self::problem::Problems;
 use crate::catalogue::Catalogue;
+use crate::diagnosis::{self, Reader};
 
 const DAY_SECONDS: i64 = 86_400;
 
@@ -73,9 +70,7 @@ impl Status {
     pub fn of(survey: &Survey, now: i64) -> Self {
         let hosts = &survey.hosts;
         let mut problems = Problems::new(&hosts.run);
-        nodes::check_swarm(hosts, &mut problems);
-        problems.extend(disasters::finding(hosts));
-        hosts::check(survey, &mut problems);
+        problems.extend(diagnosis::findings(Reader::Status, hosts));
         let nodes = nodes::check(survey, &mut problems);
         products::check(hosts, &mut problems);
         products::check_login(survey, &mut problems);

@@ -1,4 +1,4 @@
-//! Reports the state of the swarm, and nodes that are down, drained or not in the configuration.
+//! Reports nodes that are down, drained or not in the configuration.
 
 use std::collections::BTreeMap;
 
@@ -7,14 +7,13 @@ use phase::HostId;
 use serde::Serialize;
 
 use super::Survey;
-use super::problem::{Problems, TOO_LATE, exec_hint, run_hint};
+use super::problem::Problems;
 use crate::check_id::CheckId;
-use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState, Reachability, SwarmState};
-use crate::maintenance::hooks;
+use crate::diagnosis::hint::{exec_hint, run_hint};
+use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState, Reachability};
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
 use crate::swarm::unlisted_nodes::belongs_to;
-use crate::swarm::{checks, cluster_name, majority};
 
 /// The numbers of the swarm's nodes.
 #[derive(Debug, Serialize)]
@@ -23,45 +22,10 @@ pub struct Nodes {
     pub total: usize,
 }
 
-/// Reports a swarm without a leader, former managers, a swarm with another name, and autolock.
-pub(super) fn check_swarm(hosts: &Hosts, problems: &mut Problems<'_>) {
-    if hosts.cluster.nodes.is_empty() {
-        problems.extend(checks::without_leader(hosts));
-    }
-    problems.extend(majority::findings(hosts));
-    problems.extend(checks::clones(hosts));
-    problems.extend(hooks::findings(hosts));
-    if let Some((message, _)) = cluster_name::mismatch(hosts) {
-        problems.push(CheckId::ClusterName.error(
-            None,
-            &message,
-            "check `metadata.name` and `spec.hosts`",
-        ));
-    }
-    let managers = hosts
-        .cluster
-        .nodes
-        .values()
-        .filter(|node| node.is_manager());
-    if managers.count() > 1 && hosts.facts().any(|(_, facts)| facts.swarm.has_autolock) {
-        problems.push(CheckId::Autolock.warning(
-            None,
-            "the swarm has autolock enabled, so it cannot be recovered if it loses most of its managers",
-            "keep the unlock key and a recent backup, or run `docker swarm update --autolock=false` on a manager",
-        ));
-    }
-}
-
 /// Compares the hosts with the nodes. Returns `None` if no manager lists the nodes.
 pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Nodes> {
     let hosts = &survey.hosts;
     let (run, nodes) = (&hosts.run, &hosts.cluster.nodes);
-    let former = majority::former_managers(hosts);
-    for (id, facts) in hosts.facts() {
-        if facts.engine_runs() && !former.contains(&id) {
-            membership(hosts, id, facts, problems);
-        }
-    }
     if nodes.is_empty() {
         if problems.is_healthy() {
             problems.push(CheckId::NoLeader.error(
@@ -143,49 +107,6 @@ fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
     };
     let found = hosts.cluster.nodes.iter().find(is_own);
     found.map(|(key, _)| key.as_str())
-}
-
-/// Reports what a running engine says about its own node.
-fn membership(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
-    let (run, nodes, swarm) = (&hosts.run, &hosts.cluster.nodes, &facts.swarm);
-    if let Some(finding) = checks::unloaded_state(id, facts) {
-        return problems.extend([finding]);
-    }
-    let plan = || run_hint(run, Suggest::Plan);
-    let info = || exec_hint(run, id, "docker info");
-    let is_listed = facts.node_id().is_some_and(|own| nodes.contains_key(own));
-    let (message, hint) = match (&swarm.state, &swarm.error) {
-        (SwarmState::Inactive, _) => ("the host is not in the swarm".to_owned(), plan()),
-        (SwarmState::Locked, _) => (
-            "the swarm of this node is locked".to_owned(),
-            "run `docker swarm unlock` on the host".to_owned(),
-        ),
-        // `check_swarm` has reported this.
-        _ if nodes.is_empty() && facts.reports_no_leader() => return,
-        _ if facts.reports_no_leader() => (
-            "the manager has no contact with the leader".to_owned(),
-            run_hint(run, Suggest::CheckPorts),
-        ),
-        _ if facts.cannot_list_swarm() && swarm.has_timed_out => (
-            format!("the manager does not list the nodes: {TOO_LATE}"),
-            plan(),
-        ),
-        (_, Some(error)) => (format!("the node has an error: {error}"), info()),
-        (SwarmState::Active, None) if !is_listed && !nodes.is_empty() => (
-            "the managers do not know this node".to_owned(),
-            "check the address of the host: it may belong to another cluster".to_owned(),
-        ),
-        (SwarmState::Active, None) if swarm.is_manager != run.is_manager(id) => (
-            "the role of the node differs from the configuration".to_owned(),
-            format!(
-                "correct `role`, or run `{} --change-roles`",
-                run.config.command_line(Suggest::Plan)
-            ),
-        ),
-        (SwarmState::Active, None) => return,
-        (state, None) => (format!("the swarm state of the host is `{state}`"), info()),
-    };
-    problems.push(CheckId::NodeState.error(id, &message, &hint));
 }
 
 /// Reports what the managers say about a node.

@@ -1,15 +1,12 @@
 //! Collects problems, and folds equal ones of different hosts.
 
-use config::Suggest;
+use phase::Finding;
 use phase::phases::Severity;
-use phase::{Finding, HostId};
 use serde::Serialize;
 
 use crate::check_id::CheckId;
+use crate::diagnosis::hint::lost_hint;
 use crate::run::Run;
-
-/// The part of a message that names the time limit as the cause.
-pub(super) const TOO_LATE: &str = "no answer within the time limit of `status`";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -59,10 +56,7 @@ impl<'r> Problems<'r> {
             Severity::Error => Level::Error,
             Severity::Warning => Level::Warning,
         };
-        let mut hint = finding.hint.unwrap_or_default();
-        if finding.message.contains(TOO_LATE) {
-            hint = format!("if the host is only slow, raise `--timeout`. Otherwise, {hint}");
-        }
+        let hint = finding.hint.unwrap_or_default();
         let is_equal = |one: &Problem| one.level == level && one.message == finding.message;
         let index = self.all.iter().position(is_equal).unwrap_or_else(|| {
             self.all.push(Problem {
@@ -79,10 +73,7 @@ impl<'r> Problems<'r> {
 
     /// Adds the error of a member that is down. `first` is what to try before it is replaced.
     pub(super) fn lost(&mut self, name: &str, message: &str, first: &str) {
-        let hint = format!(
-            "{first}. If the host is lost for good, replace it in `spec.hosts`, set `spec.cluster.prune: true`, and {}",
-            run_hint(self.run, Suggest::Apply)
-        );
+        let hint = lost_hint(self.run, first);
         self.add(Some(name), CheckId::HostLost.error(None, message, hint));
     }
 
@@ -96,16 +87,4 @@ impl<'r> Problems<'r> {
         self.all.sort_by_key(|problem| problem.level);
         self.all
     }
-}
-
-/// Returns the hint to run a command of launchpad on this cluster.
-pub(super) fn run_hint(run: &Run, command: Suggest<'_>) -> String {
-    format!("run `{}`", run.config.command_line(command))
-}
-
-/// Returns the hint to run a read-only command as root on a host.
-pub(super) fn exec_hint(run: &Run, id: HostId, command: &str) -> String {
-    let (host, command) = (run.name(id), &Vec::from_iter(command.split(' ')));
-    let exec = run.config.command_line(Suggest::Exec { host, command });
-    format!("see `{exec}`")
 }

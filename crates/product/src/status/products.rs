@@ -7,11 +7,12 @@ use phase::HostId;
 
 use super::Survey;
 use super::login::Login;
-use super::problem::{Problems, exec_hint, run_hint};
+use super::problem::Problems;
 use crate::check_id::CheckId;
+use crate::diagnosis::hint::{exec_hint, run_hint};
+use crate::diagnosis::installation;
 use crate::facts::{Availability, Facts, Health, MsrProblem};
 use crate::mke::api::login::Credentials;
-use crate::mke::{self, restore_marker};
 use crate::msr;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
@@ -21,7 +22,7 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
     let run = &hosts.run;
     let plan = run_hint(run, Suggest::Plan);
     // A restore of MKE removes it for a while; one of MSR needs a healthy MKE.
-    let is_replaced = hosts.cluster.is_marked(restore_marker::RESTORING);
+    let is_replaced = hosts.cluster.situation.mke.restoring().is_some();
     match &hosts.cluster.mke {
         _ if is_replaced => {}
         Mke::Installed(_) => {
@@ -37,7 +38,7 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
         )),
         // The managers that did not answer may have it.
         Mke::Absent if run.managers().iter().all(|id| hosts.get(*id).is_some()) => {
-            match mke::checks::removal(hosts) {
+            match installation::removal(hosts) {
                 Some((message, hint)) if hosts.cluster.has_swarm() => {
                     problems.push(CheckId::MkeState.error(None, message, &hint))
                 }
@@ -50,14 +51,6 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
         Mke::Absent | Mke::Unknown => {}
     }
     for (id, facts) in hosts.facts().filter(|(_, facts)| facts.engine_runs()) {
-        for (name, _) in facts.installers.iter().filter(|(_, one)| one.running) {
-            let hint = exec_hint(run, id, &format!("docker logs {name}"));
-            problems.push(CheckId::RunningInstaller.warning(
-                id,
-                format!("the installer `{name}` is running"),
-                &hint,
-            ));
-        }
         if run.role(id) == Role::Msr || facts.has_replica() {
             replica(hosts, id, facts, problems);
         }

@@ -14,7 +14,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::login::{self, Login};
-use super::problem::TOO_LATE;
+use crate::diagnosis::hint::TOO_LATE;
 use crate::discovery::gather_with;
 use crate::drain::workloads::services;
 use crate::engine::inspect_engine_storage;
@@ -37,8 +37,6 @@ pub(super) type Served = Result<Certificate, String>;
 pub struct Survey {
     /// The hosts that answered.
     pub(super) hosts: Hosts,
-    /// Why the other hosts did not.
-    pub(super) failures: BTreeMap<HostId, Failure>,
     /// The certificate of MKE on each manager, and of MSR on each host with a replica.
     pub(super) served: BTreeMap<HostId, Served>,
     /// `None` if no manager has tested the login.
@@ -79,14 +77,14 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
     let mut answers: FuturesUnordered<_> = ids
         .map(|id| async move { (id, asking.host(id).await) })
         .collect();
-    let (mut facts, mut failures, mut served) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+    let (mut facts, mut served) = (BTreeMap::new(), BTreeMap::new());
     while let Some((id, answer)) = answers.next().await {
         match answer {
             Ok((seen, certificate)) => {
                 facts.insert(id, seen);
                 served.extend(certificate.map(|certificate| (id, certificate)));
             }
-            Err(failure) => drop(failures.insert(id, failure)),
+            Err(failure) => run.set_unread(id, failure),
         }
     }
     let mut hosts = Hosts::new(Arc::clone(&run), facts);
@@ -103,7 +101,6 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
     let _ = timeout(second, closing).await;
     Survey {
         hosts,
-        failures,
         served,
         login,
         services,

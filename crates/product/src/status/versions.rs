@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 
 use config::{Suggest, Version};
 
-use super::problem::{Problems, run_hint};
+use super::problem::Problems;
 use crate::check_id::CheckId;
+use crate::diagnosis::hint::run_hint;
 use crate::facts::Facts;
 use crate::run::Hosts;
 

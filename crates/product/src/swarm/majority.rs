@@ -1,7 +1,6 @@
-//! Counts the managers of a swarm that has no leader, and recognises the managers that a recovery
-//! has removed.
+//! Counts the managers of a swarm that has no leader, without those that a recovery has removed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use config::Suggest;
 use phase::{Finding, HostId};
@@ -9,7 +8,8 @@ use phase::{Finding, HostId};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::Hosts;
-use crate::run::cluster::removed_managers;
+use crate::run::situation::OldManagers;
+use crate::run::standing::Standing;
 
 /// A swarm without a leader. Its nodes cannot be listed, but each engine remembers the managers.
 pub(crate) struct Leaderless<'h> {
@@ -24,7 +24,8 @@ pub(crate) struct Leaderless<'h> {
 impl<'h> Leaderless<'h> {
     /// Returns `None` if the swarm has a leader, or if no manager responds.
     pub(crate) fn of(hosts: &'h Hosts) -> Option<Self> {
-        let former = former_managers(hosts);
+        // The safety check calls this with newer facts than those of the situation.
+        let former = OldManagers::of(hosts.iter()).returned;
         let current = hosts.facts().filter(|(id, _)| !former.contains(id));
         let managers = current.clone().map(|(_, facts)| facts);
         let managers = managers.filter(|facts| facts.swarm.is_manager);
@@ -131,40 +132,18 @@ pub fn loss(hosts: &Hosts) -> Option<(String, String)> {
     Some((message, swarm.hint()))
 }
 
-/// Returns the hosts that still have the state of a manager that a recovery has removed.
-pub(crate) fn former_managers(hosts: &Hosts) -> BTreeSet<HostId> {
-    let removed = removed_managers(hosts.iter().map(|(_, host)| host));
-    let is_former = |facts: &Facts| facts.node_id().is_some_and(|id| removed.contains(id));
-    let former = hosts.facts().filter(|(_, facts)| is_former(facts));
-    former.map(|(id, _)| id).collect()
+/// Returns the managers without the former ones, which may run an MKE of their own.
+pub(crate) fn current_managers(hosts: &Hosts) -> impl Iterator<Item = &Facts> {
+    let current = hosts
+        .facts()
+        .filter(|(id, _)| hosts.cluster.standing(*id) != Standing::Former);
+    current
+        .map(|(_, facts)| facts)
+        .filter(|facts| facts.swarm.is_manager)
 }
 
-/// Returns the node ids of the managers that have lost their vote when the swarm was forced, whether
-/// or not their nodes are removed yet.
-pub(crate) fn old_managers(hosts: &Hosts) -> Vec<&str> {
-    let mut old = removed_managers(hosts.iter().map(|(_, host)| host));
-    old.extend(hosts.cluster.expelled().map(|(id, _)| id.as_str()));
-    Vec::from_iter(old)
-}
-
-/// Reports former managers. Two of them can elect a leader and run a stale copy of the swarm.
-pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    let former = former_managers(hosts);
-    let names: Vec<&str> = former.iter().map(|id| hosts.run.name(*id)).collect();
-    let recover = Suggest::Recover { lost: &names };
-    let finding = |id| {
-        CheckId::FormerManager.error(
-            id,
-            "the host has the old state of a manager that was removed when the swarm was recovered",
-            format!(
-                "run `{}`: it discards that state, and joins the host again",
-                hosts.run.config.command_line(recover)
-            ),
-        )
-    };
-    let mut found: Vec<Finding> = former.iter().copied().map(finding).collect();
-    found.extend(stale_copy(hosts));
-    found
+pub(crate) fn has_mke(hosts: &Hosts) -> bool {
+    current_managers(hosts).any(Facts::has_mke)
 }
 
 /// Reports a worker that knows none of the running managers. If the manager that recorded a recovery

@@ -12,6 +12,7 @@ pub mod label_nodes;
 pub mod leave_swarm;
 pub(crate) mod lineage_label;
 pub(crate) mod majority;
+pub(crate) mod markers;
 pub(crate) mod node_changes;
 pub(crate) mod nodes;
 pub(crate) mod prune;

@@ -13,9 +13,10 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::sync::oneshot;
 
-use crate::facts::{self, Availability, LABEL_DRAINED, LABEL_PRUNED};
+use crate::facts::{self, Availability, LABEL_DRAINED};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
+use crate::run::marker::Marker;
 
 /// Prints a JSON object for each node id in its arguments.
 const READ: &str = include_str!("scripts/read_nodes.sh");
@@ -28,7 +29,7 @@ const FAILED: &str = "cannot change the node";
 /// Label of workers that keep their MKE release while the managers are upgraded.
 pub(crate) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";
 
-/// Maximum number of ids in [`LABEL_PRUNED`], which every discovery reads.
+/// Maximum number of ids in [`Marker::Pruned`], which every discovery reads.
 const MAX_PRUNED: usize = 50;
 
 /// Returns the availability that the administrator has chosen, disregarding a drain by launchpad.
@@ -57,7 +58,7 @@ pub(crate) enum Change {
     Return,
     /// Removes [`LABEL_HELD`], so that MKE upgrades the worker.
     Release,
-    /// Adds a node id to [`LABEL_PRUNED`].
+    /// Adds a node id to [`Marker::Pruned`].
     RecordPruned(String),
     Promote,
     Demote,
@@ -117,11 +118,14 @@ impl Change {
                 }
             }
             Self::RecordPruned(node) => {
-                let known = labels[LABEL_PRUNED].as_str().unwrap_or_default().split(',');
+                let known = labels[Marker::Pruned.label()]
+                    .as_str()
+                    .unwrap_or_default()
+                    .split(',');
                 let others = known.filter(|id| !id.is_empty() && id != node);
                 let ids =
                     Vec::from_iter([node.as_str()].into_iter().chain(others).take(MAX_PRUNED));
-                labels[LABEL_PRUNED] = Value::from(ids.join(","));
+                labels[Marker::Pruned.label()] = Value::from(ids.join(","));
             }
             Self::Promote => {
                 spec.insert("Role".to_owned(), Value::from("manager"));

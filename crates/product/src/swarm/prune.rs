@@ -64,13 +64,17 @@ pub(crate) fn removes_lost_node(hosts: &Hosts) -> bool {
 
 /// Reports what happens to nodes that are not in the configuration.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    // The first plan removes the old managers, and this check runs again.
+    if hosts.run.restores_swarm() && !hosts.cluster.old_managers().listed.is_empty() {
+        return Vec::new();
+    }
     let prunes = hosts.run.config.cluster.prune;
     // If any MSR host remains, a node's replica is removed before the node is pruned.
     let has_no_replica = hosts.run.msr_hosts().is_empty();
     let finding = |(_, node): (&str, &Node)| {
         let is_removed = prunes && is_ours(node);
         match wiped_host(hosts, node) {
-            // `checks::one_swarm` reports nodes of other swarms.
+            // Another check reports nodes of other swarms.
             Some(host) if is_in_another_swarm(hosts, host) => None,
             // With `--only`, the old node is not removed, but the host would still join.
             Some(host) if !is_removed || !hosts.run.prunes() => Some(old_node(hosts, host, node)),

@@ -9,7 +9,7 @@ use crate::swarm::checks::is_unresponsive;
 use crate::swarm::node_changes::chosen_availability;
 
 /// Reports a node of this swarm that has another role than its host, and must keep it.
-pub(super) fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
+pub(crate) fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
     let run = &hosts.run;
     let (is, should) = match (facts.swarm.is_manager, run.is_manager(id)) {
         _ if !facts.swarm.is_member() || facts.is_rejoining() => return None,

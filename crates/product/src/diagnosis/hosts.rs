@@ -3,44 +3,49 @@
 use std::collections::BTreeSet;
 
 use config::Suggest;
-use phase::{Failure, HostId};
+use phase::{Failure, Finding, HostId};
 use rig::access::Place;
 
-use super::Survey;
-use super::problem::{Problems, TOO_LATE, exec_hint, run_hint};
+use super::hint::{TOO_LATE, exec_hint, lost_hint, run_hint, slow_hint};
 use crate::check_id::CheckId;
 use crate::engine::next_start;
 use crate::facts::{EngineState, Facts};
 use crate::host::checks::{file_systems, min_disk, privilege};
-use crate::run::Run;
+use crate::run::{Hosts, Run};
 
 const NEARLY_FULL_PERCENT: u8 = 85;
 
 /// The least free space in the engine's data directory. Windows hosts report no percentage.
 const MIN_FREE_BYTES: u64 = 2_000_000_000;
 
-pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
-    let run = &survey.hosts.run;
-    for (id, failure) in &survey.failures {
-        let check = Suggest::CheckSsh {
-            host: run.name(*id),
-        };
-        problems.lost(
-            run.name(*id),
-            &reason(run, *id, failure),
-            &run_hint(run, check),
-        );
-    }
-    for (id, facts) in survey.hosts.facts() {
-        if facts.has_root() {
-            engine(run, id, facts, problems);
-            forwarding(id, facts, problems);
-            disks(run, id, facts, problems);
-            restart(survey, id, facts, problems);
+pub(super) fn unread(hosts: &Hosts) -> Vec<Finding> {
+    let run = &hosts.run;
+    let finding = |id| {
+        let failure = run.unread(id)?;
+        let check = run_hint(run, Suggest::CheckSsh { host: run.name(id) });
+        let first = if failure.unreachable {
+            check
         } else {
-            problems.extend(privilege(id, facts));
+            slow_hint(&check)
+        };
+        Some(CheckId::HostLost.error(id, reason(run, id, failure), lost_hint(run, &first)))
+    };
+    run.ids().filter_map(finding).collect()
+}
+
+pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let (run, mut found) = (&hosts.run, Vec::new());
+    for (id, facts) in hosts.facts() {
+        if facts.has_root() {
+            found.extend(engine(run, id, facts));
+            found.extend(forwarding(id, facts));
+            found.extend(disks(run, id, facts));
+            found.extend(restart(hosts, id, facts));
+        } else {
+            found.extend(privilege(id, facts));
         }
     }
+    found
 }
 
 /// Describes a failure without the address of its host.
@@ -62,10 +67,10 @@ fn reason(run: &Run, id: HostId, failure: &Failure) -> String {
     )
 }
 
-fn engine(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
+fn engine(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let inspect = || exec_hint(run, id, &facts.engine_command("status"));
     let (message, hint) = match &facts.engine.state {
-        EngineState::Running => return,
+        EngineState::Running => return None,
         EngineState::Absent => (
             "no engine is installed".to_owned(),
             run_hint(run, Suggest::Plan),
@@ -73,7 +78,7 @@ fn engine(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
         // The engine of a manager also hangs while the swarm loses its quorum; `plan` waits longer.
         EngineState::Silent(_) if facts.is_hanging() => (
             format!("the engine accepts queries, but gives {TOO_LATE}"),
-            run_hint(run, Suggest::Plan),
+            slow_hint(&run_hint(run, Suggest::Plan)),
         ),
         EngineState::Silent(reason) => (
             format!("the engine does not answer: {reason}"),
@@ -83,39 +88,38 @@ fn engine(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
             },
         ),
     };
-    problems.push(CheckId::EngineDown.error(id, &message, &hint));
+    Some(CheckId::EngineDown.error(id, message, hint))
 }
 
 /// The engine enables forwarding when it starts, but hardening profiles disable it again.
-fn forwarding(id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
-    if facts.network.has_forwarding_off && facts.engine_runs() {
-        problems.push(CheckId::IpForwarding.warning(
+fn forwarding(id: HostId, facts: &Facts) -> Option<Finding> {
+    (facts.network.has_forwarding_off && facts.engine_runs()).then(|| {
+        CheckId::IpForwarding.warning(
             id,
             "IP forwarding is off, so containers may be unable to reach other hosts",
             "run `sudo sysctl -w net.ipv4.ip_forward=1` on the host, and correct the setting in `/etc/sysctl.conf` \
              or `/etc/sysctl.d`",
-        ));
-    }
+        )
+    })
 }
 
 /// Warns about a running node that would not survive a restart.
-fn restart(survey: &Survey, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
+fn restart(hosts: &Hosts, id: HostId, facts: &Facts) -> impl Iterator<Item = Finding> {
     let settings = facts.files.texts.daemon_json.as_deref();
-    let hazard = next_start::hazard(&survey.hosts, facts, settings).filter(|_| facts.engine_runs());
-    for hazard in hazard.into_iter().chain(next_start::boot_hazard(facts)) {
-        problems.push(CheckId::EngineRestart.warning(id, &hazard.reason, &hazard.hint));
-    }
+    let hazard = next_start::hazard(hosts, facts, settings).filter(|_| facts.engine_runs());
+    let hazards = hazard.into_iter().chain(next_start::boot_hazard(facts));
+    hazards.map(move |hazard| CheckId::EngineRestart.warning(id, hazard.reason, hazard.hint))
 }
 
-fn disks(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
+fn disks(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let places = &facts.system.places;
     let hint = || match facts.is_windows() {
         true => exec_hint(run, id, "docker system df"),
         false => exec_hint(run, id, "df -h"),
     };
-    problems.extend(file_systems(id, places));
+    let mut found = file_systems(id, places);
     if places.first().is_none_or(|data| data.free_kib.is_none()) {
-        problems.push(CheckId::DiskSpace.error(id, "the free disk space cannot be read", hint()));
+        found.push(CheckId::DiskSpace.error(id, "the free disk space cannot be read", hint()));
     }
     let needed_kib = min_disk(run.role(id)).max(MIN_FREE_BYTES) / 1024;
     let is_low = |(index, place): &(usize, &Place)| {
@@ -126,6 +130,7 @@ fn disks(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     let low = places.iter().enumerate().filter(is_low);
     let mounts: BTreeSet<&str> = low.map(|(_, place)| place.file_system()).collect();
     for mount in mounts {
-        problems.push(CheckId::DiskSpace.warning(id, format!("`{mount}` is nearly full"), hint()));
+        found.push(CheckId::DiskSpace.warning(id, format!("`{mount}` is nearly full"), hint()));
     }
+    found
 }

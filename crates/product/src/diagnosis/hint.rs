@@ -1,0 +1,34 @@
+//! The hints that several findings share.
+
+use config::Suggest;
+use phase::HostId;
+
+use crate::run::Run;
+
+/// The part of a message that names the time limit as the cause.
+pub(crate) const TOO_LATE: &str = "no answer within the time limit of `status`";
+
+/// Returns the hint for a problem that the time limit of `status` may have caused.
+pub(crate) fn slow_hint(otherwise: &str) -> String {
+    format!("if the host is only slow, raise `--timeout` of `status`. Otherwise, {otherwise}")
+}
+
+/// Returns the hint for a member that is down. `first` is what to try before it is replaced.
+pub(crate) fn lost_hint(run: &Run, first: &str) -> String {
+    format!(
+        "{first}. If the host is lost for good, replace it in `spec.hosts`, set `spec.cluster.prune: true`, and {}",
+        run_hint(run, Suggest::Apply)
+    )
+}
+
+/// Returns the hint to run a command of launchpad on this cluster.
+pub(crate) fn run_hint(run: &Run, command: Suggest<'_>) -> String {
+    format!("run `{}`", run.config.command_line(command))
+}
+
+/// Returns the hint to run a read-only command as root on a host.
+pub(crate) fn exec_hint(run: &Run, id: HostId, command: &str) -> String {
+    let (host, command) = (run.name(id), &Vec::from_iter(command.split(' ')));
+    let exec = run.config.command_line(Suggest::Exec { host, command });
+    format!("see `{exec}`")
+}

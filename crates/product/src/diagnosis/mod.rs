@@ -1,0 +1,163 @@
+//! Turns the situation of the cluster and the standing of its hosts into findings, and says which
+//! command runs which check.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `hint` | hints that several findings share |
+//! | `cluster` | the finding for each situation |
+//! | `members` | the finding for each standing |
+//! | `installation` | installations of MKE that are partial, removed or running |
+//! | `hosts` | hosts that were not read, engines, disks |
+//!
+//! Checks of a command's own arguments, such as the backup of `restore`, stay with that command.
+
+pub(crate) mod cluster;
+pub(crate) mod hint;
+mod hosts;
+pub(crate) mod installation;
+mod members;
+
+use phase::Finding;
+use phase::phases::Severity;
+
+use crate::check_id::CheckId;
+use crate::maintenance::{hooks, upgrade_mke_on_workers};
+use crate::mke::{self, certificate_checks};
+use crate::run::Hosts;
+use crate::swarm::{self, cluster_name, install_settings, majority, prune, roles};
+use crate::{drain, engine, msr};
+
+/// The columns of the table.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Reader {
+    Status,
+    /// `apply` and `plan`.
+    Apply,
+    Roll,
+    Restore,
+    /// `restore --swarm`, until the swarm is restored.
+    RestoreSwarm,
+    Reset,
+    /// The precondition of any step that restarts a node, or changes its role.
+    Restart,
+}
+
+/// How a reader reports the findings of a check.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cell {
+    No,
+    Yes,
+    /// Instead of those of all later checks, which would take the cluster for a broken one.
+    Only,
+    Error,
+    Warn,
+    /// Without the warnings.
+    Errors,
+    /// Only for hosts that `--only` leaves out.
+    Unselected,
+    /// Only if the managers have a swarm. An earlier reset may have left nodes without managers.
+    InSwarm,
+    /// With the id that `status` has released for this state.
+    NodeState,
+    MkeHealth,
+}
+
+type Row = (fn(&Hosts) -> Vec<Finding>, [Cell; 7]);
+
+macro_rules! checks {
+    (@cell __) => { Cell::No };
+    (@cell $cell:ident) => { Cell::$cell };
+    ($($check:path: $($cell:ident)*;)*) => {
+        const CHECKS: &[Row] = &[$((|hosts| Vec::from_iter($check(hosts)), [$(checks!(@cell $cell)),*])),*];
+    };
+}
+
+// Causes come before their symptoms: operators act on the first error.
+checks! {
+    //                                      status     apply  roll        restore  --swarm  reset    restart
+    roles::no_manager_stays:                __         Only   Only        Only     __       __       Yes;
+    cluster::no_leader:                     Yes        __     __          __       __       __       __;
+    cluster::lasting_lack_of_leader:        __         Yes    Yes         Yes      Yes      __       Yes;
+    members::former_managers:               Yes        Yes    Yes         Yes      __       __       Yes;
+    majority::stale_copy:                   Yes        Yes    Yes         Yes      __       __       Yes;
+    swarm::checks::clones:                  Yes        Yes    Yes         Yes      __       __       Yes;
+    members::split_managers:                __         Yes    Yes         Yes      __       Yes      Yes;
+    hooks::findings:                        Yes        Yes    Unselected  __       __       __       __;
+    cluster_name::finding:                  Error      Yes    Error       __       __       __       __;
+    swarm::checks::autolock:                Yes        __     __          __       __       __       __;
+    cluster::lost_managers:                 Yes        __     __          __       __       __       __;
+    cluster::unfinished_restore:            Yes        Yes    __          __       __       __       __;
+    cluster::unfinished_recovery:           MkeHealth  Yes    __          __       __       __       __;
+    cluster::failed_upgrade:                Yes        __     __          __       __       __       __;
+    cluster::mke_down:                      Yes        __     __          __       __       __       __;
+    cluster::lost_msr:                      Yes        __     __          __       __       __       __;
+    hosts::unread:                          Yes        __     __          __       __       __       __;
+    hosts::findings:                        Yes        __     __          __       __       __       __;
+    members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
+    members::wrong_roles:                   NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
+    members::broken:                        Yes        Yes    Yes         Yes      Yes      __       Yes;
+    members::unsettled:                     Yes        __     __          __       __       __       __;
+    installation::finding:                  __         Yes    __          __       __       __       __;
+    installation::running_installers:       Warn       __     Yes         __       __       __       __;
+    mke::checks::mke_version:               __         Yes    __          __       __       __       __;
+    mke::checks::held_back:                 __         Yes    __          __       __       __       __;
+    drain::checks::left_drained:            __         Yes    Yes         __       __       __       __;
+    drain::checks::pods:                    __         Yes    __          __       __       __       __;
+    drain::checks::removals:                __         Yes    __          __       __       __       __;
+    drain::checks::inactive:                __         Yes    __          __       __       __       __;
+    upgrade_mke_on_workers::findings:       __         Yes    __          __       __       __       __;
+    engine::checks::findings:               __         Yes    __          __       __       __       __;
+    install_settings::findings:             __         Yes    __          __       __       __       __;
+    swarm::checks::changed_addresses:       __         Yes    __          __       __       __       __;
+    engine::checks::changed_repository:     __         Yes    __          __       __       __       __;
+    mke::checks::running_installer:         __         Yes    __          __       __       __       __;
+    mke::checks::default_sans:              __         Yes    __          __       __       __       __;
+    mke::checks::credentials:               __         Yes    __          __       __       __       __;
+    engine::checks::hanging:                __         Yes    __          __       __       __       __;
+    engine::checks::foreign_engine:         __         Yes    __          Yes      Yes      __       __;
+    engine::checks::missing_channel:        __         Yes    __          Yes      Yes      __       __;
+    mke::checks::old_engine:                __         Yes    __          Yes      Yes      __       __;
+    mke::checks::end_of_life:               __         Yes    __          __       __       __       __;
+    certificate_checks::findings:           __         Yes    __          Yes      Yes      __       __;
+    engine::checks::without_repositories:   __         Yes    __          Yes      Yes      __       __;
+    engine::checks::conflicting_packages:   __         Yes    __          Yes      Yes      __       __;
+    prune::findings:                        __         Yes    __          Errors   Errors   __       __;
+    msr::checks::findings:                  __         Yes    __          __       __       __       __;
+}
+
+/// Runs the checks of one column.
+pub(crate) fn findings(reader: Reader, hosts: &Hosts) -> Vec<Finding> {
+    let mut all = Vec::new();
+    for (check, cells) in CHECKS {
+        let cell = cells[reader as usize];
+        if cell == Cell::No || cell == Cell::InSwarm && !hosts.cluster.has_swarm() {
+            continue;
+        }
+        let before = all.len();
+        all.extend(
+            check(hosts)
+                .into_iter()
+                .filter_map(|finding| cell.report(finding, hosts)),
+        );
+        if cell == Cell::Only && all.len() > before {
+            break;
+        }
+    }
+    all
+}
+
+impl Cell {
+    fn report(self, mut finding: Finding, hosts: &Hosts) -> Option<Finding> {
+        match self {
+            Self::Error => finding.severity = Severity::Error,
+            Self::Warn => finding.severity = Severity::Warning,
+            Self::NodeState => finding.id = CheckId::NodeState.as_str(),
+            Self::MkeHealth => finding.id = CheckId::MkeHealth.as_str(),
+            Self::Errors if finding.severity != Severity::Error => return None,
+            Self::Unselected if hosts.run.may_change(finding.host?) => return None,
+            Self::No | Self::Yes | Self::Only | Self::Errors | Self::Unselected | Self::InSwarm => {
+            }
+        }
+        Some(finding)
+    }
+}

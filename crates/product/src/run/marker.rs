@@ -1,0 +1,79 @@
+//! The node labels with which recoveries, restores and removals outlive a run.
+//!
+//! Their format is stored data. Only the [situation](super::situation) and the
+//! [standing](super::standing) read them, and `swarm::markers` writes them.
+
+use std::collections::BTreeMap;
+
+use crate::facts::Node;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Marker {
+    /// The file name of the backup whose MKE is being restored. Meanwhile, the cluster looks as if it
+    /// had never had MKE, and `apply` must not install an empty one.
+    RestoringMke,
+    /// The same for MSR.
+    RestoringMsr,
+    /// Like `RestoringMsr`, but set from the start of the restore, while the old MSR is still intact.
+    PendingMsr,
+    /// `true` from the recovery of the swarm until MKE is healthy or restored. Only then may `recover`
+    /// restore MKE.
+    Recovering,
+    /// On the manager that a swarm was recovered from: the node ids of the removed managers.
+    RemovedManagers,
+    /// On managers: the ids of the last nodes that were pruned.
+    Pruned,
+}
+
+/// The marker of a restore that has not finished.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Mark {
+    /// The id of the node that has the label.
+    pub(crate) node: String,
+    /// The file name of the backup.
+    pub(crate) backup: String,
+}
+
+impl Marker {
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::RestoringMke => "com.mirantis.launchpad.restoring",
+            Self::RestoringMsr => "com.mirantis.launchpad.restoring-msr",
+            Self::PendingMsr => "com.mirantis.launchpad.restoring-with-msr",
+            Self::Recovering => "com.mirantis.launchpad.recovering",
+            Self::RemovedManagers => "com.mirantis.launchpad.removed-managers",
+            Self::Pruned => "com.mirantis.launchpad.pruned",
+        }
+    }
+
+    /// Returns the label with a value.
+    pub(crate) fn with(self, value: &str) -> (&'static str, &str) {
+        (self.label(), value)
+    }
+
+    /// Returns its value on a node. An empty value counts as absent.
+    pub(crate) fn on(self, node: &Node) -> Option<&str> {
+        let value = node.labels.get(self.label()).map(String::as_str);
+        value.filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn find(self, nodes: &BTreeMap<String, Node>) -> Option<Mark> {
+        nodes.iter().find_map(|(id, node)| {
+            let backup = self.on(node)?.to_owned();
+            Some(Mark {
+                node: id.clone(),
+                backup,
+            })
+        })
+    }
+
+    /// Returns the node ids in its values, which are separated by commas.
+    pub(super) fn ids<'n>(
+        self,
+        nodes: impl Iterator<Item = &'n Node>,
+    ) -> impl Iterator<Item = &'n str> {
+        nodes
+            .filter_map(move |node| self.on(node))
+            .flat_map(|ids| ids.split(','))
+    }
+}

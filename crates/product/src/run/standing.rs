@@ -1,0 +1,97 @@
+//! The standing of each host in the swarm, derived once from its own facts and from the list of nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use phase::HostId;
+
+use crate::facts::{Facts, Node, SwarmState};
+use crate::run::marker::Marker;
+use crate::run::situation::{Situation, Swarm};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    NotRead,
+    /// The engine is missing or does not answer.
+    NoEngine,
+    /// The engine runs, and is in no swarm.
+    Outside,
+    /// The engine has the raft files of a manager, but has not loaded them.
+    Unloaded,
+    Locked,
+    /// The node has stopped with an error.
+    Failed,
+    /// The manager reports no error, but does not list the nodes.
+    Mute,
+    /// The node is connecting, or runs with an error.
+    Unsettled,
+    /// The host is a node, but no manager can confirm that it is one of this swarm.
+    Unconfirmed,
+    Member,
+    /// The other managers have a leader, with which this one has no contact.
+    CutOff,
+    /// The host still has the state of a worker that was pruned, and `apply` may discard it.
+    Pruned,
+    /// The host still has the state of a manager that a recovery has removed.
+    Former,
+    /// The host is a node of a swarm that the managers are not in.
+    Foreign,
+}
+
+/// What the standing of a host is compared with.
+pub(crate) struct Membership<'c> {
+    situation: &'c Situation,
+    nodes: &'c BTreeMap<String, Node>,
+    pruned: BTreeSet<&'c str>,
+}
+
+impl<'c> Membership<'c> {
+    pub(crate) fn new(situation: &'c Situation, nodes: &'c BTreeMap<String, Node>) -> Self {
+        let pruned = Marker::Pruned.ids(nodes.values()).collect();
+        Self {
+            situation,
+            nodes,
+            pruned,
+        }
+    }
+
+    pub(crate) fn standing(&self, id: HostId, facts: &Facts) -> Standing {
+        let (swarm, node) = (
+            &facts.swarm,
+            facts.node_id().filter(|_| facts.swarm.is_member()),
+        );
+        // Managers without a quorum cannot list their nodes, and a silent manager may be in the swarm
+        // of this host. In both cases, no host must be advised to leave.
+        let is_known = !self.nodes.is_empty() || self.situation.swarm == Swarm::Absent;
+        match (&swarm.state, node) {
+            _ if self.situation.old_managers.returned.contains(&id) => Standing::Former,
+            _ if !facts.engine_runs() => Standing::NoEngine,
+            _ if swarm.has_unloaded_state => Standing::Unloaded,
+            (SwarmState::Inactive, _) => Standing::Outside,
+            (SwarmState::Locked, _) => Standing::Locked,
+            (SwarmState::Error, _) => Standing::Failed,
+            (_, Some(node)) if is_known && !self.nodes.contains_key(node) => {
+                self.outsider(node, facts)
+            }
+            _ if facts.reports_no_leader() && self.nodes.is_empty() => Standing::Unconfirmed,
+            _ if facts.reports_no_leader() => Standing::CutOff,
+            _ if facts.cannot_list_swarm() => Standing::Mute,
+            (state, _) if *state != SwarmState::Active || swarm.error.is_some() => {
+                Standing::Unsettled
+            }
+            _ if self.nodes.is_empty() => Standing::Unconfirmed,
+            _ => Standing::Member,
+        }
+    }
+
+    /// Interprets a node that the managers do not list.
+    fn outsider(&self, node: &str, facts: &Facts) -> Standing {
+        // A manager may have become another cluster since, and a replica may have the last copy of a registry.
+        let is_plain = facts.swarm.state == SwarmState::Active
+            && !facts.swarm.is_manager
+            && !facts.has_replica();
+        match self.pruned.contains(node) && is_plain {
+            true => Standing::Pruned,
+            false => Standing::Foreign,
+        }
+    }
+}
