@@ -112,7 +112,7 @@ fn remove_if_empty(call: &Call, directory: &str) -> Result<(), String> {
     }
 }
 
-/// Returns what is at a path, as `Get-State` of the discovery script prints it.
+/// Returns what is at a path, as `Get-PathState` of the discovery script prints it.
 pub(super) fn state(call: &Call, path: &str) -> String {
     let exists = |path: &str| {
         let place = call.place(path);

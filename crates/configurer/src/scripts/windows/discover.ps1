@@ -44,7 +44,7 @@ foreach ($path in @("$data\docker.lic") + @([regex]::Matches("$owned", '"([^"]+d
   if ([IO.File]::Exists($path)) { $licenses[$path] = Get-Sum $path }
 }
 # The same lines as the part `paths` of discover.sh, without what Windows does not have.
-function Get-State($path) {
+function Get-PathState($path) {
   if ([IO.Directory]::Exists($path)) { return 'directory' }
   if ([IO.File]::Exists($path)) {
     if ([IO.File]::GetAttributes($path).HasFlag([IO.FileAttributes]::ReparsePoint)) { return 'link' }
@@ -60,7 +60,7 @@ function Get-State($path) {
   if ($above) { "absent:$missing" } else { 'blocked' }
 }
 $states = @(foreach ($path in "$paths".Split("`n")) {
-  if ($path -match '^[A-Za-z]:') { try { "$(Get-State $path)`t$path" } catch { "unreadable`t$path" } }
+  if ($path -match '^[A-Za-z]:') { try { "$(Get-PathState $path)`t$path" } catch { "unreadable`t$path" } }
 })
 $facts = @{
   login = $me.Name; is_administrator = $is_administrator
