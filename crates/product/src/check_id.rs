@@ -55,6 +55,7 @@ checks! {
     IpForwarding "ip-forwarding" Required Run "IP forwarding is off"
     WindowsRole "windows-role" Required Run "a Windows host has a role that needs Linux"
     WindowsNetwork "windows-network" Skippable Run "pods on Windows workers would have no network"
+    HostNotRead "host-not-read" Required Run "this machine, a bastion or the login keeps a host from being read"
     HostLost "host-lost" Required Run "a host does not answer, or a node or a replica of MSR is down"
 
     // Packages and images.
@@ -101,6 +102,7 @@ checks! {
     OldNode "old-node" Required Run "the node of a lost or reinstalled host must be removed first"
     NoLeader "no-leader" Required Run "the swarm has no leader, or has lost its majority"
     NoSwarm "no-swarm" Required Run "no manager has the state of the swarm"
+    ClusterUnknown "cluster-unknown" Required Run "too few hosts were read to know the state of the cluster"
     ManagersLost "managers-lost" Required Run "no manager of the swarm answers"
     FormerManager "former-manager" Required Run "a host has a stale copy of the swarm"
     Autolock "autolock" Required Run "the swarm has autolock enabled"

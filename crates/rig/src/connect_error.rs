@@ -283,7 +283,49 @@ pub enum ConnectError {
     },
 }
 
+/// Where a connection attempt has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// A file, a setting or a service of this machine has failed.
+    ThisMachine,
+    /// A bastion or a proxy has failed.
+    Bastion,
+    /// Something answers at the address, but the login has failed.
+    Login,
+    /// The host does not answer. Only this is evidence about the host.
+    Host,
+}
+
 impl ConnectError {
+    /// Returns where the attempt has ended.
+    pub fn origin(&self) -> Origin {
+        match self {
+            Self::Dns { .. } if self.is_transient() => Origin::ThisMachine,
+            Self::WinRm(error) if error.is_transient() => Origin::Host,
+            Self::Dns { .. }
+            | Self::Refused { .. }
+            | Self::Unreachable { .. }
+            | Self::TimedOut { .. }
+            | Self::NoBanner { .. }
+            | Self::UnreachableFromBastion { .. } => Origin::Host,
+            Self::Bastion { .. }
+            | Self::ForwardingRefused { .. }
+            | Self::TooManyJumps { .. }
+            | Self::ProxyCommand { .. }
+            | Self::ProxyAsks { .. } => Origin::Bastion,
+            Self::KeyFile { .. }
+            | Self::File { .. }
+            | Self::SshConfig { .. }
+            | Self::OpenSshOptions { .. }
+            | Self::Program { .. }
+            | Self::SocketDirectory { .. }
+            | Self::NeedsOpenSsh { .. }
+            | Self::NeedsUnix { .. }
+            | Self::Unsupported { .. } => Origin::ThisMachine,
+            _ => Origin::Login,
+        }
+    }
+
     /// Returns whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {
@@ -443,6 +485,9 @@ impl ConnectError {
                 format!("update sshd on the host, or check `{keyword}` of your ssh_config")
             }
             Self::KeyFile { hint, .. } => hint.clone(),
+            Self::Bastion { bastion, source } if source.origin() == Origin::Host => {
+                format!("check that the bastion `{bastion}` runs and can be reached, and its `address` and `port`")
+            }
             Self::Bastion { source, .. } => return source.hint(),
             Self::WinRm(error) => error.hint(),
             Self::ForwardingRefused { .. } => {

@@ -62,6 +62,7 @@ pub mod transfer;
 pub mod windows;
 
 pub use command::{Command, Dialect, Effect};
+pub use connect_error::Origin;
 pub use connection::{
     ConnectError, Connection, ConnectionDetails, ConnectionError, Connector, Endpoint, ExitStatus,
 };

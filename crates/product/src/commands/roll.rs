@@ -46,7 +46,11 @@ impl Check<MkeDomain> for ValidateRoll {
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let mut found = diagnosis::findings(Reader::Roll, hosts);
-        if found.is_empty() && hosts.cluster.nodes.is_empty() {
+        let is_read = |id| !hosts.cluster.standing(id).is_unknown();
+        if found.is_empty()
+            && hosts.cluster.nodes.is_empty()
+            && hosts.run.managers().into_iter().any(is_read)
+        {
             let status = hosts.run.config.command_line(Suggest::Status);
             let hint = format!("see `{status}`; on hosts without a cluster, `exec` runs commands");
             found.push(CheckId::NoSwarm.error(None, "no manager reports a swarm", hint));

@@ -3,6 +3,7 @@
 use config::Suggest;
 use phase::Finding;
 
+use super::hint::run_hint;
 use crate::archive::stored_backup::{Part, SWARM_ADDRESS};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
@@ -17,6 +18,7 @@ use crate::tool::{LABEL_OPERATION, MKE, UPGRADE_OPERATION};
 /// The problem of a situation that must be solved first.
 #[derive(Debug, PartialEq, Eq)]
 enum Trouble<'s> {
+    Unknown,
     NoManagers,
     NoLeader,
     /// Has the options of `restore` that repeat it.
@@ -30,7 +32,7 @@ impl<'s> Trouble<'s> {
     fn of(situation: &'s Situation) -> Option<Self> {
         let has_old_managers = !situation.old_managers.ids().is_empty();
         Some(match (situation.swarm, &situation.mke, &situation.msr) {
-            (Swarm::Unknown, ..) => return None,
+            (Swarm::Unknown, ..) => Self::Unknown,
             (Swarm::Absent | Swarm::Lost, ..) => Self::NoManagers,
             (Swarm::Leaderless, ..) => Self::NoLeader,
             (_, _, Data::RestorePending { mark, .. }) => {
@@ -53,6 +55,46 @@ impl<'s> Trouble<'s> {
 
 fn trouble(hosts: &Hosts) -> Option<Trouble<'_>> {
     Trouble::of(&hosts.cluster.situation)
+}
+
+/// Reports a cluster of which no manager was read. A cause on our side says nothing about it, so only
+/// without one may it be lost.
+pub(super) fn unknown(hosts: &Hosts) -> Option<Finding> {
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
+    let has_cause = run.ids().any(|id| cluster.standing(id).is_unknown());
+    let (message, hint) = match trouble(hosts)? {
+        Trouble::Unknown if has_cause => (
+            "the managers were not read, so the state of the cluster is unknown",
+            format!(
+                "correct the cause above, then {}",
+                run_hint(run, Suggest::Status)
+            ),
+        ),
+        Trouble::Unknown if hosts.is_empty() => (
+            "no host answers, so the state of the cluster is unknown",
+            format!(
+                "check the network of this machine, and start the hosts. {}",
+                total_loss(hosts)
+            ),
+        ),
+        _ => return None,
+    };
+    Some(CheckId::ClusterUnknown.error(None, message, hint))
+}
+
+/// Returns the way back from the loss of all managers, as a sentence.
+fn total_loss(hosts: &Hosts) -> String {
+    let catalogue = Catalogue::of(hosts);
+    let backup = catalogue
+        .best()
+        .filter(|backup| catalogue.can_restore_swarm(backup));
+    let address = backup.and_then(|backup| backup.detail(Part::Swarm, SWARM_ADDRESS));
+    let address = address.map(|address| format!(", give one of them the swarm address {address}"));
+    format!(
+        "Only if all are lost for good, replace them in `spec.hosts`{}, and {}",
+        address.unwrap_or_default(),
+        catalogue.way_back()
+    )
 }
 
 /// Reports a swarm that has no leader, or in which no engine of a manager responds.
@@ -113,14 +155,7 @@ pub(super) fn lost_managers(hosts: &Hosts) -> Option<Finding> {
             ),
         ));
     }
-    let address = best
-        .filter(|backup| catalogue.can_restore_swarm(backup))
-        .and_then(|backup| backup.detail(Part::Swarm, SWARM_ADDRESS))
-        .map(|address| format!(", give one of them the swarm address {address}"));
-    let hint = format!(
-        "start the managers. Only if all are lost for good, replace them in `spec.hosts`{}, and {way_back}",
-        address.unwrap_or_default()
-    );
+    let hint = format!("start the managers. {}", total_loss(hosts));
     Some(CheckId::ManagersLost.error(None, "no manager of the swarm answers", hint))
 }
 

@@ -3,7 +3,8 @@
 use config::Suggest;
 use phase::HostId;
 
-use crate::run::Run;
+use crate::run::{Hosts, Run};
+use crate::swarm::prune;
 
 /// The part of a message that names the time limit as the cause.
 pub(crate) const TOO_LATE: &str = "no answer within the time limit of `status`";
@@ -13,12 +14,17 @@ pub(crate) fn slow_hint(otherwise: &str) -> String {
     format!("if the host is only slow, raise `--timeout` of `status`. Otherwise, {otherwise}")
 }
 
-/// Returns the hint for a member that is down. `first` is what to try before it is replaced.
-pub(crate) fn lost_hint(run: &Run, first: &str) -> String {
-    format!(
-        "{first}. If the host is lost for good, replace it in `spec.hosts`, set `spec.cluster.prune: true`, and {}",
-        run_hint(run, Suggest::Apply)
-    )
+/// Returns the hint for a member that is down. `first` is what to try before it is replaced, and
+/// `node` its id in the swarm, if that is known.
+pub(crate) fn lost_hint(hosts: &Hosts, first: &str, node: Option<&str>) -> String {
+    let (nodes, apply) = (&hosts.cluster.nodes, run_hint(&hosts.run, Suggest::Apply));
+    let way = match node.and_then(|id| nodes.get_key_value(id)) {
+        // Without a leader, no node can be removed.
+        _ if nodes.is_empty() => return first.to_owned(),
+        Some((id, node)) if !prune::is_ours(node) => prune::removal_by_hand(id, node),
+        _ => format!("replace it in `spec.hosts`, set `spec.cluster.prune: true`, and {apply}"),
+    };
+    format!("{first}. If the host is lost for good, {way}")
 }
 
 /// Returns the hint to run a command of launchpad on this cluster.

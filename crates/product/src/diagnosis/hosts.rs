@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use config::Suggest;
-use phase::{Failure, Finding, HostId};
+use phase::{Finding, HostId};
 use rig::access::Place;
 
 use super::hint::{TOO_LATE, exec_hint, lost_hint, run_hint, slow_hint};
@@ -11,26 +11,56 @@ use crate::check_id::CheckId;
 use crate::engine::next_start;
 use crate::facts::{EngineState, Facts};
 use crate::host::checks::{file_systems, min_disk, privilege};
+use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
+use crate::swarm::unlisted_nodes::node_of;
 
 const NEARLY_FULL_PERCENT: u8 = 85;
 
 /// The least free space in the engine's data directory. Windows hosts report no percentage.
 const MIN_FREE_BYTES: u64 = 2_000_000_000;
 
-pub(super) fn unread(hosts: &Hosts) -> Vec<Finding> {
+/// Reports the hosts that were not read for a cause on our side. Their messages are equal if they
+/// share the cause.
+pub(super) fn unknown(hosts: &Hosts) -> Vec<Finding> {
+    let (run, mut found) = (&hosts.run, Vec::new());
+    for id in run
+        .ids()
+        .filter(|id| hosts.cluster.standing(*id).is_unknown())
+    {
+        found.extend(
+            hosts
+                .facts_of(id)
+                .into_iter()
+                .flat_map(|facts| privilege(id, facts)),
+        );
+        found.extend(run.unread(id).map(|(_, failure)| {
+            let hint = failure.hint.clone().unwrap_or_else(|| check_ssh(run, id));
+            CheckId::HostNotRead.error(id, reason(run, id, &failure.message, &failure.causes), hint)
+        }));
+    }
+    found
+}
+
+/// Reports the hosts that do not answer.
+pub(super) fn silent(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     let finding = |id| {
-        let failure = run.unread(id)?;
-        let check = run_hint(run, Suggest::CheckSsh { host: run.name(id) });
+        let (_, failure) = run.unread(id).filter(|(cause, _)| *cause == Unread::Host)?;
+        let last = &failure.causes[failure.causes.len().saturating_sub(1)..];
         let first = if failure.unreachable {
-            check
+            check_ssh(run, id)
         } else {
-            slow_hint(&check)
+            slow_hint(&check_ssh(run, id))
         };
-        Some(CheckId::HostLost.error(id, reason(run, id, failure), lost_hint(run, &first)))
+        let hint = lost_hint(hosts, &first, node_of(hosts, id));
+        Some(CheckId::HostLost.error(id, reason(run, id, &failure.message, last), hint))
     };
     run.ids().filter_map(finding).collect()
+}
+
+fn check_ssh(run: &Run, id: HostId) -> String {
+    run_hint(run, Suggest::CheckSsh { host: run.name(id) })
 }
 
 pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
@@ -41,7 +71,7 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
             found.extend(forwarding(id, facts));
             found.extend(disks(run, id, facts));
             found.extend(restart(hosts, id, facts));
-        } else {
+        } else if facts.engine_runs() {
             found.extend(privilege(id, facts));
         }
     }
@@ -49,22 +79,26 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
 }
 
 /// Describes a failure without the address of its host.
-fn reason(run: &Run, id: HostId, failure: &Failure) -> String {
-    let Some(cause) = failure.causes.last() else {
-        return failure.message.clone();
+fn reason(run: &Run, id: HostId, message: &str, causes: &[String]) -> String {
+    let connection = &run.host_config(id).connection;
+    // The address of the bastion may differ only in its port.
+    let own = format!(
+        "{}:{}",
+        connection.address(),
+        connection.port().unwrap_or_default()
+    );
+    let is_own = |word: &str| {
+        let target = word.trim_matches(['`', ',', ':']).rsplit('@').next();
+        target == Some(&own)
+            || target == Some(connection.address()) && connection.bastions().next().is_none()
     };
-    let address = run.host_config(id).address();
-    let is_address = |word: &str| {
-        let word = word.trim_matches(['`', ',', ':']);
-        word.split(['@', ':']).any(|part| part == address)
-    };
-    let words = cause.split_whitespace();
-    let words = words.map(|word| if is_address(word) { "the host" } else { word });
-    format!(
-        "{}: {}",
-        failure.message,
-        words.collect::<Vec<_>>().join(" ")
-    )
+    let words = causes.iter().map(|cause| {
+        let words = cause
+            .split_whitespace()
+            .filter(|word| !(is_own(word) && word.ends_with(':')));
+        Vec::from_iter(words.map(|word| if is_own(word) { "the host" } else { word })).join(" ")
+    });
+    words.fold(message.to_owned(), |text, cause| format!("{text}: {cause}"))
 }
 
 fn engine(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {

@@ -12,6 +12,7 @@ use crate::facts::{EngineState, Facts};
 use crate::mke::finish_mke_upgrade::unfinished_upgrade;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
+use crate::run::situation::Swarm;
 use crate::swarm::checks::is_unresponsive;
 use crate::swarm::cluster_name;
 
@@ -37,7 +38,7 @@ pub(super) fn finding(hosts: &Hosts) -> Vec<Finding> {
         // This is not an error if the run may bring an engine back: the restart phase starts
         // stopped engines under systemd, and decisions about MKE are deferred until then.
         Mke::Unknown
-            if run
+            if cluster.situation.swarm == Swarm::Leaderless && run
                 .managers()
                 .iter()
                 .all(|id| is_unresponsive(hosts.facts_of(*id)))

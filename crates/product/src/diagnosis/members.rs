@@ -83,7 +83,7 @@ fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
     let error = swarm.error.as_deref().unwrap_or("no reason given");
     let node = facts.node_id().unwrap_or_default();
     Some(match hosts.cluster.standing(id) {
-        Standing::NotRead | Standing::NoEngine | Standing::Unconfirmed | Standing::Member => return None,
+        Standing::NotRead(_) | Standing::NoEngine | Standing::Unconfirmed | Standing::Member => return None,
         Standing::Outside => NodeState.error(id, "the host is not in the swarm", run_hint(run, Suggest::Plan)),
         Standing::Unloaded => unloaded_state(id, facts)?,
         Standing::Locked => NodeState.error(id, "the swarm of this node is locked", "run `docker swarm unlock` on the host"),

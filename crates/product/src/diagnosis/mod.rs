@@ -75,6 +75,8 @@ macro_rules! checks {
 // Causes come before their symptoms: operators act on the first error.
 checks! {
     //                                      status     apply  roll        restore  --swarm  reset    restart
+    hosts::unknown:                         Yes        __     __          __       __       __       __;
+    cluster::unknown:                       Yes        __     __          __       __       __       __;
     roles::no_manager_stays:                __         Only   Only        Only     __       __       Yes;
     cluster::no_leader:                     Yes        __     __          __       __       __       __;
     cluster::lasting_lack_of_leader:        __         Yes    Yes         Yes      Yes      __       Yes;
@@ -91,7 +93,7 @@ checks! {
     cluster::failed_upgrade:                Yes        __     __          __       __       __       __;
     cluster::mke_down:                      Yes        __     __          __       __       __       __;
     cluster::lost_msr:                      Yes        __     __          __       __       __       __;
-    hosts::unread:                          Yes        __     __          __       __       __       __;
+    hosts::silent:                          Yes        __     __          __       __       __       __;
     hosts::findings:                        Yes        __     __          __       __       __       __;
     members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
     members::wrong_roles:                   NodeState  Yes    Yes         Yes      __       InSwarm  Yes;

@@ -19,8 +19,13 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(pods(hosts));
     found.extend(mixed_systems(hosts));
     found.extend(shutdown(hosts));
-    for (id, facts) in selected(hosts) {
+    // Without a manager, nothing is known about the cluster.
+    let is_needed =
+        |id| hosts.run.may_change(id) || hosts.cluster.nodes.is_empty() && hosts.run.is_manager(id);
+    for (id, facts) in hosts.facts().filter(|(id, _)| is_needed(*id)) {
         found.extend(host::checks::privilege(id, facts));
+    }
+    for (id, facts) in selected(hosts) {
         found.extend(facts.platform().err().map(|failure| {
             CheckId::UnsupportedSystem.error(id, failure.message, failure.hint.unwrap_or_default())
         }));

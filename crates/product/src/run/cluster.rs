@@ -12,7 +12,7 @@ use crate::facts::{
 };
 use crate::run::Run;
 use crate::run::situation::{OldManagers, Situation};
-use crate::run::standing::{Membership, Standing};
+use crate::run::standing::{Membership, Standing, Unread};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, UPGRADE_OPERATION};
 
 /// Facts that depend on all hosts. Phases need these because they see only the hosts in scope.
@@ -210,9 +210,11 @@ where
     let situation = Situation::of(run, hosts, &nodes, old_managers);
     let membership = Membership::new(&situation, &nodes);
     let standing = |id| {
-        hosts.get(&id).map_or(Standing::NotRead, |host| {
-            membership.standing(id, &host.facts)
-        })
+        let facts = hosts.get(&id).map(|host| &host.facts);
+        match (Unread::of(run, id, facts), facts) {
+            (None, Some(facts)) => membership.standing(id, facts),
+            (cause, _) => Standing::NotRead(cause.unwrap_or(Unread::Host)),
+        }
     };
     Cluster {
         standings: run.ids().map(standing).collect(),

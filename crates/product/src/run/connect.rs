@@ -13,6 +13,7 @@ use rig::sudo::SudoPasswords;
 use rig::{Confirm, Connector, Endpoint, Host, HostOptions};
 use secrecy::SecretString;
 
+use crate::run::Run;
 use crate::run::lock::LocalProcess;
 
 /// The settings that all host handles of a run share.
@@ -49,6 +50,18 @@ pub struct HostAccess<'a> {
     pub environment: Option<&'a BTreeMap<String, String>>,
 }
 
+impl<'a> HostAccess<'a> {
+    fn of(config: &'a config::Host) -> Self {
+        Self {
+            connection: &config.connection,
+            sudo_override: config.sudooverride,
+            sudo_password: config.sudo_password.as_ref(),
+            sudo_docker: config.sudodocker,
+            environment: Some(&config.environment),
+        }
+    }
+}
+
 impl Connecting {
     /// Creates default settings: no secrets to redact, no dry run and no prompts.
     pub fn new(connector: Arc<dyn Connector>, emitter: Emitter) -> Self {
@@ -73,14 +86,23 @@ impl Connecting {
         name: &str,
         config: &config::Host,
     ) -> Result<Host, Failure> {
-        let access = HostAccess {
-            connection: &config.connection,
-            sudo_override: config.sudooverride,
-            sudo_password: config.sudo_password.as_ref(),
-            sudo_docker: config.sudodocker,
-            environment: Some(&config.environment),
+        self.open_with(id, name, &HostAccess::of(config)).await
+    }
+
+    /// Connects a host of a run, which keeps the connection, or the cause of the failure.
+    pub(crate) async fn open_in(&self, run: &Run, id: HostId) -> Result<(), Failure> {
+        let (name, config) = (run.name(id), run.host_config(id));
+        let host = self.handle(id, name, &HostAccess::of(config));
+        let Err(error) = host.connect().await else {
+            run.connected(id, host);
+            return Ok(());
         };
-        self.open_with(id, name, &access).await
+        let failure = unreachable(&error).reached_at(name, config.address());
+        // The operator has said that an optional host may be lost.
+        if !run.inputs.optional.contains(&id) {
+            run.set_unread(id, error.origin().into(), failure.clone());
+        }
+        Err(failure)
     }
 
     /// Like [`Connecting::open`], for a host that does not have to be in the configuration.

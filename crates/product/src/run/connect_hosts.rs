@@ -46,9 +46,7 @@ impl Observe<MkeDomain> for Connect {
         } else if is_dispensable || is_optional {
             connecting.backoff.deadline = OPTIONAL_DEADLINE;
         }
-        let (name, config) = (cx.run.name(id), cx.run.host_config(id));
-        let host = connecting.open(id, name, config).await?;
-        cx.run.connected(id, host);
+        connecting.open_in(&cx.run, id).await?;
         if let Some(process) = connecting.process {
             lock::identify(&cx.run, process);
         }

@@ -33,6 +33,7 @@ use tokio::sync::OnceCell;
 
 use crate::run::cache::Caches;
 use crate::run::linux_host::LinuxHost;
+use crate::run::standing::Unread;
 
 pub use configurer::docker::RegistryLogin;
 
@@ -50,7 +51,7 @@ pub struct Run {
     /// Host handles in configuration order. Each cell is set when its host connects.
     hosts: Vec<OnceCell<Host>>,
     /// Why a host could not be read, in the same order.
-    unread: Vec<OnceCell<Failure>>,
+    unread: Vec<OnceCell<(Unread, Failure)>>,
     caches: Caches,
     /// The vendor installer for Windows hosts, without its content.
     installer: Installer,
@@ -157,11 +158,11 @@ impl Run {
     }
 
     /// Records why a host could not be read.
-    pub(crate) fn set_unread(&self, id: HostId, why: Failure) {
-        drop(self.unread[id.0].set(why));
+    pub(crate) fn set_unread(&self, id: HostId, cause: Unread, failure: Failure) {
+        drop(self.unread[id.0].set((cause, failure)));
     }
 
-    pub(crate) fn unread(&self, id: HostId) -> Option<&Failure> {
+    pub(crate) fn unread(&self, id: HostId) -> Option<&(Unread, Failure)> {
         self.unread[id.0].get()
     }
 

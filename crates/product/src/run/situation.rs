@@ -9,6 +9,7 @@ use phase::{Domain, HostId, HostState, States};
 use crate::facts::{Facts, Node, Notes};
 use crate::run::Run;
 use crate::run::marker::{Mark, Marker};
+use crate::run::standing::Unread;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Situation {
@@ -23,9 +24,9 @@ pub enum Swarm {
     /// All managers answer, and none has a swarm.
     #[default]
     Absent,
-    /// No manager shows a swarm, but one may have it.
+    /// No manager lists the nodes, but one that was not read, or is locked, may be in a working swarm.
     Unknown,
-    /// Managers do not answer, and the others have no swarm.
+    /// Managers do not answer, although another host does, and the other managers have no swarm.
     Lost,
     /// The managers have no leader, or their engines are stopped.
     Leaderless,
@@ -93,7 +94,17 @@ impl Situation {
                 .any(|host| !host.notes.removed_managers.is_empty());
         let swarm = match nodes.is_empty() {
             _ if is_recorded => Swarm::Forced(ForcedBy::Launchpad),
-            true => without_nodes(&Vec::from_iter(run.managers().into_iter().map(facts_of))),
+            true if hosts.is_empty() => Swarm::Unknown,
+            true => {
+                let managers = run.managers().into_iter();
+                let is_unknown = |id| {
+                    Unread::of(run, id, facts_of(id)).is_some_and(|cause| cause != Unread::Host)
+                };
+                without_nodes(
+                    &Vec::from_iter(managers.clone().map(facts_of)),
+                    managers.filter(|id| is_unknown(*id)).count(),
+                )
+            }
             false if old_managers.listed.is_empty() => Swarm::Whole,
             false => Swarm::Forced(ForcedBy::Hand),
         };
@@ -148,18 +159,22 @@ impl Situation {
     }
 }
 
-/// Interprets the configured managers if none of them lists the nodes.
-fn without_nodes(managers: &[Option<&Facts>]) -> Swarm {
+/// Interprets the configured managers if none of them lists the nodes. `unknown` of them were not
+/// read for a cause that says nothing about them.
+fn without_nodes(managers: &[Option<&Facts>], unknown: usize) -> Swarm {
     let any = |test: fn(&Facts) -> bool| managers.iter().flatten().any(|facts| test(facts));
     // Without root, the engine was not queried.
     let are_stopped =
         !any(Facts::engine_runs) && any(|facts| facts.is_unresponsive() && facts.has_root());
-    if any(Facts::is_without_leader) || are_stopped {
+    if unknown > managers.len() / 2 {
+        // They may have a leader among themselves.
+        Swarm::Unknown
+    } else if any(Facts::is_without_leader) || are_stopped {
         Swarm::Leaderless
     } else if any(|facts| facts.swarm.is_manager) {
         // This run creates the swarm.
         Swarm::Whole
-    } else if any(Facts::may_have_swarm) {
+    } else if unknown > 0 || any(Facts::may_have_swarm) {
         Swarm::Unknown
     } else if managers.iter().all(Option::is_some) {
         Swarm::Absent

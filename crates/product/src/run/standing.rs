@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use phase::HostId;
+use rig::Origin;
 
 use crate::facts::{Facts, Node, SwarmState};
+use crate::run::Run;
 use crate::run::marker::Marker;
 use crate::run::situation::{Situation, Swarm};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    NotRead,
+    NotRead(Unread),
     /// The engine is missing or does not answer.
     NoEngine,
     /// The engine runs, and is in no swarm.
@@ -35,6 +37,45 @@ pub enum Standing {
     Former,
     /// The host is a node of a swarm that the managers are not in.
     Foreign,
+}
+
+/// Why a host was not read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unread {
+    ThisMachine,
+    Bastion,
+    Login,
+    Sudo,
+    /// The host does not answer. Only this is evidence about the cluster.
+    Host,
+}
+
+impl From<Origin> for Unread {
+    fn from(origin: Origin) -> Self {
+        match origin {
+            Origin::ThisMachine => Self::ThisMachine,
+            Origin::Bastion => Self::Bastion,
+            Origin::Login => Self::Login,
+            Origin::Host => Self::Host,
+        }
+    }
+}
+
+impl Unread {
+    /// Returns `None` for a host that was read.
+    pub(super) fn of(run: &Run, id: HostId, facts: Option<&Facts>) -> Option<Self> {
+        match facts {
+            Some(facts) => (!facts.has_root() && !facts.engine_runs()).then_some(Self::Sudo),
+            None => Some(run.unread(id).map_or(Self::Host, |(cause, _)| *cause)),
+        }
+    }
+}
+
+impl Standing {
+    /// Returns whether the host was not read for a cause that says nothing about it.
+    pub(crate) fn is_unknown(self) -> bool {
+        matches!(self, Self::NotRead(cause) if cause != Unread::Host)
+    }
 }
 
 /// What the standing of a host is compared with.

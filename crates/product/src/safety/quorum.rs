@@ -8,6 +8,7 @@ use phase::{Hazard, HostId, Known, Verdict};
 use crate::facts::{Facts, Health, Node, Reachability, SwarmState};
 use crate::run::Hosts;
 use crate::run::situation::OldManagers;
+use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::belongs_to;
 
 /// The largest group size at which restarting one member loses the majority.
@@ -17,6 +18,8 @@ const TOO_SMALL: usize = 2;
 pub(crate) struct Quorum {
     kind: &'static Kind,
     members: BTreeMap<String, Member>,
+    /// How to remove a lost member that `prune` would spare.
+    removal: Option<String>,
 }
 
 /// The wording used for a group in messages.
@@ -126,14 +129,23 @@ impl Quorum {
             };
             members.insert(id, member);
         }
-        let kind = &SWARM;
-        Self { kind, members }
+        let mut down = start
+            .cluster
+            .nodes
+            .iter()
+            .filter(|(id, node)| members.contains_key(*id) && node.is_down());
+        let foreign = down.find(|(_, node)| !prune::is_ours(node));
+        Self {
+            kind: &SWARM,
+            members,
+            removal: foreign.map(|(id, node)| prune::removal_by_hand(id, node)),
+        }
     }
 
     /// Returns the managers with the health of their MKE.
     pub(crate) fn of_mke(start: &Hosts, now: &Hosts) -> Self {
-        let mut members = Self::of_swarm(start, now).members;
-        for (id, member) in &mut members {
+        let mut swarm = Self::of_swarm(start, now);
+        for (id, member) in &mut swarm.members {
             let own = member.host.and_then(|host| now.facts_of(host));
             let asked = now
                 .facts()
@@ -147,7 +159,7 @@ impl Quorum {
         }
         Self {
             kind: &MKE,
-            members,
+            ..swarm
         }
     }
 
@@ -239,8 +251,11 @@ impl Quorum {
                 member.host = Some(host);
             }
         }
-        let kind = &MSR;
-        Self { kind, members }
+        Self {
+            kind: &MSR,
+            members,
+            removal: None,
+        }
     }
 
     pub(crate) fn size(&self) -> usize {
@@ -341,6 +356,7 @@ impl Quorum {
                 hint,
             );
         }
+        let removal = self.removal.as_deref().unwrap_or(removal);
         Hazard::new(
             format!("{reason} ({state}: {})", down.join(", ")),
             format!("{repair}, then run again. If it is lost permanently, {removal}"),

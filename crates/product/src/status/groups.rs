@@ -5,7 +5,6 @@ use serde::Serialize;
 
 use crate::facts::Facts;
 use crate::run::Hosts;
-use crate::run::cluster::Mke;
 use crate::safety::quorum::Quorum;
 use crate::swarm::majority::Leaderless;
 
@@ -14,6 +13,8 @@ use crate::swarm::majority::Leaderless;
 pub struct Group {
     pub healthy: usize,
     pub total: usize,
+    /// How many members were not read for a cause that says nothing about them.
+    pub unknown: usize,
     /// How many more members may fail. `None` if the healthy ones are not a majority.
     pub may_fail: Option<usize>,
 }
@@ -23,13 +24,10 @@ impl Group {
         let configured = hosts.run.managers();
         if hosts.cluster.nodes.is_empty() {
             let known = Leaderless::of(hosts).map(|swarm| swarm.managers.len());
-            return Self::new(0, known.unwrap_or(configured.len()));
+            return Self::new(0, known.unwrap_or(configured.len()), hosts, &configured);
         }
         // MKE's store needs a majority of the managers, too.
-        let quorum = match (&hosts.cluster.mke, Quorum::of_swarm(hosts, hosts)) {
-            (Mke::Absent, swarm) => swarm,
-            (_, swarm) => swarm.and(&Quorum::of_mke(hosts, hosts)),
-        };
+        let quorum = Quorum::of_swarm(hosts, hosts).and(&Quorum::of_mke(hosts, hosts));
         Self::of(&quorum, hosts, &configured)
     }
 
@@ -46,11 +44,18 @@ impl Group {
         // The other members may not have noticed yet that a host is gone. A silent host may also be
         // no member at all.
         let most = quorum.size().saturating_sub(silent).max(answered);
-        Self::new(up.min(most), quorum.size())
+        Self::new(up.min(most), quorum.size(), hosts, configured)
     }
 
-    fn new(healthy: usize, total: usize) -> Self {
+    fn new(healthy: usize, total: usize, hosts: &Hosts, configured: &[HostId]) -> Self {
+        let is_unknown =
+            |id: &&HostId| hosts.is_empty() || hosts.cluster.standing(**id).is_unknown();
         Self {
+            unknown: configured
+                .iter()
+                .filter(is_unknown)
+                .count()
+                .min(total - healthy),
             healthy,
             total,
             may_fail: healthy.checked_sub(total / 2 + 1),

@@ -26,6 +26,12 @@ pub(super) enum Login {
     Rejected(LoginError),
 }
 
+/// Returns the image of the installer for the release that a manager runs.
+pub(super) fn installer_image(run: &Run, facts: &Facts) -> String {
+    let (mke, version) = (&run.config.mke, facts.mke.proxy_version.as_deref());
+    MKE.image(&mke.image_repo, version.unwrap_or(mke.version.as_str()))
+}
+
 /// Returns a client for a manager, or `None` if the manager lacks the image of the installer, which
 /// prints the CA.
 pub(super) async fn client(
@@ -33,8 +39,7 @@ pub(super) async fn client(
     (id, facts): (HostId, &Facts),
 ) -> Result<Option<Api>, Failure> {
     let (host, mke) = (run.host(id)?, &run.config.mke);
-    let version = facts.mke.proxy_version.as_deref();
-    let image = MKE.image(&mke.image_repo, version.unwrap_or(mke.version.as_str()));
+    let image = installer_image(run, facts);
     let selinux = facts.system.selinux_enforcing;
     let printed = installer::ask(host, &MKE, &image, selinux, &["dump-certs", "--ca"]).await?;
     let Some(mut trusted) = printed else {

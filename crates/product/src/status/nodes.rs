@@ -9,11 +9,12 @@ use serde::Serialize;
 use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
-use crate::diagnosis::hint::{exec_hint, run_hint};
-use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState, Reachability};
+use crate::diagnosis::hint::{exec_hint, lost_hint, run_hint};
+use crate::facts::{Availability, LABEL_DRAINED, Node, NodeState, Reachability};
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
-use crate::swarm::unlisted_nodes::belongs_to;
+use crate::swarm::prune;
+use crate::swarm::unlisted_nodes::node_of;
 
 /// The numbers of the swarm's nodes.
 #[derive(Debug, Serialize)]
@@ -49,7 +50,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
     let mut ready = 0;
     for (owner, id, node) in ordered {
         let name = owner.map_or(node.hostname.as_str(), |id| run.name(id));
-        state(hosts, name, node, problems);
+        state(hosts, name, (id, node), problems);
         let in_mke = survey.mke_nodes().map(|listed| listed.readiness(id));
         match in_mke.filter(|in_mke| !in_mke.health.is_healthy()) {
             _ if !is_ready(node) => {}
@@ -57,7 +58,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
             None => ready += 1,
         }
         if owner.is_none() && is_complete {
-            let hint = "add its host to `spec.hosts`, or set `spec.cluster.prune` to remove it";
+            let hint = prune::unlisted_hint(id, node);
             let message = format!("the node is not in the configuration (node id {id})");
             problems.add(
                 Some(name),
@@ -94,26 +95,17 @@ fn is_ready(node: &Node) -> bool {
     node.state == NodeState::Ready && (is_reachable || !node.is_manager())
 }
 
-/// Returns the id of a host's node. A host that did not answer is matched by its address or name.
-fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
-    let facts = hosts.facts_of(id);
-    if let Some(own) = facts.and_then(Facts::node_id) {
-        return Some(own);
-    }
-    let (name, address) = (hosts.run.name(id), hosts.run.host_config(id).address());
-    let is_own = |(key, node): &(&String, &Node)| match facts {
-        Some(facts) => belongs_to(facts, key, node),
-        None => node.address == address || [name, address].contains(&node.hostname.as_str()),
-    };
-    let found = hosts.cluster.nodes.iter().find(is_own);
-    found.map(|(key, _)| key.as_str())
-}
-
 /// Reports what the managers say about a node.
-fn state(hosts: &Hosts, name: &str, node: &Node, problems: &mut Problems<'_>) {
+fn state(hosts: &Hosts, name: &str, (id, node): (&str, &Node), problems: &mut Problems<'_>) {
     let run = &hosts.run;
     if node.is_down() {
-        problems.lost(name, "the node is down", "start its host and engine");
+        // The hints differ, so the messages must not be folded.
+        let message = match prune::is_ours(node) {
+            true => "the node is down",
+            false => "the node is down; launchpad did not add it",
+        };
+        let hint = lost_hint(hosts, "start its host and engine", Some(id));
+        problems.add(Some(name), CheckId::HostLost.error(None, message, hint));
     } else if !is_ready(node) {
         let hint = "check again in a minute: nodes report late after an election";
         problems.add(

@@ -4,8 +4,6 @@ use phase::Finding;
 use phase::phases::Severity;
 use serde::Serialize;
 
-use crate::check_id::CheckId;
-use crate::diagnosis::hint::lost_hint;
 use crate::run::Run;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -69,12 +67,6 @@ impl<'r> Problems<'r> {
             self.all.len() - 1
         });
         self.all[index].hosts.extend(name.map(str::to_owned));
-    }
-
-    /// Adds the error of a member that is down. `first` is what to try before it is replaced.
-    pub(super) fn lost(&mut self, name: &str, message: &str, first: &str) {
-        let hint = lost_hint(self.run, first);
-        self.add(Some(name), CheckId::HostLost.error(None, message, hint));
     }
 
     /// Returns whether there is no error so far.

@@ -6,10 +6,10 @@ use config::{Role, Suggest};
 use phase::HostId;
 
 use super::Survey;
-use super::login::Login;
+use super::login::{self, Login};
 use super::problem::Problems;
 use crate::check_id::CheckId;
-use crate::diagnosis::hint::{exec_hint, run_hint};
+use crate::diagnosis::hint::{exec_hint, lost_hint, run_hint};
 use crate::diagnosis::installation;
 use crate::facts::{Availability, Facts, Health, MsrProblem};
 use crate::mke::api::login::Credentials;
@@ -91,9 +91,21 @@ pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
             .any(|(_, facts)| facts.msr_problem == Some(MsrProblem::Login)) => {}
         None => {
             let hint = match Credentials::of(&run.config.mke) {
-                Err(_) => "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
+                Err(_) => "set `spec.mke.adminUsername` and `spec.mke.adminPassword`".to_owned(),
                 Ok(_) => {
-                    "pull the image of the MKE installer on a healthy manager: it prints the CA of MKE"
+                    let command = &[
+                        "docker",
+                        "pull",
+                        &login::installer_image(run, &hosts[manager].facts),
+                    ];
+                    let pull = run_hint(
+                        run,
+                        Suggest::Exec {
+                            host: run.name(manager),
+                            command,
+                        },
+                    );
+                    format!("{pull}: launchpad reads the CA of MKE with that image")
                 }
             };
             problems.push(CheckId::MkeLogin.warning(None, NOT_ASKED, hint));
@@ -194,10 +206,10 @@ fn other_replicas(hosts: &Hosts, problems: &mut Problems<'_>) {
     let found: BTreeSet<&str> = found.map(String::as_str).collect();
     for (replica, is_healthy) in msr::members(hosts) {
         if !is_healthy && !found.contains(replica) {
-            problems.lost(
-                replica,
-                "the MSR replica is down",
-                "start its host and engine",
+            let hint = lost_hint(hosts, "start its host and engine", None);
+            problems.add(
+                Some(replica),
+                CheckId::HostLost.error(None, "the MSR replica is down", hint),
             );
         }
     }

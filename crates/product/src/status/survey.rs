@@ -1,10 +1,11 @@
 //! Asks all hosts at once, within a time limit. Unlike discovery, it never waits for an election
 //! or for a starting replica: it reports what is true now.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::Suggest;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -14,7 +15,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::login::{self, Login};
-use crate::diagnosis::hint::TOO_LATE;
+use crate::diagnosis::hint::{TOO_LATE, run_hint};
 use crate::discovery::gather_with;
 use crate::drain::workloads::services;
 use crate::engine::inspect_engine_storage;
@@ -25,6 +26,7 @@ use crate::mke::api::nodes::NodeList;
 use crate::mke::inspect_mke::{ask_others, unasked_managers};
 use crate::msr::{self, Answer};
 use crate::run::connect::Connecting;
+use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
 
 /// Keeps the deadline within the range of the clock.
@@ -77,16 +79,17 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
     let mut answers: FuturesUnordered<_> = ids
         .map(|id| async move { (id, asking.host(id).await) })
         .collect();
-    let (mut facts, mut served) = (BTreeMap::new(), BTreeMap::new());
+    let (mut facts, mut served, mut failures) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     while let Some((id, answer)) = answers.next().await {
         match answer {
             Ok((seen, certificate)) => {
                 facts.insert(id, seen);
                 served.extend(certificate.map(|certificate| (id, certificate)));
             }
-            Err(failure) => run.set_unread(id, failure),
+            Err(failure) => failures.push((id, failure)),
         }
     }
+    record_unread(&run, failures);
     let mut hosts = Hosts::new(Arc::clone(&run), facts);
     if let Some(leader) = hosts.cluster.leader.filter(|id| hosts.get(*id).is_some()) {
         let nodes = unasked_managers(&hosts);
@@ -107,6 +110,35 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
     }
 }
 
+/// Records the failures that are not those of a connection attempt, which has a cause of its own. The
+/// time limit ends an attempt before it can tell a silent host from its silent bastion.
+fn record_unread(run: &Run, failures: Vec<(HostId, Failure)>) {
+    let mut working = BTreeSet::new();
+    for id in run.connected_hosts().into_keys() {
+        let connection = &run.host_config(id).connection;
+        working.insert(connection.address());
+        working.extend(
+            connection
+                .bastions()
+                .map(|bastion| bastion.address.as_str()),
+        );
+    }
+    for (id, failure) in failures {
+        let mut bastions = run.host_config(id).connection.bastions();
+        match bastions.find(|bastion| !working.contains(bastion.address.as_str())) {
+            None => run.set_unread(id, Unread::Host, failure),
+            Some(bastion) => {
+                let message = format!("{TOO_LATE} through the bastion `{}`", bastion.address);
+                let check = run_hint(run, Suggest::CheckSsh { host: run.name(id) });
+                let hint = format!(
+                    "{check}, which waits long enough to show whether the bastion or the host is silent"
+                );
+                run.set_unread(id, Unread::Bastion, Failure::new(message).hint(hint));
+            }
+        }
+    }
+}
+
 struct Asking<'r> {
     run: &'r Arc<Run>,
     connecting: Connecting,
@@ -123,8 +155,7 @@ struct Asking<'r> {
 impl Asking<'_> {
     async fn host(&self, id: HostId) -> Result<(Facts, Option<Served>), Failure> {
         let run = self.run;
-        let opening = self.connecting.open(id, run.name(id), run.host_config(id));
-        run.connected(id, self.in_time(opening).await?);
+        self.in_time(self.connecting.open_in(run, id)).await?;
         let host = run.host(id)?;
         let gathering = self.in_time(async {
             let mut facts = gather_with(run, id, Some(self.query_limit)).await?;

@@ -119,11 +119,12 @@ pub(crate) fn node_of<'m>(
 /// Returns a message and a hint if the reachable managers are not a majority of the swarm.
 pub fn loss(hosts: &Hosts) -> Option<(String, String)> {
     let swarm = Leaderless::of(hosts).filter(|swarm| !swarm.has_majority())?;
-    // A stopped engine may have the state of a manager.
-    if hosts
-        .facts()
-        .any(|(id, facts)| hosts.run.is_manager(id) && facts.is_unresponsive())
-    {
+    // A stopped engine may have the state of a manager, and so may a host that was not asked.
+    let may_survive = |id| {
+        hosts.facts_of(id).is_some_and(Facts::is_unresponsive)
+            || hosts.cluster.standing(id).is_unknown()
+    };
+    if hosts.run.managers().into_iter().any(may_survive) {
         return None;
     }
     let (count, all) = (swarm.survivors.len(), swarm.managers.len());

@@ -71,14 +71,14 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let prunes = hosts.run.config.cluster.prune;
     // If any MSR host remains, a node's replica is removed before the node is pruned.
     let has_no_replica = hosts.run.msr_hosts().is_empty();
-    let finding = |(_, node): (&str, &Node)| {
+    let finding = |(id, node): (&str, &Node)| {
         let is_removed = prunes && is_ours(node);
         match wiped_host(hosts, node) {
             // Another check reports nodes of other swarms.
             Some(host) if is_in_another_swarm(hosts, host) => None,
             // With `--only`, the old node is not removed, but the host would still join.
             Some(host) if !is_removed || !hosts.run.prunes() => Some(old_node(hosts, host, node)),
-            None if !is_removed => Some(kept_node(hosts, node)),
+            None if !is_removed => Some(kept_node(hosts, id, node)),
             _ => (has_no_replica && node.labels.contains_key(LABEL_MSR)).then(|| {
                 CheckId::MsrReplicas.error(
                     None,
@@ -142,22 +142,41 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
     }
 }
 
-fn kept_node(hosts: &Hosts, node: &Node) -> Finding {
-    let is_ours = is_ours(node);
-    let fate = match hosts.run.config.cluster.prune && !is_ours {
-        true => "launchpad did not add it, and leaves it unchanged",
+fn kept_node(hosts: &Hosts, id: &str, node: &Node) -> Finding {
+    let fate = match hosts.run.config.cluster.prune && !is_ours(node) {
+        true => "launchpad did not add it, and does not remove it",
         false if node.is_down() => "it is down, and stays a member",
-        false => "launchpad leaves it unchanged",
+        false => "launchpad does not change its host",
     };
-    let hint = match is_ours {
-        true => {
-            "add the host to the configuration. To remove the node from the cluster and stop its workloads, set \
-             `spec.cluster.prune: true`"
-        }
-        false => {
-            "add the host to the configuration, or take the node out of the cluster by hand: drain it, let \
-             it leave the swarm, and remove it with `docker node rm`"
-        }
+    CheckId::UnlistedNode.warning(
+        None,
+        format!("{}: {fate}", about(node)),
+        unlisted_hint(id, node),
+    )
+}
+
+/// Returns the hint for a node that is not in the configuration. `prune` removes only our own.
+pub(crate) fn unlisted_hint(id: &str, node: &Node) -> String {
+    let removal = match is_ours(node) {
+        true => "set `spec.cluster.prune: true`".to_owned(),
+        false => removal_by_hand(id, node),
     };
-    CheckId::UnlistedNode.warning(None, format!("{}: {fate}", about(node)), hint)
+    format!(
+        "add the host to the configuration. To remove the node from the cluster and stop its workloads, {removal}"
+    )
+}
+
+/// Returns the commands that remove a node, as an imperative phrase.
+pub(crate) fn removal_by_hand(id: &str, node: &Node) -> String {
+    let demote = (node.is_manager() && !node.is_expelled())
+        .then(|| format!("`docker node demote {id}` and "));
+    let leave = if node.is_down() {
+        ""
+    } else {
+        "drain it, let it leave the swarm, and "
+    };
+    format!(
+        "{leave}run {}`docker node rm {id}` on a manager",
+        demote.unwrap_or_default()
+    )
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use phase::{Finding, Known};
+use phase::{Finding, HostId, Known};
 
 use crate::check_id::CheckId;
 use crate::facts::{Facts, Node, SwarmState};
@@ -88,4 +88,19 @@ pub fn about(node: &Node) -> String {
         "the node `{}` ({}) is in the cluster but not in the configuration",
         node.hostname, node.address
     )
+}
+
+/// Returns the id of a host's node. A host that did not answer is matched by its address or name.
+pub(crate) fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
+    let facts = hosts.facts_of(id);
+    if let Some(own) = facts.and_then(Facts::node_id) {
+        return Some(own);
+    }
+    let (name, address) = (hosts.run.name(id), hosts.run.host_config(id).address());
+    let is_own = |(key, node): &(&String, &Node)| match facts {
+        Some(facts) => belongs_to(facts, key, node),
+        None => node.address == address || [name, address].contains(&node.hostname.as_str()),
+    };
+    let found = hosts.cluster.nodes.iter().find(is_own);
+    found.map(|(key, _)| key.as_str())
 }

@@ -94,12 +94,22 @@ fn label(key: &str) -> String {
 }
 
 fn group(group: &Group) -> String {
+    if group.unknown == group.total && group.unknown > 0 {
+        return "unknown".to_owned();
+    }
     let margin = match group.may_fail {
+        None if group.healthy + group.unknown > group.total / 2 => "quorum unknown".to_owned(),
         None => "no quorum".to_owned(),
         Some(0) => "none may fail".to_owned(),
         Some(number) => format!("{number} may fail"),
     };
-    format!("{} of {} healthy; {margin}", group.healthy, group.total)
+    let unknown = (group.unknown > 0).then(|| format!(", {} unknown", group.unknown));
+    format!(
+        "{} of {} healthy{}; {margin}",
+        group.healthy,
+        group.total,
+        unknown.unwrap_or_default()
+    )
 }
 
 fn age(seconds: i64) -> String {
