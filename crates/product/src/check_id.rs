@@ -94,7 +94,7 @@ checks! {
     ClonedNode "cloned-node" Required Run "hosts share a node id"
     NodeRole "node-role" Required Run "the role of a node differs from the configuration"
     NodeState "node-state" Required Run "a node is not ready, not in the swarm, locked, or has an error"
-    NodeAddress "node-address" Required Run "a node joined with a different address than the configured one"
+    NodeAddress "node-address" Required Run "a node joined with an address that its host no longer has, or that differs from the configured one"
     NodeInactive "node-inactive" Required Run "a node is drained or paused"
     LeftDrained "left-drained" Required Run "an unfinished run has left a node drained"
     PendingHooks "pending-hooks" Required Run "an unfinished run has not completed `hooks.maintenance.after` of a host"

@@ -25,7 +25,8 @@ pub use route::Routes;
 
 use crate::adoption::members::Member;
 use crate::facts::Facts;
-use crate::swarm::{LABEL_MSR, cluster_name};
+use crate::facts::LABEL_CLUSTER;
+use crate::swarm::LABEL_MSR;
 
 /// The result of reading the host at one swarm address.
 pub struct Reading {
@@ -37,7 +38,7 @@ impl Manager {
     /// Returns the name that the managers have recorded.
     pub fn cluster_name(&self) -> Option<&str> {
         let managers = self.facts.nodes.values().filter(|node| node.is_manager());
-        let names = managers.filter_map(|node| node.labels.get(cluster_name::LABEL));
+        let names = managers.filter_map(|node| node.labels.get(LABEL_CLUSTER));
         names.map(String::as_str).min()
     }
 

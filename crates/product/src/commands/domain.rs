@@ -18,6 +18,7 @@ use crate::mke::inspect_mke;
 use crate::msr;
 use crate::msr::health::Answer;
 use crate::run::retry::retry;
+use crate::run::standing::Standing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster};
 use crate::safety::{self, needs, preconditions};
 
@@ -87,6 +88,7 @@ impl Domain for MkeDomain {
         let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
         facts.is_unresponsive()
             || node.is_some_and(|node| node.state == NodeState::Down)
+            || hosts.cluster.standing(host) == Standing::CutOff
             || hooks::is_pending(hosts, host)
     }
 

@@ -59,7 +59,8 @@ pub fn recover(connecting: Connecting, backups: Backups, sources: Sources) -> Ma
         list: list(rejoin()),
         repair: Box::new(|hosts| {
             let situation = &hosts.cluster.situation;
-            let is_recovering = matches!(situation.swarm, Swarm::Leaderless | Swarm::Forced(_));
+            let is_recovering = matches!(situation.swarm, Swarm::Leaderless | Swarm::Forced(_))
+                || !situation.old_managers.listed.is_empty();
             (is_recovering && has_mke(hosts) || situation.needs_restore()).then(|| Repair {
                 list: list(Vec::new()),
                 first: None,

@@ -216,6 +216,28 @@ pub(crate) fn unfinished_recovery(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::UnfinishedRecovery.error(None, message, hint))
 }
 
+/// Warns of managers without a vote beside an MKE that is down, if nothing proves a forced swarm.
+pub(super) fn possible_recovery(hosts: &Hosts) -> Option<Finding> {
+    let lost = Vec::from_iter(
+        hosts
+            .cluster
+            .old_managers()
+            .listed
+            .iter()
+            .map(String::as_str),
+    );
+    (trouble(hosts) == Some(Trouble::MkeDown) && !lost.is_empty()).then(|| {
+        let names = Vec::from_iter(lost.iter().map(|id| hosts.cluster.nodes[*id].hostname.as_str()));
+        let message = format!("MKE is down, and managers have no vote in the swarm: {}", phase::fold::some(&names));
+        let hint = format!(
+            "a failed join or promotion leaves such a node, which does not affect MKE. Only if you have used \
+             `--force-new-cluster`, {}",
+            run_hint(&hosts.run, Suggest::Recover { lost: &lost })
+        );
+        CheckId::UnfinishedRecovery.warning(None, message, hint)
+    })
+}
+
 const STARTING: &str = "MKE may be starting: check again in a few minutes. If it stays down";
 
 /// Returns the next step for an MKE that has worked before, and stays down.

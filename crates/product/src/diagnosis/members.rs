@@ -10,9 +10,9 @@ use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::Hosts;
-use crate::run::standing::Standing;
+use crate::run::standing::{Standing, stale_address};
 use crate::swarm::checks::unloaded_state;
-use crate::swarm::roles;
+use crate::swarm::{prune, roles};
 
 pub(super) fn former_managers(hosts: &Hosts) -> Vec<Finding> {
     findings(hosts, &[Standing::Former])
@@ -25,7 +25,10 @@ pub(super) fn outsiders(hosts: &Hosts) -> Vec<Finding> {
     }
     let foreign = hosts.cluster.with_standing(Standing::Foreign);
     let orphans = Vec::from_iter(foreign.filter(|id| is_orphan(hosts, &hosts[*id].facts)));
-    let mut found = findings(hosts, &[Standing::Pruned, Standing::Foreign]);
+    let mut found = findings(
+        hosts,
+        &[Standing::Pruned, Standing::Removed, Standing::Foreign],
+    );
     found.retain(|one| {
         one.host
             .is_none_or(|id| orphans.binary_search(&id).is_err())
@@ -49,10 +52,16 @@ pub(super) fn broken(hosts: &Hosts) -> Vec<Finding> {
 
 /// Reports the hosts that a run joins, or that may recover by themselves.
 pub(super) fn unsettled(hosts: &Hosts) -> Vec<Finding> {
-    findings(
-        hosts,
-        &[Standing::Outside, Standing::Unsettled, Standing::CutOff],
-    )
+    findings(hosts, &[Standing::Outside, Standing::Unsettled])
+}
+
+/// Reports the managers that count as down, although they answer.
+pub(super) fn cut_off(hosts: &Hosts) -> Vec<Finding> {
+    findings(hosts, &[Standing::CutOff])
+}
+
+pub(super) fn stale_addresses(hosts: &Hosts) -> Vec<Finding> {
+    findings(hosts, &[Standing::StaleAddress])
 }
 
 /// Reports nodes with the wrong role. The role in another swarm is irrelevant.
@@ -60,7 +69,7 @@ pub(super) fn wrong_roles(hosts: &Hosts) -> Vec<Finding> {
     let is_own = |id| {
         !matches!(
             hosts.cluster.standing(id),
-            Standing::Former | Standing::Pruned | Standing::Foreign
+            Standing::Former | Standing::Pruned | Standing::Removed | Standing::Foreign
         )
     };
     let own = hosts.facts().filter(|(id, _)| is_own(*id));
@@ -106,7 +115,16 @@ fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
             let message = swarm.error.as_ref().map_or_else(state, |error| format!("the node has an error: {error}"));
             NodeState.error(id, message, exec_hint(run, id, "docker info"))
         }
-        Standing::CutOff => NodeState.error(id, "the manager has no contact with the leader", run_hint(run, Suggest::CheckPorts)),
+        Standing::CutOff | Standing::StaleAddress => detached(hosts, id, facts),
+        Standing::Removed => OtherSwarm.error(
+            id,
+            "the node of the host was removed from this swarm, and the host still has its old state",
+            format!(
+                "remove the host from `spec.hosts`. To join it again instead, {}, which stops its tasks, and {}",
+                run_hint(run, Suggest::Exec { host: run.name(id), command: &LEAVE }),
+                run_hint(run, Suggest::Apply)
+            ),
+        ),
         Standing::Pruned if run.configures(id) => return None,
         Standing::Pruned => OtherSwarm.error(
             id,
@@ -132,6 +150,79 @@ fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
             OtherSwarm.error(id, message, if swarm.is_manager { FOREIGN_MANAGER } else { FOREIGN_WORKER })
         }
     })
+}
+
+const LEAVE: [&str; 4] = ["docker", "swarm", "leave", "--force"];
+
+/// Reports a member that is cut off, or at a stale address.
+fn detached(hosts: &Hosts, id: HostId, facts: &Facts) -> Finding {
+    const NO_CONTACT: &str = "the manager has no contact with the leader";
+    let (run, rejoin) = (&hosts.run, rejoin(hosts, id, facts));
+    let Some(old) = stale_address(run, id, facts) else {
+        let hint = format!(
+            "{}, and restart its engine if the ports are open{rejoin}",
+            run_hint(run, Suggest::CheckPorts)
+        );
+        return CheckId::NodeState.error(id, NO_CONTACT, hint);
+    };
+    let message = format!("the node advertises the address {old}, which its host no longer has");
+    let hint = format!("give the host that address again{rejoin}");
+    match hosts.cluster.standing(id) {
+        Standing::CutOff => CheckId::NodeState.error(id, format!("{NO_CONTACT}: {message}"), hint),
+        _ => CheckId::NodeAddress.warning(id, message, hint),
+    }
+}
+
+/// Returns the sentence on how a member becomes a new node, or why it must not.
+fn rejoin(hosts: &Hosts, id: HostId, facts: &Facts) -> String {
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
+    let (own, leader) = (
+        facts.node_id().unwrap_or_default(),
+        cluster.leader.unwrap_or(id),
+    );
+    let exec = |host, command: &[&str]| {
+        run.config.command_line(Suggest::Exec {
+            host: run.name(host),
+            command,
+        })
+    };
+    let (leave, apply) = (exec(id, &LEAVE), run.config.command_line(Suggest::Apply));
+    let voters = cluster
+        .nodes
+        .iter()
+        .filter(|(_, node)| node.is_manager() && !node.is_expelled());
+    // Managers at a stale address may still be listed as reachable.
+    let is_sound = |(host, other): (HostId, &Facts)| {
+        let is_voter = voters
+            .clone()
+            .any(|(id, node)| other.node_id() == Some(id) && !node.is_down());
+        host != id && is_voter && cluster.standing(host) == Standing::Member
+    };
+    let is_needed =
+        hosts.facts().filter(|one| is_sound(*one)).count() <= voters.clone().count() / 2;
+    match cluster.nodes.get(own) {
+        _ if facts.swarm.is_manager && is_needed => {
+            ". The majority needs this manager: do not take it out of the swarm".to_owned()
+        }
+        Some(node) if facts.swarm.is_manager || facts.has_replica() => {
+            let remove = match prune::is_ours(node) {
+                true => format!(
+                    "take it out of `spec.hosts`, set `spec.cluster.prune: true`, and run `{apply}`"
+                ),
+                false => prune::removal_by_hand(own, node),
+            };
+            format!(
+                ". Otherwise, {remove}; then run `docker swarm leave --force` on the host, and add it again"
+            )
+        }
+        Some(_) => {
+            let remove = exec(leader, &["docker", "node", "rm", "--force", own]);
+            format!(
+                ". Otherwise, join it as a new node, which stops its tasks: run `{leave}`, `{remove}`, and `{apply}`"
+            )
+        }
+        None => String::new(),
+    }
 }
 
 const FOREIGN_MANAGER: &str = "check the address of this host in the configuration: it is a manager of another cluster. Only \

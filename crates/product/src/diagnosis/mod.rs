@@ -92,6 +92,7 @@ checks! {
     cluster::unfinished_recovery:           MkeHealth  Yes    __          __       __       __       __;
     cluster::failed_upgrade:                Yes        __     __          __       __       __       __;
     cluster::mke_down:                      Yes        __     __          __       __       __       __;
+    cluster::possible_recovery:             Yes        Yes    Yes         __       __       __       __;
     cluster::lost_msr:                      Yes        __     __          __       __       __       __;
     hosts::silent:                          Yes        __     __          __       __       __       __;
     hosts::findings:                        Yes        __     __          __       __       __       __;
@@ -99,6 +100,8 @@ checks! {
     members::wrong_roles:                   NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
     members::broken:                        Yes        Yes    Yes         Yes      Yes      __       Yes;
     members::unsettled:                     Yes        __     __          __       __       __       __;
+    members::cut_off:                       Yes        Warn   Warn        Yes      Yes      __       __;
+    members::stale_addresses:               Yes        Yes    Yes         Yes      __       __       __;
     installation::finding:                  __         Yes    __          __       __       __       __;
     installation::running_installers:       Warn       __     Yes         __       __       __       __;
     mke::checks::mke_version:               __         Yes    __          __       __       __       __;

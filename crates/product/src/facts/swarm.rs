@@ -91,7 +91,8 @@ impl Node {
     }
 
     /// Returns whether the node has the role of a manager, but is not in the raft group and does not
-    /// report. `--force-new-cluster` leaves all other managers in this state.
+    /// report. `--force-new-cluster` leaves all other managers in this state, and a failed promotion
+    /// leaves its node in it.
     pub fn is_expelled(&self) -> bool {
         self.is_manager() && self.reachability.is_none() && self.state != NodeState::Ready
     }
@@ -136,6 +137,9 @@ pub(crate) const SWARM_NOT_LISTED: &str = "cannot list the nodes and services of
 /// Label of a node that launchpad has drained and will return to service. The value is the previous
 /// availability: `pause`, `drain`, or `true` for an active node.
 pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
+
+/// Label of managers with the name of the cluster.
+pub(crate) const LABEL_CLUSTER: &str = "com.mirantis.launchpad.cluster";
 
 /// Label of a node whose maintenance has begun, until its hooks of `maintenance.after` have succeeded.
 pub(crate) const LABEL_PENDING_HOOKS: &str = "com.mirantis.launchpad.pending-hooks";

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
 use crate::run::marker::Marker;
-use crate::run::situation::Data;
+use crate::run::situation::{Data, Swarm};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::Change;
 use crate::swarm::prune::{is_gone, is_lost, wanted, wiped_host};
@@ -80,7 +80,9 @@ async fn record(
             let ids = situation.old_managers.ids().join(",");
             // Without these nodes, nothing else shows that `recover` has work left. A restore
             // does that work itself.
-            let is_unfinished = situation.mke == Data::Down && !cx.run.replaces_mke();
+            let is_unfinished = matches!(situation.swarm, Swarm::Forced(_))
+                && situation.mke == Data::Down
+                && !cx.run.replaces_mke();
             let marker = is_unfinished.then_some(Marker::Recovering.with("true"));
             Change::set_labels(
                 marker

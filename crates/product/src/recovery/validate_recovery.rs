@@ -320,7 +320,8 @@ fn names_a_later_loss(hosts: &Hosts) -> bool {
 /// Warns about an MKE that has failed only after the recovery had ended.
 fn unrelated_failure(hosts: &Hosts) -> Option<Finding> {
     let situation = &hosts.cluster.situation;
-    (situation.swarm == Swarm::Whole && situation.mke == Data::Down).then(|| {
+    let is_over = situation.swarm == Swarm::Whole && situation.old_managers.listed.is_empty();
+    (is_over && situation.mke == Data::Down).then(|| {
         let message = "MKE is not healthy, but the recovery is not the cause: MKE was not changed";
         let hint = format!("see `{}`", hosts.run.config.command_line(Suggest::Status));
         CheckId::MkeHealth.warning(None, message, hint)

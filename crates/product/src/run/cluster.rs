@@ -208,7 +208,7 @@ where
     let nodes = nodes.clone().find(|nodes| !nodes.is_empty());
     let nodes = nodes.cloned().unwrap_or_default();
     let situation = Situation::of(run, hosts, &nodes, old_managers);
-    let membership = Membership::new(&situation, &nodes);
+    let membership = Membership::new(run, &situation, &nodes);
     let standing = |id| {
         let facts = hosts.get(&id).map(|host| &host.facts);
         match (Unread::of(run, id, facts), facts) {

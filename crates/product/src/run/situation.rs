@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use phase::{Domain, HostId, HostState, States};
 
-use crate::facts::{Facts, Node, Notes};
+use crate::facts::{Facts, LABEL_CLUSTER, Node, Notes};
 use crate::run::Run;
 use crate::run::marker::{Mark, Marker};
 use crate::run::standing::Unread;
@@ -64,7 +64,7 @@ pub enum Data {
 /// The managers that have lost their vote when a swarm was forced.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct OldManagers {
-    /// The ids of those that the swarm still lists.
+    /// The ids of those that the swarm still lists. This includes nodes whose promotion has failed.
     pub(crate) listed: BTreeSet<String>,
     /// The ids of those that a recovery has removed, including that of this run.
     pub(crate) removed: BTreeSet<String>,
@@ -105,8 +105,8 @@ impl Situation {
                     managers.filter(|id| is_unknown(*id)).count(),
                 )
             }
-            false if old_managers.listed.is_empty() => Swarm::Whole,
-            false => Swarm::Forced(ForcedBy::Hand),
+            false if old_managers.prove_force(nodes) => Swarm::Forced(ForcedBy::Hand),
+            false => Swarm::Whole,
         };
         let current = hosts
             .iter()
@@ -240,6 +240,8 @@ impl OldManagers {
         let is_removed = |facts: &Facts| facts.node_id().is_some_and(|id| old.removed.contains(id));
         let returned = hosts.iter().filter(|(_, host)| is_removed(&host.facts));
         old.returned = returned.map(|(id, _)| *id).collect();
+        // The label of an earlier recovery is still in the stale copy of a removed manager.
+        old.survivors.retain(|id| !old.returned.contains(id));
         old
     }
 
@@ -250,6 +252,17 @@ impl OldManagers {
             listed: listed.map(|(id, _)| id.clone()).collect(),
             ..self
         }
+    }
+
+    /// Returns whether the managers without a vote have had one. A failed join or promotion leaves
+    /// such a node, too, but it runs no old swarm, and has not been labelled as a manager.
+    fn prove_force(&self, nodes: &BTreeMap<String, Node>) -> bool {
+        let voters = nodes
+            .values()
+            .filter(|node| node.is_manager() && !node.is_expelled());
+        let was_manager = |id: &String| nodes[id].labels.contains_key(LABEL_CLUSTER);
+        !self.listed.is_disjoint(&self.removed)
+            || voters.count() == 1 && self.listed.iter().any(was_manager)
     }
 
     /// Returns the node ids of all, whether or not they are removed yet.

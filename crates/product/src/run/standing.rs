@@ -1,6 +1,7 @@
 //! The standing of each host in the swarm, derived once from its own facts and from the list of nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use phase::HostId;
 use rig::Origin;
@@ -31,6 +32,11 @@ pub enum Standing {
     Member,
     /// The other managers have a leader, with which this one has no contact.
     CutOff,
+    /// The node advertises an address that its host no longer has.
+    StaleAddress,
+    /// The host still has the state of a node that was removed from this swarm. Only the operator may
+    /// discard it.
+    Removed,
     /// The host still has the state of a worker that was pruned, and `apply` may discard it.
     Pruned,
     /// The host still has the state of a manager that a recovery has removed.
@@ -80,15 +86,21 @@ impl Standing {
 
 /// What the standing of a host is compared with.
 pub(crate) struct Membership<'c> {
+    run: &'c Run,
     situation: &'c Situation,
     nodes: &'c BTreeMap<String, Node>,
     pruned: BTreeSet<&'c str>,
 }
 
 impl<'c> Membership<'c> {
-    pub(crate) fn new(situation: &'c Situation, nodes: &'c BTreeMap<String, Node>) -> Self {
+    pub(crate) fn new(
+        run: &'c Run,
+        situation: &'c Situation,
+        nodes: &'c BTreeMap<String, Node>,
+    ) -> Self {
         let pruned = Marker::Pruned.ids(nodes.values()).collect();
         Self {
+            run,
             situation,
             nodes,
             pruned,
@@ -113,8 +125,9 @@ impl<'c> Membership<'c> {
             (_, Some(node)) if is_known && !self.nodes.contains_key(node) => {
                 self.outsider(node, facts)
             }
-            _ if facts.reports_no_leader() && self.nodes.is_empty() => Standing::Unconfirmed,
-            _ if facts.reports_no_leader() => Standing::CutOff,
+            _ if facts.reports_no_leader() && !self.nodes.is_empty() => Standing::CutOff,
+            _ if stale_address(self.run, id, facts).is_some() => Standing::StaleAddress,
+            _ if facts.reports_no_leader() => Standing::Unconfirmed,
             _ if facts.cannot_list_swarm() => Standing::Mute,
             (state, _) if *state != SwarmState::Active || swarm.error.is_some() => {
                 Standing::Unsettled
@@ -130,9 +143,29 @@ impl<'c> Membership<'c> {
         let is_plain = facts.swarm.state == SwarmState::Active
             && !facts.swarm.is_manager
             && !facts.has_replica();
-        match self.pruned.contains(node) && is_plain {
-            true => Standing::Pruned,
-            false => Standing::Foreign,
+        let is_running = |id: &String| self.nodes.get(id).is_some_and(|node| !node.is_down());
+        let has_no_swarm_of_its_own = !facts.swarm.is_manager || facts.reports_no_leader();
+        if self.pruned.contains(node) && is_plain {
+            Standing::Pruned
+        } else if has_no_swarm_of_its_own && facts.swarm.managers.keys().any(is_running) {
+            Standing::Removed
+        } else {
+            Standing::Foreign
         }
     }
+}
+
+/// Returns the address that a node advertises, if its host does not have it. `swarmAddress` declares
+/// one that belongs to a router.
+pub(crate) fn stale_address(run: &Run, id: HostId, facts: &Facts) -> Option<IpAddr> {
+    let (joined, own) = (facts.swarm.address?, &facts.network.addresses);
+    let declared = run.host_config(id).swarm_address.as_ref();
+    let is_declared = declared.is_some_and(|text| {
+        text.parse()
+            .ok()
+            .is_none_or(|address: IpAddr| address == joined)
+    });
+    let is_own =
+        own.is_empty() || joined.is_loopback() || own.iter().any(|one| one.address == joined);
+    (!is_declared && !is_own).then_some(joined)
 }

@@ -198,7 +198,8 @@ fn check_force(witnesses: &Hosts) -> Result<(), Hazard> {
 fn check_former(step: &AnyStep, witnesses: &Hosts) -> Result<(), Hazard> {
     let own = witnesses.facts_of(step.host);
     let is_pruned = |(id, manager): (HostId, &Facts)| {
-        let membership = Membership::new(&witnesses.cluster.situation, &manager.nodes);
+        let membership =
+            Membership::new(&witnesses.run, &witnesses.cluster.situation, &manager.nodes);
         witnesses.run.is_manager(id)
             && own.is_some_and(|own| membership.standing(step.host, own) == Standing::Pruned)
     };

@@ -14,6 +14,7 @@ use super::{DAY_SECONDS, Survey};
 use crate::check_id::CheckId;
 use crate::diagnosis::hint::{exec_hint, run_hint};
 use crate::facts::{Certificate, Facts, Health};
+use crate::mke::api::renewal_hint;
 use crate::mke::certificates::configured;
 use crate::run::Run;
 
@@ -41,8 +42,8 @@ impl Kind {
     fn hint(self, run: &Run, id: HostId) -> String {
         match self {
             Self::Mke | Self::Msr => format!(
-                "put a new certificate and its key into `spec.{}`, then {}",
-                self.names().0,
+                "{}, then {}",
+                renewal_hint(self.names().0),
                 run_hint(run, Suggest::Plan)
             ),
             Self::SwarmNode => format!(
@@ -87,7 +88,7 @@ pub(super) fn check(
                 Err(reason) => {
                     let message = format!("{name} cannot be read: {reason}");
                     let hint = match kind {
-                        Kind::Mke | Kind::Msr => "run again if the server is starting; otherwise, check that sshd allows TCP forwarding".to_owned(),
+                        Kind::Mke | Kind::Msr => "run again if the server is starting, with a higher `--timeout` if it is slow; otherwise, check that sshd allows TCP forwarding".to_owned(),
                         Kind::SwarmNode | Kind::SwarmAuthority => exec_hint(run, id, "docker info"),
                     };
                     problems.push(CheckId::Certificate.error(id, &message, &hint));

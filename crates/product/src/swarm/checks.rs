@@ -9,6 +9,7 @@ use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
+use crate::run::standing::stale_address;
 use crate::swarm;
 
 /// Reports hosts that share a node id. A drain or removal of one would hit the other.
@@ -118,7 +119,10 @@ pub(crate) fn changed_addresses(hosts: &Hosts) -> Vec<Finding> {
             (None, None) => return None,
         };
         let wanted: IpAddr = hosts.run.advertise_address(id, facts).parse().ok()?;
-        let joined = facts.swarm.address.filter(|joined| *joined != wanted)?;
+        // Another check reports an address that the host no longer has.
+        let is_other =
+            |joined: &IpAddr| *joined != wanted && stale_address(&hosts.run, id, facts).is_none();
+        let joined = facts.swarm.address.filter(is_other)?;
         Some(CheckId::NodeAddress.warning(
             id,
             format!(

@@ -6,14 +6,13 @@ use config::Suggest;
 use phase::Finding;
 
 use crate::check_id::CheckId;
+use crate::facts::LABEL_CLUSTER;
 use crate::run::{Cluster, Hosts};
-
-pub(crate) const LABEL: &str = "com.mirantis.launchpad.cluster";
 
 /// Returns the recorded names. There are two after an interrupted rename.
 pub(crate) fn recorded(cluster: &Cluster) -> BTreeSet<&str> {
     let managers = cluster.nodes.values().filter(|node| node.is_manager());
-    let names = managers.filter_map(|node| node.labels.get(LABEL));
+    let names = managers.filter_map(|node| node.labels.get(LABEL_CLUSTER));
     names.map(String::as_str).collect()
 }
 

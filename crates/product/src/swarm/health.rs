@@ -16,6 +16,7 @@ use rig::command::{Command, Effect};
 use crate::facts::Health;
 use crate::run::cluster::Mke;
 use crate::run::failure::Classify as _;
+use crate::run::standing::Standing;
 use crate::run::{Hosts, MkeDomain};
 
 /// Number of consecutive rounds in which all managers must be healthy.
@@ -135,7 +136,9 @@ async fn pass(
 ) -> Result<(), Failure> {
     // A manager that the run has yet to demote is configured as a worker.
     let stays = |id: HostId| cx.run.is_manager(id) && hosts[id].facts.swarm.is_manager;
-    let is_manager = |id: &HostId| stays(*id) || *id == disturbed;
+    // One that was cut off before counts as down, like one that the configuration omits.
+    let is_awaited = |id: HostId| stays(id) && hosts.cluster.standing(id) != Standing::CutOff;
+    let is_manager = |id: &HostId| is_awaited(*id) || *id == disturbed;
     let managers: Vec<HostId> = hosts.ids().filter(is_manager).collect();
     // An MKE that was unhealthy before may recover only after the last such manager was restarted.
     let was_unhealthy = |id: HostId| hosts[id].facts.mke_health() == Health::Unhealthy;

@@ -8,9 +8,9 @@ use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::catalogue::lineage;
+use crate::facts::LABEL_CLUSTER;
 use crate::facts::{Facts, Node};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::cluster_name::LABEL;
 use crate::swarm::node_changes::Change;
 use crate::swarm::{cluster_name, install_settings, lineage_label, nodes};
 
@@ -35,7 +35,7 @@ impl fmt::Display for RecordName {
 /// Gives a manager's list of `nodes` the names that they have after this phase.
 pub(crate) fn predict(hosts: &Hosts, nodes: &mut BTreeMap<String, Node>) {
     for node in nodes.values_mut().filter(|node| node.is_manager()) {
-        let name = node.labels.entry(LABEL.to_owned());
+        let name = node.labels.entry(LABEL_CLUSTER.to_owned());
         name.or_insert_with(|| cluster_name::wanted(hosts).to_owned());
     }
 }
@@ -66,7 +66,7 @@ impl Phase<MkeDomain> for RecordClusterName {
         let lineage = lineage::labelled(&hosts.cluster);
         let lacks_name = |facts: &Facts| {
             let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
-            let recorded = node.and_then(|node| node.labels.get(LABEL));
+            let recorded = node.and_then(|node| node.labels.get(LABEL_CLUSTER));
             let has_lineage = node.is_some_and(|node| node.labels.contains_key(lineage::LABEL));
             let is_due = recorded.is_none_or(|recorded| renames && recorded != name);
             facts.swarm.is_manager && (is_due || lineage.is_some() && !has_lineage)
@@ -85,7 +85,7 @@ impl Phase<MkeDomain> for RecordClusterName {
             let node = hosts[id].facts.node_id();
             let node = node.and_then(|node| hosts.cluster.nodes.get(node));
             node.is_some_and(|node| {
-                install_settings::are_recorded(node) && !node.labels.contains_key(LABEL)
+                install_settings::are_recorded(node) && !node.labels.contains_key(LABEL_CLUSTER)
             })
         });
         let name = name.to_owned();
@@ -115,7 +115,7 @@ impl Phase<MkeDomain> for RecordClusterName {
         let leader = cx.run.manager(step.host)?;
         let lineage = lineage::labelled(&hosts.cluster).map(|it| lineage_label::text(&it));
         let lineage = lineage.as_deref().map(|text| (lineage::LABEL, text));
-        let name = [(LABEL, step.change.name.as_str())];
+        let name = [(LABEL_CLUSTER, step.change.name.as_str())];
         let change = Change::set_labels(name.into_iter().chain(lineage));
         let labelled = step.change.managers.iter().map(|&id| {
             let (leader, change, node) = (&leader, &change, hosts[id].facts.node_id());

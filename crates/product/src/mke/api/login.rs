@@ -68,6 +68,9 @@ impl Classify for LoginError {
     /// A rejected password is never sent again, because MKE may lock the account.
     fn classify(&self, failure: Failure) -> Failure {
         match self {
+            Self::Api(error) if error.is_expired() => failure
+                .lasting(Persistence::Permanent)
+                .hint(super::renewal_hint("mke")),
             Self::Api(error) => error.classify(failure),
             _ if self.is_final() => Failure {
                 hint: self.hint(),

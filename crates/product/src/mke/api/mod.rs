@@ -76,14 +76,33 @@ pub struct Api {
     authority: String,
 }
 
+/// Returns the hint for a certificate of `mke` or `msr` that has expired, or expires soon.
+pub(crate) fn renewal_hint(product: &str) -> String {
+    format!("put a new certificate and its key into `spec.{product}`")
+}
+
 impl ApiError {
     /// Returns whether the controller presented an untrusted certificate.
     pub fn is_untrusted(&self) -> bool {
+        self.certificate_error().is_some()
+    }
+
+    pub(crate) fn is_expired(&self) -> bool {
+        use rustls::CertificateError::{Expired, ExpiredContext};
+        matches!(
+            self.certificate_error(),
+            Some(Expired | ExpiredContext { .. })
+        )
+    }
+
+    fn certificate_error(&self) -> Option<&rustls::CertificateError> {
         let Self::Handshake(error) = self else {
-            return false;
+            return None;
         };
-        let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
-        matches!(inner, Some(rustls::Error::InvalidCertificate(_)))
+        match error.get_ref()?.downcast_ref()? {
+            rustls::Error::InvalidCertificate(error) => Some(error),
+            _ => None,
+        }
     }
 }
 
