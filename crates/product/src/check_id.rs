@@ -113,6 +113,7 @@ checks! {
     MkeState "mke-state" Required Run "MKE is missing, partly installed, or its state is unknown"
     MkeHealth "mke-health" Required Run "MKE does not run or does not serve on a node"
     MkeNodeReady "mke-node-ready" Skippable Run "MKE does not report a node as ready"
+    MkeDemotion "mke-demotion" Skippable Run "MKE does not turn a demoted manager into a worker"
     MkeStore "mke-store" Skippable Run "after a recovery, MKE passes its health check, but Kubernetes cannot read its store"
     MkeLogin "mke-login" Required Run "the administrator's login is missing, rejected or untested"
     MkeVersion "mke-version" Required Run "the installed release of MKE is unreadable or newer, or differs from the configuration"

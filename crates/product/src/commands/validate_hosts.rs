@@ -41,7 +41,7 @@ impl Check<MkeDomain> for ValidateHosts {
             }
             found.extend(checks::names(id, facts));
             found.extend(checks::proxies(run, id, facts));
-            if hosts.cluster.mke == Mke::Absent || !facts.swarm.is_member() {
+            if hosts.cluster.mke == Mke::Absent || run.is_new_in_role(id, facts) {
                 found.extend(checks::kubernetes_name(id, facts));
                 found.extend(checks::kubernetes_network(run, id, facts));
                 found.extend(checks::resources(run, id, facts));

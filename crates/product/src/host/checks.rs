@@ -37,15 +37,18 @@ pub(crate) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
     vec![CheckId::NoRoot.error(id, message, hint)]
 }
 
-/// Reports MKE ports that are in use by other programs. Skips hosts that already run swarm or MKE.
+/// Reports MKE ports that are in use by other programs, unless the swarm or MKE may hold them.
 pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let is_taken_by_us =
         facts.swarm.is_member() || !facts.mke.containers.is_empty() || !facts.installers.is_empty();
+    let mut wanted = taken(&run.config, run.role(id));
+    if run.is_manager(id) && run.changes_role(id, facts) {
+        let own = taken(&run.config, Role::Worker);
+        wanted.retain(|port| !own.contains(port));
     // An unresponsive engine may hold the swarm ports without reporting its membership.
-    if is_taken_by_us || facts.is_unresponsive() {
+    } else if is_taken_by_us || facts.is_unresponsive() {
         return Vec::new();
     }
-    let wanted = taken(&run.config, run.role(id));
     let in_use: Vec<String> = wanted
         .into_iter()
         .filter(|port| facts.network.listening.contains(port))

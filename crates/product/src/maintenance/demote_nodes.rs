@@ -2,7 +2,6 @@
 //! (`--change-roles`).
 
 use std::fmt;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
@@ -12,13 +11,10 @@ use serde::Serialize;
 
 use crate::discovery::poll_facts;
 use crate::facts::{Facts, NodeRole};
+use crate::maintenance::demotion::{TIMEOUT, demote};
 use crate::mke::readiness;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::node_changes::Change;
-use crate::swarm::{health, nodes};
-
-/// Timeout for the engine and MKE to turn a demoted host into a worker.
-const TIMEOUT: Duration = Duration::from_secs(600);
+use crate::swarm::health;
 
 /// The phase `demote-nodes`.
 pub struct DemoteNodes;
@@ -107,26 +103,21 @@ impl Phase<MkeDomain> for DemoteNodes {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let (leader, Demote { node, host, .. }) = (step.host, step.change);
-        let manager = cx.run.manager(leader)?;
-        nodes::change(cx, leader, node, &manager, &Change::Demote).await?;
-        nodes::wait_for_demotion(cx, leader, node).await?;
+        demote(cx, leader, node, hosts).await?;
         wait_for_worker(cx, *host).await?;
         health::gate(cx, leader, hosts).await?;
         readiness::wait_for_node(cx, *host, hosts, None).await
     }
 }
 
-/// Waits until a demoted host runs as a worker. Until then, MKE may still count it for its majority.
+/// Waits until the engine of a demoted host runs as a worker.
 async fn wait_for_worker(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
     let what = "the host to become a worker";
     let demoted = poll_facts(cx, id, what, TIMEOUT, |seen| async move {
-        let mut containers = seen.mke.containers.iter();
         let problem = if !seen.is_running_node() || seen.is_rejoining() {
             "its engine is not active in the swarm"
         } else if seen.swarm.is_manager {
             "its engine is still a manager"
-        } else if containers.any(|name| name == "ucp-controller") {
-            "it still has `ucp-controller`"
         } else {
             return Ok(Polled::Done(()));
         };

@@ -6,6 +6,7 @@
 //! the sequence in [`rolling_upgrade`], with the [`hooks`] of each host.
 
 pub mod demote_nodes;
+mod demotion;
 pub mod hooks;
 pub mod promote_nodes;
 pub mod prove_settings;

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
+use crate::maintenance::demotion::demote;
 use crate::run::marker::Marker;
 use crate::run::situation::{Data, Swarm};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -187,11 +188,9 @@ impl Phase<MkeDomain> for RemoveNodes {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let (leader, node) = (step.host, step.change.node.as_str());
-        let manager = cx.run.manager(leader)?;
         record(cx, leader, node, hosts).await?;
         if step.change.is_manager {
-            nodes::change(cx, leader, node, &manager, &Change::Demote).await?;
-            nodes::wait_for_demotion(cx, leader, node).await?;
+            demote(cx, leader, node, hosts).await?;
         }
         if step.change.is_down {
             nodes::remove(cx, leader, node).await?;

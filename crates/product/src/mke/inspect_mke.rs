@@ -11,7 +11,7 @@ use crate::discovery::poll_facts;
 use crate::facts::{Facts, Health};
 use crate::mke::validate_mke_health::starting;
 use crate::run::{Hosts, MkeDomain, Run};
-use crate::swarm::health::{health_of, probe};
+use crate::swarm::health::{health_of, probe_other};
 use crate::swarm::unlisted_nodes::belongs_to;
 
 /// Time to wait for an MKE that is starting, for example after an interrupted run.
@@ -35,14 +35,8 @@ pub(crate) fn unasked_managers(hosts: &Hosts) -> Vec<String> {
 pub(crate) async fn ask_others(run: &Run, id: HostId, nodes: &[String], facts: &mut Facts) {
     let addresses = &facts.swarm.managers;
     let ask = |node| async move {
-        let address: &String = addresses.get(node)?;
-        let command = probe(Some(run.config.mke.controller_port()));
-        let command = match address.contains(':') {
-            true => command.arg(format!("[{}]", address.trim_matches(['[', ']']))),
-            false => command.arg(address),
-        };
-        let output = run.manager(id).ok()?.run(command).await.ok()?;
-        Some(health_of(&output.stdout_text()))
+        let answer = probe_other(run, id, addresses.get(node)?).await.ok()?;
+        Some(health_of(&answer))
     };
     let answers = join_all(nodes.iter().map(ask)).await.into_iter();
     let answers = answers.map(|answer| answer.unwrap_or(Health::Unknown));

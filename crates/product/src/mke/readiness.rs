@@ -172,6 +172,25 @@ pub(crate) async fn wait_for_all(
     .or_else(|failure| cx.enforce(leader, CheckId::MkeNodeReady.failure(failure)))
 }
 
+/// Returns why MKE has not reported a node as ready since `start`. If MKE cannot be asked, it has no
+/// objection.
+pub(crate) async fn objection(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    node: &str,
+    start: Instant,
+) -> Option<String> {
+    match list_since(cx, hosts, start).await {
+        None => Some("no answer yet".to_owned()),
+        Some(Ok(nodes)) => Some(nodes.readiness(node))
+            .filter(|one| !one.health.is_healthy())
+            .map(|one| one.report),
+        Some(Err(why)) => {
+            (!why.is_permanent() && start.elapsed() < OUTAGE_LIMIT).then(|| why.to_string())
+        }
+    }
+}
+
 /// Returns what the containers on a host still lack.
 fn missing_part(seen: &MkeOnHost, needs_kubelet: bool, release: Option<&str>) -> Option<String> {
     // The tag is an image id if the image was tagged again.

@@ -1,4 +1,4 @@
-//! Tests the ports between hosts before new hosts join the swarm.
+//! Tests the ports between hosts before hosts join the swarm, or become managers.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -49,8 +49,11 @@ impl fmt::Display for TestPorts {
     }
 }
 
-fn is_new(facts: &Facts) -> bool {
-    !facts.swarm.is_member() && !facts.is_unresponsive() && facts.capabilities().tests_ports
+fn is_tested(run: &Run, id: HostId, facts: &Facts) -> bool {
+    run.may_change(id)
+        && run.is_new_in_role(id, facts)
+        && !facts.is_unresponsive()
+        && facts.capabilities().tests_ports
 }
 
 #[async_trait]
@@ -67,15 +70,19 @@ impl Phase<MkeDomain> for CheckPorts {
 
     /// The scope is empty if no host joins, so that hosts do not wait for each other.
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        Scope::Together(match !cluster.has_swarm() || cluster.hosts_to_join {
-            true => run.ids().collect(),
-            false => Vec::new(),
-        })
+        Scope::Together(
+            match !cluster.has_swarm() || cluster.hosts_to_join || run.apply_options().changes_roles
+            {
+                true => run.ids().collect(),
+                false => Vec::new(),
+            },
+        )
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<TestPorts> {
-        let joins = |id, facts| hosts.run.may_change(id) && is_new(facts);
-        let new = hosts.facts().filter(|(id, facts)| joins(*id, facts));
+        let new = hosts
+            .facts()
+            .filter(|(id, facts)| is_tested(&hosts.run, *id, facts));
         let new: BTreeSet<HostId> = new.map(|(id, _)| id).collect();
         let Some(first) = new.first().copied() else {
             return Plan::skip("every host is in the swarm");

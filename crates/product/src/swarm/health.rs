@@ -17,7 +17,7 @@ use crate::facts::Health;
 use crate::run::cluster::Mke;
 use crate::run::failure::Classify as _;
 use crate::run::standing::Standing;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{Hosts, MkeDomain, Run};
 
 /// Number of consecutive rounds in which all managers must be healthy.
 const HEALTHY_ROUNDS: u32 = 3;
@@ -208,7 +208,7 @@ async fn round(
 }
 
 /// Returns the command that probes a manager. A further argument selects the MKE of another one.
-pub(crate) fn probe(mke_port: Option<u16>) -> Command {
+fn probe(mke_port: Option<u16>) -> Command {
     Command::script(PROBE, Effect::Read)
         .arg(mke_port.map(|port| port.to_string()).unwrap_or_default())
         .title("check the health of the manager")
@@ -216,7 +216,25 @@ pub(crate) fn probe(mke_port: Option<u16>) -> Command {
         .docker()
 }
 
-/// Interprets the output of [`probe`].
+/// Probes the MKE at `address` from the manager `id`.
+pub(crate) async fn probe_other(run: &Run, id: HostId, address: &str) -> Result<String, Failure> {
+    let command = probe(Some(run.config.mke.controller_port()));
+    let command = match address.contains(':') {
+        true => command.arg(format!("[{}]", address.trim_matches(['[', ']']))),
+        false => command.arg(address),
+    };
+    let output = run
+        .manager(id)?
+        .run(command)
+        .await
+        .map_err(|error| error.failure())?;
+    Ok(output.stdout_text().trim().to_owned())
+}
+
+/// The output of a probe if nothing answers on the port of MKE.
+pub(crate) const SILENT: &str = "MKE does not answer";
+
+/// Interprets the output of a probe.
 pub(crate) fn health_of(answer: &str) -> Health {
     let status = answer.trim().strip_prefix("MKE answers with status ");
     match answer.trim() {
