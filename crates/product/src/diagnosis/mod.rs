@@ -24,7 +24,7 @@ use crate::check_id::CheckId;
 use crate::maintenance::{hooks, upgrade_mke_on_workers};
 use crate::mke::{self, certificate_checks};
 use crate::run::Hosts;
-use crate::swarm::{self, cluster_name, install_settings, majority, prune, roles};
+use crate::swarm::{self, cluster_name, install_settings, majority, prune, roles, unlisted_nodes};
 use crate::{drain, engine, msr};
 
 /// The columns of the table.
@@ -127,6 +127,7 @@ checks! {
     engine::checks::without_repositories:   __         Yes    __          Yes      Yes      __       __;
     engine::checks::conflicting_packages:   __         Yes    __          Yes      Yes      __       __;
     prune::findings:                        __         Yes    __          Errors   Errors   __       __;
+    unlisted_nodes::left_out:               __         __     Yes         __       __       __       __;
     msr::checks::findings:                  __         Yes    __          __       __       __       __;
 }
 

@@ -71,6 +71,9 @@ pub struct Node {
     pub reachability: Option<Reachability>,
     #[serde(skip)]
     pub platform: NodePlatform,
+    /// Empty if the node has never reported.
+    #[serde(skip)]
+    pub engine_version: String,
     #[serde(skip)]
     pub engine_labels: BTreeMap<String, String>,
 }

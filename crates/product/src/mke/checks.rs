@@ -11,6 +11,7 @@ use crate::installer::operation::{Found, Operation};
 use crate::mke::{hops, install_mke, upgrade_mke};
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
+use crate::swarm::unlisted_nodes::unfit_engine;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 /// Checks that the configured release can be reached from the installed one in a single upgrade.
@@ -85,6 +86,14 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
                 newer_engine(hosts, id, &least),
             )
         }));
+        found.extend(
+            hops::outdated_nodes(hosts, &mke.version).map(|(node, engine)| {
+                unfit_engine(
+                    node,
+                    &format!("its engine {engine} is too old for MKE {}", mke.version),
+                )
+            }),
+        );
     }
     if let Some((message, hint)) = upgrade_mke::held_back(hosts) {
         let message = format!("an earlier upgrade of MKE is not finished: {message}");

@@ -5,10 +5,11 @@ use phase::{Finding, HostId};
 use serde::Serialize;
 
 use crate::check_id::CheckId;
-use crate::facts::Availability;
+use crate::facts::{Availability, Node};
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::node_changes::chosen_availability;
+use crate::swarm::unlisted_nodes;
 
 /// One upgrade in the path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -44,6 +45,7 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
     let row = |hop: config::Hop| HopRow {
         outdated_hosts: outdated(hosts, &hop.version)
             .map(|(id, _, _)| hosts.run.name(id).to_owned())
+            .chain(outdated_nodes(hosts, &hop.version).map(|(node, _)| node.hostname.clone()))
             .collect(),
         version: hop.version.to_string(),
         engine: hop.engine.map(|engine| engine.to_string()),
@@ -91,4 +93,14 @@ pub(crate) fn outdated<'h>(
             Fit::Untested { .. } | Fit::Yes => None,
         }
     })
+}
+
+/// Like [`outdated`], for the nodes that are not in the configuration.
+pub(crate) fn outdated_nodes<'h>(
+    hosts: &'h Hosts,
+    mke: &'h Version,
+) -> impl Iterator<Item = (&'h Node, Version)> {
+    let compatibility = &hosts.run.inputs.compatibility;
+    unlisted_nodes::engines(hosts)
+        .filter(|(_, engine)| matches!(compatibility.fits(mke, engine), Fit::Refused { .. }))
 }

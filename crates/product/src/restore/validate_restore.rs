@@ -11,12 +11,13 @@ use crate::check_id::CheckId;
 use crate::diagnosis::{self, Reader};
 use crate::engine;
 use crate::facts::Node;
+use crate::mke::hops;
 use crate::restore::restore_mke::is_under_way;
 use crate::restore::restore_swarm;
 use crate::restore::validate_backup::{origin, release, repeated};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::prune;
-use crate::swarm::unlisted_nodes::orphans;
+use crate::swarm::unlisted_nodes::{orphans, unfit_engine};
 use crate::tool::{LABEL_OPERATION, MKE, Tool};
 
 pub(super) const OTHER_ENGINE_HINT: &str = "`restore` keeps installed engines: restore the backup of another release, or restore on new hosts";
@@ -85,7 +86,17 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
             false => CheckId::MkeEngineVersion.warning(id, message, OTHER_ENGINE_HINT),
         })
     });
-    unfit.min_by_key(|finding| finding.severity != Severity::Error)
+    let unlisted =
+        hops::outdated_nodes(hosts, wanted).filter(|_| !mke.install_flags.has("--force-minimums"));
+    let unlisted = unlisted.map(|(node, engine)| {
+        unfit_engine(
+            node,
+            &format!("MKE {wanted} does not run on its engine {engine}"),
+        )
+    });
+    unfit
+        .chain(unlisted)
+        .min_by_key(|finding| finding.severity != Severity::Error)
 }
 
 /// Requires a working MKE for a restore of MSR alone.

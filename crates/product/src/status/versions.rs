@@ -11,6 +11,7 @@ use crate::check_id::CheckId;
 use crate::diagnosis::hint::run_hint;
 use crate::facts::Facts;
 use crate::run::Hosts;
+use crate::swarm::unlisted_nodes::unlisted_nodes;
 
 type Installed = fn(&Facts) -> Option<&str>;
 
@@ -35,20 +36,29 @@ pub(super) fn check(
     ];
     beyond_channel(hosts, problems);
     let hint = run_hint(run, Suggest::Plan);
-    let mut all = BTreeMap::new();
+    let (mut all, unlisted) = (BTreeMap::new(), unlisted_nodes(hosts));
     for (key, installed, wanted) in products {
         let name = key.to_uppercase();
         let found = hosts.facts();
-        let found = found.filter_map(|(id, facts)| Some((id, installed(facts)?)));
+        let found = found.filter_map(|(id, facts)| Some((run.name(id), installed(facts)?)));
+        // Of the other nodes, the managers know only the engine.
+        let others = unlisted
+            .iter()
+            .filter(|node| key == "mcr" && !node.is_down() && !node.engine_version.is_empty());
+        let found =
+            found.chain(others.map(|node| (node.hostname.as_str(), node.engine_version.as_str())));
         let mut versions: Vec<&str> = found.clone().map(|(_, version)| version).collect();
         versions.sort_by_cached_key(|version| (Version::parse(version).ok(), *version));
         versions.dedup();
         let Some(&newest) = versions.last() else {
             continue;
         };
-        for (id, version) in found.filter(|(_, version)| *version != newest) {
+        for (host, version) in found.filter(|(_, version)| *version != newest) {
             let message = format!("{name} is {version} on this host, but {newest} on other hosts");
-            problems.push(CheckId::VersionSkew.warning(id, &message, &hint));
+            problems.add(
+                Some(host),
+                CheckId::VersionSkew.warning(None, &message, &hint),
+            );
         }
         let running = Version::parse(newest).ok();
         if let Some(wanted) = wanted.filter(|wanted| running.as_ref() != Some(wanted)) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use config::Version;
 use phase::{Finding, HostId, Known};
 
 use crate::check_id::CheckId;
@@ -103,4 +104,40 @@ pub(crate) fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
     };
     let found = hosts.cluster.nodes.iter().find(is_own);
     found.map(|(key, _)| key.as_str())
+}
+
+/// Returns the unlisted nodes with the versions of their engines. MKE runs on them, too.
+pub(crate) fn engines(hosts: &Hosts) -> impl Iterator<Item = (&Node, Version)> {
+    let nodes = unlisted_nodes(hosts).into_iter();
+    nodes.filter_map(|node| Some((node, Version::parse(&node.engine_version).ok()?)))
+}
+
+/// Reports an unlisted node whose engine does not fit a release of MKE. One that is down only warns.
+pub(crate) fn unfit_engine(node: &Node, problem: &str) -> Finding {
+    let message = format!("{}, and {problem}", about(node));
+    let hint = "change its engine, add its host to `spec.hosts`, or remove the node first";
+    match node.is_down() {
+        true => CheckId::MkeEngineVersion.warning(None, message, hint),
+        false => CheckId::MkeEngineVersion.error(None, message, hint),
+    }
+}
+
+/// Warns that a command reaches only the configured hosts.
+pub(crate) fn left_out(hosts: &Hosts) -> Option<Finding> {
+    let names = Vec::from_iter(
+        unlisted_nodes(hosts)
+            .into_iter()
+            .map(|node| node.hostname.as_str()),
+    );
+    (!names.is_empty() && hosts.run.inputs.only.is_none()).then(|| {
+        let message = format!(
+            "nodes that are not in the configuration are left out: {}",
+            phase::fold::some(&names)
+        );
+        CheckId::UnlistedNode.warning(
+            None,
+            message,
+            "add their hosts to `spec.hosts`, or maintain them in another way",
+        )
+    })
 }

@@ -239,6 +239,7 @@ mod tests {
                 os: "linux".to_owned(),
                 architecture: "x86_64".to_owned(),
             },
+            engine_version: String::new(),
             engine_labels: [("disk".to_owned(), "ssd".to_owned())].into(),
         };
         let nodes = Nodes::from([("n1".to_owned(), node)]);

@@ -319,6 +319,7 @@ struct NodeDescription {
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "PascalCase")]
 struct NodeEngine {
+    engine_version: Option<String>,
     labels: Option<BTreeMap<String, String>>,
 }
 
@@ -344,6 +345,7 @@ impl From<ApiNode> for Node {
         Self {
             hostname: seen.description.hostname,
             platform: seen.description.platform,
+            engine_version: seen.description.engine.engine_version.unwrap_or_default(),
             engine_labels: seen.description.engine.labels.unwrap_or_default(),
             state: seen.status.state.as_str().into(),
             address: seen.status.addr,

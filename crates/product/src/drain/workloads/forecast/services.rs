@@ -118,6 +118,7 @@ fn new_node(facts: &Facts, role: NodeRole) -> Node {
         leader: false,
         reachability: None,
         platform: NodePlatform::default(),
+        engine_version: String::new(),
         engine_labels: BTreeMap::new(),
     }
 }
