@@ -33,6 +33,8 @@ pub enum Effect {
     LoadsImages,
     BacksUp,
     InstallsMke,
+    /// Installs an empty MKE or MSR in place of one that has backups.
+    InstallsEmpty,
     /// Upgrades MKE on all managers.
     UpgradesMke,
     /// Restarts containers of MKE on the host.

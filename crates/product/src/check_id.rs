@@ -168,6 +168,7 @@ checks! {
     BackupContents "backup-contents" Required Run "a backup lacks a part, or has one that is not restored"
     ForeignBackup "foreign-backup" Required Run "a backup belongs to another cluster, or its cluster is unknown"
     OtherMkeRelease "other-mke-release" Required Run "a restore needs another `spec.mke.version`"
+    EmptyInstall "empty-install" Skippable Run "an empty MKE or MSR would replace one that has backups, and `spec.cluster.protect` is set"
     EarlierBackups "earlier-backups" Required Run "MKE or MSR was installed empty, and backups of an earlier one exist"
     RestoreTarget "restore-target" Required Run "the hosts do not match the backup"
     UnfinishedRestore "unfinished-restore" Required Run "a restore has not finished"

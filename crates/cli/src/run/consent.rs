@@ -17,7 +17,7 @@ use crate::world::{Ask, Stream, World};
 /// When to prompt for confirmation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConfirmPolicy {
-    /// Prompt only if the plan includes data loss or a restart.
+    /// Prompt only if the plan includes data loss, a restart, or an empty install in place of a restore.
     Apply,
     /// Prompt if the plan does more than a backup.
     AnyChange,
@@ -74,8 +74,9 @@ impl Question {
     /// Returns the question and the flag that skips it, if the plan needs a confirmation.
     fn question(&self, plan: &PlanReport) -> Option<(String, &'static str)> {
         let mut steps = plan.steps.iter();
-        let disturbs =
-            steps.any(|step| step.disruption == Disruption::Restart || !step.losses.is_empty());
+        let disturbs = steps
+            .any(|step| step.disruption == Disruption::Restart || !step.losses.is_empty())
+            || plan.has(Effect::InstallsEmpty);
         let cluster = &self.cluster;
         match self.confirm_policy? {
             _ if !self.ask.is_possible() || self.reviewed.is_some() => None,

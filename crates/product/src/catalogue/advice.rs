@@ -14,7 +14,7 @@ pub(crate) const ALLOW_FOREIGN: &str = "--allow-foreign";
 impl Catalogue<'_> {
     /// Returns the next step for a cluster without a working MKE, as an imperative phrase.
     pub(crate) fn way_back(&self) -> String {
-        match self.best().or_else(|| self.before_install()) {
+        match self.of_lost_mke() {
             Some(backup) => self.run(&self.restore_command(backup)),
             None => {
                 let list = self.hosts.run.config.command_line(Suggest::ListBackups);

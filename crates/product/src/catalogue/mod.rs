@@ -151,6 +151,11 @@ impl<'a> Catalogue<'a> {
         preferred(named.filter(|backup| is_unknown || backup.origin.managers.is_empty()))
     }
 
+    /// Returns the backup of the MKE that a cluster has had, if it now lacks a working one.
+    pub(crate) fn of_lost_mke(&self) -> Option<&'a StoredBackup> {
+        self.best().or_else(|| self.before_install())
+    }
+
     /// Returns the backup of an earlier MKE with this name, if the current one was installed empty.
     pub(crate) fn before_install(&self) -> Option<&'a StoredBackup> {
         let is_installed = self.is_identified() && self.lineage.ancestors.is_empty();

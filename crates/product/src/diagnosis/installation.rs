@@ -78,7 +78,7 @@ pub(crate) fn removal(hosts: &Hosts) -> Option<(&'static str, String)> {
     let message = if !cluster_name::recorded(&hosts.cluster).is_empty() {
         "MKE was removed from this cluster, and `apply` installs an empty one"
     } else {
-        catalogue.best().or_else(|| catalogue.before_install())?;
+        catalogue.of_lost_mke()?;
         "there are backups of a cluster with this name, and `apply` installs an empty MKE"
     };
     let way_back = catalogue.way_back();

@@ -14,6 +14,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::catalogue::Catalogue;
 use crate::discovery::poll_facts;
 use crate::facts::{Attempt, Facts, Object};
 use crate::host::actions::execute;
@@ -184,8 +185,10 @@ impl Phase<MkeDomain> for InstallMke {
             (None, true) => "the installer from an earlier run is still present",
             (None, false) => "MKE is not installed",
         };
+        let has_backup = !is_under_way && Catalogue::of(hosts).of_lost_mke().is_some();
         let step = Step::new(leader, change, why, Disruption::Live)
             .doing([Effect::InstallsMke])
+            .doing(has_backup.then_some(Effect::InstallsEmpty))
             .of_kind(StepKind::Add)
             .for_cluster();
         let cleanup = Cleanup::Remove("remove what the installer has created");

@@ -7,6 +7,7 @@ use phase::{Context, Disruption, Effect, Failure, Need, Phase, Plan, Scope, Step
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::catalogue::Catalogue;
 use crate::installer::operation::{Found, Operation};
 use crate::mke::readiness;
 use crate::msr::{self, ReplicaIdSequence, certificate, new_replica};
@@ -105,8 +106,10 @@ impl Phase<MkeDomain> for InstallMsr {
             true => "the installer from an earlier run is still present",
             false => "MSR is not installed",
         };
+        let has_backup = !is_under_way && Catalogue::of(hosts).msr_way_back().is_some();
         let step = Step::new(first, change, why, Disruption::Live)
             .doing([Effect::Joins])
+            .doing(has_backup.then_some(Effect::InstallsEmpty))
             .needing([Need::MsrLogin])
             .of_kind(StepKind::Add);
         step.on_failure(msr::CLEANUP).into()

@@ -115,30 +115,8 @@ pub(crate) fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdic
             ..hazard
         })?;
     }
-    check_mke_serves(step, start, witnesses)?;
+    preconditions::check_witnesses(step, start, witnesses)?;
     check_majorities(step, start, witnesses)
-}
-
-/// Rejects a new upgrade unless MKE is healthy on a majority, even of one manager. A restart may
-/// repair MKE, but an upgrade cannot be undone.
-fn check_mke_serves(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Result<(), Hazard> {
-    let is_new_upgrade = step.has(Effect::UpgradesMke) && !start.cluster.has_upgrade_under_way;
-    let Some(installed) = start.cluster.mke_version().filter(|_| is_new_upgrade) else {
-        return Ok(());
-    };
-    let mut mke = Quorum::of_mke(start, witnesses);
-    mke.expect_recovery(witnesses, None);
-    if mke.up().count() > mke.size() / 2 {
-        return Ok(());
-    }
-    Err(Hazard::new(
-        "MKE is not healthy on a majority of the managers",
-        format!(
-            "MKE may be starting: run again in a few minutes. Managers need `curl` to report its health. If it \
-             stays down, set `spec.mke.version` back to {installed}, and see `{}` for a repair",
-            start.run.config.command_line(Suggest::Status)
-        ),
-    ))
 }
 
 fn check_majorities(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict {

@@ -4,10 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::Role;
+use config::{Role, Suggest};
 use phase::phases::Severity;
 use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep};
 
+use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::diagnosis::{self, Reader, cluster};
 use crate::engine::inspect_engine_storage::InspectEngineStorage;
@@ -24,6 +25,7 @@ use crate::recovery::evidence;
 use crate::recovery::probe_lost_managers::ProbeLostManagers;
 use crate::run::{Hosts, MkeDomain};
 use crate::safety::may_run_manager;
+use crate::safety::quorum::Quorum;
 use crate::swarm::prune;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +51,10 @@ enum Precondition {
     ManagersAreLost,
     /// The manager starts without an unlock key.
     KeyIsPlain,
+    /// MKE is healthy on a majority. A restart may repair it, but an upgrade cannot be undone.
+    MkeServes,
+    /// `spec.cluster.protect` is not set.
+    Unprotected,
     /// A later step has this effect.
     FollowedBy(Effect),
 }
@@ -72,7 +78,8 @@ fn required(effects: &[Effect]) -> impl Iterator<Item = Precondition> {
             Effect::RunsCommand => &[EngineReturns, ClusterIsSteady, Majorities],
             Effect::Reboots => &[StartsAtBoot, NotInUseAsBastion],
             Effect::WritesEngineSettings => &[EngineReturns, SettingsProved],
-            Effect::UpgradesMke => &[Majorities],
+            Effect::UpgradesMke => &[Majorities, MkeServes],
+            Effect::InstallsEmpty => &[Unprotected],
             Effect::ForcesSwarm => &[ManagersAreLost, KeyIsPlain],
             Effect::Joins => &[NoOldNode],
             Effect::ReplacesMke => &[FollowedBy(Effect::RestoresMke)],
@@ -118,6 +125,32 @@ pub(crate) fn check_host(step: &AnyStep, before: &Hosts, after: &Facts) -> Resul
     hazard.map_or(Ok(()), Err)
 }
 
+/// Checks the preconditions that need fresh facts of the witnesses, other than the majorities.
+pub(super) fn check_witnesses(
+    step: &AnyStep,
+    start: &Hosts,
+    witnesses: &Hosts,
+) -> Result<(), Hazard> {
+    let is_new_upgrade =
+        required(&step.effects).any(|one| one == MkeServes) && !start.cluster.has_upgrade_under_way;
+    let Some(installed) = start.cluster.mke_version().filter(|_| is_new_upgrade) else {
+        return Ok(());
+    };
+    let mut mke = Quorum::of_mke(start, witnesses);
+    mke.expect_recovery(witnesses, None);
+    if mke.has_majority() {
+        return Ok(());
+    }
+    Err(Hazard::new(
+        "MKE is not healthy on a majority of the managers",
+        format!(
+            "MKE may be starting: run again in a few minutes. Managers need `curl` to report its health. If it \
+             stays down, set `spec.mke.version` back to {installed}, and see `{}` for a repair",
+            start.run.config.command_line(Suggest::Status)
+        ),
+    ))
+}
+
 /// See [`phase::Domain::check_plan`].
 pub(crate) fn check_plan(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
     let check = |(precondition, hosts): (_, BTreeSet<HostId>)| match precondition {
@@ -133,6 +166,7 @@ pub(crate) fn check_plan(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
             vec![evidence::autolock(start)]
         }
         SettingsProved => Vec::from_iter(unproved(start, plan)),
+        Unprotected if start.run.config.cluster.protect => vec![empty_install(start, plan)],
         FollowedBy(effect) if !plan.has(effect) => {
             vec![bug(
                 None,
@@ -238,6 +272,21 @@ fn unsound(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec<
     }
     found.retain(|finding| finding.severity == Severity::Error);
     found
+}
+
+fn empty_install(start: &Hosts, plan: &PlanReport) -> Finding {
+    let catalogue = Catalogue::of(start);
+    let (product, way_back) = match catalogue
+        .msr_way_back()
+        .filter(|_| !plan.has(Effect::InstallsMke))
+    {
+        Some(restore) => ("MSR", restore),
+        None => ("MKE", catalogue.way_back()),
+    };
+    let message = format!(
+        "`spec.cluster.protect` is set, and this would install an empty {product} in place of one that has backups"
+    );
+    CheckId::EmptyInstall.error(None, message, format!("to keep its data, {way_back}"))
 }
 
 fn autolock(start: &Hosts, stopped: &BTreeSet<HostId>) -> Option<Finding> {

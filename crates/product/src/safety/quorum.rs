@@ -171,6 +171,10 @@ impl Quorum {
         self
     }
 
+    pub(super) fn has_majority(&self) -> bool {
+        self.up().count() > self.size() / 2
+    }
+
     /// Returns whether so many members are known to be down that the others are no majority.
     pub(super) fn is_lost(&self) -> bool {
         let left = self
