@@ -145,7 +145,7 @@ fn changed(step: &PlannedStep) -> Vec<&str> {
         .losses
         .iter()
         .any(|loss| loss.kind == LossKind::ManagerRole);
-    let demoted = step.change["name"].as_str().filter(|_| is_demotion);
+    let demoted = step.node_name.as_deref().filter(|_| is_demotion);
     match step.changes_node() {
         true => vec![demoted.unwrap_or(&step.target)],
         false => disturbed(step).collect(),

@@ -8,8 +8,9 @@ use rig::{CommandError, ConnectionError};
 
 const STDERR_LINES: usize = 20;
 
-const MISSING_PROGRAM: &str =
-    "install the missing program on the host, or add its directory to `PATH`, then run again";
+/// `docker run` has the same exit status if the program is missing in an image.
+const MISSING_PROGRAM: &str = "install the missing program on the host, or add its directory to `PATH`, then run again. \
+    If a container reports it, check its image";
 
 /// An error that knows whether waiting can help.
 pub(crate) trait Classify: Error + Sized {
@@ -32,12 +33,10 @@ impl Classify for CommandError {
         if !self.is_persistent() {
             return failure;
         }
-        // `docker run` has the same exit status if the program is missing in an image.
-        let is_in_image = self
-            .exited()
-            .is_some_and(|(_, _, stderr)| stderr.contains("from daemon"));
-        let missing =
-            || (self.is_missing_program() && !is_in_image).then(|| MISSING_PROGRAM.to_owned());
+        let missing = || {
+            self.is_missing_program()
+                .then(|| MISSING_PROGRAM.to_owned())
+        };
         Failure {
             hint: self.hint().or_else(missing),
             unreachable: self.is_connection_lost(),
