@@ -6,6 +6,7 @@ mod again;
 mod air_gap;
 mod change;
 mod converged;
+mod diagnosis;
 mod engine;
 mod fault;
 mod files;
@@ -188,6 +189,15 @@ const CASES: &[Case] = &[
         from: State::Installed,
         leaves: State::Installed,
         run: |scene| Box::pin(change::run(scene)),
+    },
+    Case {
+        name: "hard/diagnosis",
+        about: "a closed port stops a promotion; a partitioned manager and stale addresses are named, with safe hints",
+        hosts: &["m1", "m2", "m3", "w1", "w2"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        run: |scene| Box::pin(diagnosis::run(scene)),
     },
     Case {
         name: "hard/outages",

@@ -146,6 +146,14 @@ END
         plant: |lab| Box::pin(on(lab, "m1", REPLACE_REPLICAS)),
     },
     Fault {
+        name: "port-opened",
+        case: "hard/diagnosis",
+        moment: "port-closed",
+        about: "the promotion goes ahead",
+        sign: "the promotion was not refused",
+        plant: |lab| Box::pin(on(lab, "w1", "iptables -D INPUT 1")),
+    },
+    Fault {
         name: "container-left-stopped",
         case: "hard/workloads",
         moment: "hosts-changed",
