@@ -1,16 +1,19 @@
 //! A disaster trial: destroys a part of a cluster, runs `status`, and then does only what the hints
 //! say. Scheduled jobs run in between. The cluster must be healthy, with its data, in six commands.
+//! If it works all along, no hint may lead to a restore or a recovery.
 
 use std::time::Duration;
 
 use fleet::HostId;
+use fleet::access::Trouble;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
 use crate::loops::cluster::{Ran, block_on_simulated, settle};
-use crate::loops::estate::{Estate, MANAGERS, REPLICA};
+use crate::loops::damage::Harm;
+use crate::loops::estate::{BASTION, Estate, MANAGERS, REPLICA, WORKER};
 use crate::loops::event::Event;
 use crate::loops::trial::must_succeed;
 
@@ -32,9 +35,24 @@ pub(crate) enum Disaster {
     FailedUpgrade,
     InterruptedRestore,
     MsrLost,
+    /// The managers that a second recovery has removed return, among them the survivor of the first.
+    SecondRecovery,
+    BastionDown,
+    SudoRefused,
+    ManagerCutOff,
+    NewAddress,
 }
 
-const DISASTERS: [Disaster; 10] = [
+impl Disaster {
+    fn leaves_cluster_working(self) -> bool {
+        matches!(
+            self,
+            Self::BastionDown | Self::SudoRefused | Self::ManagerCutOff | Self::NewAddress
+        )
+    }
+}
+
+const DISASTERS: [Disaster; 15] = [
     Disaster::Managers(1),
     Disaster::Managers(2),
     Disaster::Managers(3),
@@ -45,6 +63,11 @@ const DISASTERS: [Disaster; 10] = [
     Disaster::FailedUpgrade,
     Disaster::InterruptedRestore,
     Disaster::MsrLost,
+    Disaster::SecondRecovery,
+    Disaster::BastionDown,
+    Disaster::SudoRefused,
+    Disaster::ManagerCutOff,
+    Disaster::NewAddress,
 ];
 
 #[derive(Debug, Clone, Copy)]
@@ -69,11 +92,16 @@ struct Trial {
     commands: usize,
     /// Whether a scheduled `apply` has created a swarm, which no restore replaces.
     has_new_swarm: bool,
+    cluster_works: bool,
 }
 
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     let mut rng = SmallRng::seed_from_u64(seed);
     let disaster = *DISASTERS.choose(&mut rng).unwrap();
+    run_with(seed, rng, disaster)
+}
+
+fn run_with(seed: u64, mut rng: SmallRng, disaster: Disaster) -> Result<(), String> {
     let scenario = Scenario {
         disaster,
         are_wiped: rng.random(),
@@ -86,6 +114,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
             rng,
             commands: 0,
             has_new_swarm: false,
+            cluster_works: disaster.leaves_cluster_working(),
         };
         let result = trial.run(scenario).await;
         result.map_err(|why| format!("{scenario:?}\n{}\n{why}", trial.estate.history.join("\n")))
@@ -180,6 +209,31 @@ impl Trial {
                 estate.launchpad_with(&restore, Some(signals)).await?;
                 interrupt.abort();
             }
+            Disaster::SecondRecovery => {
+                let [first, second, third] = MANAGERS;
+                estate.recover_without(&[second, third]).await?;
+                must_succeed(&estate.recover(&[second, third]).await?)?;
+                estate.recover_without(&[first, third]).await?;
+            }
+            Disaster::BastionDown => {
+                let trouble = *[Trouble::Refused, Trouble::Filtered].choose(rng).unwrap();
+                estate.has_bastion = true;
+                Harm::Access(trouble).inflict(&estate.fleet, BASTION).await;
+            }
+            Disaster::SudoRefused => {
+                let count = rng.random_range(1..=estate.listed.len());
+                for host in &estate.listed[..count] {
+                    Harm::Access(Trouble::SudoPassword)
+                        .inflict(&estate.fleet, *host)
+                        .await;
+                }
+            }
+            Disaster::ManagerCutOff => {
+                Harm::CutOff
+                    .inflict(&estate.fleet, *MANAGERS.choose(rng).unwrap())
+                    .await
+            }
+            Disaster::NewAddress => Harm::NewAddress.inflict(&estate.fleet, WORKER).await,
             Disaster::AllHosts | Disaster::MsrLost => {}
         }
         for victim in victims {
@@ -192,7 +246,21 @@ impl Trial {
 
     async fn follow_hints(&mut self) -> Result<(), String> {
         while let Some(hint) = self.status().await? {
-            let mut next = Some(self.act(&hint, None)?);
+            let mut next = match hint.id.as_deref() {
+                // These hints ask for a repair outside of launchpad.
+                Some("host-not-read" | "no-root" | "node-state") if self.cluster_works => {
+                    self.estate.repair_access().await;
+                    None
+                }
+                Some("node-address") => {
+                    for line in hint.commands() {
+                        self.count()?;
+                        must_succeed(&self.estate.launchpad(line).await?)?;
+                    }
+                    None
+                }
+                _ => Some(self.act(&hint, None)?),
+            };
             while let Some(line) = next {
                 self.run_scheduled_job().await?;
                 self.count()?;
@@ -220,6 +288,14 @@ impl Trial {
         let document = &ran.printed[ran.printed.find("{\n").unwrap_or_default()..];
         let status: Value =
             serde_json::from_str(document).map_err(|error| format!("{error}:\n{}", ran.printed))?;
+        let is_drastic = ["`restore", "`launchpad restore", "`launchpad recover"]
+            .iter()
+            .any(|text| document.contains(text));
+        if self.cluster_works && is_drastic {
+            return Err(format!(
+                "`status` advises replacing a cluster that works:\n{document}"
+            ));
+        }
         let problems = status["problems"].as_array().unwrap().iter();
         let is_error = |problem: &Value| problem["level"] == "error";
         let found = problems
@@ -274,7 +350,7 @@ impl Trial {
                 estate.replace_lost(None);
                 estate.prunes = true;
             }
-            Some("managers-lost" | "replicas-lost") => {
+            Some("cluster-unknown" | "managers-lost" | "replicas-lost") => {
                 estate.replace_lost(hint.word_after("swarm address "))
             }
             Some("old-node") => estate.prunes = true,
@@ -320,19 +396,33 @@ impl Hint {
         }
     }
 
+    fn commands(&self) -> impl Iterator<Item = &str> {
+        let quoted = self.text.split('`').skip(1).step_by(2);
+        quoted.filter_map(|text| text.strip_prefix("launchpad "))
+    }
+
     /// Returns the first suggested command that does more than show something.
     fn command(&self) -> Option<&str> {
-        let quoted = self.text.split('`').skip(1).step_by(2);
-        let mut commands = quoted.filter_map(|text| text.strip_prefix("launchpad "));
-        commands.find(|command| match command.split(' ').next() {
-            Some("exec") => command.ends_with("leave"),
-            Some("check" | "backup" | "status" | "describe") => false,
-            _ => true,
-        })
+        self.commands()
+            .find(|command| match command.split(' ').next() {
+                Some("exec") => command.ends_with("leave"),
+                Some("check" | "backup" | "status" | "describe") => false,
+                _ => true,
+            })
     }
 
     fn word_after(&self, text: &str) -> Option<&str> {
         self.text.split_once(text)?.1.split([',', ' ']).next()
+    }
+}
+
+#[test]
+fn hints_repair_what_only_looks_like_a_lost_cluster() {
+    let disasters = DISASTERS
+        .into_iter()
+        .filter(|one| one.leaves_cluster_working() || *one == Disaster::SecondRecovery);
+    for disaster in disasters {
+        run_with(1, SmallRng::seed_from_u64(1), disaster).unwrap_or_else(|why| panic!("{why}"));
     }
 }
 

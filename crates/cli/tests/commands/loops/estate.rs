@@ -5,20 +5,24 @@
 
 use base64::Engine as _;
 use fleet::build::HostSpec;
+use fleet::fault::Blow;
 use fleet::{Fleet, HostId};
 use serde_json::{Value, json};
 
 use crate::EPOCH;
-use crate::loops::cluster::{self, Ran, SECRET};
+use crate::loops::cluster::{self, Ran, SECRET, settle};
 use crate::loops::damage::reinstall;
 use crate::loops::event::Signals;
-use crate::loops::trial::check_run;
+use crate::loops::trial::{check_run, must_succeed};
 
 /// The host names. The second half replaces lost hosts of the first.
 const NAMES: [&str; 10] = ["m1", "m2", "m3", "w1", "r1", "m4", "m5", "m6", "w2", "r2"];
 
 pub(crate) const MANAGERS: [HostId; 3] = [HostId(0), HostId(1), HostId(2)];
+pub(crate) const WORKER: HostId = HostId(3);
 pub(crate) const REPLICA: HostId = HostId(4);
+/// A spare host, which no trial with a bastion needs as a replacement.
+pub(crate) const BASTION: HostId = HostId(9);
 
 pub(crate) struct Estate {
     pub(crate) fleet: Fleet,
@@ -26,6 +30,7 @@ pub(crate) struct Estate {
     pub(crate) listed: Vec<HostId>,
     pub(crate) mke: String,
     pub(crate) prunes: bool,
+    pub(crate) has_bastion: bool,
     /// The commands so far, for the report of a failure.
     pub(crate) history: Vec<String>,
     /// The listed hosts that are off.
@@ -74,6 +79,7 @@ impl Estate {
             listed: all.take(4 + usize::from(has_msr)).collect(),
             mke: "3.8.8".to_owned(),
             prunes: false,
+            has_bastion: false,
             history: Vec::new(),
             lost: Vec::new(),
             seed,
@@ -93,7 +99,14 @@ impl Estate {
     }
 
     fn config(&self) -> String {
-        let host = |host: &HostId| json!({"role": role(*host), "ssh": {"address": ssh_address(*host), "user": "ubuntu"}});
+        let login = |host: HostId| json!({"address": ssh_address(host), "user": "ubuntu"});
+        let host = |host: &HostId| {
+            let mut ssh = login(*host);
+            if self.has_bastion {
+                ssh["bastion"] = login(BASTION);
+            }
+            json!({"role": role(*host), "ssh": ssh})
+        };
         let mut spec = json!({
             "hosts": Vec::from_iter(self.listed.iter().map(host)),
             "cluster": {"prune": self.prunes},
@@ -157,6 +170,31 @@ impl Estate {
         let registry = self.with_role("msr");
         let registry = registry.map(|host| self.fleet.replica_certificate(host, 443));
         Ok(format!("{} {registry:?}", state["password"]))
+    }
+
+    /// Ends the faults of the network and of logins.
+    pub(crate) async fn repair_access(&self) {
+        for host in (0..NAMES.len()).map(HostId) {
+            self.fleet.strike(host, Blow::Undo).await;
+        }
+    }
+
+    pub(crate) async fn recover(&mut self, lost: &[HostId]) -> Result<Ran, String> {
+        let names = Vec::from_iter(lost.iter().copied().map(ssh_address)).join(",");
+        self.launchpad(&format!("recover --yes --lost {names}"))
+            .await
+    }
+
+    /// Recovers the swarm while these managers are off, and then lets them return.
+    pub(crate) async fn recover_without(&mut self, lost: &[HostId]) -> Result<(), String> {
+        lost.iter().for_each(|host| self.fleet.power_off(*host));
+        settle().await;
+        must_succeed(&self.recover(lost).await?)?;
+        for host in lost {
+            self.fleet.power_on(*host).await;
+        }
+        settle().await;
+        Ok(())
     }
 
     pub(crate) fn lose(&mut self, host: HostId, is_wiped: bool) {
