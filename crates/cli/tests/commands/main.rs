@@ -43,6 +43,7 @@ mod client_config;
 mod cluster_name;
 mod damaged;
 mod describe;
+mod diagnosis;
 mod disks;
 mod docs;
 mod drains;
