@@ -289,7 +289,12 @@ async fn explain_lists_all_error_codes() {
     let ran = run(&empty_fleet(), "", "explain").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert_eq!(ran.stdout.lines().count(), config::Code::ALL.len() + 1);
+    // The checks follow after an empty line and a heading.
+    let checks = product::check_id::CheckId::ALL.len() + 2;
+    assert_eq!(
+        ran.stdout.lines().count(),
+        config::Code::ALL.len() + 1 + checks
+    );
     assert!(
         ran.stdout
             .contains("LP-C0084  warning   the file contains a password\n"),
