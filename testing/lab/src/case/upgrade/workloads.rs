@@ -247,10 +247,11 @@ async fn missing(scene: &Scene, before: &BTreeMap<String, usize>) -> Result<Vec<
     Ok(fewer.map(|(name, _)| name.clone()).collect())
 }
 
-/// Counts the containers of each workload on all hosts, except those that are about to crash.
+/// Counts the containers of each workload on all hosts, except those that are about to crash, and
+/// that of the removed job, which the swarm leaves running.
 async fn running(scene: &Scene) -> Result<BTreeMap<String, usize>> {
     let list = "docker inspect --format '{{.Name}} {{.Config.Env}}' $(docker ps --quiet) | \
-                grep -Ev '^/(ucp-|k8s_)|BROKEN' | tr './' '  ' | awk '{ print $1 }'";
+                grep -Ev '^/(ucp-|k8s_|batch)|BROKEN' | tr './' '  ' | awk '{ print $1 }'";
     let mut counts = BTreeMap::new();
     for host in &scene.lab.hosts {
         for name in host.sh(list).await?.text().lines() {
