@@ -184,18 +184,11 @@ impl Downloader<'_> {
         let own = mke.certificate_parts.ca.data.as_ref();
         let own = own.map(secrecy::ExposeSecret::expose_secret);
         for image in &images {
-            let flags = ["dump-certs", "--ca"];
-            let answer = installer::ask(host, &MKE, image, facts.system.selinux_enforcing, &flags)
-                .await
-                .map_err(AttemptError::Manager)?;
-            let Some(text) = answer else {
+            let printed = installer::print_ca(host, image, facts.system.selinux_enforcing).await;
+            let Some(ca) = printed.map_err(AttemptError::Manager)? else {
                 continue;
             };
-            let Some(start) = text.find("-----BEGIN CERTIFICATE-----") else {
-                let failure = Failure::new("the MKE installer printed no CA certificate");
-                return Err(AttemptError::Manager(failure));
-            };
-            let ca = text[start..].trim_end();
+            let ca = ca.trim_end();
             return Ok(format!("{ca}\n{}", own.unwrap_or_default()));
         }
         match own {

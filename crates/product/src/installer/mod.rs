@@ -162,6 +162,30 @@ async fn finish(
     conclude(operation, status, &transcript)
 }
 
+/// Returns the CA that an image of the MKE installer prints, or `None` if the host lacks the image.
+pub(crate) async fn print_ca(
+    host: &Host,
+    image: &str,
+    selinux_enforcing: bool,
+) -> Result<Option<String>, Failure> {
+    let arguments = ["dump-certs", "--ca"];
+    let Some(text) = ask(
+        host,
+        &crate::tool::MKE,
+        image,
+        selinux_enforcing,
+        &arguments,
+    )
+    .await?
+    else {
+        return Ok(None);
+    };
+    match text.find("-----BEGIN CERTIFICATE-----") {
+        Some(start) => Ok(Some(text[start..].to_owned())),
+        None => Err(Failure::new("the MKE installer printed no CA certificate")),
+    }
+}
+
 /// Runs a short operation in the foreground (`images --list`, `dump-certs`) and returns its output,
 /// or `None` if the host lacks the image. Fails on a non-zero exit status or a fatal log line.
 pub async fn ask(

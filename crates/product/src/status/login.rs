@@ -41,7 +41,7 @@ pub(super) async fn client(
     let (host, mke) = (run.host(id)?, &run.config.mke);
     let image = installer_image(run, facts);
     let selinux = facts.system.selinux_enforcing;
-    let printed = installer::ask(host, &MKE, &image, selinux, &["dump-certs", "--ca"]).await?;
+    let printed = installer::print_ca(host, &image, selinux).await?;
     let Some(mut trusted) = printed else {
         return Ok(None);
     };

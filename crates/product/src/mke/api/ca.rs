@@ -188,15 +188,7 @@ async fn ask(
     image: &str,
 ) -> Result<Option<String>, Failure> {
     let selinux = facts_of(cx, id, hosts).await?.system.selinux_enforcing;
-    let host = cx.run.host(id)?;
-    let answer = installer::ask(host, &MKE, image, selinux, &["dump-certs", "--ca"]).await?;
-    let Some(text) = answer else {
-        return Ok(None);
-    };
-    match text.find("-----BEGIN CERTIFICATE-----") {
-        Some(start) => Ok(Some(text[start..].to_owned())),
-        None => Err(Failure::new("the MKE installer printed no CA certificate")),
-    }
+    installer::print_ca(cx.run.host(id)?, image, selinux).await
 }
 
 /// Returns the facts of a manager. They are gathered if it is not in the scope of the phase.
