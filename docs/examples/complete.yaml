@@ -1,4 +1,4 @@
-# Every key of launchpad.mirantis.com/mke/v1.6. docs/reference/configuration.md explains them.
+# Every key of launchpad.mirantis.com/mke/v1.6. docs/configuration.md explains them.
 #
 # A key is commented out if it needs a file, is an alternative to another key, or has no effect.
 apiVersion: launchpad.mirantis.com/mke/v1.6

@@ -1,4 +1,4 @@
-# Three replicas of MSR that keep their images on one NFS share. See docs/guides/msr.md.
+# Three replicas of MSR that keep their images on one NFS share. See docs/msr.md.
 apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke+msr
 metadata:

@@ -1,5 +1,5 @@
 # A site without internet access that has its own package repository and registry.
-# With `apply --bundle`, omit `repoURL` and `imageRepo`. See docs/guides/offline.md.
+# With `apply --bundle`, omit `repoURL` and `imageRepo`. See docs/offline.md.
 apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke
 metadata:

@@ -1,4 +1,4 @@
-# A Linux manager and a Windows worker. See docs/reference/windows.md.
+# A Linux manager and a Windows worker. See docs/install.md.
 apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke
 metadata:

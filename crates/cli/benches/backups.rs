@@ -1,5 +1,5 @@
 //! Measures the peak memory of the commands that handle a large backup: `./dev bench`. `--write`
-//! saves the results to `docs/contributing/benchmarks.md`. `BACKUP_MIB` overrides the size.
+//! saves the results to `contributing/benchmarks.md`. `BACKUP_MIB` overrides the size.
 
 #![allow(
     clippy::unwrap_used,

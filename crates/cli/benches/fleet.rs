@@ -1,5 +1,5 @@
 //! Benchmarks 1000 simulated hosts: `./dev bench`. Wall time and memory include both launchpad and
-//! the fleet. `--write` saves the results to `docs/contributing/benchmarks.md`.
+//! the fleet. `--write` saves the results to `contributing/benchmarks.md`.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,5 +1,5 @@
 //! Benchmarks launchpad against simulated hosts that listen on real SSH sockets: `./dev bench`.
-//! `--write` saves the results to `docs/contributing/benchmarks.md`.
+//! `--write` saves the results to `contributing/benchmarks.md`.
 
 #![allow(
     clippy::unwrap_used,

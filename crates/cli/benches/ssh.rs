@@ -1,6 +1,6 @@
 //! Compares command execution and file transfer over SSH with plain `russh` and `scp`: `./dev
 //! bench`. The servers are private sshd instances on the loopback interface. Runs of the variants
-//! are interleaved, and medians are reported. `--write` saves the results to `docs/contributing/benchmarks.md`.
+//! are interleaved, and medians are reported. `--write` saves the results to `contributing/benchmarks.md`.
 
 #![allow(
     clippy::unwrap_used,

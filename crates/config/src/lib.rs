@@ -39,7 +39,7 @@ pub mod yaml;
 
 pub use decoding::content::Content;
 pub use decoding::world::{EmptyWorld, MAX_FILE_SIZE, NotFound, World, locate};
-pub use diagnostics::code::{Code, Example, Page, Severity, UnknownCode, reference};
+pub use diagnostics::code::{Code, Example, Page, Severity, UnknownCode};
 pub use diagnostics::diagnostic::{Diagnostic, Diagnostics, Snippet};
 pub use diagnostics::secret::{without_line_end, without_password};
 pub use diagnostics::secret_values::has_token;

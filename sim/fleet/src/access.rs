@@ -11,7 +11,7 @@ use crate::host::{Host, LoginShell, Sshd, SudoRequirement};
 #[serde(rename_all = "kebab-case")]
 #[expect(
     missing_docs,
-    reason = "docs/reference/rehearse.md describes each of them"
+    reason = "contributing/scenarios.md describes each of them"
 )]
 pub enum Trouble {
     Refused,

@@ -1,4 +1,4 @@
-//! Reports benchmark results and their budgets, on stdout and in `docs/contributing/benchmarks.md`.
+//! Reports benchmark results and their budgets, on stdout and in `contributing/benchmarks.md`.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -55,9 +55,9 @@ pub(crate) fn median(mut samples: Vec<f64>) -> f64 {
     samples[samples.len() / 2]
 }
 
-/// Replaces or appends one section of `docs/contributing/benchmarks.md`, and records the machine in the header.
+/// Replaces or appends one section of `contributing/benchmarks.md`, and records the machine in the header.
 fn write(section: &str, table: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/contributing/benchmarks.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../contributing/benchmarks.md");
     let before = std::fs::read_to_string(&path).unwrap_or_default();
     let mut text = format!(
         "# Benchmarks\n\nWritten by `./dev bench --write` on a machine with {}. A ratio above 1 is \

@@ -7,7 +7,7 @@ use crate::backup::backups;
 use crate::hints::suggested;
 use crate::site::{Site, assert_has, settle};
 
-const GUIDE: &str = include_str!("../../../../docs/guides/scheduled-backups.md");
+const GUIDE: &str = include_str!("../../../../docs/backups.md");
 
 const REMOVE_MKE: &str = "docker run --rm -v /var/run/docker.sock:/var/run/docker.sock \
     mirantis/ucp:3.8.8 uninstall-ucp --id $(docker info --format '{{.Swarm.Cluster.ID}}')";

@@ -48,7 +48,7 @@ fn cut_off(hosts: &Fleet) {
 }
 
 /// Installs the engine from a channel on an Ubuntu 22.04 host.
-async fn install_engine(hosts: &Fleet, host: HostId, channel: &str) {
+pub(crate) async fn install_engine(hosts: &Fleet, host: HostId, channel: &str) {
     let engine = format!(
         "curl -fsSL https://repos.mirantis.com/ubuntu/gpg | gpg --dearmor > /usr/share/keyrings/x.gpg
         echo 'deb [signed-by=/usr/share/keyrings/x.gpg] https://repos.mirantis.com/ubuntu jammy {channel}' \

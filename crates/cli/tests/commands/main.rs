@@ -85,7 +85,6 @@ mod readiness;
 mod recordings;
 mod recover;
 mod recover_evidence;
-mod recovery_guide;
 mod registries;
 mod reset;
 mod restarts;

@@ -306,7 +306,7 @@ fn blocks(page: &str) -> Vec<(&str, &str)> {
 
 #[tokio::test(start_paused = true)]
 async fn documented_steps_upgrade_from_3_7_to_3_9() {
-    let page = include_str!("../../../../docs/guides/upgrading.md");
+    let page = include_str!("../../../../docs/upgrade.md");
     let (_, way) = page.split_once("## From MKE 3.7").unwrap();
     let (way, _) = way.split_once("\n## ").unwrap();
     let mut config = with("3.7.12").replace("stable-25.0", "stable-20.10");

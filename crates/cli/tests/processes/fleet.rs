@@ -103,7 +103,7 @@ fn scripts_of_the_ci_guide_install_a_cluster_and_detect_no_drift() {
     let file = up.path("launchpad.yaml");
     let config = std::fs::read_to_string(&file).unwrap();
     std::fs::write(file, config.replace("placeholder", "${MKE_ADMIN_PASSWORD}")).unwrap();
-    let blocks = include_str!("../../../../docs/guides/ci.md").split("```sh\n");
+    let blocks = include_str!("../../../../docs/automation.md").split("```sh\n");
     let script: String = blocks
         .skip(1)
         .filter_map(|it| it.split("```").next())

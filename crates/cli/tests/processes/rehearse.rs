@@ -304,11 +304,10 @@ fn names(path: &std::path::Path) -> Vec<String> {
 fn documented_scenario_runs() {
     let docs = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../../docs/reference/rehearse.md"
+        "/../../contributing/scenarios.md"
     );
     let docs = std::fs::read_to_string(docs).unwrap();
-    let (_, scenarios) = docs.split_once("## Scenarios").unwrap();
-    let (_, sample) = scenarios.split_once("```yaml\n").unwrap();
+    let (_, sample) = docs.split_once("```yaml\n").unwrap();
     let (sample, _) = sample.split_once("```").unwrap();
     let home = tempfile::tempdir().unwrap();
     std::fs::write(home.path().join("sample.yaml"), sample).unwrap();

@@ -1,10 +1,10 @@
-//! Generates the key tables in `docs/reference/configuration.md`.
+//! Generates the key tables in `docs/configuration.md`.
 //!
 //! The table for block `mcr` goes between the markers `<!-- keys: mcr -->` and
 //! `<!-- end of keys -->`. Text outside the markers is not generated.
 
 use super::{Absent, Block, Key, Kind, Support, all_keys};
-use crate::schema::DOCUMENT;
+use crate::schema::{DOCUMENT, HOOK_PAIR};
 use crate::text::shown::one_of;
 
 const BEGIN: &str = "<!-- keys: ";
@@ -66,8 +66,8 @@ fn rows(block: &Block, prefix: &str, out: &mut String) {
     for key in block.keys {
         let name = format!("{prefix}{}", key.name);
         match key.block().filter(|below| INLINE.contains(&below.name)) {
-            Some(below) => rows(below, &format!("{name}."), out),
-            None => out.push_str(&row(key, &name)),
+            Some(below) if below.name != HOOK_PAIR.name => rows(below, &format!("{name}."), out),
+            _ => out.push_str(&row(key, &name)),
         }
     }
 }
@@ -124,6 +124,7 @@ fn kind(kind: &Kind) -> String {
         Kind::Flags => "[flags](#flags)".to_owned(),
         Kind::Free | Kind::Variables | Kind::Labels | Kind::Options => "map".to_owned(),
         Kind::Shared(block) => format!("[map]({})", section(block.name)),
+        Kind::One(block) if block.name == HOOK_PAIR.name => "lists `before` and `after`".to_owned(),
         Kind::One(block) if block.name == "spec" => "map".to_owned(),
         Kind::One(block) => format!("[map]({})", section(block.name)),
         Kind::Many(block) => format!("[list of maps]({})", section(block.name)),
@@ -142,7 +143,7 @@ fn section(block: &str) -> &'static str {
         "localhost" => "#localhost",
         "mcr" => "#specmcr",
         "mke" => "#specmke",
-        "msr" => "#specmsr-not-yet",
+        "msr" => "#specmsr",
         "backup" => "#specbackup",
         "cluster" => "#speccluster",
         _ => "#top-level",

@@ -1,7 +1,7 @@
 //! Schema of launchpad.yaml: every key with its type, default, description and an example.
 //!
 //! This is the single source of truth for the current API version. Each decoder is checked against
-//! the block that describes its mapping. The JSON Schema, the reference in `docs/reference/configuration.md`
+//! the block that describes its mapping. The JSON Schema, the reference in `docs/configuration.md`
 //! and the suggestions for unknown keys are all generated from this module.
 //!
 //! - `document`, `host`, `connection`, `products`: the blocks of launchpad.yaml

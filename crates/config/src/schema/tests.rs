@@ -423,14 +423,7 @@ fn documents(markdown: &str) -> Vec<String> {
 fn documentation_examples_load_and_match_the_schema() {
     let validator = validator();
     let mut found = Vec::new();
-    for folder in [
-        "docs",
-        "docs/examples",
-        "docs/guides",
-        "docs/reference",
-        "docs/contributing",
-        ".",
-    ] {
+    for folder in ["docs", "docs/examples", "contributing", "."] {
         for entry in std::fs::read_dir(repository().join(folder)).unwrap() {
             let path = entry.unwrap().path();
             let extension = path
@@ -440,8 +433,6 @@ fn documentation_examples_load_and_match_the_schema() {
             let name = path.display().to_string();
             match extension {
                 "yaml" => found.push((name, std::fs::read_to_string(path).unwrap())),
-                // Error code examples are tested separately, and half are deliberately invalid.
-                "md" if name.ends_with("errors.md") => {}
                 "md" => {
                     let text = std::fs::read_to_string(path).unwrap();
                     found.extend(documents(&text).into_iter().map(|one| (name.clone(), one)));
@@ -486,7 +477,7 @@ fn assert_up_to_date(file: &str, renew: impl Fn(&str) -> String) {
 
 #[test]
 fn configuration_reference_is_up_to_date() {
-    assert_up_to_date("docs/reference/configuration.md", |text| {
+    assert_up_to_date("docs/configuration.md", |text| {
         for name in markdown::sections() {
             let mark = format!("<!-- keys: {name} -->");
             assert_eq!(text.matches(&mark).count(), 1, "{mark}");

@@ -1,8 +1,6 @@
 //! Checks that each code's invalid example triggers the code and that its valid example does not.
 
-use std::path::Path;
-
-use config::{Code, Diagnostics, Example, MAX_DOCUMENT_SIZE, MAX_FILE_SIZE, reference};
+use config::{Code, Diagnostics, Example, MAX_DOCUMENT_SIZE, MAX_FILE_SIZE};
 
 use crate::fake::Machine;
 
@@ -125,19 +123,4 @@ fn valid_examples_load_without_warnings() {
             );
         }
     }
-}
-
-#[test]
-fn error_code_reference_is_up_to_date() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/errors.md");
-    if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(&path, reference()).unwrap();
-    }
-
-    let page = std::fs::read_to_string(&path).unwrap();
-
-    assert!(
-        page == reference(),
-        "docs/reference/errors.md is not up to date: run `./dev docs`"
-    );
 }

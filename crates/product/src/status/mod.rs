@@ -42,7 +42,7 @@ use crate::diagnosis::{self, Reader};
 
 const DAY_SECONDS: i64 = 86_400;
 
-/// The health of a cluster. The serialised form is documented in docs/reference/status.md.
+/// The health of a cluster. The serialised form is documented in docs/formats.md.
 #[derive(Debug, Serialize)]
 pub struct Status {
     pub cluster: String,

@@ -83,7 +83,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
                 CheckId::MsrReplicas.error(
                     None,
                     format!("{}, and has a replica of MSR", about(node)),
-                    "add the host to the configuration with the role `msr`, or remove MSR first, as docs/guides/msr.md says",
+                    "add the host to the configuration with the role `msr`, or remove MSR first, as docs/msr.md says",
                 )
             }),
         }

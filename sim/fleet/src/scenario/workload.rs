@@ -49,7 +49,7 @@ pub struct WorkloadSpec {
 #[serde(rename_all = "kebab-case")]
 #[expect(
     missing_docs,
-    reason = "docs/reference/rehearse.md describes each of them"
+    reason = "contributing/scenarios.md describes each of them"
 )]
 pub enum KindSpec {
     #[default]

@@ -1,5 +1,5 @@
 //! What runs cost on real hosts, beside another launchpad if `OTHER_LAUNCHPAD` names one: the figures
-//! of `docs/contributing/benchmarks.md`. It judges none of them: machines differ.
+//! of `contributing/benchmarks.md`. It judges none of them: machines differ.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

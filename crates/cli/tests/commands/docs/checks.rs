@@ -1,5 +1,6 @@
-//! Generates the lists of checks and of assumptions.
+//! Generates the lists of checks, of configuration codes and of assumptions.
 
+use config::{Code, Severity};
 use phase::phases::Blocks;
 use product::check_id::CheckId;
 use product::vendor::{ASSUMPTIONS, Assumption};
@@ -7,25 +8,33 @@ use product::vendor::{ASSUMPTIONS, Assumption};
 use super::{assert_up_to_date, read, regenerate, table};
 
 #[test]
-fn list_of_checks_matches_the_code() {
-    const PAGE: &str = "docs/reference/checks.md";
+fn list_of_ids_matches_the_code() {
+    const PAGE: &str = "docs/ids.md";
     let row = |check: &CheckId| {
         let blocks = match check.blocks() {
             Blocks::Run => "",
-            Blocks::Changes => "changes",
-            Blocks::HostChanges => "changes of that host",
+            Blocks::Changes => " (*changes*)",
+            Blocks::HostChanges => " (*host*)",
         };
-        [
-            format!("`{check}`"),
-            check.problem().to_owned(),
-            blocks.to_owned(),
-        ]
+        [format!("`{check}`"), format!("{}{blocks}", check.problem())]
+    };
+    let checks = |is_skippable| {
+        let all = CheckId::ALL.iter();
+        let rows = all.filter(|one| one.is_skippable() == is_skippable);
+        table(["id", "problem"], rows.map(row))
+    };
+    let codes = |severity| {
+        let codes = Code::ALL.iter().filter(|code| code.severity() == severity);
+        let rows = codes.map(|code| [format!("`{code}`"), code.title().to_owned()]);
+        table(["code", "problem"], rows)
     };
 
-    let page = regenerate(&read(PAGE), |name| {
-        let all = CheckId::ALL.iter();
-        let rows = all.filter(|one| one.is_skippable() == (name == "skippable"));
-        table(["id", "problem", "blocks only"], rows.map(row))
+    let page = regenerate(&read(PAGE), |name| match name {
+        "skippable" => checks(true),
+        "required" => checks(false),
+        "errors" => codes(Severity::Error),
+        "warnings" => codes(Severity::Warning),
+        _ => panic!("{PAGE} has an unknown section `{name}`"),
     });
 
     assert_up_to_date(PAGE, &page);
@@ -36,7 +45,7 @@ fn list_of_checks_matches_the_code() {
 
 #[test]
 fn list_of_assumptions_matches_the_code() {
-    const PAGE: &str = "docs/reference/assumptions.md";
+    const PAGE: &str = "docs/safety.md";
     let row = |one: &Assumption| {
         [
             format!("`{}`", one.id),

@@ -1,20 +1,33 @@
-//! Generates the usage and flags in docs/reference/commands.md from the command line definition.
+//! Generates the usage and flags in docs/commands.md from the command line definition.
 
 use clap::{Arg, Command};
 
 use super::{assert_up_to_date, read, regenerate, table};
 
-const PAGE: &str = "docs/reference/commands.md";
+const PAGE: &str = "docs/commands.md";
 
-/// Flags that the page lists only once: their heading on the page, a command that has them, and
-/// their heading in its help.
-const GROUPS: [(&str, &str, &str); 5] = [
-    ("host flags", "exec", "Hosts"),
-    ("backup flags", "apply", "Backup options"),
-    ("run flags", "apply", "Run options"),
-    ("cluster flags", "apply", "Cluster options"),
-    ("common flags", "apply", "Common options"),
+/// The headings on the page of the flags that it lists only once, and where the help has them.
+const GROUPS: [(&str, Source); 8] = [
+    ("host flags", Source::Heading("exec", "Hosts")),
+    ("backup flags", Source::Heading("apply", "Backup options")),
+    ("run flags", Source::Heading("apply", "Run options")),
+    ("cluster flags", Source::Heading("apply", "Cluster options")),
+    ("common flags", Source::Heading("apply", "Common options")),
+    ("change flags", Source::Both("apply", "plan")),
+    ("restore flags", Source::Both("restore", "recover")),
+    ("fleet flags", Source::Both("fleet up", "fleet down")),
 ];
+
+enum Source {
+    /// A command, and a heading in its help.
+    Heading(&'static str, &'static str),
+    /// The flags that two commands share, unless an earlier group has them.
+    Both(&'static str, &'static str),
+}
+
+/// The syntax and the description of an argument.
+type Row = [String; 2];
+type Group = (&'static str, Vec<Row>);
 
 /// The end of the description of the usual `--output` flag, which the page explains once.
 const FORMATS: &str = ": `table`, `json` [default: table]";
@@ -24,15 +37,16 @@ fn reference_of_commands_matches_the_help() {
     let mut program = cli::definition();
     program.build();
     let mut missing: Vec<&str> = subcommands(&program).map(Command::get_name).collect();
+    let groups = groups(&program);
 
     let page = regenerate(&read(PAGE), |name| {
         missing.retain(|one| *one != name);
         if name == "commands" {
             return index(&program);
         }
-        match GROUPS.iter().find(|(title, ..)| *title == name) {
-            Some((_, owner, heading)) => flag_table(group(&program, owner, heading)),
-            None => section(&program, program.find_subcommand(name).unwrap()),
+        match groups.iter().find(|(title, _)| *title == name) {
+            Some((_, rows)) => flag_table(rows.clone()),
+            None => section(&program, find(&program, name), &groups),
         }
     });
 
@@ -54,22 +68,28 @@ fn index(program: &Command) -> String {
 }
 
 /// Returns the usage and the flags of a command, followed by those of its subcommands.
-fn section(program: &Command, command: &Command) -> String {
+fn section(program: &Command, command: &Command, groups: &[Group]) -> String {
     let usage = command.clone().render_usage().to_string();
     let usage = usage.trim_start_matches("Usage: ").lines().next().unwrap();
     let mut text = format!("`{usage}`");
     let mut rows: Vec<_> = command.get_arguments().filter_map(row).collect();
     let mut links = Vec::new();
-    for (title, owner, heading) in GROUPS {
-        let shared = group(program, owner, heading);
+    let link = |text: &str, title: &str| format!("[{text}](#{})", title.replace(' ', "-"));
+    for (title, shared) in groups {
         if shared.iter().all(|row| rows.contains(row)) {
             rows.retain(|row| !shared.contains(row));
-            links.push(format!("[{title}](#{})", title.replace(' ', "-")));
+            links.push(link(title, title));
         }
     }
     let global = program.get_arguments().filter(|one| one.is_global_set());
     let global: Vec<_> = global.filter_map(row).collect();
     rows.retain(|row| !global.contains(row));
+    for (title, shared) in groups {
+        for [syntax, _] in rows.extract_if(.., |row| shared.contains(row)) {
+            let name = syntax[1..].split([' ', '`']).next().unwrap();
+            links.push(link(&format!("`{name}`"), title));
+        }
+    }
     if let Some(index) = rows.iter().position(|[_, help]| help.ends_with(FORMATS)) {
         rows.remove(index);
         links.insert(0, "[`--output json`](#output)".to_owned());
@@ -82,25 +102,54 @@ fn section(program: &Command, command: &Command) -> String {
         text += &(flag_table(rows) + "\n");
     }
     for one in subcommands(command) {
-        text += &format!("{}: {}", one.get_about().unwrap(), section(program, one));
+        text += &format!(
+            "{}: {}",
+            one.get_about().unwrap(),
+            section(program, one, groups)
+        );
     }
     text
 }
 
-fn group(program: &Command, owner: &str, heading: &str) -> Vec<[String; 2]> {
-    let arguments = program.find_subcommand(owner).unwrap().get_arguments();
-    let arguments = arguments.filter(|argument| argument.get_help_heading() == Some(heading));
-    let rows: Vec<_> = arguments.filter_map(row).collect();
-    assert!(!rows.is_empty(), "`{owner}` has no heading `{heading}`");
-    rows
+fn groups(program: &Command) -> Vec<Group> {
+    let arguments = |name| find(program, name).get_arguments();
+    let mut groups: Vec<Group> = Vec::new();
+    for (title, source) in GROUPS {
+        let rows: Vec<Row> = match source {
+            Source::Heading(owner, heading) => arguments(owner)
+                .filter(|argument| argument.get_help_heading() == Some(heading))
+                .filter_map(row)
+                .collect(),
+            Source::Both(first, second) => {
+                let other: Vec<Row> = arguments(second).filter_map(row).collect();
+                let is_listed = |row: &Row| groups.iter().any(|(_, rows)| rows.contains(row));
+                let rows = arguments(first).filter_map(row);
+                rows.filter(|row| {
+                    other.contains(row) && !is_listed(row) && !row[1].ends_with(FORMATS)
+                })
+                .collect()
+            }
+        };
+        assert!(!rows.is_empty(), "the help has no {title}");
+        groups.push((title, rows));
+    }
+    groups
 }
 
-fn flag_table(rows: Vec<[String; 2]>) -> String {
+/// Returns a command by its words, such as `fleet up`.
+fn find<'a>(program: &'a Command, name: &str) -> &'a Command {
+    let words = name.split(' ');
+    words.fold(program, |parent, word| {
+        parent.find_subcommand(word).unwrap()
+    })
+}
+
+fn flag_table(rows: Vec<Row>) -> String {
     table(["argument", "description"], rows)
 }
 
 /// Returns the syntax and the description of an argument, unless the page omits it.
-fn row(argument: &Arg) -> Option<[String; 2]> {
+fn row(argument: &Arg) -> Option<Row> {
     let help = argument.get_help().filter(|_| !argument.is_hide_set())?;
     let mut help = help.to_string().replace('\n', " ");
     // The page explains `--json` and the positional configuration file once.

@@ -1,6 +1,7 @@
 //! Checks the manual against the program. With `UPDATE=1`, rewrites its generated parts.
 
 mod checks;
+mod guides;
 mod help;
 mod links;
 mod picture;
@@ -8,6 +9,29 @@ mod releases;
 mod tutorial;
 
 use std::path::{Path, PathBuf};
+
+/// The budget of the pages for users, as `wc -w` counts them.
+const MAX_WORDS: usize = 42_000;
+
+#[test]
+fn manual_keeps_its_budget() {
+    let pages = manual().into_iter();
+
+    let words: usize = pages
+        .map(|page| read(page).split_whitespace().count())
+        .sum();
+
+    assert!(words <= MAX_WORDS, "the manual has {words} words");
+}
+
+/// Returns the pages for users.
+fn manual() -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(root().join("docs")).unwrap();
+    let paths = entries.map(|entry| entry.unwrap().path());
+    paths
+        .filter(|path| path.extension().is_some_and(|it| it == "md"))
+        .collect()
+}
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")

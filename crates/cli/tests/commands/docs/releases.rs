@@ -1,11 +1,11 @@
-//! Generates the tables of docs/reference/releases.md from the data that launchpad checks against.
+//! Generates the tables of docs/install.md from the data that launchpad checks against.
 
 use config::yaml::{Kind, Node};
 use configurer::{family, windows};
 
 use super::{assert_up_to_date, read, regenerate, table};
 
-const PAGE: &str = "docs/reference/releases.md";
+const PAGE: &str = "docs/install.md";
 
 #[test]
 fn supported_releases_match_the_data() {
@@ -76,7 +76,7 @@ fn systems() -> String {
         [row.name.into(), row.releases.join(", "), notes.join(". ")]
     });
     let years: Vec<_> = windows::RELEASES.iter().map(|(_, year)| *year).collect();
-    let note = "[Workers only](windows.md)";
+    let note = "[Workers only](#windows-workers)";
     let windows = ["Windows Server".into(), years.join(", "), note.into()];
     table(["system", "releases", "notes"], linux.chain([windows]))
 }

@@ -1,4 +1,4 @@
-//! Types the commands of docs/tutorial.md, and generates the output that the page shows.
+//! Types the commands of the tutorial and the README, and generates the output that they show.
 //!
 //! Hosts are in the same process and in virtual time. The `fleet` commands are therefore parsed as
 //! usual, but act on the hosts directly; `tests/processes/fleet.rs` tests their sockets.
@@ -22,14 +22,33 @@ use crate::harness::{move_in, run_judged, world};
 use crate::site::settle;
 use crate::{EPOCH, empty_fleet};
 
-const PAGE: &str = "docs/tutorial.md";
 const FENCE: &str = "```console";
 
 #[tokio::test(start_paused = true)]
 async fn tutorial_shows_what_its_commands_print() {
-    let page = read(PAGE);
-    let mut shell = Shell::new();
+    let page = follow_page("docs/tutorial.md", Shell::new()).await;
 
+    assert!(page.split_whitespace().count() <= 1500, "too long");
+}
+
+#[tokio::test(start_paused = true)]
+async fn readme_shows_the_plan_of_its_configuration() {
+    let page = read("README.md");
+    let (_, config) = page.split_once("```yaml\n").unwrap();
+    let (config, _) = config.split_once("```").unwrap();
+    let mut shell = Shell::new();
+    shell.directory = shell.home.path().to_owned();
+    std::fs::write(shell.directory.join("launchpad.yaml"), config).unwrap();
+    shell
+        .run("launchpad fleet up launchpad.yaml --time real")
+        .await;
+
+    follow_page("README.md", shell).await;
+}
+
+/// Asserts that each `console` block of a page shows what its commands print. Returns the page.
+async fn follow_page(file: &str, mut shell: Shell) -> String {
+    let page = read(file);
     let mut parts = page.split(FENCE);
     let mut wanted = parts.next().unwrap().to_owned();
     for part in parts {
@@ -40,9 +59,8 @@ async fn tutorial_shows_what_its_commands_print() {
         let block = if is_same { block } else { &printed };
         wanted += &format!("{FENCE}{options}\n{block}```{rest}");
     }
-
-    assert_up_to_date(PAGE, &wanted);
-    assert!(wanted.split_whitespace().count() <= 1500, "too long");
+    assert_up_to_date(file, &wanted);
+    wanted
 }
 
 /// Masks durations, times and ids, which change whenever a phase sends another command.

@@ -51,7 +51,7 @@ const DOCUMENTED: &[(&str, &str)] = &[
     ),
 ];
 
-const MANUAL: &str = include_str!("../../../../../docs/guides/recovery.md");
+const MANUAL: &str = include_str!("../../../../../docs/recovery.md");
 
 #[test]
 fn every_command_succeeds_or_refuses_in_every_state() {

@@ -11,7 +11,7 @@ use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-pub use page::{Example, Page, reference};
+pub use page::{Example, Page};
 
 use crate::text::shown::nearest;
 

@@ -1,8 +1,4 @@
-//! Renders the explanation pages of codes as plain text or Markdown, and extracts their examples.
-
-use std::fmt::Write as _;
-
-use super::Code;
+//! Renders the explanation pages of codes as plain text, and extracts their examples.
 
 /// The page that explains a code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,16 +49,6 @@ impl Page {
 
     /// Returns the page as plain text.
     pub fn to_text(self) -> String {
-        self.render("", "")
-    }
-
-    /// Returns the page as Markdown.
-    fn to_markdown(self) -> String {
-        self.render("```yaml\n", "```\n")
-    }
-
-    /// Renders the page with examples between `open` and `close`, or indented if `open` is empty.
-    fn render(self, open: &str, close: &str) -> String {
         let mut out = String::new();
         for piece in self.pieces() {
             match piece {
@@ -71,10 +57,8 @@ impl Page {
                 Piece::Example(example) => {
                     let label = if example.is_wrong { "Wrong" } else { "Right" };
                     push(&mut out, &format!("{label}:\n"));
-                    let pad = if open.is_empty() { "    " } else { "" };
-                    let lines = example.text.lines().map(|line| format!("{pad}{line}\n"));
-                    let lines: String = lines.collect();
-                    push(&mut out, &format!("{open}{lines}{close}"));
+                    let lines = example.text.lines().map(|line| format!("    {line}\n"));
+                    push(&mut out, &lines.collect::<String>());
                 }
             }
         }
@@ -90,37 +74,12 @@ fn push(out: &mut String, paragraph: &str) {
     out.push_str(paragraph);
 }
 
-/// Returns the pages of all codes as one Markdown document.
-pub fn reference() -> String {
-    let mut out = String::from(
-        "# Error codes\n\n\
-         Each problem in a configuration has a code, and the meaning of a code never changes. To print an \
-         explanation from\nthis page, run for example `launchpad explain LP-C0012`. An error stops the run, and \
-         a warning does not. This page is\ngenerated from the texts that launchpad prints, and a test compares \
-         the two.\n\n\
-         Most examples show only a part of a configuration.\n\n\
-         | code | | problem |\n|---|---|---|\n",
-    );
-    for code in Code::ALL {
-        let (severity, title) = (code.severity(), code.title());
-        let anchor = code.to_string().to_lowercase();
-        // Writing to a string cannot fail.
-        let _ = writeln!(out, "| [`{code}`](#{anchor}) | {severity} | {title} |");
-    }
-    for code in Code::ALL {
-        let (severity, title) = (code.severity(), code.title());
-        let page = code.page().to_markdown();
-        let _ = write!(out, "\n## {code}\n\n**{severity}: {title}**\n\n{page}");
-    }
-    out
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn renders_a_page_as_text_and_markdown() {
+    fn renders_a_page_as_text() {
         let page = Page(
             "Why.\n\n```yaml wrong\na:\n  b: 1\n```\n\n```yaml right whole\nc: 2\n```\n\nMore.\n",
         );
@@ -128,10 +87,6 @@ mod tests {
         assert_eq!(
             page.to_text(),
             "Why.\n\nWrong:\n\n    a:\n      b: 1\n\nRight:\n\n    c: 2\n\nMore.\n"
-        );
-        assert_eq!(
-            page.to_markdown(),
-            "Why.\n\nWrong:\n\n```yaml\na:\n  b: 1\n```\n\nRight:\n\n```yaml\nc: 2\n```\n\nMore.\n"
         );
         let examples = page.examples();
         assert_eq!((examples.len(), examples[0].is_wrong), (2, true));
