@@ -418,10 +418,13 @@ async fn transfer(
     }
     let found = match proxy::choose(&parsed, &args.proxies, &invocation.environment) {
         Some(proxy) => through_proxy(invocation, args, &proxy, &parsed, &request).await,
-        None => match fetch::fetch(&invocation.fleet, invocation.host, &parsed, &request).await {
-            Ok(page) => Ok(page),
-            Err(why) => Err(failure(invocation, args, &parsed, why).await),
-        },
+        None => {
+            let fetched = fetch::fetch(&invocation.fleet, invocation.host, &parsed, &request);
+            match within_max_time(args, fetched).await? {
+                Ok(page) => Ok(page),
+                Err(why) => Err(failure(invocation, args, &parsed, why).await),
+            }
+        }
     };
     // Which authority it is nobody looks at: sites without a trusted one have one at most.
     let authority = args.authority.as_ref();
@@ -497,24 +500,26 @@ async fn through_socket(
     url: &Url,
     request: &Request<'_>,
 ) -> Result<Page, Failure> {
-    let limit = args.max_time.unwrap_or(Duration::from_secs(300));
     let (fleet, host) = (invocation.fleet.clone(), invocation.host);
     let who = invocation.credentials.clone();
     let asked = fleet::daemon::seam::ask(&fleet, host, &who, socket, url, request);
-    match tokio::time::timeout(limit, asked).await {
-        Err(_) => Err(Failure {
-            status: 28,
-            said: format!(
-                "Operation timed out after {} milliseconds",
-                limit.as_millis()
-            ),
-        }),
-        Ok(None) => Err(Failure {
-            status: 7,
-            said: "Couldn't connect to server".to_owned(),
-        }),
-        Ok(Some(page)) => Ok(page),
-    }
+    within_max_time(args, asked).await?.ok_or_else(|| Failure {
+        status: 7,
+        said: "Couldn't connect to server".to_owned(),
+    })
+}
+
+/// Waits for the response of a server that has accepted the connection.
+async fn within_max_time<T>(args: &Args, response: impl Future<Output = T>) -> Result<T, Failure> {
+    let limit = args.max_time.unwrap_or(Duration::from_secs(300));
+    let response = tokio::time::timeout(limit, response).await;
+    response.ok().ok_or_else(|| Failure {
+        status: 28,
+        said: format!(
+            "Operation timed out after {} milliseconds",
+            limit.as_millis()
+        ),
+    })
 }
 
 async fn failure(invocation: &mut Invocation, args: &Args, url: &Url, why: Unfetched) -> Failure {

@@ -241,13 +241,15 @@ fn swarm(world: &World, host: HostId, now: Duration) -> Value {
         Some((one.swarm, swarm, swarm.nodes.get(&one.node)?))
     });
     let Some((index, swarm, node)) = found else {
+        // A node that was removed still knows its managers.
+        let known = membership.map(|one| remote_list(world.swarm(one.swarm).remotes()));
         return map! {
             "NodeID": membership.map(|one| one.node.clone()).unwrap_or_default(),
             "NodeAddr": "",
             "LocalNodeState": state,
             "ControlAvailable": false,
             "Error": if is_locked { raft::LOCKED } else { "" },
-            "RemoteManagers": Value::Null,
+            "RemoteManagers": known.unwrap_or(Value::Null),
             "Nodes": 0,
             "Managers": 0,
             "Cluster": Value::Null,
@@ -301,12 +303,15 @@ fn swarm(world: &World, host: HostId, now: Duration) -> Value {
 }
 
 fn remotes(swarm: &Swarm, own: &Node, now: Duration) -> Value {
-    let known = match own.searching(now) {
+    remote_list(match own.searching(now) {
         Some(search) => search.managers.clone(),
         None => swarm.remotes(),
-    };
+    })
+}
+
+fn remote_list(managers: impl IntoIterator<Item = (String, String)>) -> Value {
     let remote = |(id, address): (String, String)| map! { "NodeID": id, "Addr": address };
-    known.into_iter().map(remote).collect()
+    managers.into_iter().map(remote).collect()
 }
 
 /// Returns what `GET /swarm` and `info` tell of a swarm.
