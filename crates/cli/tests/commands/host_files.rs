@@ -263,3 +263,17 @@ async fn each_host_gets_the_defaults_for_its_operating_system() {
     assert_eq!(copies(), [None; 2]);
     assert_eq!(fleet.not_simulated(), []);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_file_that_a_hook_creates_keeps_its_mode_and_is_never_removed() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let files = "files: [{dst: /tmp/a, data: new}], \
+                 hooks: {apply: {before: [echo old >/tmp/a && chmod 640 /tmp/a]}}";
+    site.hosts.insert("m1", files);
+    site.expect("apply", 0).await;
+
+    site.hosts.insert("m1", "");
+    site.expect("apply", 0).await;
+
+    assert_file(&site, "/tmp/a", "640 lab:lab", "new").await;
+}

@@ -174,6 +174,11 @@ impl FileChanges {
         self.write.is_empty()
     }
 
+    pub(super) fn creates(&self) -> bool {
+        let mut writes = self.write.iter();
+        writes.any(|one| one.action == WriteAction::Create)
+    }
+
     /// Returns the actions that remove files and directories. The record must be saved after them.
     pub(super) fn removals(&self, facts: &Facts) -> Result<Vec<Action>, Failure> {
         let mut actions = Vec::new();
@@ -213,7 +218,8 @@ impl FileChanges {
     }
 }
 
-fn write(file: &HostFile, facts: &Facts) -> Option<Write> {
+/// Returns the write that a file needs, if any.
+pub(super) fn write(file: &HostFile, facts: &Facts) -> Option<Write> {
     let owned = &facts.files.owned;
     let (action, differences, missing) = match facts.files.paths.get(&file.dst)? {
         PathState::Absent(missing) => (WriteAction::Create, Vec::new(), *missing),

@@ -7,9 +7,10 @@ use rig::CommandError;
 use rig::files::FileSpec;
 use serde_json::{Value, json};
 
+use crate::discovery;
 use crate::facts::{Facts, checksum};
 use crate::host::actions::execute;
-use crate::host::files::{FileChanges, wanted, written};
+use crate::host::files::{FileChanges, wanted, write, written};
 use crate::run::failure::explain_or;
 use crate::run::{Aspect, Hosts, MkeDomain};
 
@@ -64,18 +65,25 @@ impl Phase<MkeDomain> for WriteFiles {
     ) -> Result<(), Failure> {
         let (id, change, facts) = (step.host, step.change, &hosts[step.host].facts);
         let platform = facts.platform()?;
-        let files = &cx.run.host_config(id).files;
+        // A hook may have created a file since the discovery. It is not launchpad's to remove.
+        let facts = match change.creates() {
+            true => &discovery::gather(&cx.run, id).await?,
+            false => facts,
+        };
+        let writes = change.writes(&cx.run.host_config(id).files);
+        let writes =
+            Vec::from_iter(writes.filter_map(|(_, file)| Some((write(file, facts)?, file))));
         execute(cx, id, &change.removals(facts)?).await?;
         // A record never forgets a file that exists, and never lacks one that is being written.
         let mut planned = change.owned.clone();
-        for (write, file) in change.writes(files) {
+        for (write, file) in &writes {
             write.record(file, &mut planned);
         }
         if planned != facts.files.owned {
             execute(cx, id, &[platform.record(&planned)]).await?;
         }
         let mut done = change.owned.clone();
-        for (write, file) in change.writes(files) {
+        for (write, file) in writes {
             let Err(error) = send(cx, id, file, facts).await? else {
                 write.record(file, &mut done);
                 continue;
