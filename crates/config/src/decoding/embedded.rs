@@ -77,9 +77,11 @@ impl Embedded {
         );
         for data in file_data(root) {
             values.extend(in_file(data).into_iter().map(str::to_owned));
-            if data.len() >= MIN_LENGTH && !public.contains(data) {
-                values.insert(data.to_owned());
-            }
+            // The output of a hook is logged line by line. Single words must stay readable.
+            let lines = data.lines().map(str::trim);
+            let parts = lines.filter(|line| line.contains([' ', '='])).chain([data]);
+            let parts = parts.filter(|part| part.len() >= MIN_LENGTH && !public.contains(part));
+            values.extend(parts.map(str::to_owned));
         }
         let decoded = values
             .iter()

@@ -307,7 +307,10 @@ fn continues_secret(text: &Text, line: usize) -> bool {
     }
     let indent = |line: &str| line.len() - line.trim_start_matches([' ', '-']).len();
     let limit = indent(content);
-    (index + 1..=line).all(|index| {
+    // A line of a block scalar may be the error because of its indentation.
+    let is_stray =
+        between.trim_start().starts_with(['|', '>']) && !text.line(line).0.contains(": ");
+    (index + 1..=line - usize::from(is_stray)).all(|index| {
         let content = text.line(index).0;
         content.trim().is_empty() || indent(content) > limit
     })

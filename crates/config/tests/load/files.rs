@@ -163,3 +163,25 @@ imageDir: $HOME/images";
     assert!(hook.contains("write `$$HOME`"), "{hook}");
     assert!(variable.contains("`$PATH` in `environment`"), "{variable}");
 }
+
+#[test]
+fn each_line_of_data_is_a_secret() {
+    let machine = Machine::default();
+    let config = machine.config(&with_files(r#"{dst: /a, data: "[db]\n  pin = sesame\n"}"#));
+
+    let secrets = config.secrets();
+
+    let has = |text| secrets.iter().any(|one| one.expose_secret() == text);
+    assert!(has("pin = sesame") && !has("[db]"));
+}
+
+#[test]
+fn a_syntax_error_hides_a_line_of_data_with_the_wrong_indentation() {
+    for indent in ["", "\t"] {
+        let text = format!("files:\n  - data: |\n      open\n{indent}sesame\nspec: {{}}\n");
+
+        let excerpt = Machine::default().problems(text).to_string();
+
+        assert!(!excerpt.contains("sesame"), "{excerpt}");
+    }
+}
