@@ -43,7 +43,13 @@ async fn only_a_hook_that_begins_with_sudo_gets_the_password() {
 
 #[tokio::test(start_paused = true)]
 async fn a_wrong_password_starts_sudo_once_in_the_whole_cluster() {
-    for line in ["apply", "status", "check ssh", "exec --all --sudo id"] {
+    for line in [
+        "apply",
+        "status",
+        "backup",
+        "check ssh",
+        "exec --all --sudo id",
+    ] {
         let site = with_passwords("other", "other").await;
         for name in ["m1", "w1"] {
             site.on(name, COUNTING_SUDO).await;

@@ -19,6 +19,7 @@ use crate::backup::stream::take;
 use crate::catalogue::Catalogue;
 use crate::catalogue::lineage::RESTORED_FROM;
 use crate::check_id::CheckId;
+use crate::host::checks::privilege;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::cluster_name;
 use crate::swarm::majority::stale_copy;
@@ -259,6 +260,20 @@ impl Phase<MkeDomain> for BackUpMke {
     }
 }
 
+/// Reports why no MKE was found. Without root, the engine of a manager was not queried.
+fn nothing_to_back_up(hosts: &Hosts) -> Vec<Finding> {
+    let managers = hosts.facts().filter(|(id, _)| hosts.run.is_manager(*id));
+    let mut found = Vec::from_iter(managers.flat_map(|(id, facts)| privilege(id, facts)));
+    if found.is_empty() {
+        found.push(CheckId::MkeState.error(
+            None,
+            "there is nothing to back up: MKE is not installed, or the swarm has no leader",
+            format!("see `{}`", hosts.run.config.command_line(Suggest::Status)),
+        ));
+    }
+    found
+}
+
 /// Checks that a backup can be created and stored, and that it is not one of a stale copy of the swarm.
 impl Check<MkeDomain> for BackUpMke {
     fn id(&self) -> &'static str {
@@ -272,11 +287,7 @@ impl Check<MkeDomain> for BackUpMke {
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let due = self.due(hosts);
         let mut found = match due {
-            None if self.reason == Reason::Requested => vec![CheckId::MkeState.error(
-                None,
-                "there is nothing to back up: MKE is not installed, or the swarm has no leader",
-                format!("see `{}`", hosts.run.config.command_line(Suggest::Status)),
-            )],
+            None if self.reason == Reason::Requested => nothing_to_back_up(hosts),
             Some(_) if self.reason == Reason::Requested => {
                 let found = [stale_copy(hosts), cluster_name::finding(hosts)];
                 found.into_iter().flatten().collect()
