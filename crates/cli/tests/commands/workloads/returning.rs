@@ -95,6 +95,7 @@ async fn the_next_manager_stays_up_if_a_global_task_is_lost() {
         .expect("roll --yes --sudo -- systemctl restart docker", 1)
         .await;
 
+    assert_has(&ran.stderr, "agent [may-not-return]");
     assert_has(&ran.stderr, "`agent` has no ready replica on this node");
     assert_replicas(&site, "agent", "2/2").await;
     paste_cure(&site, &ran).await;

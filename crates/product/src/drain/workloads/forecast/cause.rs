@@ -86,7 +86,7 @@ causes! {
         MAKE_ROOM;
     Gathered "gathered" Outage,
         "services whose replicas are all on one node are down while they move"
-        "spread them with `docker service update --force`";
+        "spread them with `docker service update --force NAME`";
     SharedVolume "shared-volume" Outage,
         "pods with persistent volumes that are all on one node move together"
         "spread them, with volumes that allow that";

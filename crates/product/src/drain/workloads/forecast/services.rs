@@ -22,6 +22,8 @@ struct Swarm<'a> {
     drained: Ids<'a>,
     /// The nodes whose engine stops without a drain.
     restarted: Ids<'a>,
+    /// The nodes on which a command of the operator may do the same.
+    commanded: Ids<'a>,
 }
 
 /// One service under that plan.
@@ -57,6 +59,7 @@ pub(super) fn add(
         planned: planned_nodes(hosts, plan),
         drained: with(Interruption::Drain),
         restarted: with(Interruption::Restart),
+        commanded: with(Interruption::Command),
     };
     forecast.note_incomplete(&found.census);
     for (id, service) in &found.census {
@@ -71,6 +74,9 @@ pub(super) fn add(
         prospect.add_outage(forecast);
         if !service.is_system && !prospect.stopped.is_empty() {
             prospect.add_risks(forecast, found);
+        }
+        if !service.is_system && prospect.can_end_cleanly() {
+            forecast.add(Cause::OnFailure, &service.name, None);
         }
     }
 }
@@ -242,11 +248,6 @@ impl<'a> Prospect<'a> {
             return forecast.limit(self.id, name, Cause::NoAttempts, 0);
         }
         let risks = [
-            (
-                policy.condition == Condition::OnFailure
-                    && !self.stopped.is_disjoint(&swarm.restarted),
-                Cause::OnFailure,
-            ),
             (policy.max_attempts > 0, Cause::MaxAttempts),
             (rules.has_paused_update(), Cause::PausedUpdate),
         ];
@@ -264,6 +265,18 @@ impl<'a> Prospect<'a> {
         if is_replicated && let Some(rule) = nodes.find_map(|node| rules.unknown_rule(node)) {
             forecast.add(Cause::UnknownRule, name, Some(rule.to_owned()));
         }
+    }
+
+    /// Returns whether a task may exit with 0 without a drain, and then not be replaced.
+    fn can_end_cleanly(&self) -> bool {
+        let Swarm {
+            restarted,
+            commanded,
+            ..
+        } = self.swarm;
+        let is_exposed = |node| restarted.contains(node) || commanded.contains(node);
+        self.rules.restart_policy().condition == Condition::OnFailure
+            && self.service.ready.keys().any(is_exposed)
     }
 
     /// Returns how many tasks can run after the plan, if that is too few.
