@@ -18,8 +18,8 @@ use crate::facts::Facts;
 use crate::ports::{Closed, Participant, test};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
-/// Closed ports are retested for this period, so that a brief outage is not mistaken for a
-/// firewall.
+/// If hosts join, closed ports are retested for this period, so that a brief outage of a host that
+/// has just started is not mistaken for a firewall.
 const RETEST_PERIOD: Duration = Duration::from_secs(30);
 
 /// Timeout for all retests, long enough for the last test to finish. An aborted test would keep its
@@ -161,7 +161,8 @@ async fn stays_closed(
     hosts: &Hosts,
     closed: Vec<Closed>,
 ) -> Vec<Closed> {
-    if closed.is_empty() {
+    let is_outside = |(_, facts): (HostId, &Facts)| !facts.swarm.is_member();
+    if closed.is_empty() || !hosts.facts().any(is_outside) {
         return closed;
     }
     let left = Mutex::new(closed);
