@@ -8,6 +8,8 @@ use super::Scene;
 use super::interrupted::wait_for;
 use crate::lab::{Config, Host, cluster};
 
+const NO_LEADER: &str = "docker info 2>&1 | grep 'not have a leader'";
+
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     promote_with_closed_port(scene).await?;
     partition_a_manager(scene).await?;
@@ -48,6 +50,8 @@ async fn partition_a_manager(scene: &mut Scene) -> Result<()> {
     let rule = format!("INPUT -s {},{} -j DROP", first.ip, scene.lab.host("m2")?.ip);
     victim.sh(&format!("iptables -I {rule}")).await?;
     wait_for(&first, "sleep 1; docker node ls | grep 'm3 .*Unreachable'").await?;
+    // Until m3 notices, it forwards queries to the leader, and its engine seems to hang.
+    wait_for(&victim, NO_LEADER).await?;
     let path = scene.save(&scene.lab.config())?;
 
     let text = scene
@@ -98,11 +102,7 @@ async fn readdress_a_needed_manager(scene: &mut Scene, config: Config) -> Result
         .sh("systemctl stop docker.socket docker")
         .await?;
     let path = scene.save(&readdress(scene.lab.host("m2")?, config, 1).await?)?;
-    wait_for(
-        scene.lab.host("m2")?,
-        "docker info 2>&1 | grep 'not have a leader'",
-    )
-    .await?;
+    wait_for(scene.lab.host("m2")?, NO_LEADER).await?;
 
     let hint = hint_of_stale_address(scene, &path).await?;
 
