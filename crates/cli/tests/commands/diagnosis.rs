@@ -225,3 +225,14 @@ async fn protect_refuses_an_empty_mke_in_place_of_one_with_backups() {
     site.expect_after(refused, "apply --skip-check empty-install", 0)
         .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn managers_whose_login_shell_fails_are_not_lost() {
+    let site = Site::installed(PAIR, &[]).await;
+    let blow = Blow::Access(Trouble::ShellEnds, None);
+    strike(&site.fleet, site.id("m1").0, blow).await;
+
+    let status = unhealthy(&site).await;
+
+    assert_eq!(ids(&status), ["host-not-read", "cluster-unknown"]);
+}

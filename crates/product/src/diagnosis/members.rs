@@ -115,6 +115,8 @@ fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
             let message = swarm.error.as_ref().map_or_else(state, |error| format!("the node has an error: {error}"));
             NodeState.error(id, message, exec_hint(run, id, "docker info"))
         }
+        // The hint would remove the node of the original, and `clones` reports both hosts.
+        Standing::StaleAddress if is_shared(hosts, facts) => return None,
         Standing::CutOff | Standing::StaleAddress => detached(hosts, id, facts),
         Standing::Removed => OtherSwarm.error(
             id,
@@ -149,6 +151,14 @@ fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
             };
             OtherSwarm.error(id, message, if swarm.is_manager { FOREIGN_MANAGER } else { FOREIGN_WORKER })
         }
+    })
+}
+
+/// Returns whether a host with another address has the same node id.
+fn is_shared(hosts: &Hosts, own: &Facts) -> bool {
+    hosts.facts().any(|(_, other)| {
+        other.node_id() == own.node_id()
+            && other.network.internal_address != own.network.internal_address
     })
 }
 
@@ -230,8 +240,8 @@ const FOREIGN_MANAGER: &str = "check the address of this host in the configurati
     manager it loses all services, configs and secrets";
 
 const FOREIGN_WORKER: &str = "check the addresses of this host and of the managers in the configuration: it is a worker of \
-    another cluster. Only if it has to move, run `docker swarm leave` on it: this stops the tasks that it runs for \
-    that cluster";
+    another cluster, or its node was removed from this one. Only if it has to move, run `docker swarm leave` on it: \
+    this stops the tasks that it runs for that cluster";
 
 /// Reports managers that are in different swarms.
 pub(super) fn split_managers(hosts: &Hosts) -> Option<Finding> {

@@ -17,6 +17,7 @@ use serde_json::json;
 use crate::facts::parse::{beginning, parse};
 use crate::facts::{Discovery, Facts, ParseContext, Sudo, SwarmState};
 use crate::run::failure::explain;
+use crate::run::standing::Unread;
 use crate::run::{MkeDomain, Run, lock};
 use crate::tool::{LABEL_OPERATION, MSR};
 
@@ -79,7 +80,13 @@ async fn run_script(
     let host = run.host(id)?;
     let config = run.host_config(id);
     let mark = mark(run);
-    let failed = |error| explain("cannot gather the facts", &error);
+    let failed = |error| {
+        let failure = explain("cannot gather the facts", &error);
+        if matches!(error, rig::CommandError::NoShell { .. }) {
+            run.set_unread(id, Unread::Login, failure.clone());
+        }
+        failure
+    };
     if host.has_sudo_password() {
         Box::pin(run.test_sudo_on_a_manager()).await;
     }

@@ -14,9 +14,14 @@ pub struct Group {
     pub healthy: usize,
     pub total: usize,
     /// How many members were not read for a cause that says nothing about them.
+    #[serde(skip_serializing_if = "is_zero")]
     pub unknown: usize,
     /// How many more members may fail. `None` if the healthy ones are not a majority.
     pub may_fail: Option<usize>,
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
 }
 
 impl Group {

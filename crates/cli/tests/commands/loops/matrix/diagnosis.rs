@@ -27,6 +27,9 @@ const COMMANDS: [&str; 7] = [
 /// The ids that say that the swarm cannot decide anything.
 const NO_QUORUM: [&str; 2] = ["no-leader", "managers-lost"];
 
+/// The ids of settings that prevent an operation, although the cluster is healthy.
+const DELIBERATE: [&str; 1] = ["autolock"];
+
 /// The ids that concern the configuration, not the state of the cluster.
 const IGNORED: [&str; 3] = ["mke-names", "end-of-life", "backup-reused"];
 
@@ -89,7 +92,7 @@ fn contradictions(status: &Answer, plan: &Answer, roll: &Answer) -> Vec<String> 
         let is_silent = |answer: &Answer| answer.findings.is_empty();
         let rules = [
             (
-                other.status == 1 && is_silent(status),
+                other.status == 1 && !other.has(&DELIBERATE) && is_silent(status),
                 "refuses, but `status` finds nothing",
             ),
             (
