@@ -27,6 +27,7 @@ use crate::adoption::members::Member;
 use crate::facts::Facts;
 use crate::facts::LABEL_CLUSTER;
 use crate::swarm::LABEL_MSR;
+use crate::swarm::prune::removal_by_hand;
 
 /// The result of reading the host at one swarm address.
 pub struct Reading {
@@ -114,14 +115,10 @@ fn to_do(member: &Member<'_>, failure: &Failure) -> String {
 }
 
 fn down_node(Member { id, node, .. }: &Member<'_>) -> Option<String> {
-    let demote = node
-        .is_manager()
-        .then(|| format!("`docker node demote {id}` and "));
     node.is_down().then(|| {
         format!(
-            "the swarm lists this node as down. If its host is gone for good, delete its entry, and \
-             run {}`docker node rm {id}` on a manager",
-            demote.unwrap_or_default()
+            "the swarm lists this node as down. If its host is gone for good, delete its entry, and {}",
+            removal_by_hand(id, node)
         )
     })
 }
