@@ -75,7 +75,7 @@ macro_rules! checks {
 // Causes come before their symptoms: operators act on the first error.
 checks! {
     //                                      status     apply  roll        restore  --swarm  reset    restart
-    hosts::unknown:                         Yes        __     __          __       __       __       __;
+    hosts::unknown:                         Yes        __     __          __       __       __       Yes;
     cluster::unknown:                       Yes        __     __          __       __       __       __;
     roles::no_manager_stays:                __         Only   Only        Only     __       __       Yes;
     cluster::no_leader:                     Yes        __     __          __       __       __       __;

@@ -233,7 +233,9 @@ fn subjects(start: &Hosts, plan: &PlanReport) -> BTreeMap<Precondition, BTreeSet
 
 /// Reports why the running nodes among `stopped` must not be stopped now.
 fn unsteady(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec<Finding> {
-    let is_stopped = |id: HostId| stopped.contains(&id) && start[id].facts.has_swarm_state();
+    let may_be_node =
+        |id: HostId| start[id].facts.has_swarm_state() || start.cluster.standing(id).is_unknown();
+    let is_stopped = |id: HostId| stopped.contains(&id) && may_be_node(id);
     if !start.ids().any(is_stopped) {
         return Vec::new();
     }
