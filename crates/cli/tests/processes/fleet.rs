@@ -401,7 +401,9 @@ fn cluster_is_adopted_with_the_login_of_an_alias_in_ssh_config() {
         .unwrap();
 
     let (file, said) = (text(&init.stdout), text(&init.stderr));
-    assert!(init.status.success() && !said.contains("warning"), "{said}");
+    assert!(init.status.success(), "{said}");
+    assert_eq!(said.matches("warning").count(), 1, "{said}");
+    assert!(said.contains("the manager m1 is the `bastion`"), "{said}");
     assert_eq!(file.matches("- role: ").count(), 8, "{file}");
     assert!(file.contains("bastion:"), "{file}");
     std::fs::write(up.home.path().join("launchpad.yaml"), &file).unwrap();

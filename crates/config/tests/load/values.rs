@@ -406,7 +406,8 @@ proptest! {
         let config = machine.config(&document("", "", "adminPassword: ${V}\nadminUsername: a", ""));
 
         let password = config.mke.admin_password.as_ref().map(|it| it.expose_secret().to_owned());
-        prop_assert_eq!(password.unwrap_or_default(), value);
+        // A password loses only its final line ends.
+        prop_assert_eq!(password.unwrap_or_default(), value.trim_end_matches('\n'));
         prop_assert_eq!(config.mke.admin_username.as_deref(), Some("a"));
     }
 
