@@ -284,7 +284,7 @@ fn run_workloads(fleet: &Fleet) {
         }
     });
     let deployments = (0..3000_u32).map(|number| {
-        let node = |replica| format!("w{}", 3 + (number + replica * 19) % WORKERS);
+        let node = |replica: u32| format!("w{}", 3 + (number + replica * 19) % WORKERS);
         Workload {
             replicas: 10,
             nodes: (0..10).map(node).collect(),
