@@ -34,6 +34,6 @@ async fn a_host_without_a_record_keeps_its_state() {
     site.expect("apply", 0).await;
     site.on("m1", "docker node rm --force w1").await;
 
-    site.expect_refusal("apply", "in a different swarm than the managers")
+    site.expect_refusal("apply", "was removed from this swarm")
         .await;
 }
