@@ -94,6 +94,7 @@ namespace IO {
     public static Real.FileStream Create(string path) => Real.File.Create(Map(path));
     public static Real.FileStream OpenRead(string path) => Real.File.OpenRead(Map(path));
     public static string ReadAllText(string path) => Real.File.ReadAllText(Map(path));
+    public static Real.FileAttributes GetAttributes(string path) => Real.File.GetAttributes(Map(path));
     public static void WriteAllText(string path, string text) => Real.File.WriteAllText(Map(path), text);
     public static void WriteAllBytes(string path, byte[] bytes) => Real.File.WriteAllBytes(Map(path), bytes);
     public static DateTime GetLastWriteTime(string path) => Real.File.GetLastWriteTime(Map(path));
