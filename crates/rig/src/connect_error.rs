@@ -260,6 +260,8 @@ pub enum ConnectError {
         target: String,
         /// The command's output or exit status.
         reason: String,
+        /// Whether its program could be started.
+        has_started: bool,
     },
     /// The `ProxyCommand` wants to use the terminal when it is not available.
     #[error(
@@ -326,6 +328,12 @@ impl ConnectError {
         }
     }
 
+    /// Returns whether nothing has answered. If the connection goes through a proxy, that may be the
+    /// one that is silent.
+    pub fn is_silence(&self) -> bool {
+        matches!(self, Self::TimedOut { .. } | Self::NoBanner { .. })
+    }
+
     /// Returns whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {
@@ -334,8 +342,8 @@ impl ConnectError {
             | Self::TimedOut { .. }
             | Self::NoBanner { .. }
             | Self::UnreachableFromBastion { .. }
-            | Self::ProxyCommand { .. }
             | Self::ResetBeforeAuth { .. } => true,
+            Self::ProxyCommand { has_started, .. } => *has_started,
             Self::Bastion { source, .. } => source.is_transient(),
             Self::WinRm(error) => error.is_transient(),
             // `EAI_AGAIN` from `getaddrinfo(3)` has no `io::ErrorKind`, so match the message.

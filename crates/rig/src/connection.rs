@@ -245,4 +245,31 @@ pub struct Unprepared {
 pub trait Connector: Send + Sync {
     /// Makes one connection attempt. The caller is responsible for retries.
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, ConnectError>;
+
+    /// Returns what a connection would go through, as far as this machine knows without connecting.
+    async fn intermediaries(&self, endpoint: &Endpoint) -> Vec<Intermediary> {
+        Intermediary::configured(endpoint)
+    }
+}
+
+/// Something between this machine and a host.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Intermediary {
+    /// The address of a configured bastion, or the name of a jump host in ssh_config.
+    Bastion(String),
+    ProxyCommand,
+}
+
+impl Intermediary {
+    pub(crate) fn configured(endpoint: &Endpoint) -> Vec<Self> {
+        let addresses = endpoint.bastions().map(|one| one.address.clone());
+        addresses.map(Self::Bastion).collect()
+    }
+
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Bastion(name) => name,
+            Self::ProxyCommand => "a ProxyCommand",
+        }
+    }
 }

@@ -65,6 +65,7 @@ pub use command::{Command, Dialect, Effect};
 pub use connect_error::Origin;
 pub use connection::{
     ConnectError, Connection, ConnectionDetails, ConnectionError, Connector, Endpoint, ExitStatus,
+    Intermediary,
 };
 pub use error::CommandError;
 pub use host::{Confirm, Host, HostOptions, Output, Streamed};

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use super::local::Local;
 use super::ssh::SshConnector;
 use super::winrm::WinRmConnector;
-use crate::connection::{ConnectError, Connection, Connector, Endpoint};
+use crate::connection::{ConnectError, Connection, Connector, Endpoint, Intermediary};
 use crate::sys;
 
 const NO_OPEN_SSH: ConnectError = ConnectError::NeedsUnix { key: "openSSH" };
@@ -59,6 +59,13 @@ impl Connector for Dispatch {
                     .await
             }
             Endpoint::WinRm(_) => self.win_rm.connect(endpoint).await,
+        }
+    }
+
+    async fn intermediaries(&self, endpoint: &Endpoint) -> Vec<Intermediary> {
+        match (endpoint, &self.open_ssh) {
+            (Endpoint::OpenSsh(_), Some(open_ssh)) => open_ssh.intermediaries(endpoint).await,
+            _ => self.ssh.intermediaries(endpoint).await,
         }
     }
 }

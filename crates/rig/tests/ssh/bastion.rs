@@ -374,6 +374,18 @@ async fn reports_the_stderr_of_a_failed_proxy_command() {
         panic!("{error:?}");
     };
     assert_eq!(reason, "no way to far");
+    assert!(error.is_transient());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_misspelt_proxy_command_is_not_retried() {
+    let pair = Pair::start();
+    let options = pair.options("ProxyCommand no-such-program %h %p\n");
+
+    let error = failure(options, pair.host.endpoint()).await;
+
+    assert!(error.to_string().contains("no-such-program"), "{error}");
+    assert!(!error.is_transient(), "{error:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -46,7 +46,7 @@ use super::beside;
 use super::console::{Console, PROMPT_TIMEOUT};
 use super::handshakes::Handshakes;
 use crate::connection::{
-    ConnectError, Connection, Connector, Endpoint, OpenSshEndpoint, Unprepared,
+    ConnectError, Connection, Connector, Endpoint, Intermediary, OpenSshEndpoint, Unprepared,
 };
 use crate::sys::OwnGroup as _;
 
@@ -512,5 +512,17 @@ impl Connector for OpenSshConnector {
         let (reach, master) = self.inner.open(endpoint).await?;
         let connection = OpenSshConnection::new(&self.inner, endpoint, &reach, master);
         Ok(Arc::new(connection))
+    }
+
+    async fn intermediaries(&self, endpoint: &Endpoint) -> Vec<Intermediary> {
+        let Endpoint::OpenSsh(endpoint) = endpoint else {
+            return Vec::new();
+        };
+        let reach = self.inner.reach(endpoint).await.ok();
+        let proxied = reach.filter(|reach| reach.settings.has_proxy);
+        let jump = proxied.map(|reach| reach.settings.first_jump.clone());
+        Vec::from_iter(
+            jump.map(|jump| jump.map_or(Intermediary::ProxyCommand, Intermediary::Bastion)),
+        )
     }
 }

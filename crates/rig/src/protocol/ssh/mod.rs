@@ -75,8 +75,8 @@ use self::route::Route;
 use super::handshakes::Handshakes;
 use super::target;
 use crate::connection::{
-    ByteStream, ConnectError, Connection, ConnectionDetails, Connector, Endpoint, SshEndpoint,
-    Unprepared,
+    ByteStream, ConnectError, Connection, ConnectionDetails, Connector, Endpoint, Intermediary,
+    SshEndpoint, Unprepared,
 };
 use crate::sys;
 
@@ -715,5 +715,13 @@ impl Connector for SshConnector {
                 })
             }
         }
+    }
+
+    async fn intermediaries(&self, endpoint: &Endpoint) -> Vec<Intermediary> {
+        let Endpoint::Ssh(ssh) = endpoint else {
+            return Intermediary::configured(endpoint);
+        };
+        let route = self.inner.route_to(ssh);
+        route.map(|route| route.through()).unwrap_or_default()
     }
 }

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::io::AsyncReadExt as _;
-use tokio::process::{ChildStderr, Command};
-use tokio::sync::watch;
+use tokio::process::{Child, ChildStderr, Command};
+use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::console::Console;
@@ -26,6 +26,16 @@ const MAX_LINES: usize = 3;
 pub(super) struct Running {
     pub(super) process_id: Option<u32>,
     pub(super) stderr: ProxyStderr,
+    child: Arc<AsyncMutex<Child>>,
+}
+
+impl Running {
+    /// Returns `false` if the shell has exited because it cannot find or execute the program.
+    pub(super) async fn has_started(&self) -> bool {
+        let mut child = self.child.lock().await;
+        let status = tokio::time::timeout(STDERR_TIMEOUT, child.wait()).await;
+        !matches!(status, Ok(Ok(status)) if matches!(status.code(), Some(126 | 127)))
+    }
 }
 
 /// The tail of a proxy command's stderr.
@@ -74,6 +84,7 @@ pub(super) fn start(
     let failed = |reason: String| ConnectError::ProxyCommand {
         target: target.to_owned(),
         reason,
+        has_started: false,
     };
     // Like ssh, use the user's shell and `exec` the command.
     let mut child = Command::from(sys::local_shell(shell, &format!("{}{command}", sys::EXEC)))
@@ -94,9 +105,10 @@ pub(super) fn start(
     let running = Running {
         process_id: child.id(),
         stderr: kept,
+        child: Arc::new(AsyncMutex::new(child)),
     };
-    // Dropping the stream kills the command.
-    let stream = Held::new(tokio::io::join(stdout, stdin), child);
+    // Dropping both values kills the command.
+    let stream = Held::new(tokio::io::join(stdout, stdin), Arc::clone(&running.child));
     Ok((Box::new(stream), running))
 }
 

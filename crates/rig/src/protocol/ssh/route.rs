@@ -11,10 +11,10 @@ use super::bastion::{BastionError, Connect};
 use super::config::Proxy;
 use super::connection::{DialFault, SshConnection};
 use super::hop::Hop;
-use super::proxy_command::{self, ProxyStderr, Running};
+use super::proxy_command::{self, Running};
 use super::quick_ack::QuickAck;
 use super::{Inner, Resolved, dial};
-use crate::connection::{ByteStream, ConnectError, Connection as _, SshEndpoint};
+use crate::connection::{ByteStream, ConnectError, Connection as _, Intermediary, SshEndpoint};
 use crate::protocol::console::{self, Console, NeedsTerminal, PROMPT_TIMEOUT};
 use crate::protocol::handshakes::HandshakePermit;
 use crate::protocol::target;
@@ -129,11 +129,12 @@ impl Inner {
             }
         };
         match (result, proxy) {
-            (Ok(connection), _) => Ok(connection.with_jump_hosts(route.through())),
-            (Err(error), None) => Err(error),
-            (Err(error), Some(proxy)) => {
-                Err(with_proxy_error(error, &proxy.stderr, resolved).await)
+            (Ok(connection), _) => {
+                let names = route.through().into_iter().map(|one| one.name().to_owned());
+                Ok(connection.with_jump_hosts(names.collect()))
             }
+            (Err(error), None) => Err(error),
+            (Err(error), Some(proxy)) => Err(with_proxy_error(error, &proxy, resolved).await),
         }
     }
 
@@ -245,15 +246,15 @@ impl Route {
     }
 
     /// Returns the intermediate hops, in connection order.
-    fn through(&self) -> Vec<String> {
+    pub(super) fn through(&self) -> Vec<Intermediary> {
         let Some(before) = &self.before else {
             return match &self.resolved.config.proxy {
-                Proxy::Command(_) => vec!["a ProxyCommand".to_owned()],
+                Proxy::Command(_) => vec![Intermediary::ProxyCommand],
                 Proxy::None | Proxy::Jump(_) => Vec::new(),
             };
         };
         let mut through = before.through();
-        through.push(before.hop.endpoint.address.clone());
+        through.push(Intermediary::Bastion(before.hop.endpoint.address.clone()));
         through
     }
 
@@ -270,22 +271,23 @@ impl Route {
 /// the user would only see that the host did not respond.
 async fn with_proxy_error(
     error: ConnectError,
-    stderr: &ProxyStderr,
+    proxy: &Running,
     resolved: &Resolved,
 ) -> ConnectError {
-    let is_silence = matches!(
+    let is_generic = matches!(
         error,
         ConnectError::ResetBeforeAuth { .. }
             | ConnectError::NoBanner { .. }
             | ConnectError::Protocol { .. }
     );
-    if !is_silence {
+    if !is_generic {
         return error;
     }
-    match stderr.last_lines().await {
+    match proxy.stderr.last_lines().await {
         Some(reason) => ConnectError::ProxyCommand {
             target: resolved.target(),
             reason,
+            has_started: proxy.has_started().await,
         },
         None => error,
     }
