@@ -93,10 +93,14 @@ fn reason(run: &Run, id: HostId, message: &str, causes: &[String]) -> String {
             || target == Some(connection.address()) && connection.bastions().next().is_none()
     };
     let words = causes.iter().map(|cause| {
-        let words = cause
-            .split_whitespace()
-            .filter(|word| !(is_own(word) && word.ends_with(':')));
-        Vec::from_iter(words.map(|word| if is_own(word) { "the host" } else { word })).join(" ")
+        let mut words = cause.split_whitespace().peekable();
+        words.next_if(|word| is_own(word) && word.ends_with(':'));
+        let name = |word| match (is_own(word), word.ends_with(':')) {
+            (true, true) => "the host:",
+            (true, false) => "the host",
+            (false, _) => word,
+        };
+        Vec::from_iter(words.map(name)).join(" ")
     });
     words.fold(message.to_owned(), |text, cause| format!("{text}: {cause}"))
 }

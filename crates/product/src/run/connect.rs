@@ -98,8 +98,8 @@ impl Connecting {
             return Ok(());
         };
         let failure = unreachable(&error).reached_at(name, config.address());
-        // The operator has said that an optional host may be lost.
-        if !run.inputs.optional.contains(&id) {
+        // The operator has said that an optional host may be lost. Silence does not show its cause.
+        if !run.inputs.optional.contains(&id) && !error.is_silence() {
             run.set_unread(id, error.origin().into(), failure.clone());
         }
         Err(failure)

@@ -10,7 +10,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use phase::{Failure, HostId};
-use rig::Host;
+use rig::{Host, Intermediary};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -71,6 +71,7 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         login: Mutex::default(),
         services: Mutex::default(),
         is_refused: Mutex::default(),
+        routes: Mutex::default(),
     };
     // Handshakes are limited, so the most important hosts go first.
     let ids = run.managers().into_iter().chain(run.msr_hosts());
@@ -89,7 +90,7 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
             Err(failure) => failures.push((id, failure)),
         }
     }
-    record_unread(&run, failures);
+    record_unread(&run, &*asking.routes.lock().await, failures);
     let mut hosts = Hosts::new(Arc::clone(&run), facts);
     if let Some(leader) = hosts.cluster.leader.filter(|id| hosts.get(*id).is_some()) {
         let nodes = unasked_managers(&hosts);
@@ -110,32 +111,32 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
     }
 }
 
-/// Records the failures that are not those of a connection attempt, which has a cause of its own. The
-/// time limit ends an attempt before it can tell a silent host from its silent bastion.
-fn record_unread(run: &Run, failures: Vec<(HostId, Failure)>) {
+/// What the connection to each host goes through.
+type Routes = BTreeMap<HostId, Vec<Intermediary>>;
+
+/// Records the failures that have no cause of their own. Silence is evidence about a host only if
+/// everything on the way to it works for another host.
+fn record_unread(run: &Run, routes: &Routes, failures: Vec<(HostId, Failure)>) {
+    let route = |id| routes.get(&id).into_iter().flatten();
     let mut working = BTreeSet::new();
     for id in run.connected_hosts().into_keys() {
-        let connection = &run.host_config(id).connection;
-        working.insert(connection.address());
-        working.extend(
-            connection
-                .bastions()
-                .map(|bastion| bastion.address.as_str()),
-        );
+        working.insert(run.host_config(id).address());
+        working.extend(route(id).map(Intermediary::name));
     }
     for (id, failure) in failures {
-        let mut bastions = run.host_config(id).connection.bastions();
-        match bastions.find(|bastion| !working.contains(bastion.address.as_str())) {
-            None => run.set_unread(id, Unread::Host, failure),
-            Some(bastion) => {
-                let message = format!("{TOO_LATE} through the bastion `{}`", bastion.address);
-                let check = run_hint(run, Suggest::CheckSsh { host: run.name(id) });
-                let hint = format!(
-                    "{check}, which waits long enough to show whether the bastion or the host is silent"
-                );
-                run.set_unread(id, Unread::Bastion, Failure::new(message).hint(hint));
+        let suspect = match route(id).find(|one| !working.contains(one.name())) {
+            None => {
+                run.set_unread(id, Unread::Host, failure);
+                continue;
             }
-        }
+            Some(Intermediary::Bastion(name)) => format!("the bastion `{name}`"),
+            Some(other) => other.name().to_owned(),
+        };
+        let check = run_hint(run, Suggest::CheckSsh { host: run.name(id) });
+        let failure = Failure::new(format!("{TOO_LATE} through {suspect}")).hint(format!(
+            "check that {suspect} works, and {check}, which waits longer"
+        ));
+        run.set_unread(id, Unread::Bastion, failure);
     }
 }
 
@@ -150,12 +151,20 @@ struct Asking<'r> {
     services: Mutex<Option<Result<Vec<String>, Failure>>>,
     /// Locked while the password of MSR is in use, so that it is not sent again after a rejection.
     is_refused: Mutex<bool>,
+    routes: Mutex<Routes>,
 }
 
 impl Asking<'_> {
     async fn host(&self, id: HostId) -> Result<(Facts, Option<Served>), Failure> {
         let run = self.run;
-        self.in_time(self.connecting.open_in(run, id)).await?;
+        let opening = async {
+            let (connector, endpoint) =
+                (&self.connecting.connector, &run.host_config(id).connection);
+            let route = connector.intermediaries(endpoint).await;
+            self.routes.lock().await.insert(id, route);
+            self.connecting.open_in(run, id).await
+        };
+        self.in_time(opening).await?;
         let host = run.host(id)?;
         let gathering = self.in_time(async {
             let mut facts = gather_with(run, id, Some(self.query_limit)).await?;
