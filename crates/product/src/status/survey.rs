@@ -200,7 +200,7 @@ impl Asking<'_> {
     async fn list_services(&self, host: &Host, facts: &Facts) {
         let mut found = self.services.lock().await;
         if found.is_none() && !facts.nodes.is_empty() {
-            *found = Some(self.in_time(services::lacking(host)).await);
+            *found = Some(self.in_time(services::lacking(host, &facts.nodes)).await);
         }
     }
 

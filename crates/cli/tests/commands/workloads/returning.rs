@@ -49,6 +49,41 @@ async fn a_task_that_the_swarm_gives_up_stops_the_run_at_once_and_status_warns_u
 }
 
 #[tokio::test(start_paused = true)]
+async fn repeating_a_stopped_run_does_not_take_the_last_replica() {
+    let site = with_new_setting().await;
+    create(&site, "web", FRAGILE).await;
+    site.expect("apply", 1).await;
+
+    site.expect_refusal("apply", "have lost tasks for good")
+        .await;
+
+    site.expect("plan --force-drain", 3).await;
+    site.expect("plan --skip-check workload-down", 3).await;
+    site.on("m1", "docker service update --restart-condition any web")
+        .await;
+    site.expect("apply", 0).await;
+    assert_replicas(&site, "web", "2/2").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_the_policy_skip_a_command_spares_the_nodes_with_the_remaining_replicas() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.edits
+        .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
+    create(
+        &site,
+        "web",
+        "--replicas 3 --replicas-max-per-node 1 --restart-condition on-failure",
+    )
+    .await;
+
+    site.expect("roll --yes --sudo -- systemctl restart docker", 1)
+        .await;
+
+    assert_replicas(&site, "web", "2/3").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_override_continues_and_names_the_loss_at_the_end() {
     for flag in ["--force-drain", "--skip-check workload-down"] {
         let site = with_new_setting().await;
@@ -98,8 +133,17 @@ async fn the_next_manager_stays_up_if_a_global_task_is_lost() {
     assert_has(&ran.stderr, "agent [may-not-return]");
     assert_has(&ran.stderr, "`agent` has no ready replica on this node");
     assert_replicas(&site, "agent", "2/2").await;
+    assert_has(&site.expect("status", 0).await.stdout, "agent (2/3)");
+    site.expect_refusal("roll --yes --reboot", "have lost tasks for good")
+        .await;
     paste_cure(&site, &ran).await;
     assert_replicas(&site, "agent", "3/3").await;
+    site.on(
+        "m1",
+        "docker service update --constraint-add node.hostname==m1 agent",
+    )
+    .await;
+    assert!(!site.expect("status", 0).await.stdout.contains("agent"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -53,9 +53,11 @@ pub(crate) async fn admit(
     };
     Record::forget(&cx.run, downtime.host);
     downtime.sources = downtime.connect(cx, hosts).await?;
+    let has_overdue = !downtime.workloads.ledger().overdue.is_empty();
     match downtime.interruption {
         // The plan has no outages for a command, and a removal cannot avoid any.
-        Interruption::Command | Interruption::Removal => downtime.record(cx, hosts).await,
+        Interruption::Command if !has_overdue => downtime.record(cx, hosts).await,
+        Interruption::Removal => downtime.record(cx, hosts).await,
         _ if !cx.run.protects_workloads() => downtime.record(cx, hosts).await,
         _ => downtime.wait_for_turn(cx, hosts).await?,
     }

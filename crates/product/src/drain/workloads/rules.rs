@@ -11,7 +11,7 @@ use crate::facts::{Availability, Node, NodePlatform, NodeState};
 use crate::swarm::node_changes::chosen_availability;
 
 /// The nodes of the swarm, by their ids.
-pub(super) type Nodes = BTreeMap<String, Node>;
+pub(crate) type Nodes = BTreeMap<String, Node>;
 
 /// The output of `docker service inspect`. The engine omits empty values.
 #[derive(Debug, Deserialize)]

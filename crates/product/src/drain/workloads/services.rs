@@ -8,7 +8,8 @@ use rig::{Command, Effect, Host};
 
 use super::census::{Census, Kind, Place, Workload};
 use super::ledger::Obstacle;
-use super::rules::Rules;
+use super::rules::{Nodes, Rules};
+use crate::facts::Availability;
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
 use crate::run::retry::retry;
@@ -24,9 +25,9 @@ const SHORT_ID: usize = 12;
 /// The argument of the script.
 #[derive(Clone, Copy)]
 pub(super) enum Detail {
-    Counts,
     Tasks,
     Rules,
+    GlobalRules,
 }
 
 #[derive(Debug, Default)]
@@ -41,8 +42,8 @@ pub(super) struct Services {
     /// The names of the nodes that have not reported since the last election. The scheduler skips
     /// them, and a node that stays silent is down after about 30 seconds.
     unreported: Vec<String>,
-    /// The services that run fewer tasks than they should, as `web (1/2)`.
-    lacking: Vec<String>,
+    /// The number of running tasks of each service, as the swarm counts them.
+    running: BTreeMap<String, usize>,
     /// The slot of each ready task, by its id.
     slots: BTreeMap<String, String>,
     /// The number of ended tasks in each slot, as far as the swarm keeps them.
@@ -59,8 +60,8 @@ pub(super) async fn read(
 }
 
 /// Returns the services that run fewer tasks than they should, as `web (1/2)`.
-pub(crate) async fn lacking(manager: &Host) -> Result<Vec<String>, Failure> {
-    Ok(query(manager, Detail::Counts).await?.lacking)
+pub(crate) async fn lacking(manager: &Host, nodes: &Nodes) -> Result<Vec<String>, Failure> {
+    Ok(query(manager, Detail::GlobalRules).await?.lacking(nodes))
 }
 
 async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
@@ -69,9 +70,9 @@ async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
         .timeout(Duration::from_secs(120))
         .docker();
     let command = match detail {
-        Detail::Counts => command.arg("counts"),
         Detail::Tasks => command.arg("tasks"),
         Detail::Rules => command.arg("rules").sensitive_output(),
+        Detail::GlobalRules => command.arg("global-rules").sensitive_output(),
     };
     let output = manager.run(command).await;
     let output = output.map_err(|error| explain(FAILED, &error))?;
@@ -102,6 +103,44 @@ impl Services {
     pub(super) fn predecessors(&self, task: &str) -> usize {
         let count = self.slots.get(task).and_then(|slot| self.history.get(slot));
         count.copied().unwrap_or(0)
+    }
+
+    /// Returns how many tasks of a service have ended, and are not replaced because of its restart
+    /// policy. This requires its rules.
+    pub(super) fn given_up(&self, id: &str, nodes: &Nodes) -> usize {
+        let rules = self
+            .rules
+            .get(id)
+            .filter(|one| one.restart_limits().is_some());
+        let Some((service, rules)) = self.census.get(id).zip(rules) else {
+            return 0;
+        };
+        let has_lost_task = |node: &&String| {
+            nodes[*node].availability == Availability::Active
+                && !service.scheduled.contains(node)
+                && self.history.contains_key(&format!("{}.{node}", rules.id))
+        };
+        match service.kind {
+            Kind::Replicated => service.desired.saturating_sub(service.scheduled.len()),
+            Kind::Global => rules.eligible(nodes).filter(has_lost_task).count(),
+            Kind::Job | Kind::DaemonSet | Kind::Pods(_) => 0,
+        }
+    }
+
+    fn lacking(&self, nodes: &Nodes) -> Vec<String> {
+        let lack = |(id, service): (&String, &Workload)| {
+            let wanted = match service.kind {
+                Kind::Job => return None,
+                // The swarm does not count the tasks of a global service that it has given up on.
+                Kind::Global => service.desired + self.given_up(id, nodes),
+                _ => service.desired,
+            };
+            let running = self.running[id];
+            (running < wanted).then(|| format!("{} ({running}/{wanted})", service.name))
+        };
+        let mut lacking = Vec::from_iter(self.census.iter().filter_map(lack));
+        lacking.sort();
+        lacking
     }
 
     /// Parses a line, which has words and may end with a JSON value.
@@ -168,10 +207,9 @@ impl Services {
         let (running, desired) = count.split_once('/')?;
         let mut service = Workload::new(name.to_owned(), kind, name.starts_with("ucp-"));
         service.desired = desired.parse().ok()?;
-        if running.parse::<usize>().ok()? < service.desired && service.kind != Kind::Job {
-            self.lacking.push(format!("{name} ({count})"));
-        }
-        self.census.insert(id.get(..SHORT_ID)?.to_owned(), service);
+        let id = id.get(..SHORT_ID)?;
+        self.running.insert(id.to_owned(), running.parse().ok()?);
+        self.census.insert(id.to_owned(), service);
         Some(())
     }
 }
@@ -226,7 +264,7 @@ mod tests {
             ..Workload::new("web".to_owned(), Kind::Replicated, false)
         };
         assert_eq!(services.census["aaaaaaaaaaaa"], expected);
-        assert_eq!(services.lacking, ["web (2/4)"]);
+        assert_eq!(services.lacking(&Nodes::new()), ["web (2/4)"]);
         assert_eq!(["t1", "t2"].map(|task| services.predecessors(task)), [1, 0]);
         assert_eq!(services.add("Error response from daemon", ""), None);
     }

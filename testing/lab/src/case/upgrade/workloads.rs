@@ -191,6 +191,7 @@ pub(super) async fn change(scene: &mut Scene, command: &[&str], hosts: &[&str]) 
                 check_lost_only_on(scene, name, last).await?;
             }
         }
+        check_status_names(scene, command, &lost).await?;
         paste_cures(scene, &text).await?;
         let lost = missing(scene, &before).await?;
         ensure!(
@@ -226,6 +227,20 @@ async fn check_lost_only_on(scene: &mut Scene, service: &str, last: &str) -> Res
         nodes.text(),
         last,
     );
+    Ok(())
+}
+
+/// Checks that `status` warns of the services that are `lost`. `command` names the configuration.
+async fn check_status_names(scene: &mut Scene, command: &[&str], lost: &[String]) -> Result<()> {
+    if lost.is_empty() {
+        return Ok(());
+    }
+    let mut words = vec!["status", "--json", "--timeout=90s"];
+    words.extend(command.iter().skip_while(|word| **word != "-c").take(2));
+    let text = scene.launchpad()?.run(&words).await?.text();
+    for name in lost {
+        check_says(scene, &text, &[&format!("{name} (")]);
+    }
     Ok(())
 }
 

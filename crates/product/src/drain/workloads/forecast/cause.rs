@@ -57,6 +57,9 @@ causes! {
     OnFailure "restart-on-failure" Warning(CheckId::MayNotReturn),
         "without a drain, tasks with the restart condition `on-failure` do not return if they exit with 0"
         "run `docker service update --restart-condition any NAME` first; for workers, `spec.update.drain: always` also avoids this";
+    GivenUp "tasks-given-up" Warning(CheckId::MayNotReturn),
+        "services with the restart condition `on-failure` have lost tasks for good, and may lose more without a drain"
+        "run `docker service update --restart-condition any NAME` first, which also replaces the lost tasks";
     MaxAttempts "max-attempts" Warning(CheckId::MayNotReturn),
         "each downtime uses up a restart attempt, so tasks with `max_attempts` may not return"
         LIFT_LIMIT;

@@ -6,6 +6,7 @@ mod services;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::DrainPolicy;
 use phase::plan::Risk;
 use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
 
@@ -37,7 +38,8 @@ struct Forecast {
 ///
 /// # Errors
 ///
-/// Fails if a task of a protected cluster would leave its local volume.
+/// Fails if a task of a protected cluster would leave its local volume, or if a service that has lost
+/// tasks for good may lose more.
 pub(crate) async fn announce(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
@@ -149,15 +151,18 @@ fn present(
         text.remedy,
     );
     plan.risks.extend(risks);
-    let is_protected =
-        run.config.cluster.protect && run.protects_workloads() && !run.inputs.plan_predates_risks;
+    let may_refuse = run.protects_workloads() && !run.inputs.plan_predates_risks;
     if let Some(title) = title {
         plan.steps[first]
             .notices
             .push(format!("{title}: {message}. To avoid this, {remedy}."));
-    } else if cause == Cause::LocalVolume && is_protected {
+    } else if cause == Cause::LocalVolume && may_refuse && run.config.cluster.protect {
         let failure = Failure::new(format!("`spec.cluster.protect` is set, and {message}"));
         return cx.enforce(None, CheckId::LocalVolume.failure(failure.hint(remedy)));
+    } else if cause == Cause::GivenUp && may_refuse && run.drain_policy() != DrainPolicy::Force {
+        // Otherwise, each repetition of a run that has stopped for a service would take another replica.
+        let failure = Failure::new(message).hint(remedy);
+        return cx.enforce(None, CheckId::WorkloadDown.failure(failure));
     } else {
         cx.warn_of(id, None, message, Some(remedy));
     }

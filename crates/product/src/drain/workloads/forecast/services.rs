@@ -76,7 +76,11 @@ pub(super) fn add(
             prospect.add_risks(forecast, found);
         }
         if !service.is_system && prospect.can_end_cleanly() {
-            forecast.add(Cause::OnFailure, &service.name, None);
+            let cause = match found.given_up(id, swarm.present) {
+                0 => Cause::OnFailure,
+                _ => Cause::GivenUp,
+            };
+            forecast.add(cause, &service.name, None);
         }
     }
 }
