@@ -91,9 +91,28 @@ async fn a_manager_that_is_cut_off_counts_as_down_but_can_be_rebooted() {
         &plan.stderr,
         "m3: the manager has no contact with the leader",
     );
+    assert!(!ids(&unhealthy(&site).await).contains(&"host-lost"));
     site.expect_refusal("roll --yes --reboot --only m1", "(down: m3)")
         .await;
     site.expect("roll --dry-run --reboot --only m3", 3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_that_is_cut_off_is_not_told_to_start() {
+    let site = Site::installed(PAIR, &[]).await;
+    let victim = site.id("w1");
+    strike(
+        &site.fleet,
+        victim.0,
+        Blow::Part(victim, site.id("m1"), None),
+    )
+    .await;
+    settle().await;
+
+    let status = unhealthy(&site).await.to_string();
+
+    assert_has(&status, "launchpad check ports");
+    assert!(!status.contains("start its host"), "{status}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -27,6 +27,12 @@ pub(crate) fn lost_hint(hosts: &Hosts, first: &str, node: Option<&str>) -> Strin
     format!("{first}. If the host is lost for good, {way}")
 }
 
+/// Returns the hint for a node whose engine runs, but has no contact with the leader.
+pub(crate) fn contact_hint(run: &Run) -> String {
+    let check = run_hint(run, Suggest::CheckPorts);
+    format!("{check}, and restart its engine if the ports are open")
+}
+
 /// Returns the hint to run a command of launchpad on this cluster.
 pub(crate) fn run_hint(run: &Run, command: Suggest<'_>) -> String {
     format!("run `{}`", run.config.command_line(command))

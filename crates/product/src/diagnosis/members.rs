@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use config::Suggest;
 use phase::{Finding, HostId};
 
-use super::hint::{exec_hint, run_hint, slow_hint};
+use super::hint::{contact_hint, exec_hint, run_hint, slow_hint};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::Hosts;
 use crate::run::standing::{Standing, stale_address};
-use crate::swarm::checks::unloaded_state;
+use crate::swarm::checks::{shared_nodes, unloaded_state};
 use crate::swarm::{prune, roles};
 
 pub(super) fn former_managers(hosts: &Hosts) -> Vec<Finding> {
@@ -57,11 +57,20 @@ pub(super) fn unsettled(hosts: &Hosts) -> Vec<Finding> {
 
 /// Reports the managers that count as down, although they answer.
 pub(super) fn cut_off(hosts: &Hosts) -> Vec<Finding> {
-    findings(hosts, &[Standing::CutOff])
+    without_clones(hosts, findings(hosts, &[Standing::CutOff]))
 }
 
 pub(super) fn stale_addresses(hosts: &Hosts) -> Vec<Finding> {
-    findings(hosts, &[Standing::StaleAddress])
+    without_clones(hosts, findings(hosts, &[Standing::StaleAddress]))
+}
+
+/// Drops the findings for hosts that share a node, which `clones` reports. A hint that replaces the
+/// node of the copy would remove that of the original.
+fn without_clones(hosts: &Hosts, mut found: Vec<Finding>) -> Vec<Finding> {
+    let shared = shared_nodes(hosts);
+    let node = |one: &Finding| hosts.facts_of(one.host?)?.node_id();
+    found.retain(|one| node(one).is_none_or(|node| !shared.contains_key(node)));
+    found
 }
 
 /// Reports nodes with the wrong role. The role in another swarm is irrelevant.
@@ -115,8 +124,6 @@ fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
             let message = swarm.error.as_ref().map_or_else(state, |error| format!("the node has an error: {error}"));
             NodeState.error(id, message, exec_hint(run, id, "docker info"))
         }
-        // The hint would remove the node of the original, and `clones` reports both hosts.
-        Standing::StaleAddress if is_shared(hosts, facts) => return None,
         Standing::CutOff | Standing::StaleAddress => detached(hosts, id, facts),
         Standing::Removed => OtherSwarm.error(
             id,
@@ -154,14 +161,6 @@ fn finding(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
     })
 }
 
-/// Returns whether a host with another address has the same node id.
-fn is_shared(hosts: &Hosts, own: &Facts) -> bool {
-    hosts.facts().any(|(_, other)| {
-        other.node_id() == own.node_id()
-            && other.network.internal_address != own.network.internal_address
-    })
-}
-
 const LEAVE: [&str; 4] = ["docker", "swarm", "leave", "--force"];
 
 /// Reports a member that is cut off, or at a stale address.
@@ -169,11 +168,7 @@ fn detached(hosts: &Hosts, id: HostId, facts: &Facts) -> Finding {
     const NO_CONTACT: &str = "the manager has no contact with the leader";
     let (run, rejoin) = (&hosts.run, rejoin(hosts, id, facts));
     let Some(old) = stale_address(run, id, facts) else {
-        let hint = format!(
-            "{}, and restart its engine if the ports are open{rejoin}",
-            run_hint(run, Suggest::CheckPorts)
-        );
-        return CheckId::NodeState.error(id, NO_CONTACT, hint);
+        return CheckId::NodeState.error(id, NO_CONTACT, contact_hint(run) + &rejoin);
     };
     let message = format!("the node advertises the address {old}, which its host no longer has");
     let hint = format!("give the host that address again{rejoin}");

@@ -40,7 +40,7 @@ const SWARM: Kind = Kind {
     members: "managers",
     service: "the cluster's API",
     state: "down",
-    repair: "start the manager that is down",
+    repair: "start or reconnect the manager that is down",
     removal: "replace its host in `spec.hosts`, set `spec.cluster.prune: true`, and run `apply` without `--only`: this \
               removes its node",
 };

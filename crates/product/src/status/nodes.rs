@@ -9,10 +9,11 @@ use serde::Serialize;
 use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
-use crate::diagnosis::hint::{exec_hint, lost_hint, run_hint};
+use crate::diagnosis::hint::{contact_hint, exec_hint, lost_hint, run_hint};
 use crate::facts::{Availability, LABEL_DRAINED, Node, NodeState, Reachability};
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
+use crate::run::standing::Standing;
 use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::node_of;
 
@@ -50,7 +51,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
     let mut ready = 0;
     for (owner, id, node) in ordered {
         let name = owner.map_or(node.hostname.as_str(), |id| run.name(id));
-        state(hosts, name, (id, node), problems);
+        state(hosts, owner, name, (id, node), problems);
         let in_mke = survey.mke_nodes().map(|listed| listed.readiness(id));
         match in_mke.filter(|in_mke| !in_mke.health.is_healthy()) {
             _ if !is_ready(node) => {}
@@ -96,9 +97,29 @@ fn is_ready(node: &Node) -> bool {
 }
 
 /// Reports what the managers say about a node.
-fn state(hosts: &Hosts, name: &str, (id, node): (&str, &Node), problems: &mut Problems<'_>) {
+fn state(
+    hosts: &Hosts,
+    owner: Option<HostId>,
+    name: &str,
+    (id, node): (&str, &Node),
+    problems: &mut Problems<'_>,
+) {
     let run = &hosts.run;
-    if node.is_down() {
+    let standing = owner.map(|id| hosts.cluster.standing(id));
+    if standing == Some(Standing::CutOff) {
+        // The diagnosis has reported the cause.
+    } else if node.is_down()
+        && matches!(
+            standing,
+            Some(Standing::Member | Standing::Unsettled | Standing::StaleAddress)
+        )
+    {
+        let message = "the node is down, although its engine runs";
+        problems.add(
+            Some(name),
+            CheckId::HostLost.error(None, message, contact_hint(run)),
+        );
+    } else if node.is_down() {
         // The hints differ, so the messages must not be folded.
         let message = match prune::is_ours(node) {
             true => "the node is down",

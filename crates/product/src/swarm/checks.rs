@@ -12,8 +12,8 @@ use crate::run::cluster::Mke;
 use crate::run::standing::stale_address;
 use crate::swarm;
 
-/// Reports hosts that share a node id. A drain or removal of one would hit the other.
-pub(crate) fn clones(hosts: &Hosts) -> Vec<Finding> {
+/// Returns the node ids that several hosts have, each with those hosts by their addresses.
+pub(crate) fn shared_nodes(hosts: &Hosts) -> BTreeMap<&str, BTreeMap<&str, HostId>> {
     let mut nodes: BTreeMap<&str, BTreeMap<&str, HostId>> = BTreeMap::new();
     for (id, facts) in hosts.facts() {
         // A machine that is listed twice has one address, and is not a clone.
@@ -24,8 +24,14 @@ pub(crate) fn clones(hosts: &Hosts) -> Vec<Finding> {
                 .insert(&facts.network.internal_address, id);
         }
     }
+    nodes.retain(|_, sharing| sharing.len() > 1);
+    nodes
+}
+
+/// Reports hosts that share a node id. A drain or removal of one would hit the other.
+pub(crate) fn clones(hosts: &Hosts) -> Vec<Finding> {
     let mut found = Vec::new();
-    for (node, sharing) in nodes.iter().filter(|(_, sharing)| sharing.len() > 1) {
+    for (node, sharing) in shared_nodes(hosts) {
         let names: Vec<&str> = sharing.values().map(|id| hosts.run.name(*id)).collect();
         let message = format!(
             "the hosts {} have the same node id {node}: one has a copy of another's swarm state",
