@@ -8,7 +8,7 @@ use rcgen::{
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use super::site::assert_has;
+use super::site::{Site, assert_has, settle};
 use super::*;
 
 const VALID: [i32; 2] = [2020, 2090];
@@ -103,6 +103,42 @@ async fn a_certificate_can_be_added_and_renewed() {
         assert_eq!(status.status, 0, "{}", status.stdout);
         assert!(!status.stdout.contains("serves"), "{}", status.stdout);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_certificate_ends_a_wait_at_once_with_the_hint_of_status() {
+    let (site, root) = (Site::installed(&["m1", "w1"], &[]).await, root());
+    let [valid, expired] = [VALID, EXPIRED].map(|years| issue(server(years), Some(&root)));
+    let keys = format!(
+        "mke: {{caCertData: {:?}, certData: {:?}, keyData: {:?}, ",
+        root.certificate, valid.certificate, valid.key
+    );
+    let uploaded = run(
+        &site.fleet,
+        &site.config().replace("mke: {", &keys),
+        "apply",
+    )
+    .await;
+    assert_eq!(uploaded.status, 0, "{}", uploaded.stderr);
+    let replace = format!(
+        "cd /var/lib/docker/volumes/ucp-controller-server-certs/_data && echo '{}' >cert.pem && \
+         echo '{}' >key.pem && docker restart ucp-controller",
+        expired.certificate, expired.key
+    );
+    site.on("m1", &replace).await;
+    settle().await;
+    let hint = "put a new certificate and its key into `spec.mke`";
+    assert_has(&site.expect("status", 1).await.stdout, hint);
+    let started = site.fleet.elapsed();
+
+    let ran = site.refused("roll --yes --reboot --only w1").await;
+
+    assert!(
+        site.fleet.elapsed() - started < Duration::from_mins(1),
+        "{}",
+        ran.stderr
+    );
+    assert_has(&ran.stderr, hint);
 }
 
 #[tokio::test(start_paused = true)]

@@ -30,8 +30,8 @@ pub enum LoginError {
     Status(ErrorResponse),
     #[error("MKE answered the login without a token")]
     NoToken(#[source] serde_json::Error),
-    #[error("cannot log in to MKE")]
-    Api(#[source] ApiError),
+    #[error(transparent)]
+    Api(ApiError),
 }
 
 impl LoginError {
