@@ -46,11 +46,27 @@ impl Site {
         edited(Self::on_fleet(fleet, names, spare))
     }
 
+    /// Installs a cluster in which the host `windows` runs Windows.
+    pub(crate) async fn installed_with_windows(names: &[&'static str], windows: &str) -> Self {
+        let site = Self::bare_with(names, &[], Some(windows));
+        site.expect("apply", 0).await;
+        settle().await;
+        site
+    }
+
     /// Returns bare hosts, and a configuration with those in `names`.
     pub(crate) fn bare(names: &[&'static str], spare: &[&'static str]) -> Self {
+        Self::bare_with(names, spare, None)
+    }
+
+    fn bare_with(names: &[&'static str], spare: &[&'static str], windows: Option<&str>) -> Self {
         let site = Self::on_fleet(empty_fleet(), names, spare);
         for name in &site.names {
-            site.fleet.add_host(&spec(name)).unwrap();
+            let mut spec = spec(name);
+            if windows == Some(name) {
+                "windows-2022".clone_into(&mut spec.profile);
+            }
+            site.fleet.add_host(&spec).unwrap();
         }
         site.fleet.add_archive();
         for channel in ["stable-25.0", "stable-26.1"] {

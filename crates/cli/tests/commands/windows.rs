@@ -454,26 +454,3 @@ async fn registry_password_with_special_characters_works_and_is_not_leaked() {
     );
     assert!(!lines.iter().flatten().any(|word| word.contains("%PATH%")));
 }
-
-#[tokio::test(start_paused = true)]
-async fn a_windows_worker_that_kubernetes_does_not_list_is_drained() {
-    let fleet = mixed("windows-2022");
-    assert_eq!(run(&fleet, &with_windows(), "apply").await.status, 0);
-    crate::site::settle().await;
-    let request = fake_mke::http::Request {
-        method: "DELETE".to_owned(),
-        path: "/api/v1/nodes/w1".to_owned(),
-        ..Default::default()
-    };
-    let call = fake_mke::kubernetes::Call {
-        request,
-        release: "3.8.8".to_owned(),
-    };
-    let deleted = fleet.kubernetes(HostId(0), |kubernetes| kubernetes.answer(&call).status);
-    assert_eq!(deleted, Some(200));
-
-    let ran = run(&fleet, &with_windows(), "roll --yes --reboot --only worker").await;
-
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert!(!ran.stderr.contains("WARN"), "{}", ran.stderr);
-}

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use super::control_plane::{Client, wait_until};
 use super::kubelet::{self, Probes};
 use super::scenarios::Scenario;
+use super::volumes;
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
@@ -125,7 +126,11 @@ impl Cluster {
         if last.is_none() {
             let taint = json!({ "key": "com.docker.ucp.manager", "effect": "NoSchedule" });
             let node = json!({
-                "metadata": { "name": name, "labels": { "scenario": self.scenario, "name": name } },
+                "metadata": {
+                    "name": name,
+                    "labels": { "scenario": self.scenario, "name": name },
+                    "annotations": { volumes::MANAGED: "true" },
+                },
                 "spec": { "taints": kubelet.is_manager.then_some([taint]) },
             });
             self.client.expect("POST", "/api/v1/nodes", &node);
@@ -157,7 +162,7 @@ impl Cluster {
             let (nodes, mut pods) = (self.list("/api/v1/nodes"), self.list("/api/v1/pods"));
             let exists = |name: &Value| nodes.iter().any(|one| one["metadata"]["name"] == *name);
             let is_terminating = |pod: &Value| pod["metadata"]["deletionTimestamp"].is_string();
-            let busy = pods.iter().filter(|pod| self.run_pod(pod)).count();
+            let busy = pods.iter().filter(|pod| self.run_pod(pod, &pods)).count();
             if busy > 0 {
                 return Err(format!("{busy} pods are not running yet: {pods:?}"));
             }
@@ -193,7 +198,7 @@ impl Cluster {
     }
 
     /// Does what a kubelet would do with a pod. Returns whether the pod is still changing.
-    fn run_pod(&self, pod: &Value) -> bool {
+    fn run_pod(&self, pod: &Value, all: &[Value]) -> bool {
         let Some(node) = pod["spec"]["nodeName"].as_str() else {
             return true;
         };
@@ -215,6 +220,9 @@ impl Cluster {
             let now = json!({ "gracePeriodSeconds": 0, "preconditions": { "uid": text("uid") } });
             self.try_send("DELETE", &path, &now);
         } else if pod["status"]["phase"] == "Pending" {
+            if !volumes::attach(&self.client, pod) {
+                return !volumes::is_refused(&self.client, pod, all);
+            }
             let ready = json!({ "type": "Ready", "status": "True" });
             let status = json!({ "status": { "phase": "Running", "conditions": [ready] } });
             self.try_send("PATCH", &format!("{path}/status"), &status);
@@ -235,6 +243,9 @@ impl Cluster {
         });
         if workload.has_empty_dir {
             pod["volumes"] = json!([{ "name": "scratch", "emptyDir": {} }]);
+        }
+        if workload.shares_volume {
+            pod["volumes"] = volumes::create(&self.client, namespace);
         }
         if workload.is_pinned {
             pod["nodeSelector"]["name"] = json!(first);

@@ -24,8 +24,8 @@ static STARTED: AtomicU8 = AtomicU8::new(0);
 const DEADLINE: Duration = Duration::from_secs(180);
 
 /// The node lifecycle controller is left out, because it judges kubelets by the real clock.
-const CONTROLLERS: &str =
-    "disruption,deployment,replicaset,statefulset,daemonset,job,serviceaccount";
+const CONTROLLERS: &str = "disruption,deployment,replicaset,statefulset,daemonset,job,serviceaccount,\
+     attachdetach,persistentvolume-binder";
 
 /// The servers, which are killed when this value is dropped.
 pub(super) struct ControlPlane {

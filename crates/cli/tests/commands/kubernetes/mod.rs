@@ -1,13 +1,14 @@
 //! Runs the same drains against the fake Kubernetes and against real control planes. The results
 //! must be equal. `./dev kubernetes` installs the real ones, and runs the ignored tests.
 //!
-//! `control_plane` starts the real servers, `cluster` stands in for their kubelets, and `scenarios`
-//! lists the cases. `kubelet` has one rollout with a real kubelet.
+//! `control_plane` starts the real servers, `cluster` stands in for their kubelets, `volumes` for a
+//! storage driver, and `scenarios` lists the cases. `kubelet` has one rollout with a real kubelet.
 
 mod cluster;
 mod control_plane;
 mod kubelet;
 mod scenarios;
+mod volumes;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -63,7 +64,12 @@ async fn compare(minor: u8) {
 async fn outcome(index: usize, scenario: &Scenario, real: Option<&Client>) -> String {
     // The scenarios share a control plane, so their workers need different names.
     let workers = [1, 2].map(|last| &*format!("w{}{last}", index + 1).leak());
-    let mut site = Site::installed(&["m1", workers[0], workers[1]], &[]).await;
+    let names = ["m1", workers[0], workers[1]];
+    let has_windows = scenario.trouble == Trouble::WindowsNodeIsMissing;
+    let mut site = match has_windows {
+        true => Site::installed_with_windows(&names, workers[0]).await,
+        false => Site::installed(&names, &[]).await,
+    };
     populate(&site, scenario, workers[0], real);
     settle().await;
     let before = get(&site, "/api/v1/pods");
@@ -86,7 +92,8 @@ async fn outcome(index: usize, scenario: &Scenario, real: Option<&Client>) -> St
     tokio::time::sleep(Duration::from_secs(10)).await;
 
     let mut text = ran.transcript() + &state(&site, &before);
-    for name in workers {
+    // The script needs a POSIX shell.
+    for name in &workers[usize::from(has_windows)..] {
         let is_old = site.fleet.run_script(site.id(name), HAS_OLD_ENGINE).await == 0;
         text += &format!("engine of {name}: {}\n", if is_old { "old" } else { "new" });
     }
@@ -136,7 +143,9 @@ async fn cause_trouble(site: &Site, trouble: Trouble, node: &'static str) {
             let cordon = json!({ "spec": { "unschedulable": true } });
             send(site, "PATCH", &path, &cordon);
         }
-        Trouble::NodeIsMissing => drop(send(site, "DELETE", &path, &json!({}))),
+        Trouble::NodeIsMissing | Trouble::WindowsNodeIsMissing => {
+            send(site, "DELETE", &path, &json!({}));
+        }
         Trouble::HostIsRenamed => {
             site.fleet
                 .host(host, |host| host.hardware.host_name = "renamed".into());

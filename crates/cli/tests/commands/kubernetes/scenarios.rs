@@ -24,6 +24,7 @@ pub(super) enum Trouble {
     None,
     NodeIsCordoned,
     NodeIsMissing,
+    WindowsNodeIsMissing,
     HostIsRenamed,
     KubeletIsDead,
     KubeletDiesInUpgrade,
@@ -50,6 +51,10 @@ pub(super) fn all() -> Vec<Scenario> {
     let cache = Workload {
         has_empty_dir: true,
         ..of(Kind::StatefulSet, "cache")
+    };
+    let wiki = Workload {
+        shares_volume: true,
+        ..web()
     };
     let pinned = Workload {
         is_pinned: true,
@@ -91,6 +96,10 @@ pub(super) fn all() -> Vec<Scenario> {
         Scenario::new("roll", vec![web()]).budget("web", one).roll(),
         Scenario::new("roll-strict-budget", vec![web()])
             .budget("web", Limit::MinAvailable(2))
+            .roll(),
+        Scenario::new("shared-volume", vec![wiki]).roll(),
+        Scenario::new("missing-windows-node", Vec::new())
+            .with(Trouble::WindowsNodeIsMissing)
             .roll(),
     ]
 }
