@@ -56,7 +56,8 @@ impl ServerEvent {
     /// Parses a line of output. Returns `None` for unrelated lines.
     pub fn read(line: &str) -> Option<Self> {
         let line = line.trim_end();
-        if line == "Cannot bind any address." {
+        // Two servers that start at the same time can both bind a port. Only the first can listen.
+        if line == "Cannot bind any address." || line.starts_with("listen on [") {
             return Some(Self::CannotListen);
         }
         let rest = line.strip_prefix("Server listening on ")?;
@@ -87,6 +88,10 @@ mod tests {
             ),
             (
                 "Cannot bind any address.\r",
+                Some(ServerEvent::CannotListen),
+            ),
+            (
+                "listen on [10.0.0.11]:12376: Address already in use",
                 Some(ServerEvent::CannotListen),
             ),
             ("Received signal 15; terminating.", None),
