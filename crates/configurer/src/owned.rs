@@ -198,6 +198,15 @@ mod tests {
     }
 
     #[test]
+    fn parses_a_record_written_by_0_3_0() {
+        let owned = Owned::parse(include_str!("../tests/owned/0.3.0.json")).unwrap();
+
+        assert!(owned.created_files.contains_key("/opt/site/motd"));
+        assert!(owned.created_directories.contains("/opt/site"));
+        assert!(owned.other.is_empty());
+    }
+
+    #[test]
     fn the_record_contains_no_plaintext_values() {
         let owned = Owned {
             environment: BTreeMap::from([("HTTP_PROXY".to_owned(), hash("http://u:hunter2@p"))]),

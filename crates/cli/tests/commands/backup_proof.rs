@@ -10,8 +10,8 @@ use crate::{CONFIG, EPOCH, Given, bare, run_words};
 const VENDOR_BACKUP: &str =
     "docker run --rm -v /var/run/docker.sock:/var/run/docker.sock mirantis/ucp:3.8.8 backup";
 
-/// A backup of MKE, MSR and the swarm, as the release 32c7200a has written it.
-const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/backups/32c7200a");
+/// For each release, a backup of MKE, MSR and the swarm that it has written.
+const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/backups");
 
 pub(crate) const REMOVE_FAULT: &str = "rm /usr/local/bin/docker";
 
@@ -116,9 +116,15 @@ async fn restores_backups_of_the_vendors_tool_under_any_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn opens_a_released_backup_whose_passphrase_has_a_line_end() {
-    for passphrase in ["released", "released\n", "released\r\n"] {
-        let words = ["backup", "verify", "--backup-dir", RELEASED];
+async fn opens_the_backups_of_releases_even_if_the_passphrase_had_a_line_end() {
+    for (release, passphrase) in [
+        ("32c7200a", "released"),
+        ("32c7200a", "released\n"),
+        ("32c7200a", "released\r\n"),
+        ("0.3.0", "released"),
+    ] {
+        let directory = format!("{RELEASED}/{release}");
+        let words = ["backup", "verify", "--backup-dir", &directory];
 
         let ran = run_words(&bare(), CONFIG, &words, with_passphrase(passphrase)).await;
 

@@ -1,5 +1,6 @@
 //! Tests that applying a saved plan runs only the reviewed steps, with the reviewed values.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use insta::assert_snapshot;
@@ -155,7 +156,7 @@ async fn reviewed_steps_that_do_not_run_are_listed() {
 }
 
 /// Applies the plans that `data/released-plans/record.sh` has saved with a release, in their order.
-async fn apply_plans_of(release: &str) {
+async fn apply_plans_of(release: &str) -> (Site, String) {
     let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/data/released-plans");
     let read = |name: &str| std::fs::read_to_string(samples.join(name)).unwrap();
     let id_after = |start: &str, plan: &str| Some(plan.split_once(start)?.1[..25].to_owned());
@@ -191,6 +192,35 @@ async fn apply_plans_of(release: &str) {
     site.assert_nodes("m1 r1 w1").await;
     let is_upgraded = "docker version | grep -q 26.1 && docker ps | grep -q :3.8.12 && docker ps | grep -q :2.9.28";
     site.on("r1", is_upgraded).await;
+    (site, config)
+}
+
+/// Gives the nodes the labels that a release has written, with a lineage and a pending hook on w1.
+async fn assert_labels_are_read(site: &Site, config: &str, sample: &str) {
+    let nodes: BTreeMap<String, BTreeMap<String, String>> = serde_json::from_str(sample).unwrap();
+    for (node, labels) in &nodes {
+        for (name, value) in labels {
+            let update = format!("docker node update --label-add '{name}={value}' {node}");
+            site.on("m1", &update).await;
+        }
+    }
+    let config = config.replace(
+        "hooks: {",
+        "hooks: {maintenance: {after: [touch /tmp/back]}, ",
+    );
+
+    let applied = crate::run(&site.fleet, &config, "apply").await;
+    let saved = crate::run(&site.fleet, &config, "backup").await;
+
+    assert_eq!(applied.status, 0, "{}", applied.stderr);
+    site.on("w1", "test -e /tmp/back").await;
+    let manifest = std::fs::read_to_string(format!("{}.json", saved.stdout.trim())).unwrap();
+    let parse = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
+    let lineage = parse(&nodes["m1"]["com.mirantis.launchpad.lineage"]);
+    assert_eq!(
+        parse(&manifest)["lineage"]["ancestors"],
+        lineage["ancestors"]
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -201,4 +231,15 @@ async fn plans_of_0508bb08_still_run() {
 #[tokio::test(start_paused = true)]
 async fn plans_of_32c7200a_still_run() {
     apply_plans_of("32c7200a").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn plans_and_labels_of_0_3_0_still_work() {
+    let (site, config) = apply_plans_of("0.3.0").await;
+    assert_labels_are_read(
+        &site,
+        &config,
+        include_str!("data/released-plans/0.3.0/labels.json"),
+    )
+    .await;
 }

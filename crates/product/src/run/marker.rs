@@ -77,3 +77,22 @@ impl Marker {
             .flat_map(|ids| ids.split(','))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Marker::*;
+
+    #[test]
+    fn released_labels_keep_their_names() {
+        for (marker, name) in [
+            (RestoringMke, "restoring"),
+            (RestoringMsr, "restoring-msr"),
+            (PendingMsr, "restoring-with-msr"),
+            (Recovering, "recovering"),
+            (RemovedManagers, "removed-managers"),
+            (Pruned, "pruned"),
+        ] {
+            assert_eq!(marker.label(), format!("com.mirantis.launchpad.{name}"));
+        }
+    }
+}
