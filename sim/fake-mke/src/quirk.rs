@@ -4,7 +4,7 @@
 
 use crate::flags::Environment;
 
-/// The variable that makes agents run `ucp-kubelet`. The lab does not set it, to save time.
+/// The variable that makes agents run `ucp-kubelet`. The lab sets it in one case only, to save time.
 pub const WITH_KUBELET: &str = "UCP_SIM_KUBELET";
 
 /// A deviation from the default behaviour.

@@ -38,7 +38,8 @@ if systemctl is-active --quiet docker.service; then
     timeout 20 docker volume ls --format 'volume\t{{.Name}}\t{{.Driver}}'
     timeout 20 docker network ls --format 'network\t{{.Name}}\t{{.Driver}} {{.Scope}}'
     if [ "$(timeout 20 docker info --format '{{.Swarm.ControlAvailable}}')" = true ]; then
-        timeout 20 docker config ls --format 'config\t{{.Name}}\t{{.ID}}'
+        # The fake keeps the state of Kubernetes in configs, and a query may update it.
+        timeout 20 docker config ls --format 'config\t{{.Name}}\t{{.ID}}' | grep -v ucp-kubernetes-
         timeout 20 docker service ls --format 'service\t{{.Name}}\t{{.Image}}'
         # shellcheck disable=SC2046
         timeout 20 docker node inspect $(timeout 20 docker node ls -q) \

@@ -9,8 +9,8 @@ use super::{Scene, converged};
 use crate::lab::cluster;
 use crate::lab::services::MKE_VERSIONS;
 
-/// Three questions without an answer, 15 s apart, and what the other hosts need meanwhile.
-const NOTICED: Duration = Duration::from_secs(120);
+/// A minute of unanswered keepalives, and a minute of attempts to reconnect, of which the last takes 30 s.
+const NOTICED: Duration = Duration::from_secs(180);
 
 /// How long a host may take to come back.
 const BACK: Duration = Duration::from_secs(60);
@@ -45,7 +45,7 @@ async fn freeze(scene: &mut Scene, path: &str) -> Result<()> {
     let address = format!("{}: ", host.ip);
     for words in [
         address.as_str(),
-        "the host stopped responding",
+        "accepted the connection, but sent nothing",
         "then run again",
     ] {
         scene.check(text.contains(words), || {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
+use serde_json::json;
 
 use super::Scene;
 use crate::command::{Cmd, Finished, last_lines};
@@ -37,6 +38,9 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let directory = scene.lab.dir().join("qualify/report");
     let read = |name| std::fs::read_to_string(directory.join(name)).context("there is no report");
     let (report, answers) = (read("report.md")?, read("answers.json")?);
+    if ran.code() != 0 {
+        scene.say(&report);
+    }
     let passed = report.matches("| passed |").count();
     scene.check_equal("the steps that have passed", passed, STEPS);
     scene.check(report.contains(MKE_VERSIONS[1]), || {
@@ -56,7 +60,13 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
 }
 
 async fn qualify(scene: &Scene) -> Result<Finished> {
-    let config = scene.save(&scene.lab.config())?;
+    // `check cluster` expects the container of the kubelet, which the other cases do without.
+    let settings = json!({ "labels": ["UCP_SIM_KUBELET=1"] });
+    let hosts = scene.lab.hosts.iter();
+    let config = hosts.fold(scene.lab.config(), |config, host| {
+        config.with_host(host, "mcrConfig", settings.clone())
+    });
+    let config = scene.save(&config)?;
     Cmd::new(Paths::find()?.root.join("dev"))
         .args([
             "qualify",

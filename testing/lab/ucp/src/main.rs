@@ -80,8 +80,16 @@ async fn run(command: Command, environment: fake_mke::Environment) -> u8 {
         return 1;
     };
     let is_role = is_role(command.operation);
+    let work = async {
+        let engine = Engine::at(SOCKET);
+        let environment = match command.operation {
+            Operation::Agent => world::agent_environment(&engine).await,
+            _ => environment,
+        };
+        drive::to_the_end(engine, command, environment).await
+    };
     tokio::select! {
-        status = drive::to_the_end(Engine::at(SOCKET), command, environment) => status,
+        status = work => status,
         _ = terminate.recv() => if is_role { 0 } else { 143 },
         _ = interrupt.recv() => if is_role { 0 } else { 130 },
     }

@@ -15,9 +15,22 @@ const BOOTSTRAPPER: &str = "ucp";
 
 /// Returns the environment; what is no text is left out.
 pub(crate) fn environment() -> Environment {
+    variables().collect()
+}
+
+/// Returns the environment of an agent. The swarm starts it, so a test case passes its switches as
+/// labels of the engine.
+pub(crate) async fn agent_environment(engine: &Engine) -> Environment {
+    let info = engine.json("/info").await.unwrap_or_default();
+    let labels = info["Labels"].as_array().into_iter().flatten();
+    let switches = labels.filter_map(|label| label.as_str()?.split_once('='));
+    let switches = switches.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    switches.chain(variables()).collect()
+}
+
+fn variables() -> impl Iterator<Item = (String, String)> {
     std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-        .collect()
 }
 
 /// Looks around.
