@@ -4,8 +4,10 @@
 from __future__ import annotations
 
 import argparse
+import copy
 import json
 import os
+import re
 import secrets
 import shlex
 import shutil
@@ -34,8 +36,8 @@ ENGINE_PATHS = (
     "/var/snap/docker",
 )
 
-# Prints the arguments that exist, except empty directories.
-FIND_PATHS = """for path; do
+# Prints the arguments and the data of rootless engines, if they exist, except empty directories.
+FIND_PATHS = """for path in "$@" /home/*/.local/share/docker /home/*/.local/share/containers; do
   if [ -d "$path" ]; then
     names=$(ls -A "$path/") || exit
     case $names in '' | lost+found) continue ;; esac
@@ -54,7 +56,28 @@ class Launchpad:
     def __init__(self, binary: str, config: Any = None) -> None:
         self.binary = binary
         self.config = config
+        self.variables: dict[str, str] = {}
         self.was_interrupted = False
+
+    def hide(self, secret: str) -> str:
+        """Returns a variable for a secret. launchpad masks the values of variables in all its output."""
+        name = f"QUALIFY_SECRET_{len(self.variables) + 1}"
+        self.variables[name] = secret
+        return f"${{{name}}}"
+
+    def unmask(self, masked: Any, plain: Any) -> Any:
+        """Returns a value of the configuration, with variables in place of what `describe config` masks."""
+        if isinstance(masked, dict):
+            return {key: self.unmask(masked[key], value) for key, value in plain.items()}
+        if isinstance(masked, list):
+            return [self.unmask(one, plain[index]) for index, one in enumerate(masked)]
+        if masked == plain or not isinstance(plain, str):
+            return plain
+        parts = masked.split("[REDACTED]")
+        found = re.fullmatch("(.*)".join(map(re.escape, parts)), plain, re.DOTALL)
+        parts, values = (parts, found.groups()) if found else (["", ""], (plain,))
+        variables = [self.hide(value.replace("$$", "$")) for value in values]
+        return "".join(part + variables[index] for index, part in enumerate(parts[:-1])) + parts[-1]
 
     def run(self, *words: str, quiet: bool = False) -> tuple[int, str]:
         """Returns the exit status and standard output. With `quiet`, messages are shown only after a failure."""
@@ -72,7 +95,7 @@ class Launchpad:
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE if quiet else None,
                 encoding="utf-8",
-                env=environment,
+                env=environment | self.variables,
                 check=False,
             )
         finally:
@@ -95,19 +118,33 @@ class Launchpad:
         flags = ["--all", "--parallel", "--sudo", "--json", "--timeout", "2m", "--config", "-"]
         status, output = self.run("exec", *selection, *flags, "--", *command, quiet=True)
         answers = [json.loads(line) for line in output.splitlines()]
-        unread = [f"{one['host']} ({one['error'] or one['stderr'].strip()})" for one in answers if one["status"] != 0]
+        unread = [f"{one['host']} ({reason(one)})" for one in answers if one["status"] != 0]
         if status != 0 or unread or not answers:
             raise Stop(f"cannot read these hosts as root: {', '.join(unread) or 'see above'}")
         return {one["host"]: one["stdout"] for one in answers}
 
 
-def load(binary: str, path: str) -> Any:
-    """Returns the effective configuration, with `hostDefaults` merged into the hosts."""
-    words = ("describe", "config", "--json", "--show-secrets", "--config", path)
-    status, output = Launchpad(binary).run(*words, quiet=True)
-    if status != 0:
-        raise Stop(f"cannot load `{path}`")
-    return json.loads(output)
+def reason(answer: Any) -> str:
+    """Describes why `exec` has failed on a host."""
+    error = answer["error"]
+    if not error:
+        return str(answer["stderr"].strip())
+    text = ": ".join([error["message"], *error.get("causes", [])])
+    return f"{text}; {error['hint']}" if error.get("hint") else text
+
+
+def load(binary: str, path: str) -> Launchpad:
+    """Loads the effective configuration, with `hostDefaults` merged into the hosts."""
+    launchpad = Launchpad(binary)
+
+    def describe(*flags: str) -> Any:
+        status, output = launchpad.run("describe", "config", "--json", *flags, "--config", path, quiet=True)
+        if status != 0:
+            raise Stop(f"cannot load `{path}`")
+        return json.loads(output)
+
+    launchpad.config = launchpad.unmask(describe(), describe("--show-secrets"))
+    return launchpad
 
 
 def check_config(spec: Any) -> None:
@@ -120,16 +157,28 @@ def check_config(spec: Any) -> None:
             raise Stop(f"`spec.hosts[{index}]` has hooks, which may act on other systems: remove them")
 
 
-def make_own(config: Any, name: str) -> None:
+def check_upgrades(launchpad: Launchpad, upgrades: dict[tuple[str, str], str]) -> None:
+    """Refuses versions that would fail only after the install."""
+    upgraded = copy.deepcopy(launchpad)
+    for (block, key), new in upgrades.items():
+        old, upgraded.config["spec"][block][key] = launchpad.config["spec"][block][key], new
+        before, after = ([int(number) for number in re.findall(r"\d+", text)] for text in (old, new))
+        if key == "version" and after <= before:
+            raise Stop(f"`--upgrade-{block} {new}` is not a version after {old}")
+    if upgraded.run("validate", "--config", "-", quiet=True)[0] != 0:
+        raise Stop("the configuration is not valid with the versions of the upgrade")
+
+
+def make_own(launchpad: Launchpad, name: str) -> None:
     """Separates the cluster from any other one that the configuration describes."""
-    spec = config["spec"]
-    config["metadata"]["name"] = name
+    spec = launchpad.config["spec"]
+    launchpad.config["metadata"]["name"] = name
     spec.pop("backup", None)
     # The hosts have no data before the run, and are spare again after it.
     spec["mcr"]["prune"] = True
     spec["update"]["maxFailures"] = 0
     spec["mke"].setdefault("adminUsername", "admin")
-    spec["mke"].setdefault("adminPassword", secrets.token_hex(16))
+    spec["mke"].setdefault("adminPassword", launchpad.hide(secrets.token_hex(16)))
 
 
 def check_hosts(launchpad: Launchpad) -> list[Any]:
@@ -137,7 +186,6 @@ def check_hosts(launchpad: Launchpad) -> list[Any]:
     hosts = launchpad.config["spec"]["hosts"]
     if len(launchpad.on_hosts([], "hostname")) != len(hosts):
         raise Stop("not every host has answered")
-    rows: list[Any] = launchpad.ask("describe", "hosts")
     roots = {host["mcrConfig"]["data-root"] for host in hosts if "data-root" in host.get("mcrConfig", {})}
     # A host that sees this file is this machine, whatever its address is.
     with tempfile.NamedTemporaryFile(prefix="launchpad-qualify-") as marker:
@@ -156,7 +204,7 @@ def check_hosts(launchpad: Launchpad) -> list[Any]:
         raise Stop(f"these hosts have an engine, its data, or files of launchpad: {', '.join(used)}")
     if status != 0:
         raise Stop("cannot tell whether the hosts are unused")
-    return rows
+    return list(launchpad.ask("describe", "hosts"))
 
 
 class Qualification:
@@ -168,12 +216,16 @@ class Qualification:
         self.report = directory / "report"
         self.private = directory / "private"
         self.config_file = self.private / "launchpad.yaml"
+        self.variables_file = self.private / "variables.sh"
         self.backup_flags = ("--backup-dir", str(self.private / "backups"))
         self.backup_file = ""
         self.rows: list[str] = []
         self.details: list[str] = []
         self.report.mkdir(parents=True)
         self.private.mkdir(mode=0o700)
+        exports = [f"export {name}={shlex.quote(value)}\n" for name, value in launchpad.variables.items()]
+        self.variables_file.touch(mode=0o600)
+        self.variables_file.write_text("".join(exports), encoding="utf-8")
 
     def steps(self, upgrades: dict[tuple[str, str], str]) -> list[tuple[str, Callable[[], None]]]:
         upgrade: list[tuple[str, Callable[[], None]]] = [
@@ -305,9 +357,9 @@ def qualify(arguments: argparse.Namespace) -> int:
     directory = (arguments.out or Path(name)).absolute()
     if directory.exists():
         raise Stop(f"`{directory}` exists: pass a new directory to `--out`")
-    config = load(binary, arguments.config)
-    check_config(config["spec"])
-    if arguments.upgrade_msr and "msr" not in config["spec"]:
+    launchpad = load(binary, arguments.config)
+    check_config(launchpad.config["spec"])
+    if arguments.upgrade_msr and "msr" not in launchpad.config["spec"]:
         raise Stop("`--upgrade-msr` needs `spec.msr`")
     wanted = {
         ("mke", "version"): arguments.upgrade_mke,
@@ -315,8 +367,8 @@ def qualify(arguments: argparse.Namespace) -> int:
         ("mcr", "channel"): arguments.upgrade_channel,
     }
     upgrades = {key: value for key, value in wanted.items() if value}
-    make_own(config, name)
-    launchpad = Launchpad(binary, config)
+    make_own(launchpad, name)
+    check_upgrades(launchpad, upgrades)
     hosts = check_hosts(launchpad)
 
     print(f"These hosts become the cluster `{name}`, are rebooted, and are reset with all engine data:", file=sys.stderr)
@@ -333,6 +385,7 @@ def qualify(arguments: argparse.Namespace) -> int:
     else:
         flag = ["--config", str(qualification.config_file)]
         print(f"The hosts are left for inspection. {qualification.private} holds secrets: do not attach it.")
+        print(f"  . {shlex.quote(str(qualification.variables_file))}")
         for words in (["status", *qualification.backup_flags], ["support-bundle"], ["reset"]):
             print(f"  {shlex.join([binary, *words, *flag])}")
     return status

@@ -2,7 +2,6 @@
 
 import json
 import os
-import shlex
 import subprocess
 import sys
 import tempfile
@@ -75,8 +74,8 @@ class Qualify(unittest.TestCase):
         (self.home / "c.yaml").write_text(json.dumps(config))
         return self.start([sys.executable, "-B", QUALIFY, "c.yaml", "--out", "out", *flags], answer)
 
-    def assert_refused(self, reason, **how):
-        ran = self.qualify(**how)
+    def assert_refused(self, reason, *flags, **how):
+        ran = self.qualify(*flags, **how)
         self.assertEqual(ran.returncode, 2, ran.stderr)
         self.assertIn(reason, ran.stderr)
         self.assertFalse((self.home / "out").exists())
@@ -106,16 +105,22 @@ class Qualify(unittest.TestCase):
         self.assert_refused("not confirmed", answer="")
 
     def test_stops_at_the_first_failure_and_prints_commands_that_work(self):
-        ran = self.qualify("--upgrade-mke", "3.8.7")
+        self.environment["DSN"] = "wombat-444"
+        settings = {"DSN": "db://${DSN}"}
+
+        ran = self.qualify("--upgrade-channel=stable-26.9", edit=lambda spec: spec["hosts"][0].update(environment=settings))
 
         self.assertEqual(ran.returncode, 1, ran.stderr)
         rows = self.rows()
         self.assertIn("failed", rows["upgrade"][0])
         self.assertEqual([rows[step][0] for step in ("roll --reboot", "backup")], ["passed", "not run"])
-        self.assertIn("mke-version", (self.home / "out/report/report.md").read_text())
-        self.assertEqual((self.home / "out/private/launchpad.yaml").stat().st_mode & 0o077, 0)
-        self.on("m1", "docker node ls")
-        self.launchpad(*shlex.split(ran.stdout.splitlines()[-1])[1:], "--force")
+        self.assertIn("missing-channel", (self.home / "out/report/report.md").read_text())
+        self.assertNotIn("wombat", ran.stderr + (self.home / "out/private/launchpad.yaml").read_text())
+        self.assertEqual((self.home / "out/private/variables.sh").stat().st_mode & 0o077, 0)
+        self.on("m1", "docker node ls && grep db://wombat-444 /etc/environment")
+        variables, _, _, reset = ran.stdout.splitlines()[-4:]
+        pasted = self.start(["/bin/sh", "-ec", f"{variables}\n{reset} --force"])
+        self.assertEqual(pasted.returncode, 0, pasted.stderr)
 
     def test_refuses_before_any_change(self):
         ran = self.assert_refused("not confirmed", answer="no\n")
@@ -128,7 +133,12 @@ class Qualify(unittest.TestCase):
         self.assert_refused("has hooks", edit=lambda spec: spec.update(hostDefaults=hooks))
         self.assert_refused("is `localhost`", edit=lambda spec: spec["hosts"].append(local))
 
-        for path in ("/var/lib/docker/volumes", "/var/lib/kubelet/pods", "/data/volumes"):
+        for version in ("banana", "3.8.7"):
+            self.assert_refused("not a version after 3.8.8", "--upgrade-mke", version)
+        self.assert_refused("not valid with the versions", "--upgrade-msr", "3.x")
+
+        rootless = "/home/ops/.local/share/docker/volumes"
+        for path in ("/var/lib/docker/volumes", "/var/lib/kubelet/pods", "/data/volumes", rootless):
             self.on("r1", f"mkdir -p {path}")
             settings = {"data-root": "/data"}
             self.assert_refused("r1 has data", edit=lambda spec, s=settings: spec["hosts"][2].update(mcrConfig=s))
@@ -139,7 +149,7 @@ class Qualify(unittest.TestCase):
         self.assert_refused("files of launchpad: w1")
 
         self.on("r1", "rm /etc/sudoers.d/ops")
-        self.assert_refused("cannot read these hosts as root: r1")
+        self.assertNotIn("{", self.assert_refused("cannot read these hosts as root: r1").stderr.splitlines()[-2])
 
 
 if __name__ == "__main__":
