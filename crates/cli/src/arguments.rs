@@ -59,7 +59,7 @@ use crate::simulate::rehearse_arguments::RehearseArguments;
     arg_required_else_help = true,
     subcommand_required = true,
     max_term_width = 80,
-    after_help = "Run `launchpad COMMAND --help` for the options of a command and an example.\n\n\
+    after_help = "Run `launchpad COMMAND --help` for the options of a command.\n\n\
                   This is an independent implementation of Mirantis Launchpad.\n\
                   It is not affiliated with or supported by Mirantis.\n\
                   Documentation: README.md and docs/ in the source"
