@@ -147,6 +147,9 @@ pub(crate) async fn power_cut(scene: &mut Scene) -> Result<()> {
     });
     leader.restore_power().await?;
     leader.wait_ssh(BACK).await?;
+    // Until the other managers reach it again, a run refuses to restart one of them.
+    let is_reachable = "sleep 1; docker node inspect self --format '{{.ManagerStatus.Reachability}}' | grep -x reachable";
+    wait_for(&leader, is_reachable).await?;
     let took = run_to_end(scene, &new, "the same command, with the power back").await?;
     scene.say(format!("the cluster was whole {} later", seconds(took)));
     scene.moment("after-power-cut").await?;
