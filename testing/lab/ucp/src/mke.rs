@@ -77,6 +77,12 @@ impl Mke {
         }
     }
 
+    /// Ends the session.
+    pub(crate) async fn log_out(self) -> Result<(), Refusal> {
+        let asked = self.authorize(request(Method::POST, "/id/logout", None)?)?;
+        exchange(self.dial().await?, asked).await.map(drop)
+    }
+
     /// Goes on with the session of another process.
     pub(crate) fn resume(place: &str, session: &str) -> Result<Self, Refusal> {
         let mut mke = Self::at(place, trusting_all()?);
@@ -137,6 +143,13 @@ impl Mke {
         let path = format!("/v{}{}", self.api, request.uri());
         *request.uri_mut() =
             Uri::try_from(path).map_err(|error| Refusal::unanswered(error.to_string()))?;
+        self.authorize(request)
+    }
+
+    fn authorize(
+        &self,
+        mut request: Request<Full<Bytes>>,
+    ) -> Result<Request<Full<Bytes>>, Refusal> {
         let session = HeaderValue::try_from(format!("Bearer {}", self.session))
             .map_err(|error| Refusal::unanswered(error.to_string()))?;
         request.headers_mut().insert(AUTHORIZATION, session);

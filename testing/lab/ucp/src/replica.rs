@@ -193,7 +193,9 @@ impl Replica {
                 is_insecure: true,
                 api: None,
             };
-            if Mke::log_in(&connect).await.is_ok() {
+            if let Ok(mke) = Mke::log_in(&connect).await {
+                // MKE limits the sessions of a user, and would end those with which the replicas watch it.
+                drop(mke.log_out().await);
                 return true;
             }
         }
