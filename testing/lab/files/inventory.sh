@@ -18,7 +18,8 @@ if command -v dpkg-query >/dev/null; then
 else
     rpm -qa --qf 'package\t%{NAME}\t%{EPOCHNUM}:%{VERSION}-%{RELEASE}\n'
 fi
-systemctl list-unit-files --no-legend --no-pager --plain |
+# With a root, systemctl reads the files itself. On a busy machine, the query to systemd times out.
+systemctl --root=/ list-unit-files --no-legend --no-pager --plain |
     while read -r unit state _; do printf 'unit\t%s\t%s\n' "$unit" "$state"; done
 systemctl list-units --all --no-legend --no-pager --plain --type=service,socket |
     while read -r unit _ active sub _; do printf 'active\t%s\t%s %s\n' "$unit" "$active" "$sub"; done

@@ -46,7 +46,7 @@ async fn freeze(scene: &mut Scene, path: &str) -> Result<()> {
     for words in [
         address.as_str(),
         "accepted the connection, but sent nothing",
-        "then run again",
+        "repeat with:",
     ] {
         scene.check(text.contains(words), || {
             format!("{when}, launchpad does not say `{words}`:\n{text}")
