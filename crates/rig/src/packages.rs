@@ -18,7 +18,10 @@ pub enum Manager {
 /// `DPkg::Lock::Timeout` does not apply to that lock.
 const APT_UPDATE: &str = include_str!("scripts/apt_update.sh");
 
-/// Installs packages (`name` or `name=version`). Completes an interrupted dpkg run first.
+/// Completes an interrupted dpkg run, or waits for one that is in progress.
+const APT_REPAIR: &str = include_str!("scripts/apt_repair.sh");
+
+/// Installs packages (`name` or `name=version`).
 const APT_INSTALL: &str = include_str!("scripts/apt_install.sh");
 
 /// Removes installed packages and their automatically installed dependencies. Arguments: $1
@@ -68,7 +71,7 @@ pub fn refresh_script(manager: Manager) -> String {
 /// Returns a script that installs the packages passed as arguments.
 pub fn install_script(manager: Manager) -> String {
     match manager {
-        Manager::Apt => APT_INSTALL.to_owned(),
+        Manager::Apt => format!("{APT_REPAIR}{APT_INSTALL}"),
         Manager::Dnf => format!("{DNF}{DNF_INSTALL}"),
         Manager::Zypper => format!("{ZYPPER}{ZYPPER_INSTALL}"),
     }
@@ -86,7 +89,7 @@ pub fn replace_script(manager: Manager) -> String {
 /// the first argument must be `remove` or `purge`.
 pub fn remove_script(manager: Manager) -> String {
     match manager {
-        Manager::Apt => APT_REMOVE.to_owned(),
+        Manager::Apt => format!("{APT_REPAIR}{APT_REMOVE}"),
         Manager::Dnf => format!("{DNF}{DNF_REMOVE}"),
         Manager::Zypper => format!("{ZYPPER}{ZYPPER_REMOVE}"),
     }

@@ -289,6 +289,27 @@ async fn recovers_from_an_interrupted_dpkg_run_that_audit_misses() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn waits_for_a_dpkg_run_that_is_still_in_progress() {
+    let hosts = bare();
+    on_all(
+        &hosts,
+        "echo 'Package: base-files' > /var/lib/dpkg/updates/0000",
+    )
+    .await;
+    let holder = fleet::packages::Holder {
+        pid: 662,
+        name: "apt-get".to_owned(),
+        until: Some(hosts.elapsed() + Duration::from_mins(2)),
+    };
+    hosts.host(HostId(1), |host| host.packages.holder = Some(holder));
+    assert_eq!(hosts.run_script(HostId(1), "dpkg --configure -a").await, 2);
+
+    let ran = run(&hosts, CONFIG, "apply").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
 async fn rhel_on_aws_is_detected_with_a_metadata_token() {
     const METADATA: &str = "169.254.169.254";
     let install = ["install", "-y", "-q", "rh-amazon-rhui-client"];

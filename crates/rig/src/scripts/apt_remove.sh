@@ -1,9 +1,5 @@
-
-export DEBIAN_FRONTEND=noninteractive LC_ALL=C
 command=$1
 shift
-# `dpkg --audit` does not look into the journal, and apt-get refuses while there is one.
-if [ -n "$(dpkg --audit 2>/dev/null; ls /var/lib/dpkg/updates 2>/dev/null)" ]; then dpkg --configure -a >&2 || exit 1; fi
 for name in "$@"; do
   shift
   status=$(dpkg-query -W -f '${db:Status-Status}' "$name" 2>/dev/null)

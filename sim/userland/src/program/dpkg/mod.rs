@@ -5,6 +5,7 @@ mod work;
 
 use futures_util::future::BoxFuture;
 
+use super::apt::lock::{self, Which};
 use super::{Invocation, Program};
 use fleet::files::Credentials;
 use fleet::packages::{Package, State};
@@ -144,6 +145,16 @@ async fn configure_all(invocation: &mut Invocation, names: &[String]) -> u8 {
         invocation.complain("dpkg: error: requested operation requires superuser privilege\n");
         return 2;
     }
+    let _held = match lock::take(invocation, Which::Packages, 0).await {
+        Ok(held) => held,
+        Err(holder) => {
+            invocation.complain(&format!(
+                "dpkg: error: dpkg frontend lock was locked by another process with pid {}\n",
+                holder.pid
+            ));
+            return 2;
+        }
+    };
     let now = invocation.now();
     for name in journal(invocation) {
         let path = format!("{JOURNAL}/{name}");
