@@ -22,6 +22,9 @@ from typing import Any
 
 FAILED, REFUSED, INTERRUPTED = 1, 2, 130
 
+# MKE starts some containers a minute after others, so only a failure of `check cluster` that lasts counts.
+SETTLE_SECONDS, POLL_SECONDS = 120, 10
+
 # The passphrase of real backups.
 DROPPED_VARIABLES = ("MKE_BACKUP_PASSPHRASE",)
 
@@ -265,6 +268,9 @@ class Qualification:
         self.change("apply", "--yes", *self.backup_flags)
 
     def check_cluster(self, name: str) -> None:
+        deadline = time.monotonic() + SETTLE_SECONDS
+        while time.monotonic() < deadline and self.launchpad.run("check", "cluster", "--config", "-", quiet=True)[0]:
+            time.sleep(POLL_SECONDS)
         verdicts = self.command("check", "cluster", "--out", str(self.report / name))
         self.details.append(f"## `check cluster` ({name})\n\n```json\n{json.dumps(verdicts, indent=1)}\n```")
 

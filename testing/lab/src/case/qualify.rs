@@ -12,6 +12,7 @@ use crate::lab::Host;
 use crate::lab::config::ADMIN_PASSWORD;
 use crate::lab::services::MKE_VERSIONS;
 use crate::paths::Paths;
+use crate::recipe::packages::NEW_CHANNEL;
 
 const DEADLINE: Duration = Duration::from_secs(25 * 60);
 
@@ -73,6 +74,8 @@ async fn qualify(scene: &Scene) -> Result<Finished> {
             &config,
             "--upgrade-mke",
             MKE_VERSIONS[1],
+            "--upgrade-channel",
+            NEW_CHANNEL,
             "--out",
         ])
         .arg(scene.lab.dir().join("qualify"))
