@@ -30,7 +30,7 @@ async fn freeze(scene: &mut Scene, path: &str) -> Result<()> {
     let mut running = scene.launchpad()?.start(&["apply", "-c", path])?;
     running
         .until(async {
-            wait_for(&host, "pgrep -x dpkg").await?;
+            wait_for(&host, "pgrep -f '[d]pkg.*--unpack'").await?;
             host.pause().await
         })
         .await?;
