@@ -121,6 +121,7 @@ async fn opens_the_backups_of_releases_even_if_the_passphrase_had_a_line_end() {
         ("32c7200a", "released"),
         ("32c7200a", "released\n"),
         ("32c7200a", "released\r\n"),
+        ("0.2.0", "released"),
         ("0.3.0", "released"),
     ] {
         let directory = format!("{RELEASED}/{release}");

@@ -234,6 +234,17 @@ async fn plans_of_32c7200a_still_run() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn plans_and_labels_of_0_2_0_still_work() {
+    let (site, config) = apply_plans_of("0.2.0").await;
+    assert_labels_are_read(
+        &site,
+        &config,
+        include_str!("data/released-plans/0.2.0/labels.json"),
+    )
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn plans_and_labels_of_0_3_0_still_work() {
     let (site, config) = apply_plans_of("0.3.0").await;
     assert_labels_are_read(
