@@ -41,13 +41,12 @@ const CHANNEL: &str = "stable-25.0";
 const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 
 fn main() -> ExitCode {
-    let upgrades = upgrades();
     if std::env::args().any(|argument| argument == "upgrade") {
-        return upgrades;
+        return upgrades();
     }
-    match thousand_hosts() {
-        ExitCode::SUCCESS => upgrades,
-        failure => failure,
+    // First, because it measures the memory of this process.
+    match (thousand_hosts(), upgrades()) {
+        (ExitCode::SUCCESS, status) | (status, _) => status,
     }
 }
 
