@@ -380,7 +380,7 @@ impl Handler for Client {
         _: &str,
         _: u32,
         reply: ChannelOpenHandle,
-        _: &mut Protocol,
+        session: &mut Protocol,
     ) -> Result<(), russh::Error> {
         let grant = self.known.as_ref().map(|known| &known.grant);
         let forwards_nothing = grant.is_none_or(|grant| grant.forwards_nothing);
@@ -401,6 +401,7 @@ impl Handler for Client {
         let request = crate::listener::forward::ForwardRequest {
             server: Arc::clone(&self.server),
             peer: self.peer,
+            session: session.handle(),
             cut: self.cut.clone(),
             target: host_to_connect.to_owned(),
             port,

@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use russh::server::{ChannelOpenHandle, Msg};
+use bytes::Bytes;
+use russh::server::{ChannelOpenHandle, Handle, Msg};
 use russh::{Channel, ChannelOpenFailure};
 use tokio::io::copy_bidirectional;
 
@@ -40,6 +41,8 @@ pub(super) struct ForwardRequest {
     pub(super) server: Arc<Server>,
     /// The address of the client.
     pub(super) peer: SocketAddr,
+    /// The SSH session of the client.
+    pub(super) session: Handle,
     /// What breaks his connection.
     pub(super) cut: Cut,
     /// Where it leads to: a name or an address.
@@ -70,6 +73,12 @@ impl ForwardRequest {
             }
         };
         reply.accept().await;
+        // russh 0.65 polls its queue of confirmations, and then that of data. If both are filled in
+        // between, one message overtakes the confirmation, and is dropped. Let that be an empty
+        // one, which is never sent.
+        if self.session.data(channel.id(), Bytes::new()).await.is_err() {
+            return;
+        }
         let mut near = channel.into_stream();
         // Whoever logs in there is waited for by himself.
         let is_listener = matches!(self.server_there(), Ok(Some(_)));

@@ -1,4 +1,4 @@
-//! Many commands at once on one connection, by `rig`: nobody asks faster.
+//! Many channels at once on one connection, by `rig`: nobody asks faster.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -9,7 +9,7 @@ use rig::protocol::ssh::{SshConnector, SshOptions};
 use rig::{Connection, Connector as _, Endpoint, ExitStatus};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::setup::{SOON, Setup};
+use crate::setup::{Plan, SOON, Setup};
 
 /// How many there are.
 const COMMANDS: usize = 4000;
@@ -33,6 +33,31 @@ fn a_channel_that_ends_while_the_next_one_opens_is_closed() {
     for status in statuses.into_iter().flatten() {
         assert_eq!(status, ExitStatus::Code(3));
     }
+}
+
+#[test]
+fn forwarded_streams_keep_their_first_bytes() {
+    const STREAMS: usize = 4000;
+    let setup = Setup::with(Plan {
+        hosts: 2,
+        ..Plan::default()
+    });
+
+    setup.runtime.block_on(async {
+        let bastion = connect(&setup).await;
+        let greet = async |number| {
+            let mut stream = bastion.dial("10.0.0.2", 22).await.unwrap();
+            // The server answers this, so a lost version string fails the test at once.
+            stream.write_all(b"SSH-2.0-test\r\n").await.unwrap();
+            let mut start = [0; 8];
+            let read = tokio::time::timeout(SOON, stream.read_exact(&mut start));
+            read.await.unwrap().unwrap();
+
+            assert_eq!(&start, b"SSH-2.0-", "stream {number}");
+        };
+        let streams = futures_util::stream::iter(0..STREAMS);
+        streams.for_each_concurrent(AT_ONCE, greet).await;
+    });
 }
 
 /// Logs in to the first host.
