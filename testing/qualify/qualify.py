@@ -56,9 +56,10 @@ class Stop(Exception):
 class Launchpad:
     """Runs launchpad with a configuration that stays in memory."""
 
-    def __init__(self, binary: str, config: Any = None) -> None:
+    def __init__(self, binary: str, path: str) -> None:
         self.binary = binary
-        self.config = config
+        self.path = path
+        self.config: Any = None
         self.variables: dict[str, str] = {}
         self.was_interrupted = False
 
@@ -82,6 +83,10 @@ class Launchpad:
         variables = [self.hide(value.replace("$$", "$")) for value in values]
         return "".join(part + variables[index] for index, part in enumerate(parts[:-1])) + parts[-1]
 
+    def with_path(self, text: str) -> str:
+        """Makes the hints in a text name the file instead of standard input, so that they can be pasted."""
+        return re.sub(r"--config -(?=[\s`]|$)", lambda _: f"--config {shlex.quote(self.path)}", text)
+
     def run(self, *words: str, quiet: bool = False) -> tuple[int, str]:
         """Returns the exit status and standard output. With `quiet`, messages are shown only after a failure."""
         environment = {name: value for name, value in os.environ.items() if name not in DROPPED_VARIABLES}
@@ -104,7 +109,7 @@ class Launchpad:
         finally:
             signal.signal(signal.SIGINT, before)
         if quiet and ran.returncode not in (0, 3):
-            sys.stderr.write(ran.stderr)
+            sys.stderr.write(self.with_path(ran.stderr))
         if self.was_interrupted:
             raise KeyboardInterrupt
         return ran.returncode, ran.stdout
@@ -121,7 +126,7 @@ class Launchpad:
         flags = ["--all", "--parallel", "--sudo", "--json", "--timeout", "2m", "--config", "-"]
         status, output = self.run("exec", *selection, *flags, "--", *command, quiet=True)
         answers = [json.loads(line) for line in output.splitlines()]
-        unread = [f"{one['host']} ({reason(one)})" for one in answers if one["status"] != 0]
+        unread = [f"{one['host']} ({self.with_path(reason(one))})" for one in answers if one["status"] != 0]
         if status != 0 or unread or not answers:
             raise Stop(f"cannot read these hosts as root: {', '.join(unread) or 'see above'}")
         return {one["host"]: one["stdout"] for one in answers}
@@ -138,7 +143,7 @@ def reason(answer: Any) -> str:
 
 def load(binary: str, path: str) -> Launchpad:
     """Loads the effective configuration, with `hostDefaults` merged into the hosts."""
-    launchpad = Launchpad(binary)
+    launchpad = Launchpad(binary, path)
 
     def describe(*flags: str) -> Any:
         status, output = launchpad.run("describe", "config", "--json", *flags, "--config", path, quiet=True)
@@ -219,6 +224,7 @@ class Qualification:
         self.report = directory / "report"
         self.private = directory / "private"
         self.config_file = self.private / "launchpad.yaml"
+        launchpad.path = str(self.config_file)
         self.variables_file = self.private / "variables.sh"
         self.backup_flags = ("--backup-dir", str(self.private / "backups"))
         self.backup_file = ""
@@ -247,11 +253,17 @@ class Qualification:
             ("reset", lambda: self.change("reset", "--force")),
         ]
 
-    def command(self, *words: str) -> Any:
+    def command(self, *words: str, retry_seconds: int = 0) -> Any:
         """Runs a command that must succeed, with the configuration in a file that hints can name."""
         self.config_file.touch(mode=0o600)
         self.config_file.write_text(json.dumps(self.launchpad.config, indent=2, ensure_ascii=False), encoding="utf-8")
-        status, output = self.launchpad.run(*words, "--json", "--config", str(self.config_file))
+        deadline = time.monotonic() + retry_seconds
+        while True:
+            status, output = self.launchpad.run(*words, "--json", "--config", str(self.config_file))
+            if status == 0 or time.monotonic() >= deadline:
+                break
+            print(f"==> qualify: trying again in {POLL_SECONDS} s", file=sys.stderr, flush=True)
+            time.sleep(POLL_SECONDS)
         result = json.loads(output) if output.strip() else {}
         if status != 0:
             # A run lists its failures, and a plan its steps.
@@ -268,10 +280,7 @@ class Qualification:
         self.change("apply", "--yes", *self.backup_flags)
 
     def check_cluster(self, name: str) -> None:
-        deadline = time.monotonic() + SETTLE_SECONDS
-        while time.monotonic() < deadline and self.launchpad.run("check", "cluster", "--config", "-", quiet=True)[0]:
-            time.sleep(POLL_SECONDS)
-        verdicts = self.command("check", "cluster", "--out", str(self.report / name))
+        verdicts = self.command("check", "cluster", "--out", str(self.report / name), retry_seconds=SETTLE_SECONDS)
         self.details.append(f"## `check cluster` ({name})\n\n```json\n{json.dumps(verdicts, indent=1)}\n```")
 
     def empty_plan(self) -> None:

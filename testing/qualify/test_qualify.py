@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -150,6 +151,15 @@ class Qualify(unittest.TestCase):
 
         self.on("r1", "rm /etc/sudoers.d/ops")
         self.assertNotIn("{", self.assert_refused("cannot read these hosts as root: r1").stderr.splitlines()[-2])
+
+    def test_hints_of_a_refusal_name_the_file(self):
+        self.on("r1", "rm /etc/sudoers.d/ops")
+
+        ran = self.assert_refused("cannot read these hosts")
+
+        hint = re.search(r"run `launchpad (validate .*)`", ran.stderr)[1]
+        pasted = self.start([LAUNCHPAD, *hint.split()])
+        self.assertIn("`hostKey` is deprecated", pasted.stderr)
 
 
 if __name__ == "__main__":
