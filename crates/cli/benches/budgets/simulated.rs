@@ -1,18 +1,5 @@
-//! Benchmarks 1000 simulated hosts: `./dev bench`. Wall time and memory include both launchpad and
-//! the fleet. `--write` saves the results to `contributing/benchmarks.md`.
-
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stdout,
-    reason = "a benchmark is a program of its own"
-)]
-
-mod figures;
-#[path = "figures/peak.rs"]
-mod peak;
-#[path = "figures/run.rs"]
-mod run;
+//! Benchmarks large clusters of simulated hosts. Wall time and memory include both launchpad and
+//! the fleet.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -22,13 +9,15 @@ use std::time::{Duration, Instant};
 
 use cli::simulate::{self, Setting};
 use cli::world::Stream;
-use figures::{Figure, median, memory, report};
 use fleet::Fleet;
 use fleet::build::HostSpec;
 use fleet::daemon::mke::kubernetes::{Kind, Workload};
 use fleet::daemon::swarm::service;
 use fleet::engine::swarm::service::Spec;
 use phase::{Envelope, Event, Sink};
+
+use crate::figures::{Figure, median, memory, report};
+use crate::run;
 
 /// Number of hosts in a large cluster.
 const HOSTS: u32 = 1000;
@@ -40,17 +29,7 @@ const SAMPLES: u32 = 5;
 const CHANNEL: &str = "stable-25.0";
 const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 
-fn main() -> ExitCode {
-    if std::env::args().any(|argument| argument == "upgrade") {
-        return upgrades();
-    }
-    // First, because it measures the memory of this process.
-    match (thousand_hosts(), upgrades()) {
-        (ExitCode::SUCCESS, status) | (status, _) => status,
-    }
-}
-
-fn thousand_hosts() -> ExitCode {
+pub(crate) fn thousand_hosts() -> ExitCode {
     let mut figures = Vec::new();
     let before = resident();
     let fleet = hosts();
@@ -223,7 +202,7 @@ async fn grown(fleet: &Fleet, hosts: u32) -> JoinTimes {
     JoinTimes { steps, overhead }
 }
 
-fn upgrades() -> ExitCode {
+pub(crate) fn upgrades() -> ExitCode {
     let figure = |name, workers, prepare, about| Figure {
         name,
         value: rehearsal::runtime()

@@ -1,15 +1,7 @@
-//! Measures latency and memory use without hosts, and compares them with budgets: `./dev bench`.
+//! Measures latency and memory use without hosts.
 //!
 //! Measurements are interleaved and their medians reported, so that background load affects them
-//! equally. The exit status is 1 if any measurement exceeds its budget (a ratio above 1). Pass
-//! names on the command line to select measurements.
-
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stdout,
-    reason = "a benchmark is a program of its own"
-)]
+//! equally.
 
 use std::collections::BTreeMap;
 use std::process::{Command, ExitCode, Stdio};
@@ -25,19 +17,12 @@ use product::facts::{Facts, ParseContext};
 use product::run::connect::Connecting;
 use product::run::{Clock, Hosts, Run, RunInputs};
 
-// Links the allocator of the binary.
-use cli as _;
+use crate::figures::{Figure, median, memory, report};
+use crate::peak::wait_with_peak_memory;
+use crate::run::BINARY;
 
-mod figures;
-#[path = "figures/peak.rs"]
-mod peak;
-
-use figures::{Figure, median, memory, report};
-use peak::wait_with_peak_memory;
-
-const BINARY: &str = env!("CARGO_BIN_EXE_launchpad");
-const BARE: &str = include_str!("../../product/tests/recorded/bare.txt");
-const MANAGER: &str = include_str!("../../product/tests/recorded/manager.txt");
+const BARE: &str = include_str!("../../../product/tests/recorded/bare.txt");
+const MANAGER: &str = include_str!("../../../product/tests/recorded/manager.txt");
 /// Number of hosts in a large cluster.
 const HOSTS: usize = 1000;
 
@@ -353,16 +338,8 @@ fn plan(run: &Arc<Run>, facts: &BTreeMap<HostId, Facts>) {
     assert!(folded.plan.steps.len() > 3 * HOSTS);
 }
 
-fn main() -> ExitCode {
-    // Skip the flags that Cargo adds.
-    let chosen: Vec<String> = std::env::args()
-        .skip(1)
-        .filter(|argument| !argument.starts_with('-'))
-        .collect();
-    let mut measurements: Vec<Measurement> = measurements()
-        .into_iter()
-        .filter(|one| chosen.is_empty() || chosen.iter().any(|name| name == one.name))
-        .collect();
+pub(crate) fn benchmark() -> ExitCode {
+    let mut measurements = measurements();
     let mut samples: Vec<Vec<f64>> = measurements.iter().map(|_| Vec::new()).collect();
     let rounds = measurements.iter().map(|one| one.rounds).max().unwrap_or(0);
     for round in 0..rounds {

@@ -1,21 +1,6 @@
-//! Compares command execution and file transfer over SSH with plain `russh` and `scp`: `./dev
-//! bench`. The servers are private sshd instances on the loopback interface. Runs of the variants
-//! are interleaved, and medians are reported. `--write` saves the results to `contributing/benchmarks.md`.
-
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stdout,
-    reason = "a benchmark is a program of its own"
-)]
-
-mod figures;
-#[path = "figures/peak.rs"]
-mod peak;
-#[path = "../../rig/tests/ssh/port.rs"]
-mod port;
-#[path = "figures/run.rs"]
-mod run;
+//! Compares command execution and file transfer over SSH with plain `russh` and `scp`. The servers
+//! are private sshd instances on the loopback interface. Runs of the variants are interleaved, and
+//! medians are reported.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,12 +8,13 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Instant;
 
-use figures::{Figure, median, report};
-use port::{ReservedPort, wait_for_sshd};
-use run::Run;
 use russh::client::{self, Handler};
 use russh::keys::{PrivateKeyWithHashAlg, load_secret_key};
 use tokio::sync::Semaphore;
+
+use crate::figures::{Figure, median, report};
+use crate::port::{ReservedPort, wait_for_sshd};
+use crate::run::{self, Run};
 
 const SSHD: &str = "/usr/sbin/sshd";
 /// Prevents bash from sourcing `~/.bashrc` for every command, as it normally does under sshd. The
@@ -330,7 +316,7 @@ fn bastion(bench: &Bench, figures: &mut Vec<Figure>) {
     });
 }
 
-fn main() -> ExitCode {
+pub(crate) fn benchmark() -> ExitCode {
     let bench = Bench::new();
     println!("stock server on port {}", bench.stock.port);
     let mut figures = Vec::new();

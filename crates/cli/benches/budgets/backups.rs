@@ -1,28 +1,13 @@
-//! Measures the peak memory of the commands that handle a large backup: `./dev bench`. `--write`
-//! saves the results to `contributing/benchmarks.md`. `BACKUP_MIB` overrides the size.
-
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stdout,
-    reason = "a benchmark is a program of its own"
-)]
-
-#[expect(dead_code, reason = "each command runs once, so there is no median")]
-mod figures;
-#[path = "figures/listening.rs"]
-mod listening;
-#[path = "figures/peak.rs"]
-mod peak;
-#[path = "figures/run.rs"]
-mod run;
+//! Measures the peak memory of the commands that handle a large backup. `BACKUP_MIB` overrides the
+//! size.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use figures::{Figure, report};
-use listening::Fleet;
+use crate::figures::{Figure, report};
+use crate::listening::Fleet;
+use crate::run;
 
 /// The default size of the backup, in MiB.
 const DEFAULT_MIB: u64 = 1024;
@@ -34,7 +19,7 @@ const OPTIONS: [&str; 3] = [
     "--passphrase-file=passphrase",
 ];
 
-fn main() -> ExitCode {
+pub(crate) fn benchmark() -> ExitCode {
     let mebibytes = std::env::var("BACKUP_MIB").map_or(DEFAULT_MIB, |text| text.parse().unwrap());
     let directory = tempfile::tempdir().unwrap();
     let home = directory.path();

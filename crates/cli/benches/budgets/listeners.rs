@@ -1,28 +1,12 @@
-//! Benchmarks launchpad against simulated hosts that listen on real SSH sockets: `./dev bench`.
-//! `--write` saves the results to `contributing/benchmarks.md`.
-
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stdout,
-    reason = "a benchmark is a program of its own"
-)]
-
-mod figures;
-#[path = "figures/listening.rs"]
-mod listening;
-#[path = "figures/peak.rs"]
-mod peak;
-#[path = "figures/run.rs"]
-mod run;
+//! Benchmarks launchpad against simulated hosts that listen on real SSH sockets.
 
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
-use figures::{Figure, median, report};
-use listening::Fleet;
-use run::Run;
+use crate::figures::{Figure, median, report};
+use crate::listening::Fleet;
+use crate::run::{self, Run};
 
 /// Number of hosts in the installed cluster.
 const HOSTS: usize = 500;
@@ -122,7 +106,7 @@ fn bastion(home: &Path, figures: &mut Vec<Figure>) {
     });
 }
 
-fn main() -> ExitCode {
+pub(crate) fn benchmark() -> ExitCode {
     let home = tempfile::tempdir().unwrap();
     let mut figures = Vec::new();
     opening(home.path(), &mut figures);
