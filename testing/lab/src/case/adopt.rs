@@ -64,9 +64,7 @@ async fn make_cluster(scene: &mut Scene) -> Result<()> {
     adopted::install(scene).await?;
     converged::check(scene, MKE_VERSIONS[0]).await?;
     let manager = scene.lab.host("m1")?.clone();
-    manager
-        .sh("docker node update --label-add zone=east w1")
-        .await?;
+    manager.update_node("w1", "--label-add zone=east").await?;
     let settings = SETTINGS.replace("PASSWORD", PASSWORD);
     scene.lab.host("w1")?.sh(&settings).await?;
     converged::check(scene, MKE_VERSIONS[0]).await?;

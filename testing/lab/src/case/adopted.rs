@@ -113,12 +113,7 @@ pub(super) async fn install(scene: &Scene) -> Result<()> {
                 sans.join(",")
             ));
         }
-        // MKE writes to new nodes, too.
-        let update = format!(
-            "for again in 1 2 3 4 5; do docker node update {labels} {} && exit; sleep 1; done; exit 1",
-            host.name
-        );
-        leader.sh(&update).await?;
+        leader.update_node(host.name, &labels).await?;
     }
     Ok(())
 }

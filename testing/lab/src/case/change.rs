@@ -55,8 +55,8 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     scene.check(plain != grown && grown != changed, || {
         "the configurations are equal".to_owned()
     });
-    let by_hand = format!("docker node update --label-add site.rack=7 {WORKER}");
-    manager.sh(&by_hand).await?;
+    let by_hand = "--label-add site.rack=7";
+    manager.update_node(WORKER, by_hand).await?;
     scene.moment("before-change").await?;
     let touched = [manager.clone(), worker.clone()];
     apply(scene, &changed, &touched, &ca).await?;

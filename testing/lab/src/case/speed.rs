@@ -22,8 +22,7 @@ const TIMES: usize = 5;
 const INSTALLS: usize = 3;
 
 /// Takes the label away by which launchpad knows its nodes.
-const UNLABEL: &str = "docker node ls -q | xargs -P 4 -n 1 docker node update --label-rm \
-                       com.mirantis.launchpad.managed";
+const UNLABEL: &str = "--label-rm com.mirantis.launchpad.managed";
 
 /// Measures thirty hosts.
 pub(crate) async fn thirty(scene: &mut Scene) -> Result<()> {
@@ -31,7 +30,10 @@ pub(crate) async fn thirty(scene: &mut Scene) -> Result<()> {
     let installed = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
     say(scene, "apply on bare hosts", installed.expect(0)?.took);
 
-    scene.lab.host("m1")?.sh(UNLABEL).await?;
+    let manager = scene.lab.host("m1")?;
+    for host in &scene.lab.hosts {
+        manager.update_node(host.name, UNLABEL).await?;
+    }
     let labelled = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
     let labelled = labelled.expect(0)?.text();
     let took = labelled

@@ -13,6 +13,9 @@ use super::inventory::{self, Inventory};
 use crate::command::{Cmd, Finished};
 use crate::recipe::host::USER;
 
+/// Maximum number of attempts to update a swarm object.
+const UPDATE_ATTEMPTS: usize = 10;
+
 /// The name of a host: `m1` is the first manager, `w1` the first worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Name {
@@ -259,6 +262,13 @@ impl Host {
         run.with_context(|| format!("a script failed on {}", self.name))
     }
 
+    /// Runs `docker node update` on this manager.
+    pub(crate) async fn update_node(&self, node: impl fmt::Display, flags: &str) -> Result<()> {
+        let script = format!("docker node update {flags} {node}");
+        retry_on_conflict(|| self.sh(&script)).await?;
+        Ok(())
+    }
+
     /// Counts what sshd has logged since the host's boot.
     pub(crate) async fn ssh_count(&self) -> Result<SshCount> {
         let log = self
@@ -385,6 +395,21 @@ fn count(log: &str) -> SshCount {
     }
 }
 
+/// Repeats an update that the swarm rejected because MKE or the swarm itself changed the object
+/// after the docker CLI had read it.
+async fn retry_on_conflict<F>(mut update: impl FnMut() -> F) -> Result<Finished>
+where
+    F: Future<Output = Result<Finished>>,
+{
+    for _ in 1..UPDATE_ATTEMPTS {
+        match update().await {
+            Err(error) if format!("{error:#}").contains("update out of sequence") => {}
+            result => return result,
+        }
+    }
+    update().await
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -421,5 +446,27 @@ mod tests {
                 logins: 1
             }
         );
+    }
+
+    #[tokio::test]
+    async fn only_conflicts_are_retried_up_to_the_limit() {
+        let conflict = "rpc error: code = Unknown desc = update out of sequence";
+        for (message, failures, expected) in [
+            (conflict, 2, (true, 3)),
+            (conflict, usize::MAX, (false, UPDATE_ATTEMPTS)),
+            ("node w9 not found", 2, (false, 1)),
+        ] {
+            let mut attempts = 0;
+            let update = || {
+                attempts += 1;
+                let status = u8::from(attempts <= failures);
+                let script = format!("echo '{message}' >&2; exit {status}");
+                Cmd::new("sh").input(script).run()
+            };
+
+            let result = retry_on_conflict(update).await;
+
+            assert_eq!((result.is_ok(), attempts), expected, "{message}");
+        }
     }
 }

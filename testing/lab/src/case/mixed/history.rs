@@ -161,8 +161,8 @@ pub(super) async fn upgrade(scene: &mut Scene, path: &str) -> Result<()> {
     check_refused(scene, &command, "with locked packages", UPGRADE).await?;
     let manager = scene.lab.managers()[0].clone();
     for (name, availability) in INACTIVE {
-        let update = format!("docker node update --availability {availability} {name}");
-        manager.sh(&update).await?;
+        let flags = format!("--availability {availability}");
+        manager.update_node(name, &flags).await?;
     }
 
     let run = scene.launchpad()?.run(&command).await?.expect(0)?;
@@ -179,8 +179,7 @@ pub(super) async fn upgrade(scene: &mut Scene, path: &str) -> Result<()> {
         let what = format!("the node {name} after the upgrade");
         scene.check_equal(&what, found, Some(("ready", availability)));
         // The uninstaller of MKE would wait two minutes for an inactive node.
-        let activate = format!("docker node update --availability active {name}");
-        manager.sh(&activate).await?;
+        manager.update_node(name, "--availability active").await?;
     }
     Ok(())
 }

@@ -73,7 +73,10 @@ const TIMEOUT: &str = "--drain-timeout=90s";
 /// Replaces the workloads, and waits until they run.
 pub(super) async fn create(scene: &Scene) -> Result<()> {
     let (manager, worker) = (scene.lab.host("m1")?, scene.lab.host("w1")?);
-    manager.sh("docker network create --driver overlay --attachable mesh; docker node update --label-add zone=a w2").await?;
+    let network =
+        "docker network inspect mesh || docker network create --driver overlay --attachable mesh";
+    manager.sh(network).await?;
+    manager.update_node("w2", "--label-add zone=a").await?;
     for (name, constraint, flags) in SERVICES {
         create_service(manager, name, &format!("--constraint {constraint} {flags}")).await?;
     }
