@@ -9,6 +9,7 @@ use futures_util::future::try_join_all;
 
 use super::{Flavour, Scene, engine};
 use crate::lab::Host;
+use crate::lab::config::Config;
 use crate::lab::launchpad::Launchpad;
 use crate::recipe::host::USER;
 
@@ -54,14 +55,16 @@ pub(crate) async fn thirty(scene: &mut Scene) -> Result<()> {
         let joins = format!("usermod -aG docker {USER}");
         try_join_all(scene.lab.hosts.iter().map(|host| host.sh(&joins))).await?;
     }
-    // The other one wants the file before the word.
+    // The Go Launchpad rejects `spec.mcr.repoKeys`.
+    let other_path = scene.lab.dir().join("other.yaml");
+    Config::of(&scene.lab.hosts, &scene.lab.key()).save(&other_path)?;
+    let other_path = other_path.display().to_string();
     for words in [&["apply"][..], &["describe", "hosts"]] {
-        let args = [&words[..1], &["-c", path.as_str()], &words[1..]].concat();
         let what = format!("{} with nothing to do", words.join(" "));
-        let took = median(try_times(|| time(&own, &args)).await?);
+        let took = median(try_times(|| time(&own, words, &path)).await?);
         say(scene, &what, took);
         if let Some(other) = &other {
-            let took = time(other, &args).await?;
+            let took = time(other, words, &other_path).await?;
             say(scene, &format!("{what}, the other launchpad"), took);
         }
     }
@@ -104,8 +107,10 @@ fn say(scene: &Scene, what: &str, took: Duration) {
     scene.say(format!("{what}: {:.2} s", took.as_secs_f64()));
 }
 
-async fn time(launchpad: &Launchpad, args: &[&str]) -> Result<Duration> {
-    Ok(launchpad.run(args).await?.expect(0)?.took)
+async fn time(launchpad: &Launchpad, words: &[&str], config: &str) -> Result<Duration> {
+    // The Go Launchpad needs flags before positional arguments.
+    let args = [&words[..1], &["-c", config], &words[1..]].concat();
+    Ok(launchpad.run(&args).await?.expect(0)?.took)
 }
 
 /// Returns the processor time that the facts of a host cost it, without that of its engine.
