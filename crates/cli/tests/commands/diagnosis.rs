@@ -255,3 +255,21 @@ async fn managers_whose_login_shell_fails_are_not_lost() {
 
     assert_eq!(ids(&status), ["host-not-read", "cluster-unknown"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn status_names_a_manager_in_a_second_swarm() {
+    for stray in ["m1", "m3"] {
+        let site = Site::installed(THREE, &[]).await;
+        site.on("m2", &format!("docker node demote {stray}")).await;
+        settle().await;
+        site.on(stray, "docker swarm leave --force").await;
+        site.on("m2", &format!("docker node rm --force {stray}"))
+            .await;
+        site.on(stray, "docker swarm init").await;
+
+        let status = unhealthy(&site).await;
+
+        assert_eq!(ids(&status)[0], "other-swarm", "{status:#}");
+        site.expect_refusal("apply", "2 different swarms").await;
+    }
+}

@@ -83,7 +83,7 @@ checks! {
     members::former_managers:               Yes        Yes    Yes         Yes      __       __       Yes;
     majority::stale_copy:                   Yes        Yes    Yes         Yes      __       __       Yes;
     swarm::checks::clones:                  Yes        Yes    Yes         Yes      __       __       Yes;
-    members::split_managers:                __         Yes    Yes         Yes      __       Yes      Yes;
+    members::split_managers:                Yes        Yes    Yes         Yes      __       Yes      Yes;
     hooks::findings:                        Yes        Yes    Unselected  __       __       __       __;
     cluster_name::finding:                  Error      Yes    Error       __       __       __       __;
     swarm::checks::autolock:                Yes        __     __          __       __       __       __;
