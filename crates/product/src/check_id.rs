@@ -184,7 +184,7 @@ checks! {
     Reboot "reboot" Required Run "a host cannot be rebooted"
     ScheduledShutdown "scheduled-shutdown" Skippable Run "the command of `roll` may shut its host down, or a shutdown is scheduled"
     EngineChannel "engine-channel" Skippable Run "the command of `roll` has taken an engine out of the channel"
-    IgnoredErrors "ignored-errors" Required Run "the configuration has errors in settings that the command does not use"
+    IgnoredErrors "ignored-errors" Required Run "the configuration has errors in settings that the command can run without"
     OtherRun "other-run" Required Run "another run holds the lock while a plan is made"
     SshSetup "ssh-setup" Required Run "a local key or setting of SSH is ignored, or the limit of open files is too low"
     UnpinnedPlan "unpinned-plan" Required Run "a saved plan of an earlier version does not pin values and hooks"

@@ -50,7 +50,7 @@ pub(crate) fn report_warnings(world: &mut World, loaded: &Loaded) {
     let validate = loaded.config.command_line(Suggest::Validate);
     if loaded.unread_errors > 0 {
         let errors = count(loaded.unread_errors, "configuration error");
-        let message = format!("ignoring {errors} in settings that this command does not use");
+        let message = format!("ignoring {errors} in settings that this command can run without");
         world.warn(
             CheckId::IgnoredErrors,
             message,

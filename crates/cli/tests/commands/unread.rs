@@ -102,6 +102,10 @@ async fn errors_in_keys_that_a_command_uses_are_fatal() {
             "describe mke",
         ),
         (prune, "reset --force"),
+        (
+            with("stable-20.10}", "stable-20.10, prune: true, prune: false}"),
+            "reset --force",
+        ),
         (with(worker, &hook), "reset --force"),
     ] {
         let ran = run(&hosts, &document, line).await;

@@ -198,36 +198,40 @@ pub(crate) fn value<'n>(root: &'n Node, path: &str) -> Option<&'n Node> {
     steps(path).iter().try_fold(root, Node::step)
 }
 
-/// Returns the path of the innermost value that contains `place`, if any.
-pub(crate) fn path_at(root: &Node, place: Span) -> Option<String> {
+/// Returns the paths of the innermost values that contain `place`. Aliases and host defaults copy a
+/// value, so there may be several.
+pub(crate) fn paths_at(node: &Node, place: Span) -> Vec<Vec<Step>> {
     let holds = |span: Span| span.start <= place.start && place.end <= span.end;
-    let is_in = |node: &Node| holds(node.span) || node.origin.is_some_and(holds);
-    let (mut node, mut path) = (root, String::new());
-    loop {
-        let below = match &node.kind {
-            Kind::Scalar(_) => None,
-            Kind::List(items) => {
-                let mut items = items.iter().enumerate();
-                let found = items.find(|(_, item)| is_in(item));
-                found.map(|(index, item)| (item, item_path(&path, index)))
+    let mut found = Vec::new();
+    let mut visit = |child: &Node, span: Span, step: &dyn Fn() -> Step| {
+        let mut paths = paths_at(child, place);
+        let is_inside = holds(span) || holds(child.span) || child.origin.is_some_and(holds);
+        if paths.is_empty() && is_inside {
+            paths.push(Vec::new());
+        }
+        for mut path in paths {
+            path.insert(0, step());
+            found.push(path);
+        }
+    };
+    match &node.kind {
+        Kind::Scalar(_) => {}
+        Kind::List(items) => {
+            for (index, item) in items.iter().enumerate() {
+                visit(item, item.span, &|| Step::Index(index));
             }
-            Kind::Map(entries) => {
-                let found = entries.iter().find(|entry| {
-                    let (key, value) = (entry.key_span, entry.value.span);
-                    is_in(&entry.value)
-                        || holds(Span {
-                            start: key.start,
-                            end: value.end.max(key.end),
-                        })
-                });
-                found.map(|entry| (&entry.value, key_path(&path, &entry.key)))
+        }
+        Kind::Map(entries) => {
+            for entry in entries {
+                let span = Span {
+                    start: entry.key_span.start,
+                    end: entry.value.span.end.max(entry.key_span.end),
+                };
+                visit(&entry.value, span, &|| Step::Key(entry.key.clone()));
             }
-        };
-        match below {
-            Some(found) => (node, path) = found,
-            None => return Some(path).filter(|path| !path.is_empty()),
         }
     }
+    found
 }
 
 /// Returns the span of the last key or list item in `path` that exists in the document.

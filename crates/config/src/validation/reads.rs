@@ -4,6 +4,7 @@
 use crate::diagnostics::code::Code;
 use crate::diagnostics::problem::Problem;
 use crate::text::node::{self, Node, Step};
+use crate::text::shown::nearest;
 use crate::text::source::Span;
 
 /// The configuration sections that a command uses.
@@ -30,14 +31,7 @@ pub enum Reads {
 }
 
 /// Host settings that are used only during installation.
-const HOST_INSTALL: &[&str] = &[
-    "environment",
-    "imageDir",
-    "mcrConfig",
-    "mcrupgradeskip",
-    "privateInterface",
-    "swarmAddress",
-];
+const HOST_INSTALL: &[&str] = &["environment", "imageDir", "mcrConfig", "mcrupgradeskip"];
 
 impl Reads {
     /// Returns whether a problem is in a section that the command uses. `root` is the document
@@ -58,12 +52,14 @@ impl Reads {
             | Self::Supplies
             | Self::Removal => {}
         }
-        let of_place = || problem.span.and_then(|span| node::path_at(root, span));
-        let Some(path) = problem.path.clone().or_else(of_place) else {
-            return true;
-        };
-        let steps = node::steps(&path);
-        let keys = steps.iter().filter_map(|step| match step {
+        let paths = paths(problem, root);
+        let code = problem.code;
+        paths.is_empty() || paths.iter().any(|path| self.has_path(code, path, root))
+    }
+
+    fn has_path(self, code: Code, path: &[Step], root: &Node) -> bool {
+        let value = |depth| path.iter().take(depth).try_fold(root, Node::step);
+        let keys = path.iter().filter_map(|step| match step {
             Step::Key(key) => Some(key.as_str()),
             Step::Index(_) => None,
         });
@@ -71,14 +67,15 @@ impl Reads {
             ["spec", "hosts", "files", ..] | ["spec", "hostDefaults", _, "files", ..] => false,
             _ if self == Self::WithoutFiles => true,
             ["spec", "hosts", rest @ ..] | ["spec", "hostDefaults", _, rest @ ..] => {
-                self.has_of_host(problem.code, rest)
+                self.has_of_host(code, rest, value(3))
             }
-            ["spec", block, rest @ ..] => self.has_of_product(problem.code, block, rest),
+            ["spec", "mke", "installFlags"] => self.has_install_flag(code, value(path.len())),
+            ["spec", block, rest @ ..] => self.has_of_product(code, block, rest),
             _ => true,
         }
     }
 
-    fn has_of_host(self, code: Code, keys: &[&str]) -> bool {
+    fn has_of_host(self, code: Code, keys: &[&str], host: Option<&Node>) -> bool {
         match (code, keys) {
             (Code::NoManager, _) => matches!(self, Self::Login | Self::Removal),
             (Code::MsrWithoutSpec, _) => false,
@@ -87,47 +84,95 @@ impl Reads {
             (Code::UnknownKey | Code::OlderKey, [_]) => self == Self::Removal,
             (_, ["hooks", "apply" | "maintenance", ..]) => false,
             (_, ["hooks", ..]) => self == Self::Removal,
+            // Hooks get these variables, as in `rm -rf "$DATA"/*`.
+            (_, ["environment", ..]) if self == Self::Removal => {
+                host.is_some_and(|host| node::value(host, "hooks.reset").is_some())
+            }
+            // A backup of the swarm records the address of its manager.
+            (_, ["privateInterface" | "swarmAddress", ..]) => self == Self::Backups,
             (_, [key, ..]) => !HOST_INSTALL.contains(key),
             (_, []) => true,
         }
     }
 
+    /// Returns whether an error in `value`, which is MKE's `installFlags` or one of its items, may
+    /// affect a flag that the command uses.
+    fn has_install_flag(self, code: Code, value: Option<&Node>) -> bool {
+        let flag = match self {
+            _ if matches!(code, Code::Network | Code::BrokenProvider) => return false,
+            Self::Hosts => return false,
+            Self::Everything | Self::WithoutFiles | Self::Shown | Self::Login => return true,
+            Self::Cluster | Self::Backups => "controller-port",
+            Self::Supplies => "swarm-only",
+            Self::Removal => "unmanaged-cni",
+        };
+        match (code, value.and_then(Node::scalar)) {
+            (Code::ControllerPort, _) => flag == "controller-port",
+            (Code::AdminDiffers | Code::AdminIsCommand | Code::AdminWithoutValue, _) => false,
+            (Code::DuplicateKey, _) | (_, None) => true,
+            // An unset variable leaves no text, and could have been any flag.
+            (_, Some(item)) => item.text.is_empty() || item.text.contains(flag),
+        }
+    }
+
     fn has_of_product(self, code: Code, block: &str, keys: &[&str]) -> bool {
         let is_unknown = matches!(code, Code::UnknownKey | Code::OlderKey);
+        let used = self.used_keys(block);
         match (self, block, keys) {
-            // The key may be a misspelling of `mcr.prune`.
-            (Self::Removal, "mcr", keys) => {
-                is_unknown || code == Code::WrongType && matches!(keys, [] | ["prune"])
-            }
             // The key may be a misspelling of `cluster.protect`.
             (Self::Removal, "cluster", keys) => keys != ["prune"],
             // `protect` in another block is misplaced, and the user relies on it.
-            (Self::Removal, "mke", ["imageRepo"]) | (Self::Removal, _, [.., "protect"]) => true,
-            (Self::Removal, "mke" | "msr", _) => false,
-            (Self::Removal, ..) => is_unknown,
-            (Self::Backups, "backup", _) => true,
+            (Self::Removal, _, [.., "protect"]) => true,
+            // The key may be a misspelt or misplaced `mcr.prune` or `cluster`.
+            (Self::Removal, ..) if is_unknown && !matches!(block, "mke" | "msr") => true,
             // The key may be a misspelt or misplaced `spec.backup`.
             (Self::Backups, _, [] | ["backup"]) if is_unknown => true,
-            (Self::Supplies, "mcr", _) => true,
-            (Self::Supplies, "mke" | "msr", [key]) => ["version", "imageRepo"].contains(key),
-            (Self::Cluster | Self::Backups | Self::Login, "mke", ["installFlags"])
-                if code == Code::ControllerPort =>
-            {
-                true
-            }
-            (Self::Login, "mke", ["installFlags"]) => {
-                !matches!(code, Code::Network | Code::BrokenProvider)
-            }
-            (Self::Login, "mke", []) => code != Code::Certificates,
-            (Self::Login, "mke", [key]) => [
+            (Self::Backups, "backup", _) | (Self::Supplies, "mcr", _) => true,
+            (.., [key]) if is_unknown => nearest(key, used).is_some(),
+            (.., [key, ..]) => used.contains(key),
+            (.., []) => match code {
+                Code::Certificates => false,
+                // The keys that the other commands use are optional.
+                Code::MissingKey | Code::EmptyKey => {
+                    matches!(self, Self::Login | Self::Supplies) && !used.is_empty()
+                }
+                // An error in the block itself may hide any of its keys.
+                _ => !used.is_empty(),
+            },
+        }
+    }
+
+    /// Returns the keys that the command uses of a block in `spec`, unless it uses the whole block.
+    fn used_keys(self, block: &str) -> &'static [&'static str] {
+        match (self, block) {
+            (Self::Removal, "mcr") => &["prune", "installURLWindows", "installURLWindowsChecksum"],
+            (Self::Removal, "mke") => &["imageRepo", "installFlags"],
+            (Self::Removal, "update") => &["maxFailures"],
+            (Self::Supplies, "mke") => &["version", "imageRepo", "installFlags"],
+            (Self::Supplies, "msr") => &["version", "imageRepo"],
+            (Self::Cluster | Self::Backups, "mke") => &["installFlags"],
+            (Self::Login, "mke") => &[
                 "adminUsername",
                 "adminPassword",
                 "imageRepo",
+                "installFlags",
                 "caCertPath",
                 "caCertData",
-            ]
-            .contains(key),
-            _ => false,
+            ],
+            _ => &[],
         }
+    }
+}
+
+/// Returns the paths of all values that a problem affects.
+fn paths(problem: &Problem, root: &Node) -> Vec<Vec<Step>> {
+    match (&problem.path, problem.also, problem.span) {
+        (Some(path), ..) => vec![node::steps(path)],
+        // The tree has only the first of two equal keys.
+        (None, Some((first, _)), _) if problem.code == Code::DuplicateKey => {
+            node::paths_at(root, first)
+        }
+        (None, _, Some(span)) => node::paths_at(root, span),
+        (None, _, None) => Vec::new(),
     }
 }
