@@ -94,6 +94,11 @@ impl Attached {
         self.cut.is_cut()
     }
 
+    /// Returns the signal that is set when the connection breaks.
+    pub fn signal(&self) -> Cut {
+        self.cut.clone()
+    }
+
     /// Breaks it.
     pub fn cut(&self) {
         self.cut.cut();

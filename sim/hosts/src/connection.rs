@@ -9,8 +9,10 @@ use fleet::network::Link;
 use fleet::process::Ended;
 use fleet::{Fleet, HostId};
 use futures_util::FutureExt as _;
+use futures_util::future::join;
 use rig::connection::{ByteStream, ConnectionDetails, ExitStatus, Process};
 use rig::{Connection, ConnectionError};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 
 /// How long a client waits for a host that has stopped answering: three keep-alives.
 const KEEP_ALIVE: Duration = Duration::from_secs(45);
@@ -49,14 +51,43 @@ impl FleetConnection {
             return Err(lost("the connection was reset by peer"));
         }
         let fleet = &self.fleet;
-        let is_there = |host| fleet.host(host, |host| host.power == Power::On && host.has_cable);
-        if self.hosts().all(is_there) {
+        if self.hosts().all(|host| is_online(fleet, host)) {
             let links = self.hosts().map(|host| fleet.host(host, |host| host.link));
             return Ok(links.reduce(Link::then).unwrap_or_default());
         }
         tokio::time::sleep(KEEP_ALIVE).await;
         self.attached.cut();
         Err(lost("no answer to keep-alives"))
+    }
+
+    /// Forwards a stream until the connection breaks. Requests are lost while a host is offline.
+    fn forward(&self, server: DuplexStream) -> DuplexStream {
+        let (client, near) = tokio::io::duplex(64 << 10);
+        let (mut from_client, mut to_client) = tokio::io::split(near);
+        let (mut from_server, mut to_server) = tokio::io::split(server);
+        let (fleet, hosts) = (self.fleet.clone(), Vec::from_iter(self.hosts()));
+        let requests = async move {
+            let mut buffer = vec![0; 16 << 10];
+            while let length @ 1.. = from_client.read(&mut buffer).await? {
+                if hosts.iter().all(|host| is_online(&fleet, *host)) {
+                    to_server.write_all(&buffer[..length]).await?;
+                }
+            }
+            to_server.shutdown().await
+        };
+        let responses = async move {
+            tokio::io::copy(&mut from_server, &mut to_client).await?;
+            to_client.shutdown().await
+        };
+        let broken = self.attached.signal();
+        tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                () = broken.happens() => {}
+                _ = join(requests, responses) => {}
+            }
+        });
+        client
     }
 }
 
@@ -95,7 +126,7 @@ impl Connection for FleetConnection {
             });
         }
         match fleet::daemon::seam::dial(&self.fleet, from, host, port) {
-            Some(stream) => Ok(Box::new(stream)),
+            Some(stream) => Ok(Box::new(self.forward(stream))),
             None => Err(ConnectionError::DialRefused {
                 target: format!("{host}:{port}"),
                 reason: "Connection refused".to_owned(),
@@ -122,6 +153,10 @@ impl Connection for FleetConnection {
     async fn close(&self) {
         self.attached.cut();
     }
+}
+
+fn is_online(fleet: &Fleet, host: HostId) -> bool {
+    fleet.host(host, |host| host.power == Power::On && host.has_cable)
 }
 
 fn lost(reason: &str) -> ConnectionError {

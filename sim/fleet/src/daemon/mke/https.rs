@@ -1,6 +1,6 @@
 //! The HTTPS API of controllers, as clients reach it.
 
-use std::convert::Infallible;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -104,7 +104,7 @@ async fn connection(
     let has_certificate = stream.get_ref().1.peer_certificates().is_some();
     let service = service_fn(move |request| {
         let (fleet, listener) = (fleet.clone(), listener.clone());
-        async move { Ok::<_, Infallible>(exchange(&fleet, &listener, request, has_certificate).await) }
+        async move { exchange(&fleet, &listener, request, has_certificate).await }
     });
     let _ = hyper::server::conn::http1::Builder::new()
         // Who has closed his half is answered, as by the server of Go 1.26 (`net/http`).
@@ -118,13 +118,15 @@ async fn exchange(
     listener: &Listener,
     request: Request<Incoming>,
     has_certificate: bool,
-) -> Response<Full<Bytes>> {
+) -> io::Result<Response<Full<Bytes>>> {
     let request = match wire::request(request, has_certificate).await {
         Ok(request) => request,
-        Err(answer) => return wire::response(answer),
+        Err(answer) => return Ok(wire::response(answer)),
     };
     hold(fleet, listener).await;
     tokio::time::sleep(TAKES).await;
     let answer = enter(fleet, |world, now| handle(world, listener, &request, now));
-    wire::response(answer.unwrap_or_else(|| Answer::text(502, "the controller is gone\n")))
+    Ok(wire::response(
+        answer.ok_or(io::ErrorKind::ConnectionReset)?,
+    ))
 }

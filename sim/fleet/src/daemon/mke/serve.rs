@@ -28,6 +28,8 @@ pub(crate) struct Listener {
     pub(crate) host: HostId,
     pub(crate) container: String,
     is_held: bool,
+    /// When the port was opened. A restarted controller has none of the earlier connections.
+    since: Duration,
     /// Whether the client has connected to the port of Kubernetes, not to that of the controller.
     is_kubernetes: bool,
 }
@@ -56,6 +58,7 @@ pub(crate) fn listener(world: &World, host: HostId, port: u16, now: Duration) ->
                 host,
                 container: id.clone(),
                 is_held: status == Status::Paused,
+                since: serving.ready,
                 is_kubernetes: false,
             });
         }
@@ -97,7 +100,8 @@ pub(crate) fn with<T>(
 ) -> Option<T> {
     let key = (listener.host, listener.container.clone());
     let actor = world.engines.actors.all.get_mut(&key)?;
-    actor.serving.as_mut().map(work)
+    let serving = actor.serving.as_mut();
+    serving.filter(|one| one.ready == listener.since).map(work)
 }
 
 /// Returns a request for a session.
@@ -195,6 +199,7 @@ pub(crate) fn handle(
     request: &fake_mke::http::Request,
     now: Duration,
 ) -> Option<Answer> {
+    with(world, listener, |_| ())?;
     let host = world.hosts.get(listener.host.0)?;
     if listener.is_kubernetes && !is_path(&request.path) {
         return Some(Answer::text(404, "404 page not found\n"));
