@@ -19,23 +19,28 @@ const SCRIPT: &str = include_str!("scripts/bridge.sh");
 /// The line that the script prints before it starts relaying.
 const READY: &[u8] = b"bridge\n";
 
+/// A TCP connection from a host.
+pub struct Dialed {
+    pub stream: Box<dyn ByteStream>,
+    /// Whether a relay program carries the stream. It occupies one of the host's SSH sessions, so
+    /// commands may have to wait until the stream is closed.
+    pub is_relayed: bool,
+}
+
 impl Host {
     /// Opens a TCP connection from this host to `host:port`.
     ///
     /// Falls back to a relay program on the host if the SSH server forbids forwarding, as hardened
     /// servers do (`AllowTcpForwarding no`).
-    pub async fn dial(
-        &self,
-        host: &str,
-        port: u16,
-    ) -> Result<Box<dyn ByteStream>, ConnectionError> {
+    pub async fn dial(&self, host: &str, port: u16) -> Result<Dialed, ConnectionError> {
         let connection = self.connection().await.map_err(ConnectionError::Connect)?;
-        match connection.dial(host, port).await {
+        let (stream, is_relayed) = match connection.dial(host, port).await {
             Err(forbidden @ ConnectionError::DialForbidden { .. }) => {
-                open(self, host, port).await?.ok_or(forbidden)
+                (open(self, host, port).await?.ok_or(forbidden)?, true)
             }
-            dialed => dialed,
-        }
+            dialed => (dialed?, false),
+        };
+        Ok(Dialed { stream, is_relayed })
     }
 }
 

@@ -61,6 +61,7 @@ pub mod tls;
 pub mod transfer;
 pub mod windows;
 
+pub use bridge::Dialed;
 pub use command::{Command, Dialect, Effect};
 pub use connect_error::Origin;
 pub use connection::{

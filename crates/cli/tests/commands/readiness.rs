@@ -204,3 +204,20 @@ async fn status_names_its_own_timeout_as_a_cause() {
     assert_has(&ran.stdout, "no answer within the time limit of `status`");
     assert_has(&ran.stdout, "raise `--timeout`");
 }
+
+#[tokio::test(start_paused = true)]
+async fn polls_share_a_connection_unless_it_occupies_a_session() {
+    let dials = async |forwards| {
+        let mut site = Site::installed(&["m1"], &["w1"]).await;
+        let manager = site.id("m1");
+        site.fleet.host(manager, |host| host.forwards = forwards);
+        site.fleet.set_down_in_mke(site.id("w1"), Some(MESSAGE));
+        site.hosts.insert("w1", "");
+        assert_has(&site.expect("apply", 0).await.stderr, MESSAGE);
+        site.fleet.world(|world| world.traffic[&manager].dials)
+    };
+
+    let (forwarded, relayed) = (dials(true).await, dials(false).await);
+
+    assert!(forwarded < 10 && relayed > 30, "{forwarded}, {relayed}");
+}

@@ -1,6 +1,7 @@
 //! Sends requests to Kubernetes with the administrator's session, or with a client bundle.
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use secrecy::ExposeSecret as _;
 
 use crate::client_bundle::unpack::{File, unpack};
 use crate::mke::api::login::ErrorResponse;
+use crate::mke::api::pool::Pool;
 use crate::mke::api::session::{Session, SessionError};
 use crate::mke::api::{Answer, Api, ca};
 use crate::run::Hosts;
@@ -21,11 +23,24 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) enum Client {
     Session(Session),
     /// The client presents a certificate.
-    Bundle(Api, LinuxHost),
+    Bundle(Api, LinuxHost, Arc<Pool>),
 }
 
 impl Client {
-    /// Sends a request to a port of the manager. `body` is (content type, data).
+    /// Sends a GET request that is safe to repeat, on a connection of the run's [`Pool`].
+    pub(super) async fn read(&self, port: u16, path: &str) -> Result<Answer, SessionError> {
+        match self {
+            Self::Session(session) => session.read(port, path).await,
+            Self::Bundle(api, manager, pool) => {
+                let api = api.on_port(port);
+                Ok(pool
+                    .read(&api, manager, path, None, REQUEST_TIMEOUT)
+                    .await?)
+            }
+        }
+    }
+
+    /// Sends a request to a port of the manager, on a new connection. `body` is (content type, data).
     pub(super) async fn call(
         &self,
         port: u16,
@@ -35,7 +50,7 @@ impl Client {
     ) -> Result<Answer, SessionError> {
         match self {
             Self::Session(session) => session.call(port, method, path, body).await,
-            Self::Bundle(api, manager) => {
+            Self::Bundle(api, manager, _) => {
                 let api = api.on_port(port);
                 Ok(api
                     .call_with_certificate(manager, method, path, body, REQUEST_TIMEOUT)

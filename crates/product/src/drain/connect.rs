@@ -170,7 +170,7 @@ async fn poll(
         Ok(open_bundle(&archive, hosts))
     });
     let client = match bundle.await {
-        Ok(api) => Client::Bundle(api.clone()?, cx.run.manager(manager)?),
+        Ok(api) => Client::Bundle(api.clone()?, cx.run.manager(manager)?, cx.run.cache()),
         Err(cause) => return Ok(Polled::NotYet(cause)),
     };
     Ok(match Kubernetes::on_any_port(mke, client).await {

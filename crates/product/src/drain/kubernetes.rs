@@ -213,12 +213,7 @@ impl Kubernetes {
     /// Returns when the kubelet last renewed the lease of a node. It does so every 10 s.
     pub(super) async fn heartbeat(&self, node: &KubeNode) -> Result<String, KubernetesError> {
         let path = format!("{LEASES}/{}", node.metadata.name);
-        renewal(
-            &self
-                .client
-                .call(self.port, Method::GET, &path, None)
-                .await?,
-        )
+        renewal(&self.client.read(self.port, &path).await?)
     }
 
     /// Cordons a node. A node that an administrator has cordoned is not annotated, so it stays
@@ -296,7 +291,7 @@ impl Kubernetes {
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, KubernetesError> {
-        read(&self.client.call(self.port, Method::GET, path, None).await?)
+        read(&self.client.read(self.port, path).await?)
     }
 
     async fn send(

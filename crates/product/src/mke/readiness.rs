@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use config::Version;
-use hyper::Method;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -250,7 +249,7 @@ async fn request(cx: &Context<MkeDomain>, hosts: &Hosts, api: &mut Option<Api>) 
         api.insert(ca::client_for(cx, leader, hosts).await?)
     };
     let session = Session::try_new(&cx.run, api.clone(), leader)?;
-    let answer = session.call(mke.controller_port(), Method::GET, nodes::PATH, None);
+    let answer = session.read(mke.controller_port(), nodes::PATH);
     let answer = answer.await.map_err(|error| error.failure())?;
     NodeList::parse(&answer).map(Arc::new).map_err(Failure::new)
 }

@@ -22,8 +22,8 @@ pub(crate) async fn served(host: &Host, port: u16) -> Result<Certificate, Failur
 }
 
 async fn handshake(host: &Host, port: u16) -> Result<Certificate, Failure> {
-    let stream = host.dial("127.0.0.1", port).await;
-    let stream = stream.map_err(|error| error.failure())?;
+    let dialed = host.dial("127.0.0.1", port).await;
+    let stream = dialed.map_err(|error| error.failure())?.stream;
     // Verification is unnecessary: no data is sent, and the connection closes after the handshake.
     let tls = rig::tls::unverified().map_err(|error| Failure::of(&error))?;
     let name = ServerName::IpAddress(std::net::IpAddr::from([127, 0, 0, 1]).into());

@@ -3,21 +3,25 @@
 //!
 //! The server is always verified with the cluster CA, or with the CA of the external server
 //! certificate. Verification cannot be disabled.
+//!
+//! Each request opens its own connection, except for the reads that go through `pool`.
 
 pub(crate) mod ca;
 mod client_certificate;
+mod connection;
 pub(crate) mod handshake;
 pub mod login;
 pub(crate) mod nodes;
+pub(crate) mod pool;
 pub(crate) mod session;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::Full;
+use hyper::http::request::Builder;
 use hyper::{Method, Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use phase::Failure;
 use rig::Host;
 use rustls::client::WebPkiServerVerifier;
@@ -28,10 +32,8 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
 };
 
+use self::connection::Connection;
 use crate::run::failure::Classify;
-
-/// Maximum size of a response body, in bytes. A list of 1000 nodes takes a few MB.
-const MAX_RESPONSE_SIZE: usize = 64 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
@@ -188,11 +190,8 @@ impl Api {
         token: Option<&str>,
         limit: Duration,
     ) -> Result<Answer, ApiError> {
-        let mut request = Request::builder().method(Method::GET).uri(path);
-        if let Some(token) = token {
-            request = request.header("Authorization", format!("Bearer {token}"));
-        }
-        self.send(host, request, Bytes::new(), limit).await
+        self.send(host, get_request(path, token), Bytes::new(), limit)
+            .await
     }
 
     /// Sends a POST request with a JSON body to the controller on `host`.
@@ -234,62 +233,36 @@ impl Api {
     async fn send(
         &self,
         host: &Host,
-        request: hyper::http::request::Builder,
+        request: Builder,
         body: Bytes,
         limit: Duration,
     ) -> Result<Answer, ApiError> {
-        let request = request
-            .header("Host", &self.authority)
-            .header("Connection", "close")
-            .body(Full::new(body))
-            .map_err(ApiError::Request)?;
-        tokio::time::timeout(limit, self.exchange(host, request))
-            .await
-            .unwrap_or(Err(ApiError::TimedOut(limit)))
+        let request = self.finish(request.header("Connection", "close"), body)?;
+        let exchange = async { Connection::open(self, host).await?.send(request).await };
+        Ok(within(limit, exchange).await?.0)
     }
 
-    async fn exchange(
-        &self,
-        host: &Host,
-        request: Request<Full<Bytes>>,
-    ) -> Result<Answer, ApiError> {
-        let port = self.port;
-        let stream = host
-            .dial("127.0.0.1", port)
-            .await
-            .map_err(|source| ApiError::Dial { port, source })?;
-        let connector = tokio_rustls::TlsConnector::from(Arc::clone(&self.tls));
-        let name = ServerName::IpAddress(std::net::IpAddr::from([127, 0, 0, 1]).into());
-        let stream = connector
-            .connect(name, stream)
-            .await
-            .map_err(ApiError::Handshake)?;
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
-            .await
-            .map_err(ApiError::Exchange)?;
-        let answer = async {
-            let answer = sender
-                .send_request(request)
-                .await
-                .map_err(ApiError::Exchange)?;
-            let status = answer.status();
-            let body = Limited::new(answer.into_body(), MAX_RESPONSE_SIZE);
-            let body = body.collect().await.map_err(ApiError::Body)?.to_bytes();
-            Ok(Answer { status, body })
-        };
-        let mut answer = std::pin::pin!(answer);
-        tokio::select! {
-            biased;
-            answer = &mut answer => answer,
-            // The connection ends after the response, or with an error. Ignore an error after a
-            // complete response: the TLS shutdown can fail if the server closes first.
-            ended = connection => match (answer.await, ended) {
-                (Ok(answer), _) => Ok(answer),
-                (Err(error), Ok(())) => Err(error),
-                (Err(_), Err(error)) => Err(ApiError::Exchange(error)),
-            },
-        }
+    fn finish(&self, request: Builder, body: Bytes) -> Result<Request<Full<Bytes>>, ApiError> {
+        let request = request.header("Host", &self.authority);
+        request.body(Full::new(body)).map_err(ApiError::Request)
     }
+}
+
+fn get_request(path: &str, token: Option<&str>) -> Builder {
+    let request = Request::get(path);
+    match token {
+        Some(token) => request.header("Authorization", format!("Bearer {token}")),
+        None => request,
+    }
+}
+
+/// Applies a timeout. The exchange is boxed, because its TLS state would enlarge every caller's future.
+fn within<T>(
+    limit: Duration,
+    exchange: impl Future<Output = Result<T, ApiError>>,
+) -> impl Future<Output = Result<T, ApiError>> {
+    let timed = Box::pin(tokio::time::timeout(limit, exchange));
+    async move { timed.await.unwrap_or(Err(ApiError::TimedOut(limit))) }
 }
 
 /// Accepts a certificate that the CA has signed for any of the given names.
@@ -379,12 +352,12 @@ mod tests {
 
     use super::*;
 
-    struct Authority {
-        pem: String,
+    pub(super) struct Authority {
+        pub(super) pem: String,
         issuer: Issuer<'static, KeyPair>,
     }
 
-    fn authority() -> Authority {
+    pub(super) fn authority() -> Authority {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -394,7 +367,7 @@ mod tests {
         }
     }
 
-    fn server(authority: &Authority, name: &str) -> TlsAcceptor {
+    pub(super) fn server(authority: &Authority, name: &str) -> TlsAcceptor {
         server_and_certificate(authority, name).0
     }
 

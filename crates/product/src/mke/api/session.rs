@@ -14,6 +14,7 @@ use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::Mutex;
 
 use crate::mke::api::login::{Credentials, LoginError, log_in, log_out};
+use crate::mke::api::pool::Pool;
 use crate::mke::api::{Answer, Api, ApiError};
 use crate::run::failure::Classify;
 use crate::run::linux_host::LinuxHost;
@@ -73,8 +74,7 @@ impl Session {
         self.token(None).await.map(drop)
     }
 
-    /// Sends a request to a port of the manager. `body` is (content type, data). If the session has
-    /// expired or was deleted, logs in again and repeats the request once.
+    /// Sends a request to a port of the manager, on a new connection. `body` is (content type, data).
     pub(crate) async fn call(
         &self,
         port: u16,
@@ -82,13 +82,35 @@ impl Session {
         path: &str,
         body: Option<(&str, Bytes)>,
     ) -> Result<Answer, SessionError> {
-        let api = self.api.on_port(port);
+        let (api, method, body) = (&self.api.on_port(port), &method, &body);
+        self.with_token(|token| async move {
+            let (method, token, body) = (method.clone(), token.expose_secret(), body.clone());
+            api.call(&self.manager, method, path, token, body, REQUEST_TIMEOUT)
+                .await
+        })
+        .await
+    }
+
+    /// Sends a GET request that is safe to repeat, on a connection of the run's [`Pool`].
+    pub(crate) async fn read(&self, port: u16, path: &str) -> Result<Answer, SessionError> {
+        let (api, pool) = (&self.api.on_port(port), &self.run.cache::<Pool>());
+        self.with_token(|token| async move {
+            let token = Some(token.expose_secret());
+            pool.read(api, &self.manager, path, token, REQUEST_TIMEOUT)
+                .await
+        })
+        .await
+    }
+
+    /// Sends a request. If the session has expired or was deleted, logs in again and repeats it once.
+    async fn with_token<F: Future<Output = Result<Answer, ApiError>>>(
+        &self,
+        send: impl Fn(SecretString) -> F,
+    ) -> Result<Answer, SessionError> {
         let mut rejected = None;
         loop {
             let token = self.token(rejected.as_ref()).await?;
-            let (method, text, body) = (method.clone(), token.expose_secret(), body.clone());
-            let answer = api.call(&self.manager, method, path, text, body, REQUEST_TIMEOUT);
-            let answer = answer.await?;
+            let answer = send(token.clone()).await?;
             if answer.status != StatusCode::UNAUTHORIZED || rejected.is_some() {
                 return Ok(answer);
             }
