@@ -22,7 +22,7 @@ use futures_util::future::BoxFuture;
 use program::Invocation;
 use program::coreutils::{self, Coreutils};
 
-/// What it takes to make a process and to load a program.
+/// Simulated time to create a process and load a program.
 const START: Duration = Duration::from_millis(1);
 
 /// Returns the names of all programs.

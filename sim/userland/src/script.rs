@@ -1,7 +1,7 @@
-//! Scripts that mean the same and look different.
+//! Rewrites shell scripts without changing their meaning.
 //!
-//! A host must not recognise a script by its text. Tests run what the product sends once as it is
-//! and once mutated: other names for variables, other quotes, other ends of lines, comments.
+//! A host must not recognise a script by its text. Tests run each script of the product twice: unchanged,
+//! and mutated with different variable names, quoting, command separators and comments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use rand::{Rng as _, SeedableRng as _};
 
 use crate::shell::parse::{Dialect, Lexeme, lexemes};
 
-/// Rewrites a POSIX script so that it means the same. What cannot be read is left alone.
+/// Rewrites a POSIX script into an equivalent one. A script that does not parse is returned unchanged.
 pub fn mutate(script: &str, seed: u64) -> String {
     let mut rng = SmallRng::seed_from_u64(seed);
     let renamed = rename(script, &mut rng);
@@ -19,7 +19,7 @@ pub fn mutate(script: &str, seed: u64) -> String {
     };
     let mut out = String::with_capacity(renamed.len() * 2);
     let mut end = 0;
-    // Words that must stay as they are follow these.
+    // The previous token determines whether a word may be rewritten.
     let mut previous = "\n".to_owned();
     let has_here_documents = renamed.contains("<<");
     for lexeme in &all {
@@ -89,7 +89,7 @@ fn rewritten(
     }
 }
 
-/// Whether a command begins behind a token.
+/// Returns whether a command can start after the token `previous`.
 fn is_start(previous: &str) -> bool {
     matches!(
         previous,
@@ -117,7 +117,7 @@ fn is_start(previous: &str) -> bool {
     ) || previous.contains('=')
 }
 
-/// Quotes a word in another way, where it is plain text.
+/// Picks a random quoting style for a word that has no special characters.
 fn requoted(text: &str, rng: &mut SmallRng) -> String {
     let bare = text
         .strip_prefix('\'')
@@ -145,7 +145,7 @@ fn requoted(text: &str, rng: &mut SmallRng) -> String {
     }
 }
 
-/// Gives other names to variables that nothing outside of the script can see.
+/// Renames the variables that are not visible outside the script.
 fn rename(script: &str, rng: &mut SmallRng) -> String {
     if script.contains("<<") || script.contains("eval") {
         return script.to_owned();
@@ -153,7 +153,7 @@ fn rename(script: &str, rng: &mut SmallRng) -> String {
     let Some(all) = lexemes(script, Dialect::Posix) else {
         return script.to_owned();
     };
-    // Words where a command may begin: only there is `name=value` an assignment.
+    // Find the words in command position, the only place where `name=value` is an assignment.
     let mut starts = BTreeSet::new();
     let mut previous = "\n";
     for lexeme in &all {
@@ -212,7 +212,7 @@ fn rename(script: &str, rng: &mut SmallRng) -> String {
     out + &script[end..]
 }
 
-/// Returns all words that could be names, with their places.
+/// Returns all words that are valid variable names, with their byte offsets.
 fn names(script: &str) -> Vec<(usize, &str)> {
     let mut found = Vec::new();
     let is_part = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
@@ -231,7 +231,7 @@ fn names(script: &str) -> Vec<(usize, &str)> {
     found
 }
 
-/// Returns the places in single quotes and in comments.
+/// Returns the byte offsets that are inside single quotes or comments.
 fn in_single_quotes(script: &str) -> BTreeSet<usize> {
     let mut found = BTreeSet::new();
     let (mut is_single, mut is_double, mut is_comment) = (false, false, false);

@@ -1,6 +1,6 @@
-//! How package managers write numbers of bytes.
+//! Byte counts, formatted as package managers print them.
 
-/// Returns a number of bytes as apt says it: `31.4 MB`, `684 kB`, `512 B`.
+/// Formats a byte count as apt does: `31.4 MB`, `684 kB`, `512 B`.
 pub fn apt(count: u64) -> String {
     let count = count as f64;
     let mut unit = 0;
@@ -18,7 +18,7 @@ pub fn apt(count: u64) -> String {
     }
 }
 
-/// Writes a number of bytes as dnf does: `6.2 k`, `28  `.
+/// Formats a byte count as dnf does: `6.2 k`, `28  `.
 pub fn dnf(count: u64) -> String {
     let mut value = count as f64;
     let signs = [' ', 'k', 'M', 'G', 'T', 'P'];

@@ -1,6 +1,6 @@
-//! `$(( … ))`.
+//! Arithmetic expansion: `$(( … ))`.
 
-/// What an expression reads and assigns.
+/// The shell variables that an expression can read and assign.
 pub(super) trait Variables {
     /// Returns the value of a variable.
     fn value(&self, name: &str) -> Result<i64, String>;
@@ -8,8 +8,8 @@ pub(super) trait Variables {
     fn assign(&mut self, name: &str, value: i64) -> Result<(), String>;
 }
 
-/// Returns whether what follows a parenthesis makes it `(( … ))`: a second one whose partner has one
-/// more behind it. Else both open a subshell.
+/// Returns whether `text`, which follows a `(`, forms `(( … ))`: it starts with a second `(`, whose matching
+/// `)` is directly followed by another. Otherwise each parenthesis opens a subshell.
 pub(super) fn opens(text: &str) -> bool {
     let mut depth = 0;
     let mut letters = text.char_indices();
@@ -27,11 +27,11 @@ pub(super) fn opens(text: &str) -> bool {
     false
 }
 
-/// Works an expression out.
+/// Evaluates an expression.
 ///
 /// # Errors
 ///
-/// Fails with what the shell says.
+/// Returns the shell's error message.
 pub(super) fn evaluate(text: &str, variables: &mut dyn Variables) -> Result<i64, String> {
     let mut reader = Reader {
         text,
@@ -55,12 +55,12 @@ struct Reader<'a> {
     text: &'a str,
     at: usize,
     variables: &'a mut dyn Variables,
-    /// How many enclosing parts are read and not worked out.
+    /// The number of enclosing short-circuited operands, which are parsed but not evaluated.
     idle: usize,
     depth: usize,
 }
 
-/// The operators of two sides, by how tight they bind; longer ones first.
+/// Binary operators, from lowest to highest precedence. Within a level, longer operators come first.
 const BINARY: &[&[&str]] = &[
     &["||"],
     &["&&"],
@@ -298,7 +298,7 @@ impl Reader<'_> {
     }
 }
 
-/// Reads a number as `strtoll` does with base 0; returns it and its length.
+/// Parses a leading number as `strtoll` does with base 0. Returns its value and its length in bytes.
 pub(crate) fn parse_prefix(text: &str) -> (i64, usize) {
     let digits =
         |text: &str, radix: u32| text.chars().take_while(|one| one.is_digit(radix)).count();
@@ -321,7 +321,7 @@ pub(crate) fn parse_prefix(text: &str) -> (i64, usize) {
     }
 }
 
-/// Reads the value of a variable: a number with an optional sign.
+/// Parses the value of a variable as a number with an optional sign.
 pub(super) fn parse_value(text: &str) -> Option<i64> {
     let trimmed = text.trim();
     if trimmed.is_empty() {

@@ -14,10 +14,9 @@ use super::redirect::open_error;
 use super::variable::Variable;
 use super::{Context, Descriptor, Flow, Options, Shell};
 
-/// How much of its input a shell reads at a time, as dash does.
+/// The size of each read from stdin, as in dash.
 const BLOCK: usize = 8192;
 
-/// The shells.
 pub(crate) const PROGRAMS: &[Program] = &[
     Program {
         name: "sh",
@@ -33,14 +32,14 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// What a shell is told to run.
+/// The source of the shell's commands.
 enum Source {
     Text(String),
     Stdin,
     File(String),
 }
 
-/// What its arguments say.
+/// The parsed command line.
 struct Setting {
     source: Source,
     name: String,
@@ -146,7 +145,7 @@ async fn run(invocation: &mut Invocation, dialect: Dialect) -> u8 {
         Err(status) => return status,
     };
     let mut shell = make_shell(invocation, dialect, &setting);
-    // The streams belong to the shell now: what it closes is closed.
+    // Drop our handles, so that a stream really closes when the shell closes it.
     invocation.stdin = Reader::null();
     invocation.stdout = Writer::null();
     invocation.stderr = Writer::null();
@@ -208,7 +207,7 @@ fn make_shell(invocation: &Invocation, dialect: Dialect, setting: &Setting) -> S
     preset("PATH", DEFAULT_PATH, false);
     preset("PWD", &invocation.directory, true);
     preset("PPID", &invocation.parent.0.to_string(), true);
-    // Dash exports the directory that it has found out.
+    // Dash always exports `PWD`.
     if dialect == Dialect::Posix
         && let Some(directory) = variables.get_mut("PWD")
     {
@@ -257,7 +256,7 @@ fn make_shell(invocation: &Invocation, dialect: Dialect, setting: &Setting) -> S
 }
 
 impl Shell {
-    /// Runs the files that greet: profiles at a login, and what bash reads where sshd started it.
+    /// Runs the startup files: profiles for a login shell, otherwise bashrc if bash is interactive or started by sshd.
     async fn start_files(&mut self, invocation: &Invocation, setting: &Setting) -> Flow {
         let home = self.variable("HOME").unwrap_or_default().to_owned();
         let is_from_sshd = invocation.parent == Pid(1)
@@ -311,7 +310,7 @@ impl Shell {
         }
     }
 
-    /// Runs what comes on standard input, each command as soon as it is complete.
+    /// Reads commands from stdin, and runs each as soon as it is complete.
     async fn run_stdin(&mut self) {
         let mut text = String::new();
         let mut bytes: Vec<u8> = Vec::new();
@@ -324,7 +323,7 @@ impl Shell {
             if text.is_empty() {
                 continue;
             }
-            // Here-documents are the same on many hosts. Other input contains a marker that is unique.
+            // Cache here-documents, which are the same on many hosts. Other input contains a unique marker.
             let script = match self.reader(0).is_file() {
                 true => self.parsed(&text, line),
                 false => Arc::new(super::script::parse(&text, line, self.dialect)),

@@ -1,4 +1,4 @@
-//! Expansions: from words to fields.
+//! Word expansion: parameters, command substitution, arithmetic, field splitting and globbing.
 
 use std::sync::Arc;
 
@@ -12,25 +12,25 @@ use super::tree::{Command, Name, Operation, Parameter, Part, Word};
 use super::{Shell, SplitMode};
 use fleet::pattern::Pattern;
 
-/// Something failed; a shell that does not talk to a person ends.
+/// A shell error, such as a failed expansion or redirection. The caller decides whether the shell exits.
 #[derive(Debug)]
 pub(super) struct Fault {
-    /// What is printed on standard error.
+    /// The message for stderr.
     pub(super) text: String,
     /// The exit status.
     pub(super) status: u8,
 }
 
-/// A field that grows.
+/// A field under construction.
 #[derive(Debug, Default)]
 struct Field {
     text: String,
-    /// The same as a pattern: what is quoted is behind backslashes.
+    /// The text as a glob pattern, with quoted metacharacters escaped by backslashes.
     pattern: String,
     has_glob: bool,
 }
 
-/// The last thing that separated fields.
+/// The kind of `IFS` separator just seen: whitespace (`Blank`), or any other character (`Hard`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Separator {
     None,
@@ -38,7 +38,7 @@ enum Separator {
     Hard,
 }
 
-/// Fields that grow.
+/// Collects the fields that a word expands to.
 pub(super) struct Fields {
     done: Vec<Field>,
     current: Option<Field>,
@@ -92,7 +92,7 @@ impl Fields {
         field.pattern.push_str(text);
     }
 
-    /// Adds what an expansion in no quotes gave.
+    /// Appends the result of an unquoted expansion, which is subject to field splitting.
     fn expanded(&mut self, text: &str) {
         if self.mode == SplitMode::Never {
             self.plain(text);
@@ -165,7 +165,7 @@ impl Shell {
         Ok(all)
     }
 
-    /// Expands a word to one text.
+    /// Expands a word to one string, without field splitting or globbing.
     pub(super) async fn expand_text(&mut self, word: &Word) -> Result<String, Fault> {
         if let [Part::Quoted(text) | Part::Text(text)] = word.parts.as_slice() {
             return Ok(text.clone());
@@ -192,7 +192,7 @@ impl Shell {
         }
     }
 
-    /// Expands parts; `splits_text` where plain text is the result of an expansion itself.
+    /// Expands the parts of a word. With `splits_text`, unquoted literal text is split too, as in `${x-a b}`.
     fn expand_parts<'a>(
         &'a mut self,
         parts: &'a [Part],
@@ -243,7 +243,7 @@ impl Shell {
         line.split(':').nth(5).map(str::to_owned)
     }
 
-    /// Works out an arithmetic expression.
+    /// Evaluates an arithmetic expression.
     pub(super) fn arithmetic(&mut self, text: &str) -> Result<i64, Fault> {
         let result = arithmetic::evaluate(text, self);
         result.map_err(|error| self.fail(&error))
@@ -380,7 +380,7 @@ impl Shell {
         }
     }
 
-    /// Does to a value what the operation says.
+    /// Applies an operation such as `${#x}` or `${x%suffix}` to a value.
     async fn changed(&mut self, value: Value, operation: &Operation) -> Result<Value, Fault> {
         if matches!(operation, Operation::Plain) {
             return Ok(value);
@@ -444,7 +444,7 @@ impl Shell {
         })
     }
 
-    /// Runs commands and returns what they print, without the newlines at its end.
+    /// Runs a command substitution. Returns its stdout without trailing newlines.
     async fn substitute(&mut self, body: &Arc<Command>) -> String {
         let (writer, reader) = fleet::stream::pipe();
         let child = {
@@ -495,7 +495,7 @@ fn name_of(name: &Name) -> String {
 impl Variables for Shell {
     fn value(&self, name: &str) -> Result<i64, String> {
         let mut name = name.to_owned();
-        // The value of a variable may be the name of another one, in bash.
+        // In bash, the value of a variable may be the name of another variable.
         for _ in 0..20 {
             let Some(text) = self.value_of_variable(&name) else {
                 return match self.options.no_unset {
@@ -519,13 +519,13 @@ impl Variables for Shell {
     }
 }
 
-/// Returns whether a text can fit anything but itself: a bracket that nothing closes is plain.
+/// Returns whether a pattern contains a wildcard. An unclosed `[` is literal.
 fn has_wildcard(pattern: &str) -> bool {
     let open = pattern.find('[');
     pattern.contains(['*', '?']) || open.is_some_and(|open| pattern[open..].contains(']'))
 }
 
-/// Returns the paths that fit a pattern, sorted.
+/// Returns the paths that match a pattern, sorted.
 pub(crate) fn glob(
     files: &Files,
     who: &Credentials,

@@ -1,26 +1,26 @@
-//! What `echo` and `printf` do to their arguments; the builtins and the programs share it.
+//! Formatting for `echo` and `printf`, shared by the builtins and the programs.
 
 use super::arithmetic::parse_prefix;
 
-/// Whose words are used for errors.
+/// The implementation whose error messages are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Style {
-    /// The builtin of dash.
+    /// The dash builtin.
     Dash,
-    /// The program of the GNU project.
+    /// The GNU coreutils program.
     Gnu,
 }
 
-/// What `printf` prints.
+/// The output of `printf`.
 #[derive(Debug, Default)]
 pub(crate) struct Printed {
-    /// The bytes.
+    /// The bytes for stdout.
     pub(crate) bytes: Vec<u8>,
-    /// What it complains of.
+    /// The messages for stderr.
     pub(crate) errors: Vec<String>,
 }
 
-/// Replaces escapes as `echo` and `%b` do; the second is whether `\c` ended the output.
+/// Expands backslash escapes as `echo` and `%b` do. Also returns whether `\c` ended the output.
 pub(crate) fn unescape(text: &str) -> (Vec<u8>, bool) {
     let bytes = text.as_bytes();
     let mut out = Vec::with_capacity(bytes.len());
@@ -41,7 +41,7 @@ pub(crate) fn unescape(text: &str) -> (Vec<u8>, bool) {
     (out, false)
 }
 
-/// Reads an escape behind its backslash; returns how long it is.
+/// Decodes the escape sequence after a backslash. Returns the number of bytes consumed.
 fn escape(rest: &[u8], out: &mut Vec<u8>) -> usize {
     let simple = match rest.first() {
         Some(b'a') => 7,
@@ -96,7 +96,7 @@ fn octal(rest: &[u8], most: usize, out: &mut Vec<u8>) -> usize {
     digits.len()
 }
 
-/// The arguments of `printf`, as they are used up.
+/// A cursor over the arguments of `printf`.
 struct Arguments<'a> {
     all: &'a [String],
     next: usize,
@@ -151,7 +151,7 @@ impl Arguments<'_> {
     }
 }
 
-/// One conversion of a format.
+/// The flags, width and precision of a conversion such as `%-8.3s`.
 #[derive(Debug, Default)]
 struct Conversion {
     is_left: bool,
@@ -163,13 +163,13 @@ struct Conversion {
     precision: Option<usize>,
 }
 
-/// Returns whether `echo` of bash, and that of coreutils, takes a word for options.
+/// Returns whether `echo` in bash and coreutils treats `word` as options.
 pub(crate) fn is_echo_option(word: &str) -> bool {
     let letters = word.strip_prefix('-').unwrap_or_default();
     !letters.is_empty() && letters.chars().all(|one| "neE".contains(one))
 }
 
-/// Returns what `echo` prints. `is_option` is asked for each word, and whether a line end follows so far.
+/// Returns the output of `echo`. `is_option` receives a word, and `true` if no `-n` has been seen yet.
 pub(crate) fn echoed(
     words: &[String],
     escapes: bool,
@@ -196,7 +196,7 @@ pub(crate) fn echoed(
     bytes
 }
 
-/// Does what `printf` does.
+/// Formats `arguments` as `printf` does, repeating the format until all are consumed.
 pub(crate) fn printf(format: &str, arguments: &[String], style: Style) -> Printed {
     let mut printed = Printed::default();
     let mut arguments = Arguments {
@@ -314,7 +314,7 @@ fn digits(format: &[u8], at: &mut usize) -> usize {
     value
 }
 
-/// Prints one argument; `None` where there is no such conversion, false where the output ends.
+/// Formats one argument. Returns `None` for an unknown conversion, and `Some(false)` if `\c` ended the output.
 fn convert(
     conversion: &Conversion,
     letter: u8,
@@ -386,7 +386,7 @@ fn convert(
     Some(true)
 }
 
-/// Writes a number as `%f`, `%e` or `%g` do.
+/// Formats a number for `%f`, `%e` or `%g`.
 pub(crate) fn real(value: f64, letter: u8, precision: usize) -> String {
     let exponential = |precision: usize| {
         let text = format!("{value:.precision$e}");

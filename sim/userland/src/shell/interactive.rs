@@ -1,6 +1,6 @@
-//! Shells that somebody types to: prompts, and keys that take a command back.
+//! Interactive shells: prompts and Ctrl-C handling.
 //!
-//! Jobs are not controlled: what is started in the background stays there, and nothing is stopped.
+//! There is no job control: jobs cannot be suspended or brought to the foreground.
 
 use std::time::Duration;
 
@@ -9,17 +9,17 @@ use fleet::process::Signal;
 use super::parse::Dialect;
 use super::{Context, Flow, Shell};
 
-/// What Debian's bash prompts with.
+/// Bash's default prompt on Debian.
 const BASH_PROMPT: &str = r"\u@\h:\w\$ ";
-/// The status of a command that was interrupted.
+/// The exit status after SIGINT.
 const INTERRUPTED: u8 = 130;
 
 impl Shell {
-    /// Makes it one that somebody types to.
+    /// Enables the interactive prompt and signal handling.
     pub(super) fn become_interactive(&mut self) {
         self.options.is_interactive = true;
         if self.dialect == Dialect::Bash {
-            // Nobody has made it read-only yet.
+            // Cannot fail: `PS1` is not read-only at startup.
             let _ = self.set("PS1", BASH_PROMPT);
         }
         self.apply_traps();
@@ -54,7 +54,7 @@ impl Shell {
             }
             text.push_str(&String::from_utf8_lossy(&line));
             if !text.ends_with('\n') {
-                // The end was typed within a line: more of it may follow.
+                // Ctrl-D in the middle of a line: the rest of the line may follow.
                 continue;
             }
             if self.run_typed(&mut text).await == Flow::Exit {
@@ -63,7 +63,7 @@ impl Shell {
         }
     }
 
-    /// Runs what was typed, if it is complete; else it stays.
+    /// Runs and clears `text` if it is a complete command. Otherwise keeps it for the next line.
     async fn run_typed(&mut self, text: &mut String) -> Flow {
         let script = super::script::parse(text, 1, self.dialect);
         let is_open = script.whole.is_some();
@@ -89,13 +89,13 @@ impl Shell {
                 return Flow::Exit;
             }
         }
-        // Whoever types has time: what commands take is waited for.
+        // Sleep for all simulated time that the commands used before showing the next prompt.
         let owed = std::mem::replace(&mut self.owed, Duration::ZERO);
         tokio::time::sleep(owed).await;
         Flow::Next
     }
 
-    /// Returns whether a command was interrupted, and forgets it.
+    /// Returns and clears the interrupt flag.
     fn take_interrupt(&mut self) -> bool {
         std::mem::take(&mut self.is_interrupted)
     }
@@ -117,7 +117,7 @@ impl Shell {
         }
     }
 
-    /// Returns a prompt with what bash puts for its escapes.
+    /// Expands bash's prompt escapes, such as `\u` and `\w`.
     fn bash_prompt(&self, text: &str) -> String {
         let host = self
             .fleet
@@ -151,7 +151,7 @@ impl Shell {
                 Some('n') => shown.push('\n'),
                 Some('e') => shown.push('\u{1b}'),
                 Some('a') => shown.push('\u{7}'),
-                // What is between these two has no width.
+                // `\[` and `\]` only delimit non-printing characters.
                 Some('[' | ']') | None => {}
                 Some(other) => shown.push(other),
             }
@@ -159,7 +159,7 @@ impl Shell {
         shown
     }
 
-    /// Returns the signals that a shell catches, and ignores, because somebody types to it.
+    /// Returns the signals that an interactive shell catches, and those that it ignores.
     pub(super) fn interactive_signals(&self) -> (&'static [Signal], &'static [Signal]) {
         match self.options.is_interactive {
             true => (&[Signal::INT], &[Signal::QUIT, Signal::TERM, Signal::TSTP]),

@@ -47,7 +47,7 @@ impl Shell {
         })
     }
 
-    /// Returns what starts a program with everything that the shell has.
+    /// Prepares a program that inherits the shell's directory, credentials, umask and standard streams.
     pub(super) fn launch(
         &self,
         path: String,
@@ -79,7 +79,7 @@ impl Shell {
         ignored
     }
 
-    /// Replaces the shell by a program.
+    /// Replaces the shell with a program, as `exec` does.
     pub(super) async fn become_program(&mut self, launch: Launch) {
         let (pid, control) = (self.process, Arc::clone(&self.control));
         self.descriptors.clear();
@@ -99,7 +99,7 @@ impl Shell {
         ended.status()
     }
 
-    /// Says what ended a process, where that was a signal.
+    /// Prints the description of the signal that killed a process, if any.
     pub(super) async fn say_how(&mut self, ended: Ended) {
         if let Ended::Signal(signal) = ended {
             let text = signal.description();
@@ -109,7 +109,7 @@ impl Shell {
         }
     }
 
-    /// Sleeps what is owed, where it has become worth it.
+    /// Sleeps for the accumulated simulated time once it reaches `WORTH_SLEEPING`.
     pub(super) async fn settle(&mut self) {
         if self.owed >= crate::program::WORTH_SLEEPING {
             let owed = std::mem::take(&mut self.owed);
@@ -162,7 +162,7 @@ impl Shell {
         descriptors.insert(0, Descriptor::reader(Reader::null()));
         let before = self.ignored_from_start.clone();
         if self.options.is_interactive {
-            // The keys are for what is in the foreground.
+            // Keyboard signals must only affect the foreground job.
             self.ignored_from_start.extend([Signal::INT, Signal::QUIT]);
         }
         let child = self.start_subshell(body, descriptors, false);

@@ -1,4 +1,4 @@
-//! The interpreter: a POSIX shell as dash is one, and what is common of bash.
+//! The shell interpreter: a POSIX shell modelled on dash, plus common bash extensions.
 //!
 //! A script is parsed command by command and then run; nothing is ever recognised by its text.
 
@@ -66,7 +66,7 @@ impl Descriptor {
     }
 }
 
-/// What `set` switches.
+/// The shell options that `set` controls.
 #[derive(Debug, Clone, Copy, Default)]
 struct Options {
     exits_on_error: bool,
@@ -104,27 +104,27 @@ impl Options {
     }
 }
 
-/// Where a command leads to.
+/// The control flow after a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Flow {
-    /// To the next one.
+    /// Continue with the next command.
     Next,
-    /// Out of that many loops.
+    /// Break out of this many loops.
     Break(usize),
-    /// To the next turn of the loop that many levels up.
+    /// Start the next iteration of the nth enclosing loop.
     Continue(usize),
-    /// Out of the function.
+    /// Return from the function or sourced file.
     Return,
-    /// Out of the shell.
+    /// Exit the shell.
     Exit,
 }
 
 /// How a command is run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct Context {
-    /// Its failure is looked at: `set -e` does not count.
+    /// The exit status is used as a condition, so `set -e` does not apply.
     is_tested: bool,
-    /// Nothing follows: a program may take the place of the shell.
+    /// This is the last command, so the shell may `exec` it.
     is_last: bool,
 }
 
@@ -141,7 +141,7 @@ pub(crate) struct Shell {
     host: HostId,
     /// `$$`.
     pid: Pid,
-    /// The process that it is, which differs in a subshell.
+    /// The actual PID, which differs from `$$` in a subshell.
     process: Pid,
     session: u64,
     control: Arc<Control>,
@@ -156,29 +156,29 @@ pub(crate) struct Shell {
     options: Options,
     status: u8,
     descriptors: BTreeMap<u32, Descriptor>,
-    /// What is done on signals; 0 is the end of the shell.
+    /// Trap actions by signal number; 0 is `EXIT`.
     traps: BTreeMap<u8, String>,
     ignored_from_start: BTreeSet<Signal>,
     jobs: Vec<Job>,
     last_background: Option<Pid>,
-    /// The variables that functions have hidden, a level each.
+    /// The variables shadowed by `local`, one map per active function call.
     locals: Vec<BTreeMap<String, Option<Variable>>>,
     loops: usize,
     depth: usize,
-    /// How many functions have been called and not left.
+    /// The depth of the function call stack.
     calls: usize,
     line: u32,
-    /// Whether the failure of the command that runs is looked at.
+    /// Whether the exit status of the current command is used as a condition.
     is_tested: bool,
-    /// The builtin that runs, for its messages.
+    /// The name of the running builtin, for error messages.
     builtin: Option<&'static str>,
     owed: Duration,
     substitution_status: Option<u8>,
-    /// Where `getopts` is within a word.
+    /// The offset of `getopts` in a group of options such as `-ab`.
     option_offset: usize,
-    /// Set by `exit` in a trap on the end.
+    /// Set by `exit N`, so that an `EXIT` trap can override the exit status.
     is_ending: bool,
-    /// Somebody has typed the key for an interrupt.
+    /// Whether Ctrl-C interrupted the current command line.
     is_interrupted: bool,
 }
 
@@ -187,7 +187,7 @@ impl Shell {
         fleet::launch::absolute(&self.directory, path)
     }
 
-    /// Complains, with the place, on standard error.
+    /// Prints an error to stderr, prefixed with the shell's name and line number.
     async fn complain(&mut self, text: &str) {
         let text = self.placed(text);
         self.print_to(2, text.as_bytes()).await;
@@ -204,7 +204,7 @@ impl Shell {
         }
     }
 
-    /// Takes note of a fault; it is shown by whoever unwinds.
+    /// Builds an error for the current line. The caller that handles the error prints it.
     fn fail(&mut self, text: &str) -> Fault {
         Fault {
             text: self.placed(text),
@@ -215,7 +215,7 @@ impl Shell {
         }
     }
 
-    /// Takes note of what is not simulated.
+    /// Records an unsupported feature and returns the error for it.
     fn not_simulated(&mut self, what: &str) -> Fault {
         let name = match self.dialect {
             Dialect::Posix => "sh",
@@ -228,14 +228,14 @@ impl Shell {
         }
     }
 
-    /// Shows a fault and sets the status.
+    /// Prints an error and sets the exit status.
     async fn show(&mut self, fault: Fault) {
         self.print_to(2, fault.text.as_bytes()).await;
         self.status = fault.status;
     }
 
-    /// Writes to a descriptor; returns whether that worked. Where nobody reads, the shell ends by
-    /// SIGPIPE.
+    /// Writes to a file descriptor and returns whether the write succeeded. A broken pipe raises SIGPIPE,
+    /// which kills the shell unless it is trapped or ignored.
     async fn print_to(&mut self, number: u32, bytes: &[u8]) -> bool {
         if bytes.is_empty() {
             return true;

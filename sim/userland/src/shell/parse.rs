@@ -1,31 +1,29 @@
-//! The grammar: one complete command at a time, as a shell reads it.
+//! The shell parser. Like a real shell, it reads one complete command at a time.
 
 use std::sync::{Arc, OnceLock};
 
 use super::tree::{Assignment, Command, Redirection, Simple, Target, Word};
 
-/// How deep commands may be nested.
+/// Maximum nesting depth of commands.
 const DEEPEST: usize = 80;
 
-/// Which language is read.
+/// The variant of the shell language.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Dialect {
-    /// `sh`, as dash reads it.
+    /// `sh`, as dash implements it.
     Posix,
-    /// `bash`, the parts of it that are common.
+    /// The commonly used subset of `bash`.
     Bash,
 }
 
-/// Why a text cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SyntaxError {
-    /// The line.
     pub(crate) line: u32,
-    /// What the shell says, without its prefix.
+    /// The error message, without the shell's name and line number.
     pub(crate) text: String,
-    /// Whether more text may make it right.
+    /// Whether more input could complete the command.
     pub(crate) is_incomplete: bool,
-    /// What is not simulated, where that is the reason.
+    /// The unsupported feature that caused the error, if any.
     pub(crate) not_simulated: Option<&'static str>,
 }
 
@@ -39,25 +37,24 @@ struct Pending {
     is_quoted: bool,
 }
 
-/// A token.
 #[derive(Debug, Clone)]
 enum Token {
     Word(Word),
     Operator(&'static str),
-    /// The number before `<` or `>`.
+    /// The file descriptor before `<` or `>`.
     Number(u32),
     Newline,
     End,
 }
 
-/// Reads a text.
+/// A recursive descent parser.
 pub(crate) struct Parser<'a> {
     pub(super) text: &'a str,
     pub(super) at: usize,
     pub(super) line: u32,
     pub(super) dialect: Dialect,
     depth: usize,
-    /// The token that was looked at, and where it began.
+    /// The lookahead token, with its byte offset and line number.
     token: Option<(Token, usize, u32)>,
     pending: Vec<Pending>,
     here_ended_early: bool,
@@ -78,7 +75,7 @@ pub(crate) fn is_reserved(word: &str) -> bool {
     RESERVED.contains(&word)
 }
 
-/// Returns whether a text is a name of a variable.
+/// Returns whether `text` is a valid variable name.
 pub(crate) fn is_name(text: &str) -> bool {
     let mut bytes = text.bytes();
     let starts = bytes
@@ -88,7 +85,7 @@ pub(crate) fn is_name(text: &str) -> bool {
 }
 
 impl<'a> Parser<'a> {
-    /// Makes a parser of a text whose first line has a number.
+    /// Creates a parser that numbers lines from `line`.
     pub(crate) fn new(text: &'a str, line: u32, dialect: Dialect) -> Self {
         Self {
             text,
@@ -102,18 +99,18 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Returns a parser of a text within this one.
+    /// Creates a parser for nested source, such as a here-document. It inherits the dialect and nesting depth.
     pub(super) fn within<'b>(&self, text: &'b str, line: u32) -> Parser<'b> {
         let mut inner = Parser::new(text, line, self.dialect);
         inner.depth = self.depth;
         inner
     }
 
-    /// Parses the next complete command: what stands up to the end of a line. `None` at the end.
+    /// Parses the next complete command, up to its terminating newline. Returns `None` at the end of the input.
     ///
     /// # Errors
     ///
-    /// Fails where the text is wrong, or ends too early.
+    /// Fails if the input is invalid or incomplete.
     pub(crate) fn next_command(&mut self) -> Parsed<Option<Command>> {
         self.skip_newlines()?;
         if matches!(self.peek()?, Token::End) {
@@ -143,12 +140,12 @@ impl<'a> Parser<'a> {
         self.token.as_ref().map_or(self.at, |(_, at, _)| *at)
     }
 
-    /// Returns the line that is read next.
+    /// Returns the number of the next line to parse.
     pub(crate) fn line(&self) -> u32 {
         self.token.as_ref().map_or(self.line, |(_, _, line)| *line)
     }
 
-    /// Returns whether a here-document was ended by the end of the text.
+    /// Returns whether the input ended before the delimiter of a here-document.
     pub(crate) fn here_ended_early(&self) -> bool {
         self.here_ended_early
     }
@@ -227,7 +224,7 @@ impl<'a> Parser<'a> {
         Ok(matches!(self.peek()?, Token::Word(word) if word.plain() == Some(text)))
     }
 
-    /// Returns the reserved word that comes next.
+    /// Peeks at the next token, and returns it if it is a reserved word.
     fn reserved(&mut self) -> Parsed<Option<&'static str>> {
         Ok(match self.peek()? {
             Token::Word(word) => match word.plain() {
@@ -325,7 +322,7 @@ impl<'a> Parser<'a> {
 
     // Lists.
 
-    /// Parses one item with its separator; returns whether there was one that lets more follow.
+    /// Parses one list item. Returns whether it ended with `;` or `&`, so that another may follow.
     fn item(&mut self, commands: &mut Vec<Command>) -> Parsed<bool> {
         let command = self.and_or()?;
         if self.is_operator("&")? {
@@ -341,7 +338,7 @@ impl<'a> Parser<'a> {
         Ok(false)
     }
 
-    /// Parses a list up to something that cannot begin a command.
+    /// Parses a list up to the first token that cannot start a command.
     fn list(&mut self, may_be_empty: bool) -> Parsed<Command> {
         let mut commands = Vec::new();
         loop {
@@ -364,7 +361,7 @@ impl<'a> Parser<'a> {
                 break;
             }
         }
-        // At the end of the text the caller says what it expects.
+        // At the end of the input, the caller reports which token it expected.
         let is_over = matches!(self.peek()?, Token::End);
         if commands.is_empty() && !may_be_empty && !is_over {
             return Err(self.unexpected(None));
@@ -372,7 +369,7 @@ impl<'a> Parser<'a> {
         Ok(one_or_sequence(commands))
     }
 
-    /// Parses what stands between `$(` and `)`.
+    /// Parses the commands between `$(` and `)`.
     pub(super) fn substitution(&mut self) -> Parsed<Command> {
         let saved = self.token.take();
         let body = self.deeper(|parser| {
@@ -384,7 +381,7 @@ impl<'a> Parser<'a> {
         Ok(body)
     }
 
-    /// Parses a whole text.
+    /// Parses the entire input as one list.
     pub(super) fn whole(&mut self) -> Parsed<Command> {
         self.deeper(|parser| {
             let body = parser.list(true)?;
@@ -615,7 +612,7 @@ impl<'a> Parser<'a> {
         Ok((patterns, self.list(true)?))
     }
 
-    /// `[[ … ]]`: kept as words, operators being plain text.
+    /// Parses `[[ … ]]` into a list of words. Operators become literal words.
     fn test_command(&mut self) -> Parsed<Command> {
         let line = self.line;
         self.take()?;
@@ -661,7 +658,7 @@ impl<'a> Parser<'a> {
             line: self.line(),
             ..Simple::default()
         };
-        // The token has been looked at: the line is that of its start.
+        // Use the line on which the lookahead token starts.
         if let Some((_, _, line)) = &self.token {
             simple.line = *line;
         }
@@ -701,7 +698,7 @@ impl<'a> Parser<'a> {
         Ok(Command::Simple(simple))
     }
 
-    /// Reads a word as an assignment, or gives it back.
+    /// Parses a word as an assignment. Any other word is returned in the inner `Err`.
     fn assignment(&mut self, word: Word) -> Parsed<Result<Assignment, Word>> {
         let Some((name, value, appends)) = super::word::split_assignment(&word, self.dialect)
         else {
@@ -789,7 +786,7 @@ impl<'a> Parser<'a> {
         Ok(Target::Here(slot))
     }
 
-    /// Reads the bodies of the here-documents of the line that has ended.
+    /// Reads the bodies of the here-documents opened on the previous line.
     fn here_documents(&mut self) -> Parsed<()> {
         for pending in std::mem::take(&mut self.pending) {
             let first_line = self.line;
@@ -817,7 +814,7 @@ impl<'a> Parser<'a> {
                 true => super::word::quoted(body),
                 false => self.within(&body, first_line).here_document()?,
             };
-            // It is filled here, and nowhere else.
+            // Cannot fail: the slot is only set here.
             pending.slot.set(word).ok();
         }
         Ok(())
@@ -841,22 +838,21 @@ fn one_or_sequence(mut commands: Vec<Command>) -> Command {
     }
 }
 
-/// A token of a text, and where it stands.
+/// The span of a token in the source.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Lexeme {
-    /// Where it begins.
+    /// The start offset in bytes.
     pub(crate) start: usize,
-    /// Where it ends.
+    /// The end offset in bytes, exclusive.
     pub(crate) end: usize,
-    /// Whether it is a word.
     pub(crate) is_word: bool,
 }
 
-/// Returns the tokens of a text; `None` where it cannot be read.
+/// Splits a script into tokens. Returns `None` on a syntax error.
 pub(crate) fn lexemes(text: &str, dialect: Dialect) -> Option<Vec<Lexeme>> {
     let mut parser = Parser::new(text, 1, dialect);
     let mut all = Vec::new();
-    // What cannot be parsed is not touched.
+    // Check the syntax first, so that invalid scripts are never rewritten.
     let mut whole = Parser::new(text, 1, dialect);
     while whole.next_command().ok()?.is_some() {}
     loop {
@@ -872,7 +868,7 @@ pub(crate) fn lexemes(text: &str, dialect: Dialect) -> Option<Vec<Lexeme>> {
                 is_word: false,
             }),
             Token::Operator(operator @ ("<<" | "<<-")) => {
-                // The delimiter and the body are no tokens.
+                // Skip the delimiter and the body, which are not tokens.
                 parser.here(operator == "<<-").ok()?;
                 all.push(Lexeme {
                     start,

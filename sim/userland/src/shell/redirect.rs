@@ -10,15 +10,15 @@ use super::parse::Dialect;
 use super::tree::{Redirection, Target, Word};
 use super::{Descriptor, Shell};
 
-/// What descriptors were before redirections.
+/// The previous state of redirected file descriptors; `None` means closed.
 pub(super) type Saved = Vec<(u32, Option<Descriptor>)>;
 
 impl Shell {
-    /// Applies redirections; returns what the descriptors were before.
+    /// Applies redirections. Returns the previous descriptors, for `restore`.
     ///
     /// # Errors
     ///
-    /// Fails where one is refused; it has been complained of, and all are as they were.
+    /// If a redirection fails, restores all descriptors and returns the error for the caller to print.
     pub(super) async fn redirect(&mut self, redirections: &[Redirection]) -> Result<Saved, Fault> {
         let mut saved = Saved::new();
         for redirection in redirections {
@@ -30,7 +30,7 @@ impl Shell {
         Ok(saved)
     }
 
-    /// Makes descriptors what they were before.
+    /// Undoes `redirect`.
     pub(super) fn restore(&mut self, saved: Saved) {
         for (number, descriptor) in saved.into_iter().rev() {
             match descriptor {
@@ -117,7 +117,7 @@ impl Shell {
         }
     }
 
-    /// Opens `/dev/tcp/<host>/<port>` or `/dev/udp/…`, which is no file: bash connects itself.
+    /// Opens a socket for `/dev/tcp/<host>/<port>` or `/dev/udp/…`, as bash does. Returns `None` for other paths.
     async fn connect(&mut self, name: &str) -> Option<Result<Descriptor, Fault>> {
         if self.dialect != Dialect::Bash {
             return None;
@@ -224,7 +224,7 @@ impl Shell {
     }
 }
 
-/// Dash has words of its own for what cannot be opened.
+/// Returns dash's message for a failed open, which differs from `strerror` for `ENOENT`.
 pub(super) fn open_error(errno: Errno) -> String {
     match errno {
         Errno::NotFound => "No such file".to_owned(),

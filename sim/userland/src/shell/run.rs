@@ -15,16 +15,16 @@ use super::tree::{Command, Redirection, Simple, Word};
 use super::variable::Variable;
 use super::{Context, Flow, Shell};
 
-/// How deep commands may be nested.
+/// Maximum nesting depth of commands.
 const DEEPEST: usize = 110;
-/// From which depth on a function gets a stack of its own.
+/// The nesting depth from which a function runs in a new task, to avoid a stack overflow.
 const DEEP: usize = 20;
-/// How many functions may call each other.
+/// Maximum depth of function calls.
 const MOST_CALLS: usize = 1000;
-/// What a command of the shell itself takes.
+/// Simulated time for each simple command or loop iteration.
 const STEP: Duration = Duration::from_micros(10);
 
-/// A task that ends with who waits for it.
+/// Aborts a task when the future that awaits it is dropped.
 struct AbortOnDrop<T>(tokio::task::JoinHandle<T>);
 
 impl<T> Drop for AbortOnDrop<T> {
@@ -34,18 +34,18 @@ impl<T> Drop for AbortOnDrop<T> {
 }
 
 impl Shell {
-    /// Returns a parsed text.
+    /// Parses a script, using the cache.
     pub(super) fn parsed(&self, text: &str, first_line: u32) -> Arc<Script> {
         script::parsed(text, first_line, self.dialect)
     }
 
-    /// Runs a text.
+    /// Parses and runs a script.
     pub(super) async fn run_text(&mut self, text: &str, first_line: u32, context: Context) -> Flow {
         let script = self.parsed(text, first_line);
         self.run_script(&script, context).await
     }
 
-    /// Runs a parsed text.
+    /// Runs the commands of a script, then reports its syntax error, if any.
     pub(super) async fn run_script(&mut self, script: &Script, context: Context) -> Flow {
         let last = script.commands.len().wrapping_sub(1);
         if script.commands.is_empty() && script.error.is_none() {
@@ -70,7 +70,7 @@ impl Shell {
         }
     }
 
-    /// Shows a syntax error and sets the status.
+    /// Prints a syntax error and sets the exit status.
     pub(super) async fn show_syntax_error(&mut self, error: &super::parse::SyntaxError) {
         self.line = error.line;
         let fault = match error.not_simulated {
@@ -220,7 +220,7 @@ impl Shell {
         }
     }
 
-    /// Ends the shell where a failure counts.
+    /// Applies `set -e`: exits the shell if a command failed outside a condition.
     fn checked(&self, flow: Flow, context: Context) -> Flow {
         let fails = self.status != 0 && self.options.exits_on_error && !context.is_tested;
         match flow {
@@ -257,7 +257,7 @@ impl Shell {
 
     // Loops.
 
-    /// Says what a loop does with what its body leads to: `None` goes on.
+    /// Returns the control flow with which a loop exits, or `None` if the loop continues.
     fn turn(flow: Flow) -> Option<Flow> {
         match flow {
             Flow::Next | Flow::Continue(1) => None,
@@ -282,7 +282,7 @@ impl Shell {
         let mut status = 0;
         self.loops += 1;
         let flow = loop {
-            // A loop that does nothing takes time, too, and can be ended.
+            // Each iteration takes simulated time, so that even a busy loop yields and can be killed.
             self.owed += STEP;
             self.settle().await;
             if let Some(flow) = Self::turn(self.run(condition, tested).await) {
@@ -384,7 +384,7 @@ impl Shell {
             Ok(saved) => saved,
             Err(fault) => {
                 self.show(fault).await;
-                // Bash goes on, unless it was told to be POSIX.
+                // Bash continues after this error, except in POSIX mode.
                 let ends = is_special && self.dialect == Dialect::Posix;
                 return if ends { Flow::Exit } else { Flow::Next };
             }
@@ -428,8 +428,8 @@ impl Shell {
         flow
     }
 
-    /// Expands the words of a command. What looks like an assignment and follows `export` and its
-    /// like is not split.
+    /// Expands the words of a command. Arguments of the form `name=value` are not split into fields after
+    /// `export`, `readonly`, `local` or `alias`.
     async fn expand_command(&mut self, words: &[Word]) -> Result<Vec<String>, Fault> {
         let declares = words
             .first()
@@ -507,7 +507,7 @@ impl Shell {
         self.print_to(2, line.as_bytes()).await;
     }
 
-    /// Sets variables that are exported until they are put back.
+    /// Sets and exports variables for one command. Returns their previous state, for `put_back`.
     fn set_for_a_while(
         &mut self,
         assigned: &[(String, String)],
@@ -538,7 +538,6 @@ impl Shell {
         }
     }
 
-    /// Runs a builtin.
     pub(super) async fn run_builtin(
         &mut self,
         builtin: &'static Builtin,
@@ -560,8 +559,8 @@ impl Shell {
         flow
     }
 
-    /// Runs the body of a function; deep down on a stack of its own, so that recursion ends with an
-    /// error and not with the end of ours.
+    /// Runs the body of a function. Deeply nested calls run in a new task, so that infinite recursion
+    /// ends in a shell error instead of overflowing the Rust stack.
     async fn run_function(&mut self, function: &Arc<Command>, context: Context) -> Flow {
         if self.calls >= MOST_CALLS {
             let text = format!("Maximum function recursion depth ({MOST_CALLS}) reached");
@@ -629,7 +628,7 @@ impl Shell {
         };
         let environment = self.environment(assigned);
         let launch = self.launch(path, words, environment);
-        // Traps want the shell to be there.
+        // Do not `exec` if the shell may still have to run a trap.
         let has_traps = self.traps.values().any(|action| !action.is_empty());
         if context.is_last && !has_traps && self.jobs.is_empty() {
             self.become_program(launch).await;
@@ -640,7 +639,7 @@ impl Shell {
         Flow::Next
     }
 
-    /// Looks for a program; where there is none, complains and sets the status.
+    /// Looks up a program in `PATH`. On failure, prints an error and sets the exit status.
     pub(super) async fn find_program(
         &mut self,
         name: &str,
@@ -679,7 +678,7 @@ impl Shell {
         }
     }
 
-    /// Answers `[[ … ]]` of bash.
+    /// Evaluates bash's `[[ … ]]`.
     async fn extended_test(&mut self, words: &[Word]) -> Result<bool, Fault> {
         let mut answer = true;
         let mut is_or = false;

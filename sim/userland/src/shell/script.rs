@@ -1,4 +1,4 @@
-//! Parsed texts, kept for the next shell that is given the same.
+//! Parsed scripts, and a cache that shares them between shells.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -7,28 +7,28 @@ use std::sync::Arc;
 use super::parse::{Dialect, Parser, SyntaxError};
 use super::tree::Command;
 
-/// How many bytes of texts are kept.
+/// The size limit of the cache, in bytes of source.
 const MOST_BYTES: usize = 4 << 20;
 
-/// A parsed text.
+/// A script, parsed up to its first syntax error.
 #[derive(Debug)]
 pub(super) struct Script {
-    /// Its complete commands.
+    /// The commands before any syntax error.
     pub(super) commands: Vec<Command>,
-    /// What ended the reading.
+    /// The error that stopped the parser, if any.
     pub(super) error: Option<SyntaxError>,
-    /// How many bytes the commands take.
+    /// The number of source bytes that the commands span.
     pub(super) length: usize,
-    /// The line behind them.
+    /// The line number after the last command.
     pub(super) line: u32,
-    /// How many commands there were before a here-document that the end of the text has cut, and
-    /// how far they reach.
+    /// If the input ends inside a here-document: the number of commands before the unfinished one, their
+    /// length in bytes, and the next line number.
     pub(super) whole: Option<(usize, usize, u32)>,
 }
 
 type Key = (Dialect, u32, Arc<str>);
 
-/// The texts that are kept.
+/// The cache of parsed scripts.
 #[derive(Debug, Default)]
 struct Scripts {
     kept: BTreeMap<Key, Arc<Script>>,
@@ -36,11 +36,11 @@ struct Scripts {
 }
 
 thread_local! {
-    /// Thousands of hosts on one thread are sent the same.
+    /// Thousands of hosts on one thread receive the same scripts.
     static SCRIPTS: RefCell<Scripts> = RefCell::default();
 }
 
-/// Returns a parsed text, which may be kept from before.
+/// Parses a script, or returns the cached result.
 pub(super) fn parsed(text: &str, first_line: u32, dialect: Dialect) -> Arc<Script> {
     let key = (dialect, first_line, Arc::from(text));
     let kept = SCRIPTS.with_borrow(|scripts| scripts.kept.get(&key).cloned());
@@ -52,7 +52,7 @@ pub(super) fn parsed(text: &str, first_line: u32, dialect: Dialect) -> Arc<Scrip
 }
 
 impl Scripts {
-    /// Keeps a parsed text. Everything goes where it would be too much.
+    /// Inserts a script, first clearing the cache if it is over its limit.
     fn keep(&mut self, key: Key, script: Arc<Script>) {
         if self.bytes > MOST_BYTES {
             self.kept.clear();
@@ -63,7 +63,7 @@ impl Scripts {
     }
 }
 
-/// Parses a text as far as it goes.
+/// Parses a script up to its end or its first syntax error.
 pub(super) fn parse(text: &str, first_line: u32, dialect: Dialect) -> Script {
     let mut parser = Parser::new(text, first_line, dialect);
     let mut script = Script {

@@ -1,18 +1,17 @@
-//! `test` and `[`: the builtins and the programs share it.
+//! Evaluation of `test` and `[`, shared by the builtins and the programs.
 
 use fleet::files::{Credentials, Files, Follow};
 
 use super::format::Style;
 
-/// What a test looks at.
+/// The context in which an expression is evaluated.
 pub(crate) struct Probe<'a> {
-    /// The file tree.
     pub(crate) files: &'a Files,
-    /// Who asks.
+    /// The credentials for permission checks.
     pub(crate) who: &'a Credentials,
-    /// Where relative paths begin.
+    /// The working directory.
     pub(crate) directory: &'a str,
-    /// Whose words are used for errors.
+    /// The wording of error messages.
     pub(crate) style: Style,
     /// The descriptors that are terminals.
     pub(crate) terminals: &'a [u32],
@@ -29,11 +28,11 @@ const BINARY: &[&str] = &[
 
 type Answer = Result<bool, String>;
 
-/// Answers a test; `words` is without the closing bracket.
+/// Evaluates an expression. `words` excludes the closing `]`.
 ///
 /// # Errors
 ///
-/// Fails with what the shell says of a wrong test.
+/// Returns the error message for an invalid expression.
 pub(crate) fn evaluate(words: &[String], probe: &Probe<'_>) -> Answer {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     if let Some(answer) = by_count(&words, probe) {
@@ -51,7 +50,7 @@ pub(crate) fn evaluate(words: &[String], probe: &Probe<'_>) -> Answer {
     }
 }
 
-/// What POSIX says of up to four words.
+/// Applies the POSIX rules for up to four arguments. Returns `None` if no rule matches.
 fn by_count(words: &[&str], probe: &Probe<'_>) -> Option<Answer> {
     match words {
         [] => Some(Ok(false)),
@@ -217,7 +216,7 @@ impl Probe<'_> {
                 let modified =
                     |stat: &Option<fleet::files::Stat>| stat.as_ref().map(|stat| stat.modified);
                 match operator {
-                    // Dash compares only what is there.
+                    // In dash, the comparison is false unless both files exist.
                     "-nt" | "-ot" if left.is_none() || right.is_none() => false,
                     "-nt" => modified(&left) > modified(&right),
                     "-ot" => modified(&left) < modified(&right),

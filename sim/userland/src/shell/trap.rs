@@ -1,4 +1,4 @@
-//! Traps, and the end of a shell.
+//! Signal traps and the `EXIT` trap.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use fleet::process::{Ended, Signal};
 use super::{Context, Flow, Shell};
 
 impl Shell {
-    /// Tells the process which signals are caught and which ignored.
+    /// Updates the signal dispositions of the process to match the traps.
     pub(super) fn apply_traps(&self) {
         let mut ignored = self.ignored_from_start.clone();
         let mut caught = BTreeSet::new();
@@ -28,7 +28,7 @@ impl Shell {
         self.control.set_dispositions(caught, ignored);
     }
 
-    /// Forgets traps as a subshell does: what is ignored stays so.
+    /// Resets the traps for a subshell. Ignored signals stay ignored.
     pub(super) fn reset_traps(&mut self) {
         self.options.is_interactive = false;
         self.traps
@@ -36,12 +36,12 @@ impl Shell {
         self.apply_traps();
     }
 
-    /// Runs the traps of signals that have arrived.
+    /// Runs the traps of pending signals.
     pub(super) async fn run_traps(&mut self) -> Flow {
         while let Some(signal) = self.control.take_pending() {
             let Some(action) = self.traps.get(&signal.0).cloned() else {
                 if signal == Signal::INT && self.options.is_interactive {
-                    // Everything that was typed is taken back, however deep it is.
+                    // Abort the whole command line by unwinding to the prompt.
                     self.is_interrupted = true;
                     return Flow::Exit;
                 }
@@ -57,9 +57,9 @@ impl Shell {
         Flow::Next
     }
 
-    /// Ends the shell: runs the trap on its end; returns how the process ends.
+    /// Runs the `EXIT` trap. Returns the exit status and the simulated time not yet slept.
     pub(super) async fn finish(&mut self) -> (Ended, Duration) {
-        // A trap that ends the shell itself is not run again.
+        // Remove the trap first, so that it does not run again if it calls `exit`.
         if let Some(action) = self.traps.remove(&0)
             && !action.is_empty()
         {

@@ -1,4 +1,4 @@
-//! What a script is once it is parsed.
+//! The syntax tree of a shell script.
 
 use std::sync::{Arc, OnceLock};
 
@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 pub(crate) enum Command {
     /// Words, assignments and redirections.
     Simple(Simple),
-    /// Commands that feed each other.
+    /// Commands connected by `|`.
     Pipeline(Vec<Arc<Command>>),
     /// `!`.
     Not(Box<Command>),
@@ -15,7 +15,7 @@ pub(crate) enum Command {
     And(Box<Command>, Box<Command>),
     /// `||`.
     Or(Box<Command>, Box<Command>),
-    /// One after the other.
+    /// Commands that run in order.
     Sequence(Vec<Command>),
     /// `&`.
     Background(Arc<Command>),
@@ -30,7 +30,7 @@ pub(crate) enum Command {
     },
     /// `( … )`.
     Subshell(Arc<Command>),
-    /// `if`: conditions with what they guard, then `else`.
+    /// `if`: pairs of condition and body, then the `else` branch.
     If(Vec<(Command, Command)>, Option<Box<Command>>),
     /// `while` and `until`.
     Loop {
@@ -56,14 +56,14 @@ pub(crate) enum Command {
     Case {
         /// The word.
         word: Word,
-        /// Patterns, and what they guard.
+        /// The patterns and body of each arm.
         arms: Vec<(Vec<Word>, Command)>,
         /// The line.
         line: u32,
     },
-    /// A function.
+    /// A function definition.
     Function(String, Arc<Command>),
-    /// `[[ … ]]` of bash: its words, operators being plain text.
+    /// Bash's `[[ … ]]`: its words, including operators, and its line number.
     Test(Vec<Word>, u32),
 }
 
@@ -72,35 +72,26 @@ pub(crate) enum Command {
 pub(crate) struct Simple {
     /// The assignments before the first word.
     pub(crate) assignments: Vec<Assignment>,
-    /// The words.
     pub(crate) words: Vec<Word>,
-    /// The redirections.
     pub(crate) redirections: Vec<Redirection>,
-    /// The line.
     pub(crate) line: u32,
 }
 
-/// An assignment.
 #[derive(Debug)]
 pub(crate) struct Assignment {
-    /// The variable.
     pub(crate) name: String,
-    /// The value.
     pub(crate) value: Word,
     /// Whether it is `+=`.
     pub(crate) appends: bool,
 }
 
-/// A redirection.
 #[derive(Debug)]
 pub(crate) struct Redirection {
-    /// The descriptor.
     pub(crate) descriptor: u32,
-    /// What happens to it.
     pub(crate) target: Target,
 }
 
-/// What happens to a descriptor.
+/// The operator and operand of a redirection.
 #[derive(Debug)]
 pub(crate) enum Target {
     /// `<`.
@@ -115,23 +106,22 @@ pub(crate) enum Target {
     ReadWrite(Word),
     /// `<&` and `>&`.
     Duplicate(Word),
-    /// `<<`; filled when its body has been read.
+    /// `<<`. The parser sets the body after it reaches the end of the line.
     Here(Arc<OnceLock<Word>>),
-    /// `<<<` of bash.
+    /// Bash's `<<<`.
     HereString(Word),
-    /// `&>` of bash.
+    /// Bash's `&>`.
     Both(Word),
 }
 
-/// A word.
+/// A word before expansion.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Word {
-    /// Its parts.
     pub(crate) parts: Vec<Part>,
 }
 
 impl Word {
-    /// Returns its text, where it is plain and unquoted.
+    /// Returns the text if the word is a single unquoted literal.
     pub(crate) fn plain(&self) -> Option<&str> {
         match self.parts.as_slice() {
             [Part::Text(text)] => Some(text),
@@ -153,28 +143,26 @@ pub(crate) enum Part {
     Substitution {
         /// The commands.
         body: Arc<Command>,
-        /// Whether it stands in double quotes.
+        /// Whether the substitution is inside double quotes.
         is_quoted: bool,
     },
     /// `$(( … ))`.
     Arithmetic {
         /// The expression before its own expansion.
         body: Word,
-        /// Whether it stands in double quotes.
+        /// Whether the expansion is inside double quotes.
         is_quoted: bool,
     },
     /// `~` and `~name`.
     Tilde(String),
 }
 
-/// An expansion of a parameter.
+/// A parameter expansion.
 #[derive(Debug, Clone)]
 pub(crate) struct Parameter {
-    /// Which.
     pub(crate) name: Name,
-    /// What is done to its value.
     pub(crate) operation: Operation,
-    /// Whether it stands in double quotes.
+    /// Whether the expansion is inside double quotes.
     pub(crate) is_quoted: bool,
 }
 
@@ -189,14 +177,14 @@ pub(crate) enum Name {
     Special(char),
 }
 
-/// What is done to the value of a parameter.
+/// The operator of a parameter expansion.
 #[derive(Debug, Clone)]
 pub(crate) enum Operation {
-    /// Nothing.
+    /// `$x` or `${x}`.
     Plain,
     /// `${#x}`.
     Length,
-    /// `${x-word}`; with the colon also where it is empty.
+    /// `${x-word}`. The flag is set for `:-`, which treats an empty value as unset.
     Default(bool, Word),
     /// `${x=word}`.
     Assign(bool, Word),
@@ -204,16 +192,16 @@ pub(crate) enum Operation {
     Error(bool, Word),
     /// `${x+word}`.
     Alternative(bool, Word),
-    /// `${x#word}`; the longest for `##`.
+    /// `${x#word}`. The flag is set for `##`, which removes the longest match.
     RemovePrefix(bool, Word),
-    /// `${x%word}`; the longest for `%%`.
+    /// `${x%word}`. The flag is set for `%%`, which removes the longest match.
     RemoveSuffix(bool, Word),
-    /// `${x:offset:length}` of bash.
+    /// Bash's `${x:offset:length}`.
     Slice(Word, Option<Word>),
-    /// `${x/pattern/text}` of bash; all for `//`.
+    /// Bash's `${x/pattern/text}`. The flag is set for `//`, which replaces all matches.
     Replace(bool, Word, Word),
-    /// `${x^^}` and `${x,,}` of bash: upper case, else lower; all, else the first.
+    /// Bash's `${x^^}` and `${x,,}`. The flags select upper case, and all characters rather than only the first.
     Case(bool, bool),
-    /// What no shell of this kind reads.
+    /// An expansion that is invalid in this dialect.
     Bad,
 }

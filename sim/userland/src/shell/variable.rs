@@ -1,4 +1,4 @@
-//! Variables.
+//! Shell variables and the environment of child processes.
 
 use std::sync::Arc;
 
@@ -6,16 +6,13 @@ use super::expand::Fault;
 use super::{Dialect, Shell};
 use fleet::environment::Environment;
 
-/// A variable.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Variable {
-    /// Its value, where it is set.
+    /// `None` if the variable is unset.
     pub(super) value: Option<Arc<str>>,
-    /// Whether programs see it.
     pub(super) is_exported: bool,
-    /// Whether it may not be changed.
     pub(super) is_read_only: bool,
-    /// How many variables there were when it was made.
+    /// The number of variables that existed when this one was created. Used to order the environment.
     pub(super) made: usize,
 }
 
@@ -25,7 +22,7 @@ impl Shell {
         self.variables.get(name)?.value.as_deref()
     }
 
-    /// Returns the value of a variable, those that the shell makes up included.
+    /// Returns the value of a variable, including dynamic ones such as `LINENO` and `RANDOM`.
     pub(super) fn value_of_variable(&self, name: &str) -> Option<String> {
         match name {
             "LINENO" => Some(self.line.to_string()),
@@ -50,7 +47,7 @@ impl Shell {
     ///
     /// # Errors
     ///
-    /// Fails where it is read only.
+    /// Fails if the variable is read-only.
     pub(super) fn try_set(&mut self, name: &str, value: &str) -> Result<(), String> {
         let exports = self.options.exports_all;
         let variable = self.variable_mut(name);
@@ -69,17 +66,17 @@ impl Shell {
     ///
     /// # Errors
     ///
-    /// Fails where it is read only.
+    /// Fails if the variable is read-only.
     pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), Fault> {
         self.try_set(name, value).map_err(|text| self.fail(&text))
     }
 
-    /// Changes what is known of a variable.
+    /// Changes the value or attributes of a variable, even a read-only one.
     pub(super) fn change_variable(&mut self, name: &str, change: impl FnOnce(&mut Variable)) {
         change(self.variable_mut(name));
     }
 
-    /// Returns a variable to change, which is made where there is none.
+    /// Returns a variable, creating it if necessary.
     fn variable_mut(&mut self, name: &str) -> &mut Variable {
         let variables = Arc::make_mut(&mut self.variables);
         let made = variables.len();
@@ -91,7 +88,7 @@ impl Shell {
             })
     }
 
-    /// Puts a variable back as it was.
+    /// Restores a saved variable, or removes it if it did not exist before.
     pub(super) fn put_back(&mut self, name: String, variable: Option<Variable>) {
         let variables = Arc::make_mut(&mut self.variables);
         match variable {
@@ -100,8 +97,8 @@ impl Shell {
         };
     }
 
-    /// Returns what programs see, with what is assigned for one of them: in the order of the hash
-    /// table that the shell has its variables in.
+    /// Returns the environment for a program: the exported variables, overridden by `assigned`. The order is
+    /// the same as in the real shell's hash table.
     pub(super) fn environment(&self, assigned: Vec<(String, String)>) -> Environment {
         let mut all = Vec::with_capacity(self.variables.len() + assigned.len());
         let is_assigned = |name: &str| assigned.iter().any(|(one, _)| one == name);
@@ -126,11 +123,11 @@ impl Shell {
     }
 }
 
-/// A place in a hash table: the chain, and where in it.
+/// A position in a hash table: the bucket, and the order within its chain.
 type Place = (usize, i64);
 
-/// Returns the place of a variable: in dash `hashvar` of `src/var.c`, new ones at the end of their
-/// chain; in bash `hash_string` of `hashlib.c`, new ones at its beginning.
+/// Returns the hash table position of a variable. Dash uses `hashvar` in `src/var.c` and appends to the
+/// chain; bash uses `hash_string` in `hashlib.c` and prepends.
 fn place(dialect: Dialect, name: &str, made: usize) -> Place {
     let made = i64::try_from(made).unwrap_or(i64::MAX);
     match dialect {
@@ -148,7 +145,7 @@ fn place(dialect: Dialect, name: &str, made: usize) -> Place {
     }
 }
 
-/// Quotes a value as dash does where it lists variables and traps.
+/// Quotes a value as dash does when it lists variables and traps.
 pub(super) fn quote(value: &str) -> String {
     let mut out = String::new();
     for (index, part) in value.split('\'').enumerate() {

@@ -1,18 +1,18 @@
-//! Words: quotes and expansions, up to what ends them.
+//! Parsing of shell words, including their quotes and expansions.
 
 use std::sync::Arc;
 
 use super::parse::{Dialect, Parsed, Parser};
 use super::tree::{Name, Operation, Parameter, Part, Word};
 
-/// Returns a word that is one quoted text.
+/// Returns a word that consists of one quoted literal.
 pub(super) fn quoted(text: String) -> Word {
     Word {
         parts: vec![Part::Quoted(text)],
     }
 }
 
-/// Splits `name=value`; the last is whether it is `name+=value`.
+/// Splits `name=value`. The returned flag is set for `name+=value`.
 pub(super) fn split_assignment(word: &Word, dialect: Dialect) -> Option<(String, Word, bool)> {
     let Some(Part::Text(first)) = word.parts.first() else {
         return None;
@@ -33,7 +33,7 @@ pub(super) fn split_assignment(word: &Word, dialect: Dialect) -> Option<(String,
     Some((name.to_owned(), with_tildes(parts, true), appends))
 }
 
-/// Makes the tildes of a word what they are; in an assignment also those behind colons.
+/// Marks tilde prefixes for expansion: at the start of a word and, in an assignment, after each colon.
 fn with_tildes(parts: Vec<Part>, is_assignment: bool) -> Word {
     let mut done = Vec::with_capacity(parts.len());
     let count = parts.len();
@@ -58,7 +58,7 @@ fn tildes_of(text: &str, is_first: bool, is_last: bool, is_assignment: bool, don
     for (index, piece) in pieces.iter().enumerate() {
         let starts = piece.starts_with('~') && (index > 0 || is_first);
         let end = piece.find(['/', ':']).unwrap_or(piece.len());
-        // `~"user"` is no tilde: what follows belongs to the name.
+        // `~"user"` is not expanded, because part of the user name is quoted.
         let is_whole = end < piece.len() || (index == last && is_last);
         if starts && is_whole && (is_assignment || !piece[..end].contains(':')) {
             done.push(Part::Tilde(piece[1..end].to_owned()));
@@ -71,18 +71,18 @@ fn tildes_of(text: &str, is_first: bool, is_last: bool, is_assignment: bool, don
     }
 }
 
-/// Where a text stands.
+/// The quoting context.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
-    /// In no quotes; blanks and operators end it.
+    /// Unquoted: whitespace and operators end the word.
     Plain,
     /// In `"…"`.
     Quotes,
     /// In the body of a here-document.
     Here,
-    /// Behind the operator of `${…}`, outside quotes or where quotes count.
+    /// After the operator of `${…}`, if no enclosing double quotes apply to the operand.
     Brace,
-    /// Behind the operator of `${…}`, inside quotes.
+    /// After the operator of `${…}`, inside double quotes.
     BraceInQuotes,
     /// In `$((…))`.
     Arithmetic,
@@ -132,7 +132,7 @@ impl Parser<'_> {
         Ok(Word { parts: parts.0 })
     }
 
-    /// Reads the delimiter of a here-document; the second is whether it is quoted.
+    /// Reads the delimiter of a here-document. Also returns whether it is quoted.
     pub(super) fn delimiter(&mut self) -> Parsed<(String, bool)> {
         let mut text = String::new();
         let mut is_quoted = false;
@@ -179,7 +179,7 @@ impl Parser<'_> {
         self.text[self.at..].starts_with(text)
     }
 
-    /// Reads parts up to what ends them, which is not read.
+    /// Reads parts up to the terminator for `place`, without consuming the terminator.
     fn parts(&mut self, parts: &mut Parts, place: Place) -> Parsed<()> {
         let mut open = 0usize;
         loop {
@@ -244,7 +244,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Takes the text up to the next character that may mean something.
+    /// Consumes literal text up to the next character that may be special.
     fn run_of_text(&mut self, parts: &mut Parts, place: Place) {
         let rest = &self.text[self.at..];
         let length = rest
@@ -363,7 +363,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// `$'…'` of bash.
+    /// Reads bash's `$'…'`.
     fn ansi_quoted(&mut self, parts: &mut Parts) -> Parsed<()> {
         self.step('\'');
         let start = self.at;
@@ -384,7 +384,7 @@ impl Parser<'_> {
         Err(self.incomplete("Unterminated quoted string"))
     }
 
-    /// Reads the name of a parameter behind a dollar.
+    /// Reads the parameter name after a `$`.
     fn name(&mut self) -> Option<Name> {
         let one = self.character()?;
         if one.is_ascii_alphabetic() || one == '_' {
@@ -409,7 +409,7 @@ impl Parser<'_> {
         rest[..length].to_owned()
     }
 
-    /// Reads what stands in `${…}`, and its end.
+    /// Reads the contents of `${…}` and the closing brace.
     fn braced(&mut self, place: Place) -> Parsed<Parameter> {
         let is_quoted = place.is_quoted();
         let rest = &self.text[self.at..];

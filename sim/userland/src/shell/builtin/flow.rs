@@ -1,4 +1,4 @@
-//! What changes where the shell goes on.
+//! Control flow builtins, such as `break`, `return`, `exit`, `eval` and `exec`.
 
 use super::super::expand::Fault;
 use super::super::{Context, Flow, Shell};
@@ -92,7 +92,7 @@ fn leave(shell: &mut Shell, words: &[String], flow: Flow) -> Done {
 }
 
 async fn eval(shell: &mut Shell, words: Vec<String>) -> Done {
-    // Thousands of shells run the same long text at the same time: none keeps it.
+    // Free the source once it is parsed: thousands of shells may run the same long script concurrently.
     let script = shell.parsed(&words[1..].join(" "), 1);
     drop(words);
     let context = Context {

@@ -1,4 +1,4 @@
-//! What reads: `read`, `getopts`.
+//! The builtins `read` and `getopts`.
 
 use super::super::{Flow, Shell};
 use super::{Builtin, Done};
@@ -16,7 +16,7 @@ pub(super) const BUILTINS: &[Builtin] = &[
     },
 ];
 
-/// Reads a line; characters behind a backslash are marked.
+/// Reads a line. Returns its characters, each flagged if backslash-escaped, and whether it ended with a newline.
 async fn read_line(shell: &mut Shell, is_raw: bool) -> Result<(Vec<(char, bool)>, bool), String> {
     let reader = shell.reader(0);
     let mut all = Vec::new();
@@ -49,7 +49,7 @@ async fn read_line(shell: &mut Shell, is_raw: bool) -> Result<(Vec<(char, bool)>
 }
 
 impl Shell {
-    /// Prints on standard error, without a place.
+    /// Prints to stderr, without the shell's name and line number.
     async fn say(&mut self, text: &str) {
         self.print_to(2, text.as_bytes()).await;
     }
@@ -96,7 +96,7 @@ async fn read(shell: &mut Shell, words: Vec<String>) -> Done {
     shell.done(u8::from(!is_complete))
 }
 
-/// Splits a line into as many fields as there are names; the last takes the rest.
+/// Splits a line into at most `count` fields. The last field gets the rest of the line.
 fn split(line: &[(char, bool)], count: usize, separators: &str) -> Vec<String> {
     let is_separator = |at: usize| {
         line.get(at)
@@ -128,7 +128,7 @@ fn split(line: &[(char, bool)], count: usize, separators: &str) -> Vec<String> {
         while end > at && is_blank(end - 1) {
             end -= 1;
         }
-        // One field with its separator is just the field.
+        // If only one field remains, drop its trailing separator.
         let is_single = end > at && is_separator(end - 1) && !(at..end - 1).any(is_separator);
         let end = if is_single { end - 1 } else { end };
         values.push(text(at, end));
@@ -148,7 +148,7 @@ async fn getopts(shell: &mut Shell, words: Vec<String>) -> Done {
         .variable("OPTIND")
         .and_then(|text| text.parse().ok())
         .unwrap_or(1);
-    // Within a word, the index is already that of the next one.
+    // Inside a group of options such as `-ab`, `OPTIND` already points to the next argument.
     let index = index - usize::from(shell.option_offset > 0 && index > 1);
     let offset = shell.option_offset.max(1);
     let Some(word) = arguments

@@ -1,4 +1,4 @@
-//! The commands that a shell runs itself.
+//! Shell builtins: lookup and shared helpers.
 
 mod flow;
 mod input;
@@ -13,20 +13,17 @@ use super::expand::Fault;
 use super::parse::Dialect;
 use super::{Flow, Shell};
 
-/// What a builtin returns.
+/// The result of a builtin.
 pub(super) type Done = Result<Flow, Fault>;
 
-/// A builtin.
 pub(super) struct Builtin {
-    /// Its name.
     pub(super) name: &'static str,
-    /// Whether POSIX calls it special: its errors end the shell, its assignments stay.
+    /// Whether this is a POSIX special builtin: errors exit the shell, and preceding assignments persist.
     pub(super) is_special: bool,
-    /// Runs it with its words, the name first.
+    /// Runs the builtin. The first argument is its name.
     pub(super) run: for<'a> fn(&'a mut Shell, Vec<String>) -> BoxFuture<'a, Done>,
 }
 
-/// All tables.
 const TABLES: &[&[Builtin]] = &[
     flow::BUILTINS,
     input::BUILTINS,
@@ -36,12 +33,12 @@ const TABLES: &[&[Builtin]] = &[
     state::BUILTINS,
 ];
 
-/// What only bash has.
+/// Builtins that only bash has.
 const OF_BASH: &[&str] = &[
     "source", "declare", "typeset", "shopt", "let", "mapfile", "builtin",
 ];
 
-/// Returns the builtin with a name.
+/// Looks up a builtin by name.
 pub(super) fn find(name: &str, dialect: Dialect) -> Option<&'static Builtin> {
     let found = TABLES
         .iter()
@@ -51,25 +48,25 @@ pub(super) fn find(name: &str, dialect: Dialect) -> Option<&'static Builtin> {
 }
 
 impl Shell {
-    /// Ends a builtin with a status.
+    /// Sets the exit status and continues with the next command.
     pub(super) fn done(&mut self, status: u8) -> Done {
         self.status = status;
         Ok(Flow::Next)
     }
 
-    /// Complains of an option that there is not.
+    /// Returns the error for an unknown option.
     fn illegal_option(&mut self, letter: char) -> Fault {
         self.fail(&format!("Illegal option -{letter}"))
     }
 
-    /// Reads a number that a builtin is given.
+    /// Parses a numeric argument.
     fn number(&mut self, text: &str) -> Result<u32, Fault> {
         text.parse()
             .ok()
             .ok_or_else(|| self.fail(&format!("Illegal number: {text}")))
     }
 
-    /// Splits the letters of options from operands; `known` holds the letters that there are.
+    /// Splits arguments into option letters and operands. `known` lists the valid letters.
     fn letters(&mut self, words: &[String], known: &str) -> Result<(String, Vec<String>), Fault> {
         let mut letters = String::new();
         let mut at = 1;

@@ -1,4 +1,4 @@
-//! What is about names: variables, functions, commands.
+//! Builtins that declare or look up variables, functions and commands.
 
 use std::sync::Arc;
 
@@ -183,7 +183,7 @@ fn local(shell: &mut Shell, words: &[String]) -> Done {
         }
         match value {
             Some(value) => shell.set(name, value)?,
-            // A local variable without a value keeps the outer one in dash.
+            // In dash, `local` without a value inherits the outer value. Bash leaves the variable unset.
             None if shell.dialect == Dialect::Bash => {
                 shell.change_variable(name, |variable| variable.value = None);
             }
@@ -193,7 +193,7 @@ fn local(shell: &mut Shell, words: &[String]) -> Done {
     shell.done(0)
 }
 
-/// What a name stands for.
+/// The kind of command that a name resolves to.
 enum Meaning {
     Keyword,
     Builtin { is_special: bool },
@@ -296,7 +296,7 @@ async fn command(shell: &mut Shell, words: Vec<String>) -> Done {
     }
 }
 
-/// Runs a command that no function hides.
+/// Runs a builtin or a program, bypassing any function of the same name.
 async fn run(shell: &mut Shell, words: Vec<String>) -> Done {
     let outer = shell.builtin.take();
     let flow = match super::find(&words[0], shell.dialect) {

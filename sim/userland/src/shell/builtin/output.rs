@@ -1,4 +1,4 @@
-//! What prints: `echo`, `printf`; and `test`.
+//! The builtins `echo`, `printf` and `test`.
 
 use super::super::expand::Fault;
 use super::super::format::{self, Style};
@@ -39,7 +39,7 @@ pub(super) const BUILTINS: &[Builtin] = &[
 ];
 
 impl Shell {
-    /// Prints what a builtin has; a failure is complained of as dash does.
+    /// Writes a builtin's output to stdout. Reports a write error as dash does.
     pub(super) async fn put(&mut self, bytes: &[u8]) -> Done {
         if self.print_to(1, bytes).await {
             return self.done(0);
@@ -49,7 +49,7 @@ impl Shell {
         self.done(1)
     }
 
-    /// Answers a test.
+    /// Evaluates a `test` expression.
     pub(in super::super) fn answer_test(&mut self, words: &[String]) -> Result<bool, Fault> {
         let terminals = self.terminals();
         let answer = self.fleet.host(self.host, |host| {

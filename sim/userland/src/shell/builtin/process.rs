@@ -1,4 +1,4 @@
-//! What is about processes: `wait`, `kill`, `jobs`, `trap`.
+//! Builtins for processes and signals: `wait`, `kill`, `jobs`, `trap`.
 
 use std::sync::Arc;
 
@@ -55,7 +55,7 @@ pub(super) const BUILTINS: &[Builtin] = &[
     },
 ];
 
-/// Waits for a job; the status where a signal that is caught comes first.
+/// Waits for a job and returns its exit status, or 128 plus the signal number if a caught signal arrives first.
 async fn wait_for_job(shell: &mut Shell, job: &Job) -> u8 {
     shell.settle().await;
     let control = Arc::clone(&shell.control);
@@ -159,7 +159,7 @@ async fn kill(shell: &mut Shell, words: Vec<String>) -> Done {
             status = 1;
         }
     }
-    // What is killed is gone when the next command runs.
+    // Let killed processes exit before the next command runs.
     tokio::task::yield_now().await;
     shell.done(status)
 }

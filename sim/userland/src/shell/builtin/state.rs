@@ -1,4 +1,4 @@
-//! What is about the shell itself: options, parameters, directory, limits.
+//! Builtins for the shell's own state: options, positional parameters, working directory and limits.
 
 use super::super::parse::Dialect;
 use super::super::variable::quote;
@@ -57,7 +57,7 @@ const LONG: &[(&str, char)] = &[
 ];
 
 impl Options {
-    /// Switches an option; returns whether there is one with that letter.
+    /// Turns an option on or off. Returns `false` if the letter is unknown.
     pub(in super::super) fn switch(&mut self, letter: char, is_on: bool) -> bool {
         let option = match letter {
             'e' => &mut self.exits_on_error,
@@ -69,7 +69,7 @@ impl Options {
             'a' => &mut self.exports_all,
             'v' => &mut self.verbose,
             's' => &mut self.reads_stdin,
-            // Jobs, notices and the rest are for people.
+            // Job control, notifications and other interactive options are accepted and ignored.
             'b' | 'm' | 'h' | 'E' | 'I' => return true,
             _ => return false,
         };
@@ -77,7 +77,7 @@ impl Options {
         true
     }
 
-    /// Switches an option by its long name; returns whether there is one.
+    /// Turns an option on or off by its long name. Returns `false` if the name is unknown.
     pub(in super::super) fn switch_long(
         &mut self,
         name: &str,
