@@ -51,7 +51,7 @@ fn text(invocation: &Invocation, path: &str) -> String {
         .unwrap_or_default()
 }
 
-/// Writes a file of accounts; complains as these programs do where that may not be.
+/// Writes an account database such as `/etc/passwd`. Reports a failure as the real tools do.
 fn write(invocation: &mut Invocation, path: &str, text: String) -> Result<(), u8> {
     let written = invocation.files(|files, who, now| files.write(path, text, 0o644, who, now));
     written.map_err(|errno| {
@@ -129,7 +129,7 @@ fn groupdel(invocation: &mut Invocation) -> u8 {
     write(invocation, GROUP, kept).err().unwrap_or(0)
 }
 
-/// Returns a text without the line of a name.
+/// Removes the entry for `name` from the text of an account database.
 fn without(text: &str, name: &str) -> String {
     let lines = text
         .lines()
@@ -421,7 +421,7 @@ async fn chpasswd(invocation: &mut Invocation) -> u8 {
     let input = invocation.read_input().await;
     for line in String::from_utf8_lossy(&input).lines() {
         let name = line.split(':').next().unwrap_or_default().to_owned();
-        // What is kept is that there is a password, not which.
+        // Only record that a password is set; the password itself is discarded.
         keep_password(invocation, &name);
         if invocation
             .host(|host| accounts::account(&host.files, &name))
@@ -505,7 +505,7 @@ async fn su(invocation: &mut Invocation) -> u8 {
     invocation.become_program(launch).await
 }
 
-/// Makes a program that of another user.
+/// Sets the credentials and environment of `launch` to run as another user.
 fn as_user(
     mut launch: Launch,
     account: &accounts::Account,

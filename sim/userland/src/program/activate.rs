@@ -1,4 +1,4 @@
-//! `systemd-socket-activate`: listens, and becomes another program when something comes.
+//! `systemd-socket-activate`: listens on sockets, and executes a program on the first connection or datagram.
 
 use futures_util::future::select_all;
 
@@ -12,7 +12,7 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(activate(invocation)),
 }];
 
-/// The first descriptor that a program gets sockets with.
+/// The file descriptor of the first socket passed to the program.
 const FIRST: usize = 3;
 
 async fn activate(invocation: &mut Invocation) -> u8 {
@@ -70,10 +70,10 @@ async fn activate(invocation: &mut Invocation) -> u8 {
         Ok(mut launch) => {
             if options.has('i') {
                 launch.stdin = Reader::socket(std::sync::Arc::clone(&sockets[0]));
-                // It could answer whoever has sent something last, and is not asked to.
+                // Replies to the last sender are not needed, so they are not simulated.
                 launch.stdout = Writer::closed();
             }
-            // The program has the sockets as long as it runs.
+            // Keep the sockets open until the program exits.
             let status = invocation.become_program(launch).await;
             drop(sockets);
             status

@@ -1,6 +1,6 @@
 //! `tar` and `gzip`.
 //!
-//! Archives have the real format of tar, and what is compressed that of gzip.
+//! Both read and write the real file formats.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
@@ -35,22 +35,22 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// How a compressed stream begins.
+/// The first bytes of a gzip stream.
 const MAGIC: &[u8] = b"\x1f\x8b\x08";
-/// How many bytes are expanded at most.
+/// Maximum decompressed size in bytes.
 const LONGEST: u64 = 1 << 30;
-/// What gzip calls Unix.
+/// The code for Unix in the OS field of a gzip header.
 const UNIX: u8 = 3;
 
 fn compress(bytes: &[u8]) -> Vec<u8> {
     let writer = GzBuilder::new().operating_system(UNIX);
     let mut writer = writer.write(Vec::new(), Compression::fast());
-    // A vector takes everything.
+    // Writing to a `Vec` cannot fail.
     let _ = writer.write_all(bytes);
     writer.finish().unwrap_or_default()
 }
 
-/// Returns what is in a compressed content; another one is as it was.
+/// Decompresses gzip content. Returns any other content unchanged.
 pub(super) fn unpacked(content: Content) -> Content {
     if *content.slice(0, MAGIC.len()) != *MAGIC {
         return content;
@@ -72,7 +72,7 @@ fn expand(bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 async fn tar(invocation: &mut Invocation) -> u8 {
-    // The first word may be letters without their dash.
+    // The first argument may omit the dash, as in `tar xf`.
     if let Some(first) = invocation.arguments.first_mut()
         && !first.starts_with('-')
     {
@@ -179,8 +179,8 @@ async fn create(invocation: &mut Invocation, options: &Options, directory: &str)
     status
 }
 
-/// Returns what an archive keeps of a path. `seen` are the names of files that have further ones,
-/// by their numbers.
+/// Builds the archive member for a path. `seen` maps the inode of each hard-linked file to the name under
+/// which it was first archived.
 fn member_of(
     invocation: &Invocation,
     path: &str,
@@ -204,7 +204,7 @@ fn member_of(
         };
         let stat = node.stat();
         let (user, group) = owner_names(files, &stat);
-        // Whoever has no name is known by the number alone.
+        // An owner without a name is stored by numeric ID only.
         let [user, group] = [user, group].map(|name| name.replace("UNKNOWN", ""));
         Ok(Member {
             name: match kind {
@@ -294,8 +294,8 @@ async fn take_out(invocation: &mut Invocation, options: &Options, directory: &st
     status
 }
 
-/// How wide owners and sizes are together at least (`ugswidth` in `src/list.c` of GNU tar); a longer
-/// one moves all that follow.
+/// Minimum combined width of the owner and size columns (`ugswidth` in `src/list.c` of GNU tar). A wider
+/// entry also widens all later lines.
 const LEAST_WIDTH: usize = 19;
 
 /// Returns a line of `tar -tv`.
@@ -323,7 +323,7 @@ fn long_line(entry: &Member, width: &mut usize) -> String {
     )
 }
 
-/// Puts a member in its place, without the bits of `umask` where it is not root's to keep all.
+/// Extracts a member. `umask` applies to its mode unless the user is root.
 fn put(
     invocation: &Invocation,
     directory: &str,
@@ -374,7 +374,7 @@ fn make_directory(
     now: std::time::Duration,
 ) -> Result<(), Errno> {
     match files.make_dirs(path, 0o755, who, now) {
-        // One that is there will do.
+        // An existing directory is not an error.
         Err(Errno::Exists) => Ok(()),
         made => made,
     }

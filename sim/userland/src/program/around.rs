@@ -1,4 +1,4 @@
-//! What programs ask of everything around them.
+//! `Invocation` helpers for file access, program lookup and user-supplied commands.
 
 use super::Invocation;
 use fleet::files::Errno;
@@ -23,7 +23,7 @@ impl Invocation {
         Ok(content.slice(0, content.size() as usize).to_vec())
     }
 
-    /// Writes a file; what it held before goes.
+    /// Writes a file, replacing its contents.
     ///
     /// # Errors
     ///
@@ -34,12 +34,12 @@ impl Invocation {
         self.host(|host| host.files.write(&path, bytes, mode, &self.credentials, now))
     }
 
-    /// Returns the path of a program, as the search path leads to it.
+    /// Looks up a program in `PATH`.
     pub(crate) fn find_program(&self, name: &str) -> Option<String> {
         self.find_program_in(self.variable("PATH"), name)
     }
 
-    /// Finds a program along other places than those of the environment.
+    /// Looks up a program in the given search path.
     pub(crate) fn find_program_in(&self, search: Option<&str>, name: &str) -> Option<String> {
         let found = find_executable(
             &self.fleet,
@@ -52,18 +52,18 @@ impl Invocation {
         found.ok()
     }
 
-    /// Returns whether it runs for text that the user supplied: a hook.
+    /// Returns whether the program runs as part of a user-supplied command, such as a hook.
     pub(crate) fn is_users(&self) -> bool {
         self.fleet.kind_of(self.session) == Kind::User
     }
 
-    /// Returns whether this program, which is not simulated, is taken to succeed without effect.
+    /// Returns whether this unsupported program is treated as a successful no-op.
     pub(crate) fn is_taken_for_done(&self) -> bool {
         self.fleet
             .takes_for_done(self.host, self.session, &self.name)
     }
 
-    /// Takes note of something that is not simulated and taken to be so.
+    /// Records an assumption about something that is not simulated, without failing.
     pub(crate) fn assume(&self, what: &str) {
         self.fleet.note_not_simulated(self.host, &self.name, what);
     }

@@ -1,4 +1,4 @@
-//! Programs about what files are: `chmod`, `chown`, `chgrp`, `stat`.
+//! Programs for file attributes: `chmod`, `chown`, `chgrp`, `stat`.
 
 use super::coreutils::Coreutils;
 use super::options::{self, Value};
@@ -136,7 +136,7 @@ fn read_owner(invocation: &mut Invocation, text: &str) -> Result<(Option<u32>, O
     };
     let gid = match group {
         None => None,
-        // uutils does not take `user:` for the group of the user.
+        // In uutils, `user:` does not select the user's login group.
         Some("") if invocation.coreutils == Coreutils::Uutils => None,
         Some("") => account.map(|account| account.gid),
         Some(name) => Some(read_group(invocation, name, text)?),
@@ -226,7 +226,7 @@ fn chown(invocation: &mut Invocation, is_group: bool) -> u8 {
     status
 }
 
-/// Names for ids.
+/// Returns the names of a file's owner and group, with `UNKNOWN` for an ID that has no name.
 pub(crate) fn owner_names(files: &Files, stat: &Stat) -> (String, String) {
     let user = accounts::accounts(files)
         .into_iter()
@@ -240,12 +240,12 @@ pub(crate) fn owner_names(files: &Files, stat: &Stat) -> (String, String) {
     )
 }
 
-/// Writes a mode as `ls -l` does.
+/// Formats a mode as `ls -l` does.
 pub(crate) fn letters(stat: &Stat) -> String {
     letters_of(stat.letter, stat.mode)
 }
 
-/// Writes the letter of a kind, and a mode.
+/// Formats a file type letter and a mode, for example `drwxr-xr-x`.
 pub(crate) fn letters_of(letter: char, mode: u32) -> String {
     let mut text = String::from(letter);
     for (shift, special, letter) in [(6, 0o4000, 's'), (3, 0o2000, 's'), (0, 0o1000, 't')] {
@@ -262,7 +262,7 @@ pub(crate) fn letters_of(letter: char, mode: u32) -> String {
     text
 }
 
-/// What follows the name where `stat` is not told what to say.
+/// The default format of `stat`, after the line with the file name.
 const WITHOUT_FORMAT: &str = concat!(
     "  %Q: %-10s\tBlocks: %-10b IO Block: %-6o %F\n",
     "Device: %D\tInode: %-10i  Links: %h\n",
@@ -270,7 +270,7 @@ const WITHOUT_FORMAT: &str = concat!(
     "Access: %x\nModify: %y\nChange: %z\n Birth: %w\n",
 );
 
-/// Returns the format that `stat` has for a file where it is given none.
+/// Returns the default format of `stat` for a file.
 fn without_format(
     files: &Files,
     path: &str,
@@ -278,7 +278,7 @@ fn without_format(
     stat: &Stat,
     coreutils: Coreutils,
 ) -> String {
-    // uutils puts links into quotes, and writes `size` small.
+    // uutils quotes symlinks, and prints `size` in lower case.
     let name = match (&stat.target, coreutils) {
         (None, _) => name.to_owned(),
         (Some(target), Coreutils::Gnu) => format!("{name} -> {target}"),
@@ -317,7 +317,7 @@ fn kind_name(stat: &Stat) -> &'static str {
     }
 }
 
-/// Returns the bits of a mode that tell the kind of a file.
+/// Returns the file type bits of the mode (`S_IFMT`).
 fn kind_bits(stat: &Stat) -> u32 {
     match stat.letter {
         'd' => 0o040_000,
@@ -329,7 +329,7 @@ fn kind_bits(stat: &Stat) -> u32 {
     }
 }
 
-/// Writes one letter of a format of `stat`; `None` where it is not simulated.
+/// Expands one `stat` format directive. Returns `None` if it is not simulated.
 fn shown(
     files: &Files,
     name: &str,
@@ -373,8 +373,8 @@ fn shown(
     })
 }
 
-/// The help of `stat` of GNU, as far as scripts look for something in it. The options and formats are those
-/// that are simulated; what they do is said in our words, as the text of the real one is under the GPL.
+/// The parts of GNU `stat --help` that scripts search for. It lists only the simulated options and formats.
+/// The descriptions are our own, because the original text is under the GPL.
 const STAT_HELP: &str = "Usage: stat [OPTION]... FILE...
 
   -L, --dereference     follow links
@@ -446,7 +446,7 @@ fn stat(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Fills a format in; fails with a letter that is not known.
+/// Expands the `%` directives in `format`. Fails with the letter of the first unknown directive.
 pub(crate) fn expand(
     format: &str,
     mut value: impl FnMut(Option<usize>, char) -> Option<String>,

@@ -1,5 +1,5 @@
-//! `busybox`: many programs under one name. An applet is our program of its name, whose diagnostics
-//! are those of Debian's.
+//! The multi-call binary `busybox`. Each applet runs the simulated program of the same name, so its error
+//! messages match Debian's tools rather than BusyBox.
 
 use super::{Invocation, Program};
 

@@ -1,6 +1,6 @@
 //! Times as programs print them, always in UTC.
 
-/// A moment, taken apart.
+/// A calendar date and time of day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Moment {
     pub(crate) year: u64,
@@ -19,7 +19,7 @@ const MONTHS: [&str; 12] = [
 const WEEKDAYS: [&str; 7] = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
 
 impl Moment {
-    /// Takes seconds since 1970 apart.
+    /// Converts a Unix timestamp in seconds.
     pub(crate) fn of(seconds: u64) -> Self {
         let text = fake_mke::log::timestamp(seconds);
         let part = |from: usize, to: usize| {
@@ -38,18 +38,18 @@ impl Moment {
         }
     }
 
-    /// Returns `Nov`.
+    /// Returns the abbreviated month, such as `Nov`.
     pub(crate) fn month_name(&self) -> &'static str {
         MONTHS.get(self.month as usize - 1).copied().unwrap_or("")
     }
 
-    /// Returns `Wed`.
+    /// Returns the abbreviated weekday, such as `Wed`.
     pub(crate) fn weekday_name(&self) -> &'static str {
         WEEKDAYS.get(self.weekday as usize).copied().unwrap_or("")
     }
 }
 
-/// Returns a time as ctime writes it: `Wed Nov 25 21:55:07 2026`.
+/// Formats a time as `ctime` does: `Wed Nov 25 21:55:07 2026`.
 pub(crate) fn plain(seconds: u64) -> String {
     let now = Moment::of(seconds);
     format!(
@@ -64,7 +64,7 @@ pub(crate) fn plain(seconds: u64) -> String {
     )
 }
 
-/// Returns `Wed 2026-11-25 21:15:41 UTC`.
+/// Formats a time as systemd does: `Wed 2026-11-25 21:15:41 UTC`.
 pub(crate) fn systemd(seconds: u64) -> String {
     let moment = Moment::of(seconds);
     let stamp = fake_mke::log::timestamp(seconds);
@@ -76,7 +76,7 @@ pub(crate) fn systemd(seconds: u64) -> String {
     )
 }
 
-/// Returns `Nov 25 21:15:41`, as syslog has it.
+/// Formats a time as syslog does: `Nov 25 21:15:41`.
 pub(crate) fn syslog(seconds: u64) -> String {
     let moment = Moment::of(seconds);
     format!(
@@ -89,7 +89,7 @@ pub(crate) fn syslog(seconds: u64) -> String {
     )
 }
 
-/// Returns how long ago something was, as systemd says it: `1min 21s`, `3h 35min`.
+/// Formats an elapsed time as systemd does: `1min 21s`, `3h 35min`.
 pub(crate) fn ago(seconds: u64) -> String {
     match seconds {
         0..=59 => format!("{seconds}s"),

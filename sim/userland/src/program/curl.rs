@@ -44,13 +44,13 @@ enum Data {
     File(String),
 }
 
-/// What data is, unless a header says otherwise.
+/// The default `Content-Type` of a request body.
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// What follows a diagnostic about a command line.
+/// The hint printed after a usage error.
 const TRY: &str = "curl: try 'curl --help' or 'curl --manual' for more information\n";
 
-/// Whether it is an option of the real one. All letters are; of the long ones those that are met.
+/// Returns whether real curl has this option. Assumes so for all short options; only common long ones are listed.
 fn is_real(option: &str) -> bool {
     const REAL: [&str; 21] = [
         "cert",
@@ -81,7 +81,7 @@ fn is_real(option: &str) -> bool {
     long.is_none_or(|long| REAL.contains(&long) || option.contains(' '))
 }
 
-/// Why a transfer failed: curl's status and words.
+/// The exit status and error message of a failed transfer.
 struct Failure {
     status: u8,
     said: String,
@@ -116,7 +116,7 @@ fn curl(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Returns the command line with what its configuration files say (`-K`, `--config`) in their places.
+/// Returns the arguments, with each `-K` or `--config` replaced by the options in its file.
 async fn with_configuration(invocation: &mut Invocation) -> Result<Vec<String>, u8> {
     let mut arguments = Vec::new();
     let mut words = invocation.arguments.clone().into_iter();
@@ -143,7 +143,7 @@ async fn with_configuration(invocation: &mut Invocation) -> Result<Vec<String>, 
     Ok(arguments)
 }
 
-/// Returns the words that a line of a configuration file stands for: `name = value`, `name: value` or
+/// Converts a line of a configuration file to arguments. Accepts `name = value`, `name: value` and
 /// `name value`, with or without dashes and quotes.
 fn configured(line: &str) -> Vec<String> {
     let line = line.trim();
@@ -170,7 +170,7 @@ fn configured(line: &str) -> Vec<String> {
     }
 }
 
-/// Returns the text up to the closing quote, with its escapes undone.
+/// Returns the unescaped text up to the closing quote.
 fn unquoted(text: &str) -> String {
     let mut value = String::new();
     let mut letters = text.chars();
@@ -213,7 +213,7 @@ fn parse(arguments: &[String]) -> Result<Args, String> {
 
 type Words<'a> = std::slice::Iter<'a, String>;
 
-/// Returns whether the rest of the word was the value.
+/// Parses a short option. Returns whether it takes a value, and so consumes the rest of the argument.
 fn short_option(
     args: &mut Args,
     letter: char,
@@ -426,7 +426,7 @@ async fn transfer(
             }
         }
     };
-    // Which authority it is nobody looks at: sites without a trusted one have one at most.
+    // Any PEM certificate is accepted as the CA, since an untrusted site has at most one CA.
     let authority = args.authority.as_ref();
     let authority = authority.and_then(|path| invocation.read_file(path).ok());
     let knows_authority = authority.is_some_and(|text| text.starts_with(b"-----BEGIN CERTIFICATE"));
@@ -541,7 +541,7 @@ async fn failure(invocation: &mut Invocation, args: &Args, url: &Url, why: Unfet
             let limit = limit.unwrap_or(Duration::from_secs(130));
             invocation.sleep(limit).await;
             let time = limit.as_millis();
-            // Which limit it is that was reached.
+            // The message depends on which timeout expired.
             let said = match args.max_time == Some(limit) {
                 true => format!("Connection timed out after {time} milliseconds"),
                 false => {
@@ -623,7 +623,7 @@ fn reason(status: u16) -> &'static str {
     }
 }
 
-/// Prints what `-w` asks for.
+/// Prints the expanded `--write-out` format.
 fn write_out(
     invocation: &mut Invocation,
     args: &Args,

@@ -1,8 +1,8 @@
-//! What package managers say where their database cannot be read.
+//! The errors that package managers print if their database is corrupt.
 
 use super::Invocation;
 
-/// Berkeley DB after a process that died (EL 8), as reports of users have it.
+/// The Berkeley DB errors after a crashed process on EL 8, taken from user reports.
 const RPM: &str = "\
 error: rpmdb: BDB0113 Thread/process 24080/139819371984640 failed: BDB1507 Thread died in Berkeley DB library
 error: db5 error(-30973) from dbenv->failchk: BDB0087 DB_RUNRECOVERY: Fatal error, run database recovery
@@ -13,7 +13,7 @@ error: cannot open Packages database in /var/lib/rpm
 const DPKG: &str =
     "error: parsing file '/var/lib/dpkg/status' near line 7:\n missing 'Version' field\n";
 
-/// What works without the database.
+/// Options that work without the database.
 const WITHOUT: &[&str] = &[
     "--version",
     "-E",
@@ -22,7 +22,7 @@ const WITHOUT: &[&str] = &[
     "--compare-versions",
 ];
 
-/// Answers in place of a package manager whose database is damaged.
+/// Handles a package manager command if the database is corrupt. Returns `None` if the program should run normally.
 pub(crate) fn answer(invocation: &mut Invocation, program: &str) -> Option<u8> {
     if !invocation.host(|host| host.packages.is_damaged) {
         return None;

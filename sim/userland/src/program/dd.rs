@@ -1,4 +1,4 @@
-//! `dd`: copies so many blocks, and not one byte more.
+//! `dd`, which never reads past the requested number of blocks.
 
 use bytes::Bytes;
 
@@ -22,7 +22,7 @@ struct Args {
     is_quiet: bool,
 }
 
-/// What was moved: whole blocks, others, bytes.
+/// Counts of the full blocks, partial blocks and bytes copied.
 #[derive(Default)]
 struct Moved {
     whole: usize,
@@ -98,7 +98,7 @@ async fn dd(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Reads a block of a file, which is whole but at the end.
+/// Reads a full block, or less at the end of the file.
 async fn read_block(source: &Reader, wanted: usize) -> std::io::Result<Bytes> {
     let first = source.read(wanted).await?;
     if first.is_empty() || first.len() == wanted {
@@ -115,7 +115,7 @@ async fn read_block(source: &Reader, wanted: usize) -> std::io::Result<Bytes> {
     Ok(block.into())
 }
 
-/// Returns how much is read next. Blocks of one byte are read together: nobody can tell.
+/// Returns the size of the next read. One-byte blocks are batched, which does not change the result.
 fn next(args: &Args, moved: &Moved) -> Option<usize> {
     let left = match args.count {
         None => usize::MAX,
@@ -148,8 +148,8 @@ fn tell(invocation: &mut Invocation, moved: &Moved) {
     ));
 }
 
-/// Returns how many bytes there are in larger units, from a thousand on: `2.0 kB`, and from 1024 on
-/// `2.0 KiB` besides.
+/// Formats a byte count for the summary: in decimal units (`2.0 kB`) from 1000 bytes, and also in binary
+/// units (`2.0 KiB`) from 1024 bytes.
 fn sizes(bytes: usize) -> String {
     let scaled = |base: f64, units: [&str; 4]| {
         let mut value = bytes as f64;
@@ -213,7 +213,7 @@ const OTHER: [&str; 9] = [
     "cbs", "conv", "ibs", "iflag", "obs", "oflag", "seek", "skip", "iseek",
 ];
 
-/// Complains of an operand that there is not.
+/// Reports an unrecognised operand.
 fn strange(invocation: &mut Invocation, argument: &str) -> u8 {
     if invocation.coreutils == Coreutils::Gnu {
         return invocation.misused(&format!("unrecognized operand '{argument}'"));

@@ -1,4 +1,4 @@
-//! Programs that sum up, encode and compare: `sha256sum`, `cksum`, `base64`, `cmp`, `diff`.
+//! Checksums, encoding and comparison: `sha256sum`, `cksum`, `base64`, `cmp`, `diff`.
 
 use base64::Engine as _;
 use sha2::{Sha224, Sha256, Sha384, Sha512};
@@ -52,7 +52,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// Sums a content up, piece by piece.
+/// Hashes `content` in chunks and returns the hex digest.
 pub(super) fn of<D: sha2::Digest>(content: &Content) -> String {
     const PIECE: u64 = 1 << 20;
     let mut digest = D::new();
@@ -65,10 +65,10 @@ pub(super) fn of<D: sha2::Digest>(content: &Content) -> String {
     hex::encode(digest.finalize())
 }
 
-/// Returns what a file or standard input holds.
+/// Returns the contents of a file, or of stdin for `-`.
 async fn content_of(invocation: &mut Invocation, operand: &str) -> Option<Content> {
     if operand == "-" {
-        // A large file is not copied.
+        // Avoid a copy if stdin is a file, which may be large.
         if let Some(content) = invocation.stdin.whole_content() {
             return Some(content);
         }
@@ -141,7 +141,7 @@ async fn cksum(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Sums a content up as POSIX has it for `cksum`: the bytes, then their number.
+/// Computes the POSIX `cksum` CRC, which covers the bytes followed by their count.
 fn crc(content: &Content) -> u32 {
     const PIECE: u64 = 1 << 20;
     let add = |sum: u32, byte: u8| {
@@ -255,7 +255,7 @@ async fn base64_program(invocation: &mut Invocation) -> u8 {
                 0
             }
             Err(_) => {
-                // What is right comes out before the diagnostic.
+                // Print the valid prefix before the error.
                 let good = text
                     .iter()
                     .take_while(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/'))
@@ -290,12 +290,11 @@ async fn base64_program(invocation: &mut Invocation) -> u8 {
     0
 }
 
-/// Decodes as uutils does: signs that fill up the end may be missing, and nothing comes of what is not
-/// right as a whole.
+/// Decodes base64 as uutils does: padding is optional, and invalid input produces no partial output.
 fn decode_whole(invocation: &mut Invocation, mut text: Vec<u8>) -> u8 {
     text.resize(text.len().next_multiple_of(4), b'=');
     let mut bytes = Vec::new();
-    // Each part may have its own end.
+    // Each group of four characters may have its own padding.
     for part in text.chunks(4) {
         match base64::engine::general_purpose::STANDARD.decode(part) {
             Ok(part) => bytes.extend(part),
@@ -354,7 +353,7 @@ async fn cmp(invocation: &mut Invocation) -> u8 {
     1
 }
 
-/// The longest common part of two lists of lines, as pairs of places.
+/// Returns the longest common subsequence of two lists of lines, as pairs of indices.
 fn common(one: &[&[u8]], other: &[&[u8]]) -> Vec<(usize, usize)> {
     let mut lengths = vec![vec![0u32; other.len() + 1]; one.len() + 1];
     for at in (0..one.len()).rev() {

@@ -97,7 +97,7 @@ fn mkdir(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Returns the part of a path that is no directory, where that is the matter.
+/// Returns the path to name in an error: for `ENOTDIR`, the first prefix that is not a directory.
 fn first_wrong(invocation: &Invocation, operand: &str, errno: Errno) -> String {
     if errno != Errno::NotDirectory {
         return operand.to_owned();
@@ -217,7 +217,7 @@ fn rm(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Removes what it can of a tree, as `rm -r` does where a part of it is mounted.
+/// Removes as much of a tree as possible, as `rm -r` does if the tree contains a mount point.
 fn remove_tree(
     files: &mut Files,
     path: &str,
@@ -241,7 +241,7 @@ fn remove_tree(
     result.and_then(|()| files.remove_dir(path, who, now))
 }
 
-/// Returns pairs of what goes where, for `cp`, `mv`, `ln` and `install`.
+/// Returns the source and destination pairs for `cp`, `mv`, `ln` and `install`.
 pub(crate) fn targets(
     invocation: &mut Invocation,
     options: &Options,
@@ -298,7 +298,7 @@ pub(crate) fn targets(
     Ok(sources.into_iter().map(place).collect())
 }
 
-/// How a copy is made.
+/// The options of a copy.
 #[derive(Clone, Copy)]
 struct Copying {
     is_recursive: bool,
@@ -307,7 +307,7 @@ struct Copying {
     umask: u32,
 }
 
-/// Where files with several names were copied to, by their numbers.
+/// Maps the inode of each hard-linked file to the path of its copy.
 type Copied = BTreeMap<u64, String>;
 
 fn copy(
@@ -353,7 +353,7 @@ fn copy(
             let content = files.read(from, who)?;
             files.write(to, content, node.mode & !how.umask & 0o777, who, now)?;
         }
-        // What is read of it; only `-r` makes another device.
+        // Copying `/dev/null` creates an empty file; only `-r` creates a device node.
         Kind::Device(Device::Null) if !how.is_recursive => {
             files.write(to, "", node.mode & !how.umask & 0o777, who, now)?;
         }
@@ -434,7 +434,7 @@ fn copy_one(
             return 1;
         }
     }
-    // What a link or a live file shows is copied, not the link.
+    // For a followed symlink or a dynamically generated file, copy the contents that a read returns.
     let shown = match stat.is_file() {
         true => invocation.opener().content(&from).ok(),
         false => None,

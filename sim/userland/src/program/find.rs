@@ -16,7 +16,6 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(find(invocation)),
 }];
 
-/// An expression.
 enum Expression {
     And(Box<Expression>, Box<Expression>),
     Or(Box<Expression>, Box<Expression>),
@@ -25,7 +24,7 @@ enum Expression {
     Path(Pattern),
     Regex(Arc<Regex>),
     Kind(String),
-    /// Age in a unit of that many seconds.
+    /// The comparison sign, the age, and the unit of the age in seconds.
     Age(char, u64, u64),
     Size(char, u64, u64),
     Newer(std::time::Duration),
@@ -46,7 +45,6 @@ enum Expression {
     },
 }
 
-/// Reads an expression.
 struct Parser<'a> {
     words: VecDeque<String>,
     invocation: &'a mut Invocation,
@@ -298,7 +296,7 @@ impl Parser<'_> {
     }
 }
 
-/// What the walk has found.
+/// The state of a traversal.
 struct Walk {
     status: u8,
     is_over: bool,
@@ -306,7 +304,7 @@ struct Walk {
     collected: Vec<Vec<String>>,
 }
 
-/// A place that the walk has come to.
+/// A file visited by the traversal.
 struct Place {
     shown: String,
     path: String,

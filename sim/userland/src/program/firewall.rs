@@ -1,4 +1,4 @@
-//! `iptables` and its like: rules are kept as text, and shown.
+//! `iptables`, `iptables-save` and `iptables-restore`. They only store and print rules as text.
 
 use futures_util::future::BoxFuture;
 
@@ -42,7 +42,7 @@ fn needs_root(invocation: &mut Invocation) -> bool {
     true
 }
 
-/// Returns the rules for the program that was called: those for IPv6 are not kept.
+/// Returns the host's rules, or none for the `ip6tables` programs: IPv6 rules are not stored.
 fn rules(invocation: &Invocation) -> String {
     match invocation.name.starts_with("ip6") {
         true => String::new(),
@@ -125,7 +125,7 @@ fn list(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Returns the rules of a table, as arguments of commands, and whether the chain is there.
+/// Returns the rules of a table in `-S` format, and whether the chain exists.
 fn listed(rules: &str, table: &str, chain: Option<&str>) -> Option<(String, bool)> {
     let lines = rules
         .lines()

@@ -1,4 +1,4 @@
-//! `gpg`, as far as keys of repositories go: a key is a text that names its fingerprint.
+//! The subset of `gpg` that handles repository keys. A simulated key is text that contains its fingerprint.
 
 use futures_util::future::BoxFuture;
 
@@ -58,7 +58,7 @@ fn gpg(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
         let text = String::from_utf8_lossy(&bytes).into_owned();
         match verb.as_deref() {
             Some("--show-keys") => show(invocation, &text),
-            // It guesses from the file what is wanted.
+            // Without a command, gpg infers the action from the file.
             None if !files.is_empty() => show(invocation, &text),
             Some("--dearmor") => dearmour(invocation, &text, output.as_deref()),
             _ => invocation.not_simulated("no command, or --import"),
@@ -66,7 +66,7 @@ fn gpg(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Whether it is a version that has no `--show-keys`: 2.2.4 has not, 2.2.19 has.
+/// Returns whether the installed version lacks `--show-keys`. It is missing in 2.2.4 and present in 2.2.19.
 fn is_old(invocation: &Invocation) -> bool {
     let own = invocation.host(|host| {
         let names = ["gpg", "gnupg", "gnupg2", "gpg2"].iter();
@@ -76,7 +76,7 @@ fn is_old(invocation: &Invocation) -> bool {
     own.is_some_and(|own| compare(&own, "2.2.8").is_lt())
 }
 
-/// Makes the directory of keys, and tells of it, where it is not there.
+/// Creates `~/.gnupg` on first use and reports that, unless `--quiet` or `GNUPGHOME` is set.
 fn make_home(invocation: &mut Invocation) {
     let own = invocation.variable("GNUPGHOME").is_some();
     let home = invocation.variable("HOME").unwrap_or("/root").to_owned();
@@ -132,7 +132,7 @@ fn dearmour(invocation: &mut Invocation, text: &str, output: Option<&str>) -> u8
         invocation.complain("gpg: no valid OpenPGP data found.\ngpg: dearmoring failed: eof\n");
         return 2;
     }
-    // As long as one with a key of RSA; what is behind the fingerprint nobody reads.
+    // Pad to the size of a keyring with an RSA key. Only the fingerprints are ever read.
     let ring = format!("{}\n{:861}", keys.join("\n"), "");
     match output {
         None => invocation.print(&ring),

@@ -56,7 +56,7 @@ const LONG: &[options::Long] = &[
     ("include", 'I', Value::Needed),
 ];
 
-/// What is looked for, and how it is shown.
+/// The compiled pattern and the output options.
 struct Search {
     regex: Arc<Regex>,
     options: Options,
@@ -173,7 +173,7 @@ async fn grep(invocation: &mut Invocation, syntax: Syntax) -> u8 {
     }
 }
 
-/// Returns the files to look at, and how many could not be.
+/// Returns the files to search, and the number of rejected operands.
 fn files_of(
     invocation: &mut Invocation,
     options: &Options,
@@ -212,7 +212,7 @@ fn files_of(
                 invocation.error(&format!("{operand}: {}", Errno::IsDirectory));
             }
             Ok(_) => files.push(operand.clone()),
-            // It is complained of when its turn has come.
+            // The error is reported later, when the file is read.
             Err(_) => files.push(operand.clone()),
         }
     }
@@ -250,7 +250,7 @@ fn compile(patterns: &[String], options: &Options, syntax: Syntax) -> Result<Arc
     posix::build(&parts.join("|"), options.has('i'))
 }
 
-/// Looks at one file; returns whether something was found.
+/// Searches one file. Returns whether any line was selected.
 fn search_one(invocation: &mut Invocation, search: &Search, file: &str, bytes: &[u8]) -> bool {
     let options = &search.options;
     let lines = lines_of(bytes);

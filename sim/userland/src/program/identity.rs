@@ -1,4 +1,4 @@
-//! Programs about who and where one is: `id`, `whoami`, `hostname`, `uname`, `getent` and their like.
+//! Programs that identify users and hosts, such as `id`, `whoami`, `hostname`, `uname` and `getent`.
 
 use super::coreutils::Coreutils;
 use super::options::{self, Value};
@@ -329,7 +329,7 @@ fn hosts(invocation: &mut Invocation, database: &str, keys: &[String]) -> u8 {
             .find(|words| words[0].contains('.'))
             .or(found.first())
         {
-            // The names of an address stand on its own line.
+            // For `localhost`, prefer the `::1` entry, and print only the names on that line.
             Some(words) if key == "localhost" => {
                 let six = found
                     .iter()

@@ -13,7 +13,7 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(install(invocation)),
 }];
 
-/// What files get: a mode, an owner and a group.
+/// The parsed options, including the mode, owner and group of installed files.
 struct Args {
     mode: u32,
     ids: (Option<u32>, Option<u32>),
@@ -99,7 +99,7 @@ fn args(invocation: &mut Invocation, options: &Options) -> Result<Args, u8> {
     })
 }
 
-/// Makes directories, with those above them.
+/// Creates directories and their parents.
 fn make_directories(invocation: &mut Invocation, args: &Args, operands: &[String]) -> u8 {
     if operands.is_empty() {
         if invocation.coreutils == Coreutils::Gnu {
@@ -138,7 +138,7 @@ fn make_directories(invocation: &mut Invocation, args: &Args, operands: &[String
     status
 }
 
-/// Reads a source; fails with what there is to complain of.
+/// Reads a source file, or returns the error message.
 async fn read(invocation: &mut Invocation, source: &str, target: &str) -> Result<Content, String> {
     let said = invocation.coreutils;
     let (from, to) = (invocation.path(source), invocation.path(target));
@@ -180,14 +180,14 @@ async fn read(invocation: &mut Invocation, source: &str, target: &str) -> Result
     if let Some(content) = invocation.stdin.whole_content() {
         return Ok(content);
     }
-    // uutils looks for the path of a pipe where there is a file to compare it with, and finds none.
+    // If the target exists, uutils resolves the source path to compare the two, which fails for a pipe.
     if said == Coreutils::Uutils && taken.is_some() {
         return Err(said.install_source(source, Errno::NotFound));
     }
     Ok(Content::from(invocation.read_input().await))
 }
 
-/// Writes a file; fails with what there is to complain of.
+/// Writes the target file, or returns the error message.
 fn write(
     invocation: &mut Invocation,
     args: &Args,
@@ -210,7 +210,7 @@ fn write(
     adorn(invocation, args, target)
 }
 
-/// Gives what was made its owner and its mode.
+/// Sets the owner and mode of an installed file or directory.
 fn adorn(invocation: &mut Invocation, args: &Args, target: &str) -> Result<(), String> {
     let path = invocation.path(target);
     let (uid, gid) = args.ids;

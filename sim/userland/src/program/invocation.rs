@@ -1,4 +1,4 @@
-//! One run of a program, and what every program may do.
+//! The context of a running program: its arguments, streams and access to the host.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,55 +16,44 @@ use fleet::stream::{Reader, Writer};
 use fleet::world::World;
 use fleet::{Fleet, HostId};
 
-/// What is owed below this is not worth a sleep.
+/// Simulated time accumulates up to this threshold before a process sleeps, to avoid many short timers.
 pub(crate) const WORTH_SLEEPING: Duration = Duration::from_millis(20);
-/// The exit status of what is not simulated.
+/// The exit status for an unsupported operation.
 const NOT_SIMULATED: u8 = 70;
 
 /// One run of a program.
 pub(crate) struct Invocation {
-    /// The fleet.
     pub(crate) fleet: Fleet,
-    /// The host that it runs on.
     pub(crate) host: HostId,
-    /// Its process.
     pub(crate) pid: Pid,
-    /// Its parent.
     pub(crate) parent: Pid,
-    /// The session that it belongs to.
     pub(crate) session: u64,
-    /// What its process is steered by.
+    /// The handle for the signals of the process.
     pub(crate) control: Arc<Control>,
-    /// Whose coreutils it is of.
+    /// The coreutils implementation to imitate.
     pub(crate) coreutils: Coreutils,
-    /// The name that it was called by; programs of uutils have only that of their own.
+    /// `argv[0]`. uutils programs use their bare name, however they were invoked.
     pub(crate) name: String,
-    /// Its arguments, without the name.
+    /// The arguments after `argv[0]`.
     pub(crate) arguments: Vec<String>,
-    /// Its environment.
     pub(crate) environment: Environment,
-    /// Its working directory.
+    /// The working directory.
     pub(crate) directory: String,
-    /// Who runs it.
     pub(crate) credentials: Credentials,
-    /// The bits that new files do not get.
     pub(crate) umask: u32,
-    /// Standard input.
     pub(crate) stdin: Reader,
-    /// Standard output.
     pub(crate) stdout: Writer,
-    /// Standard error.
     pub(crate) stderr: Writer,
-    /// How much time it has used and not waited for yet.
+    /// Simulated time that the program has used but not yet slept.
     pub(crate) owed: Duration,
-    /// What was printed and not written yet, in order; whether it goes to standard error.
+    /// Buffered output, in order. The flag is set for stderr.
     pub(crate) printed: Vec<(bool, Vec<u8>)>,
-    /// Whether it has a terminal of its own for what it prints: line ends get a carriage return,
-    /// and errors come with everything else.
+    /// Whether output passes through the program's own pseudo-terminal, which converts LF to CRLF and
+    /// merges stderr into stdout.
     pub(crate) is_on_terminal: bool,
-    /// Whether its standard output refused something.
+    /// Whether a write to stdout has failed.
     pub(crate) has_failed_to_write: bool,
-    /// Whether it ends well all the same.
+    /// Whether the program may exit with 0 despite a failed write.
     pub(crate) ignores_failed_writes: bool,
 }
 
@@ -94,7 +83,7 @@ impl Invocation {
         }
     }
 
-    /// Returns its descriptors that are terminals.
+    /// Returns the standard file descriptors that are terminals.
     pub(crate) fn terminals(&self) -> Vec<u32> {
         let all = [
             self.stdin.as_terminal(),
@@ -105,17 +94,17 @@ impl Invocation {
         found.map(|(number, _)| number).collect()
     }
 
-    /// Prints a text.
+    /// Prints text to stdout.
     pub(crate) fn print(&mut self, text: &str) {
         self.put(false, text.as_bytes());
     }
 
-    /// Prints bytes.
+    /// Prints bytes to stdout.
     pub(crate) fn print_bytes(&mut self, bytes: &[u8]) {
         self.put(false, bytes);
     }
 
-    /// Prints a line on standard error.
+    /// Prints a line to stderr.
     pub(crate) fn complain(&mut self, text: &str) {
         self.put(true, text.as_bytes());
         if !text.ends_with('\n') {
@@ -123,18 +112,18 @@ impl Invocation {
         }
     }
 
-    /// Prints a text on standard error as it is.
+    /// Prints text to stderr without adding a newline.
     pub(crate) fn print_error(&mut self, text: &str) {
         self.put(true, text.as_bytes());
     }
 
-    /// Prints a line on standard error, after the name of the program.
+    /// Prints a line to stderr, prefixed with the program name.
     pub(crate) fn error(&mut self, text: &str) {
         let text = format!("{}: {text}", self.name);
         self.complain(&text);
     }
 
-    /// Says that operands are missing where there are so many; returns the exit status.
+    /// Reports a missing operand and returns the exit status. `operands` is the number that were given.
     pub(crate) fn lacks(&mut self, operands: usize, what: &str) -> u8 {
         if self.coreutils == Coreutils::Uutils
             && let Some(status) = usage::incomplete(self, operands)
@@ -144,7 +133,7 @@ impl Invocation {
         self.misused(what)
     }
 
-    /// Says what is wrong with how it was called, and where to read more; returns 1.
+    /// Prints a usage error with a hint to try `--help`, and returns 1.
     pub(crate) fn misused(&mut self, what: &str) -> u8 {
         let name = self.name.clone();
         self.error(what);
@@ -152,7 +141,7 @@ impl Invocation {
         1
     }
 
-    /// Writes what was printed. Where nobody reads, the process ends by SIGPIPE.
+    /// Writes the buffered output. A broken pipe kills the process with SIGPIPE, unless the signal is ignored.
     pub(crate) async fn flush(&mut self) {
         for (is_error, bytes) in std::mem::take(&mut self.printed) {
             let writer = if is_error { &self.stderr } else { &self.stdout };
@@ -182,7 +171,7 @@ impl Invocation {
         let mut operands = self.arguments.iter().filter(|word| !word.starts_with('-'));
         let last = operands.next_back().map(String::as_str);
         match self.coreutils.write(&self.name, last, why) {
-            // There is nobody left to tell.
+            // A failure to write to stderr cannot be reported.
             Some(text) => drop(self.stderr.write(format!("{text}\n").as_bytes()).await),
             None => self.ignores_failed_writes = true,
         }
@@ -200,7 +189,7 @@ impl Invocation {
         }
     }
 
-    /// Reads a file that is an operand; `-` is standard input. Complains where it cannot be read.
+    /// Reads a file operand, or stdin for `-`. Prints an error if it cannot be read.
     pub(crate) async fn read_operand(&mut self, operand: &str) -> Option<Vec<u8>> {
         if operand == "-" || operand == "/dev/stdin" {
             return Some(self.read_input().await);
@@ -215,7 +204,7 @@ impl Invocation {
         }
     }
 
-    /// Returns what opens files for it.
+    /// Returns an `Opener` with the program's credentials and umask.
     pub(crate) fn opener(&self) -> Opener<'_> {
         Opener {
             fleet: &self.fleet,
@@ -225,13 +214,13 @@ impl Invocation {
         }
     }
 
-    /// Does something with the files of the host as the user who runs it, at this time.
+    /// Calls `work` with the host's file system, the program's credentials and the current time.
     pub(crate) fn files<T>(&self, work: impl FnOnce(&mut Files, &Credentials, Duration) -> T) -> T {
         let now = self.now();
         self.host(|host| work(&mut host.files, &self.credentials, now))
     }
 
-    /// Uses time; sleeps where it has become worth it.
+    /// Adds simulated time, and sleeps once the total reaches `WORTH_SLEEPING`.
     pub(crate) async fn spend(&mut self, time: Duration) {
         self.owed += time;
         if self.owed >= WORTH_SLEEPING {
@@ -241,14 +230,14 @@ impl Invocation {
         }
     }
 
-    /// Sleeps for a time. A signal ends the process, and with it the sleep.
+    /// Flushes the output and sleeps. A fatal signal cancels the sleep along with the process.
     pub(crate) async fn sleep(&mut self, time: Duration) {
         self.flush().await;
         let owed = std::mem::take(&mut self.owed);
         tokio::time::sleep(owed + time).await;
     }
 
-    /// Fails loudly: what was asked for is not simulated. Returns the exit status.
+    /// Records and reports an unsupported operation. Returns the exit status.
     pub(crate) fn not_simulated(&mut self, what: &str) -> u8 {
         let name = self.name.rsplit('/').next().unwrap_or_default().to_owned();
         self.fleet.note_not_simulated(self.host, &name, what);
@@ -256,38 +245,37 @@ impl Invocation {
         NOT_SIMULATED
     }
 
-    /// Returns the time since 1970 by the clock of the host.
+    /// Returns the Unix time on the host's clock.
     pub(crate) fn now(&self) -> Duration {
         self.fleet.time_of(self.host)
     }
 
-    /// Does something with the host, while nobody else does.
+    /// Calls `work` with exclusive access to the host.
     pub(crate) fn host<T>(&self, work: impl FnOnce(&mut Host) -> T) -> T {
         self.fleet.host(self.host, work)
     }
 
-    /// Does something with the world, while nobody else does.
+    /// Calls `work` with exclusive access to the simulation's shared state.
     pub(crate) fn world<T>(&self, work: impl FnOnce(&mut World) -> T) -> T {
         self.fleet.world(work)
     }
 
-    /// Returns a variable of the environment.
+    /// Returns an environment variable.
     pub(crate) fn variable(&self, name: &str) -> Option<&str> {
         self.environment.get(name)
     }
 
-    /// Returns the absolute form of a path. `.` and `..` are left to the file tree, which knows
-    /// the symbolic links.
+    /// Makes a path absolute. The file system resolves `.` and `..` later, because the result depends on symlinks.
     pub(crate) fn path(&self, path: &str) -> String {
         absolute(&self.directory, path)
     }
 
-    /// Returns what starts another program with everything that this one has, `arguments` first
-    /// being its name.
+    /// Prepares a program that inherits this one's environment, directory, credentials and streams. The first
+    /// element of `arguments` is the program name.
     ///
     /// # Errors
     ///
-    /// Fails with 127 where there is no such program, and with 126 where it may not be run.
+    /// Fails with 127 if the program is not found, and with 126 if it is not executable.
     pub(crate) fn launch(&self, arguments: Vec<String>) -> Result<Launch, u8> {
         let name = arguments.first().cloned().unwrap_or_default();
         let path = fleet::launch::find_executable(
@@ -316,8 +304,8 @@ impl Invocation {
         })
     }
 
-    /// Runs another program as a process of its own, with our outputs, and waits for its end.
-    /// Returns its exit status; 126 or 127, and says nothing, where it cannot be run.
+    /// Runs a child process that shares this program's stdout and stderr, and returns its exit status.
+    /// If it cannot be started, returns 126 or 127 without printing an error.
     pub(crate) async fn run_program(&mut self, arguments: &[String], stdin: Reader) -> u8 {
         self.flush().await;
         match self.launch(arguments.to_vec()) {
@@ -326,7 +314,7 @@ impl Invocation {
         }
     }
 
-    /// Runs what was prepared, and waits for its end.
+    /// Runs a prepared child process and returns its exit status.
     pub(crate) async fn run_launch(&mut self, launch: Launch) -> u8 {
         self.flush().await;
         let (ended, owed) = launch.start().wait().await;

@@ -11,7 +11,7 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: journalctl,
 }];
 
-/// Which lines are asked for, and how they are to look.
+/// The parsed command line.
 #[derive(Debug, Default)]
 struct Args {
     unit: Option<String>,
@@ -22,7 +22,7 @@ struct Args {
     since: Option<u64>,
 }
 
-/// How a line begins.
+/// The output format, which determines the timestamp of each line.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Style {
     /// `Nov 25 21:15:41`.
@@ -38,7 +38,7 @@ enum Style {
     Full,
     /// `1795641341.123456`.
     Unix,
-    /// There is only the message.
+    /// The message only.
     Message,
 }
 
@@ -56,7 +56,7 @@ impl Style {
         })
     }
 
-    /// Writes a time in microseconds since 1970. From systemd 255 on, ISO's zone has a colon
+    /// Formats a Unix time given in microseconds. Since systemd 255, the ISO time zone offset has a colon
     /// (<https://github.com/systemd/systemd/pull/29134>).
     fn time(self, at: u64, systemd: u32) -> String {
         let (seconds, rest) = (at / 1_000_000, at % 1_000_000);
@@ -74,7 +74,7 @@ impl Style {
     }
 }
 
-/// Options of the real one that are not simulated.
+/// Options of the real `journalctl` that are not simulated.
 const OPTIONS: &[&str] = &[
     "--all",
     "--after-cursor",
@@ -120,7 +120,7 @@ const OPTIONS: &[&str] = &[
     "--version",
 ];
 
-/// Why a command line makes no sense.
+/// A command line error.
 enum Wrong {
     NoSuch(String),
     NotSimulated(String),
@@ -206,7 +206,7 @@ fn parse(arguments: &[String], now: u64) -> Result<Args, Wrong> {
     Ok(args)
 }
 
-/// Reads `today`, `2 hours ago`, `-5min`, `@1795641600`.
+/// Parses a `--since` value: `today`, `2 hours ago`, `-5min`, `@1795641600`.
 fn since(text: &str, now: u64) -> Option<u64> {
     if text == "today" {
         return Some(now - now % 86_400);
@@ -242,7 +242,7 @@ pub(super) fn lines(invocation: &Invocation, unit: Option<&str>, most: Option<us
     told(invocation, &args)
 }
 
-/// Returns the last lines of the journal, of one unit or of all.
+/// Formats the journal entries that `args` selects.
 fn told(invocation: &Invocation, args: &Args) -> String {
     let (name, systemd) = invocation.host(|host| (host.host_name().to_owned(), version(host)));
     let chosen: Vec<Entry> = invocation.host(|host| {

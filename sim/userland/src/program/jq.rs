@@ -1,4 +1,4 @@
-//! `jq`, as far as paths go: `.`, `.a.b`, `.a[0]`, `.[]`.
+//! `jq`, limited to path filters: `.`, `.a.b`, `.a[0]`, `.[]`.
 
 use serde_json::Value as Json;
 
@@ -78,12 +78,12 @@ fn shown(value: &Json, is_raw: bool, is_compact: bool) -> String {
     match value {
         Json::String(text) if is_raw => text.clone(),
         value if is_compact => value.to_string(),
-        // A value that was read can be written.
+        // Serialising a parsed JSON value cannot fail.
         value => serde_json::to_string_pretty(value).unwrap_or_default(),
     }
 }
 
-/// Reads a path.
+/// Parses a path filter.
 fn parse(filter: &str) -> Option<Vec<Step>> {
     let mut rest = filter.strip_prefix('.')?;
     let mut steps = Vec::new();

@@ -1,4 +1,4 @@
-//! Programs that choose among lines and within them: `sort`, `uniq`, `cut`, `tr`.
+//! Text filters: `sort`, `uniq`, `cut`, `tr`.
 
 use std::cmp::Ordering;
 
@@ -38,7 +38,7 @@ struct Key {
     letters: String,
 }
 
-/// Reads `2,3nr` and `2.4`.
+/// Parses a sort key such as `2,3nr` or `2.4`.
 fn read_key(text: &str) -> Option<Key> {
     let (start, end) = match text.split_once(',') {
         Some((start, end)) => (start, Some(end)),
@@ -367,7 +367,7 @@ async fn uniq(invocation: &mut Invocation) -> u8 {
     0
 }
 
-/// Reads `1,3-5,7-`.
+/// Parses a list of ranges such as `1,3-5,7-`.
 fn read_ranges(text: &str) -> Option<Vec<(usize, usize)>> {
     let read = |part: &str| match part.split_once('-') {
         Some(("", "")) => None,
@@ -460,7 +460,7 @@ async fn cut(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Reads a set of `tr`; `None` where it holds what is not simulated.
+/// Expands a `tr` character set. Returns `None` for syntax that is not simulated.
 fn read_set(text: &str) -> Option<Vec<char>> {
     let unescaped = String::from_utf8(crate::shell::format::unescape(text).0).ok()?;
     let all: Vec<char> = unescaped.chars().collect();

@@ -1,4 +1,4 @@
-//! Programs about the names of files: `ln`, `unlink`.
+//! Programs that create and remove links: `ln`, `unlink`.
 
 use super::file::targets;
 use super::options::{self, Value};
@@ -75,7 +75,7 @@ fn ln(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Complains about what cannot have another name; returns whether it did.
+/// Prints an error and returns `true` if `source` cannot be hard-linked.
 fn cannot_be_linked(invocation: &mut Invocation, source: &str, target: &str) -> bool {
     let path = invocation.path(source);
     let diagnostic = match invocation.files(|files, who, _| files.stat(&path, Follow::No, who)) {

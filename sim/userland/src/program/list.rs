@@ -1,4 +1,4 @@
-//! Programs that list: `ls`, `df`, `du`.
+//! Programs that list files and disk usage: `ls`, `df`, `du`.
 
 use super::attribute::{letters, owner_names, tree_of};
 use super::coreutils::Coreutils;
@@ -68,7 +68,7 @@ fn ls(invocation: &mut Invocation) -> u8 {
     let has_headers = options.operands.len() > 1 || options.has('R');
     print_entries(invocation, &options, None, plain.clone());
     let mut is_first = plain.is_empty();
-    // The first is listed next; what is in a directory comes before its neighbours.
+    // Use the list as a stack, to visit the directories depth-first in sorted order.
     directories.reverse();
     while let Some((operand, path)) = directories.pop() {
         if has_headers {
@@ -96,7 +96,7 @@ fn ls(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Returns what is in a directory, as far as it is shown.
+/// Returns the directory entries that the options select, sorted by name.
 fn entries_of(
     invocation: &Invocation,
     options: &options::Options,
@@ -125,7 +125,7 @@ fn entries_of(
     })
 }
 
-/// Returns the sign that `-F` puts behind a name; `-p` only that of directories.
+/// Returns the type indicator that `-F` appends to a name. `-p` only marks directories.
 fn sign(options: &options::Options, stat: &Stat) -> &'static str {
     match stat.letter {
         'd' if options.has('F') || options.has('p') => "/",
@@ -138,7 +138,7 @@ fn sign(options: &options::Options, stat: &Stat) -> &'static str {
     }
 }
 
-/// Prints entries, those of a directory or those that were named; returns them in their order.
+/// Prints directory entries or file operands. Returns them in the order printed.
 fn print_entries(
     invocation: &mut Invocation,
     options: &options::Options,
@@ -195,7 +195,7 @@ fn print_entries(
                 }
                 None => format!("{name}{}", sign(options, stat)),
             };
-            // The year takes the place of the clock half a year later (`ls.c`: 31556952 s / 2).
+            // Files older than half a year show the year instead of the time (`ls.c`: 31556952 s / 2).
             let is_recent = stat.modified <= now && now - stat.modified < HALF_A_YEAR;
             let time = match is_recent {
                 true => fleet::date::format("%b %e %H:%M", stat.modified),
@@ -225,7 +225,7 @@ fn print_entries(
     entries
 }
 
-/// How old a file is that `ls` shows with its year.
+/// The age from which `ls` shows a file's year.
 const HALF_A_YEAR: std::time::Duration = std::time::Duration::from_secs(15_778_476);
 
 fn df(invocation: &mut Invocation) -> u8 {
@@ -293,7 +293,7 @@ fn df(invocation: &mut Invocation) -> u8 {
         (false, Some("1")) => "1B-blocks".to_owned(),
         (false, _) => "1K-blocks".to_owned(),
     };
-    // GNU says the unit again behind each number.
+    // GNU `df` appends the unit to each number.
     let unit = match (options.value('B'), invocation.coreutils) {
         (Some("M"), Coreutils::Gnu) => "M",
         (Some("G"), Coreutils::Gnu) => "G",
@@ -335,7 +335,7 @@ fn df(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Returns a size as `df -h` shows it: rounded up, with one digit behind the point below 10.
+/// Formats a size as `df -h` does: rounded up, with one decimal place for values below 10.
 fn human(bytes: u64) -> String {
     let (mut value, mut unit) = (bytes as f64, 0);
     while value >= 1024.0 {
@@ -353,8 +353,7 @@ fn human(bytes: u64) -> String {
     }
 }
 
-/// Returns how many inodes there are, and how many of them are free: one for 16 KiB of the disk, as ext4 is
-/// made.
+/// Returns the total and free inode counts. There is one inode per 16 KiB, the default of ext4.
 fn inodes(mount: &fleet::files::Mount) -> (u64, u64) {
     let all = mount.size / 16384;
     (all, all.saturating_sub(mount.used / 65536))

@@ -1,5 +1,5 @@
-//! Programs about the machine: `getconf`, `free`, `hostnamectl`, `swapoff`, `modprobe`; and a few
-//! about files: `truncate`, `fold`, `join`.
+//! System tools (`getconf`, `free`, `hostnamectl`, `swapoff`, `modprobe`) and a few file tools
+//! (`truncate`, `fold`, `join`).
 
 use super::options::{self, Value};
 use super::text::operands_or_input;
@@ -52,7 +52,7 @@ fn getconf(invocation: &mut Invocation) -> u8 {
     let processors = invocation.host(|host| host.hardware.processors);
     let value = match invocation.arguments.first().map(String::as_str) {
         Some("_NPROCESSORS_ONLN" | "_NPROCESSORS_CONF") => processors.to_string(),
-        // That of other systems.
+        // Only other operating systems accept the name without the underscore.
         Some(name @ "NPROCESSORS_ONLN") => {
             invocation.error(&format!("Unrecognized variable `{name}'"));
             return 2;
@@ -121,7 +121,7 @@ fn hostnamectl(invocation: &mut Invocation) -> u8 {
         invocation.host(|host| host.files.mounts().iter().any(|one| one.point == point))
     };
     if is_mounted("/etc/hostname") {
-        // It is written anew and put in place, which a mount does not allow.
+        // The file is replaced by a rename, which fails on a mount point.
         invocation.complain(
             "Could not set static hostname: Failed to set static hostname: Device or resource \
              busy\n",
@@ -157,8 +157,8 @@ fn swapoff(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Returns whether the kernel of a host has no such module. EL 10 has those of iptables (`xt_*`) in a
-/// package of their own.
+/// Returns whether a kernel module is missing on the host. EL 10 ships the iptables modules (`xt_*`) in a
+/// separate package.
 pub(crate) fn lacks_module(host: &Host, name: &str) -> bool {
     let kernel = &host.hardware.kernel.release;
     let is_el = [".el10_", ".el10."].iter().any(|tag| kernel.contains(tag));
@@ -173,7 +173,7 @@ fn modprobe(invocation: &mut Invocation) -> u8 {
     };
     let (is_container, release) =
         invocation.host(|host| (host.is_container, host.hardware.kernel.release.clone()));
-    // A container has the kernel of somebody else, and nothing of its modules.
+    // A container shares its host's kernel, but does not have the module files.
     if is_container && let Some(name) = options.operands.first() {
         if !options.has('q') {
             invocation.complain(&format!(
@@ -202,7 +202,7 @@ fn modprobe(invocation: &mut Invocation) -> u8 {
     0
 }
 
-/// `truncate -s SIZE FILE…`, with a plain size.
+/// `truncate -s SIZE FILE…`. Relative sizes are not simulated.
 fn truncate(invocation: &mut Invocation) -> u8 {
     let options = match options::read(invocation, "s:c", &[("size", 's', Value::Needed)]) {
         Ok(options) => options,
@@ -236,7 +236,7 @@ fn truncate(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// `join FILE FILE` by the first fields.
+/// `join FILE FILE`, on the first field only.
 async fn join(invocation: &mut Invocation) -> u8 {
     let options = match options::read(invocation, "", &[]) {
         Ok(options) => options,

@@ -1,8 +1,8 @@
-//! The programs that a host can run, in tables.
+//! The registry of simulated programs.
 //!
-//! A program is there where the file tree of the host has an executable file with its name as
-//! [`Content::Program`](fleet::files::Content): `command -v docker` finds nothing before the package
-//! is installed.
+//! A host can only run a program if it has an executable file whose content is a
+//! [`Content::Program`](fleet::files::Content) with that name. For example, `command -v docker` finds nothing
+//! until the package is installed.
 
 mod account;
 mod activate;
@@ -72,15 +72,14 @@ use futures_util::future::BoxFuture;
 
 pub(crate) use invocation::{Invocation, WORTH_SLEEPING};
 
-/// A program that is simulated.
+/// A simulated program.
 pub(crate) struct Program {
-    /// Its name: the last part of its path.
+    /// The file name of the executable.
     pub(crate) name: &'static str,
-    /// Runs it; returns its exit status.
+    /// Runs the program and returns its exit status.
     pub(crate) run: for<'a> fn(&'a mut Invocation) -> BoxFuture<'a, u8>,
 }
 
-/// All tables.
 const TABLES: &[&[Program]] = &[
     crate::shell::PROGRAMS,
     output::PROGRAMS,
@@ -141,7 +140,7 @@ const TABLES: &[&[Program]] = &[
     zypper::PROGRAMS,
 ];
 
-/// Returns the program with a name.
+/// Looks up a program by name.
 pub(crate) fn find(name: &str) -> Option<&'static Program> {
     TABLES
         .iter()
@@ -149,8 +148,8 @@ pub(crate) fn find(name: &str) -> Option<&'static Program> {
         .find(|program| program.name == name)
 }
 
-/// Returns whether what a file holds as a program does something of its own as a service. The server of the host itself
-/// does not: who connects to it is let in by the fleet.
+/// Returns whether a service manager can run `image` as a simulated process. `sshd` is excluded, because the
+/// fleet itself accepts SSH connections.
 pub(crate) fn is_known(image: &str) -> bool {
     image != "sshd" && find(coreutils::Coreutils::of(image).1).is_some()
 }

@@ -1,12 +1,12 @@
-//! Modes of files as `chmod` takes them.
+//! Parsing of `chmod` modes.
 
-/// Returns the mode after a change, octal or symbolic; `None` where it is none.
+/// Applies an octal or symbolic mode to `mode`. Returns `None` if `text` is invalid.
 pub(crate) fn change(text: &str, mode: u32, umask: u32, is_directory: bool) -> Option<u32> {
     if text.starts_with(|one: char| one.is_ascii_digit()) {
         let bits = u32::from_str_radix(text, 8)
             .ok()
             .filter(|bits| *bits <= 0o7777)?;
-        // Directories keep their set-group-id bit where it is not named.
+        // Directories keep their setuid and setgid bits unless the mode has at least five digits.
         let kept = if is_directory && text.len() < 5 {
             mode & 0o6000
         } else {

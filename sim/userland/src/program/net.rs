@@ -21,7 +21,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// What was asked for before the object.
+/// The global options of `ip`, which precede the object (`addr`, `link`, `route`).
 #[derive(Debug, Default, Clone, Copy)]
 struct Form {
     is_on_line: bool,
@@ -153,7 +153,7 @@ fn addresses(invocation: &mut Invocation, form: Form, words: &[String]) -> u8 {
     0
 }
 
-/// An interface with its addresses, as `-j` has it.
+/// Returns an interface and its addresses in the JSON format of `ip -j`.
 fn address_value(one: &Interface, shown: &[(IpAddr, u8)]) -> serde_json::Value {
     let (kind, end) = hardware_of(one);
     let address = |(address, prefix): &(IpAddr, u8)| {
@@ -187,7 +187,7 @@ fn address_value(one: &Interface, shown: &[(IpAddr, u8)]) -> serde_json::Value {
     })
 }
 
-/// The kind of an interface, and its address that means all.
+/// Returns the link type and link-layer broadcast address of an interface.
 fn hardware_of(one: &Interface) -> (&'static str, &'static str) {
     match one.name.as_str() {
         "lo" => ("loopback", "00:00:00:00:00:00"),
@@ -265,7 +265,7 @@ fn flags(one: &Interface) -> &'static str {
     match (one.name.as_str(), one.is_up, one.is_virtual) {
         ("lo", ..) => "LOOPBACK,UP,LOWER_UP",
         (_, true, _) => "BROADCAST,MULTICAST,UP,LOWER_UP",
-        // A bridge is up, and nothing hangs on it.
+        // A bridge that is up but has no attached interfaces.
         (_, false, true) => "NO-CARRIER,BROADCAST,MULTICAST,UP",
         (_, false, false) => "BROADCAST,MULTICAST",
     }
@@ -294,7 +294,7 @@ fn header(one: &Interface, group: &str) -> String {
     )
 }
 
-/// Returns the name of an interface, with that of its other end where it has one.
+/// Returns the name of an interface, followed by `@if<index>` if it has a peer.
 fn with_peer(one: &Interface) -> String {
     match one.peer {
         Some(peer) => format!("{}@if{peer}", one.name),
@@ -367,7 +367,7 @@ fn routes(invocation: &mut Invocation, _form: Form, words: &[String]) -> u8 {
     let is_shown = |route: &&Route| match words[..] {
         [] | ["show"] | ["list"] => true,
         ["show" | "list", "default"] | ["default"] => route.destination == "default",
-        // Routes to a network of one's own have the scope `link`.
+        // Routes to directly connected networks have the scope `link`.
         ["show" | "list", "scope", "global"] => route.gateway.is_some(),
         _ => false,
     };

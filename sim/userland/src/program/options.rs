@@ -1,4 +1,4 @@
-//! Options of programs, as `getopt_long` reads them.
+//! Command line parsing in the style of `getopt_long`.
 
 use super::Invocation;
 use super::coreutils::{Coreutils, usage};
@@ -9,20 +9,20 @@ pub(crate) type Long = (&'static str, char, Value);
 /// Whether an option takes a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Value {
-    /// It takes none.
+    /// No value.
     None,
-    /// It must have one.
+    /// A required value.
     Needed,
-    /// It may have one, behind `=`.
+    /// An optional value, after `=`.
     Optional,
 }
 
-/// What a program was given.
+/// A parsed command line.
 #[derive(Debug, Default)]
 pub(crate) struct Options {
     /// The options, in order.
     pub(crate) flags: Vec<(char, String)>,
-    /// What is no option.
+    /// The positional arguments.
     pub(crate) operands: Vec<String>,
 }
 
@@ -45,12 +45,12 @@ impl Options {
     }
 }
 
-/// Reads the arguments of a program. `short` is written as for `getopt`: a letter that takes a value
-/// is followed by a colon, and a `+` first means that options end at the first operand.
+/// Parses the arguments of a program. `short` uses `getopt` syntax: a colon follows each letter that takes a
+/// value, and a leading `+` stops option parsing at the first operand.
 ///
 /// # Errors
 ///
-/// Fails with the exit status where an option is not simulated, or has no value.
+/// Returns the exit status if an option is not simulated or lacks its value.
 pub(crate) fn read(invocation: &mut Invocation, short: &str, long: &[Long]) -> Result<Options, u8> {
     let mut options = Options::default();
     let mut words = invocation.arguments.clone().into_iter();
@@ -127,7 +127,7 @@ fn read_letters(
     Ok(())
 }
 
-/// Says that an option is not there, as far as that is known, or not simulated; returns the exit status.
+/// Reports an option as invalid if the real program is known to reject it, and otherwise as not simulated.
 fn unknown(invocation: &mut Invocation, word: &str) -> u8 {
     if invocation.coreutils == Coreutils::Uutils
         && let Some(status) = usage::unknown(invocation, word)
@@ -137,7 +137,7 @@ fn unknown(invocation: &mut Invocation, word: &str) -> u8 {
     invocation.not_simulated(&format!("the option {word}"))
 }
 
-/// Says that an option lacks its value; returns the exit status.
+/// Reports a missing option value and returns the exit status.
 fn valueless(invocation: &mut Invocation, word: &str, gnu: &str) -> u8 {
     if invocation.coreutils == Coreutils::Uutils
         && let Some(status) = usage::valueless(invocation, word)

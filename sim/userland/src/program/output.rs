@@ -1,4 +1,4 @@
-//! Programs that print their arguments.
+//! The programs `echo`, `printf`, `yes`, `true`, `false` and `test`.
 
 use super::{Invocation, Program};
 use crate::shell::format::{self, Style};

@@ -83,7 +83,7 @@ async fn runuser(invocation: &mut Invocation) -> u8 {
     }
 }
 
-/// `visudo -c`: whether rules make sense.
+/// `visudo -c`: a rough syntax check of a sudoers file.
 fn visudo(invocation: &mut Invocation) -> u8 {
     let options = match options::read(invocation, "cqf:", &[("check", 'c', Value::None)]) {
         Ok(options) => options,

@@ -1,4 +1,4 @@
-//! Programs that are about paths: `basename`, `dirname`, `readlink`, `realpath`, `mktemp`, `pwd`.
+//! Path utilities: `basename`, `dirname`, `readlink`, `realpath`, `mktemp`, `pwd`.
 
 use rand::Rng as _;
 
@@ -95,7 +95,7 @@ fn dirname(invocation: &mut Invocation) -> u8 {
     0
 }
 
-/// Returns a canonical path; where parts may be missing, the rest is taken as it is.
+/// Canonicalises a path. If `missing` is `e`, all components must exist; if it is `m`, none have to.
 fn canonical(invocation: &Invocation, path: &str, missing: char) -> Result<String, Errno> {
     let whole = invocation.path(path);
     if whole.is_empty() {
@@ -106,7 +106,7 @@ fn canonical(invocation: &Invocation, path: &str, missing: char) -> Result<Strin
         match (missing, result) {
             ('e', Ok(found)) => files.stat(&found, Follow::No, who).map(|_| found),
             ('m', Err(Errno::NotFound | Errno::NotDirectory)) => {
-                // The longest part that is there.
+                // Resolve the longest existing prefix, then append the rest.
                 let (mut base, mut rest) = (normalise(&whole), Vec::new());
                 while files.stat(&base, Follow::Yes, who).is_err() && base != "/" {
                     let (directory, name) = split(&base);

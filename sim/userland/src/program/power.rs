@@ -31,7 +31,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// Returns what a name of `systemctl` stands for, where it is one of these.
+/// Returns the program to run if `systemctl` is invoked under a name such as `reboot`.
 pub(crate) fn by_name(name: &str) -> Option<for<'a> fn(&'a mut Invocation) -> BoxFuture<'a, u8>> {
     let name = name.rsplit('/').next();
     let found = PROGRAMS.iter().find(|one| Some(one.name) == name);
@@ -105,7 +105,7 @@ fn cancel(invocation: &mut Invocation) -> u8 {
     0
 }
 
-/// Reboots or powers off, as somebody on the host asks for it.
+/// Handles a request to reboot or power off now, which requires root.
 pub(crate) async fn ask(invocation: &mut Invocation, verb: &str) -> u8 {
     if invocation.credentials.uid != 0 {
         if invocation.host(|host| host.init) != Init::Systemd {
@@ -127,7 +127,7 @@ fn go_down(invocation: &Invocation, verb: &str, delay: Duration, record: Option<
     let (fleet, host) = (invocation.fleet.clone(), invocation.host);
     let is_reboot = verb == "reboot";
     tokio::spawn(async move {
-        // The command is back before the host goes.
+        // Let the command return before the host goes down.
         tokio::time::sleep(delay + Duration::from_millis(500)).await;
         if record.is_some() && fleet.host(host, |host| host.files.text(SCHEDULE)) != record {
             return;

@@ -1,4 +1,4 @@
-//! Becoming somebody else: the rules of `/etc/sudoers`, `/etc/sudoers.d` and `/etc/doas.conf`, and `doas`.
+//! Privilege escalation: `doas`, and the rules in `/etc/sudoers`, `/etc/sudoers.d` and `/etc/doas.conf`.
 
 use std::sync::Arc;
 
@@ -17,25 +17,25 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: doas,
 }];
 
-/// Where `sudo` looks for programs, and what it gives them as `PATH`: `secure_path` of Debian's sudoers.
+/// Debian's `secure_path`, which `sudo` searches for programs and passes to them as `PATH`.
 pub(super) const SECURE_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// What the rules say of a user and a program.
+/// Whether the rules allow a user to run a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// It may run, without a word.
+    /// Allowed without a password.
     Free,
-    /// It may run, after a password.
+    /// Allowed with a password.
     WithPassword,
-    /// It may run only from a terminal.
+    /// Denied because a terminal is required (`requiretty`).
     WithoutTerminal,
-    /// It may not run.
+    /// Denied: none of the user's rules covers the program.
     Refused,
-    /// The user is in no rule at all.
+    /// Denied: no rule applies to the user.
     Stranger,
 }
 
-/// Tells the journal, as PAM does, at the begin or the end of a session.
+/// Logs the start or end of a session to the journal, as PAM does.
 fn tell_journal(invocation: &Invocation, uid: u32, what: &str) {
     let at = invocation.now().as_micros() as u64;
     let by = match what {
@@ -53,22 +53,21 @@ fn tell_journal(invocation: &Invocation, uid: u32, what: &str) {
     invocation.host(|host| Arc::make_mut(&mut host.systemd.journal).add(entry));
 }
 
-/// Who somebody becomes, and how.
+/// A request to run a command as another user.
 #[derive(Debug, Clone)]
 pub(super) struct Transition {
-    /// Whose sudo does it.
+    /// The sudo implementation to imitate.
     pub(super) maker: Maker,
-    /// Who it is.
+    /// The target user.
     pub(super) target: String,
-    /// Whether the environment is kept.
+    /// Whether to preserve the environment (`-E`).
     pub(super) keeps: bool,
-    /// Whether a shell of a login runs the command.
+    /// Whether to run the command in a login shell (`-i`).
     pub(super) logs_in: bool,
-    /// What is run.
     pub(super) command: Vec<String>,
 }
 
-/// Returns the environment of a command that somebody else runs.
+/// Returns the environment in which the target user runs the command.
 fn environment_of(
     invocation: &Invocation,
     transition: &Transition,
@@ -93,7 +92,7 @@ fn environment_of(
         ("SUDO_GID", before.gid.to_string()),
     ];
     environment.extend(pairs);
-    // `session required pam_env.so readenv=1` in the pam.d/sudo of Ubuntu.
+    // Ubuntu's `pam.d/sudo` has `session required pam_env.so readenv=1`.
     if invocation.host(|host| host.family == Family::Debian) {
         for (name, value) in invocation.host(|host| pam::variables(host)) {
             environment.insert_new(&name, &value);
@@ -122,7 +121,7 @@ fn environment_of(
     environment
 }
 
-/// Says that a command is not there, or cannot be run.
+/// Reports that a command was not found or is not executable.
 pub(super) fn complain_of_command(invocation: &mut Invocation, maker: Maker, name: &str) {
     let path = invocation.path(name);
     let is_there = name.contains('/') && invocation.host(|host| host.files.exists(&path));
@@ -136,7 +135,7 @@ pub(super) fn complain_of_command(invocation: &mut Invocation, maker: Maker, nam
     invocation.complain(&text);
 }
 
-/// Runs a command as somebody.
+/// Runs a command as the target user.
 pub(super) async fn become_user(invocation: &mut Invocation, transition: Transition) -> u8 {
     let Transition { maker, target, .. } = &transition;
     let found = invocation.host(|host| {
@@ -177,14 +176,14 @@ pub(super) async fn become_user(invocation: &mut Invocation, transition: Transit
     };
     tell_journal(invocation, before.uid, "closed");
     if let (Maker::Rs, Ended::Signal(signal)) = (maker, ended) {
-        // It ends itself by the signal that has ended the command.
+        // sudo-rs kills itself with the signal that killed the command.
         invocation.control.signal(signal);
         std::future::pending::<()>().await;
     }
     ended.status()
 }
 
-/// Judges by the rules of sudo; the last rule that fits counts.
+/// Evaluates the sudoers rules. The last matching rule wins.
 pub(super) fn judge(files: &Files, who: &Credentials, program: &str) -> Verdict {
     if who.uid == 0 {
         return Verdict::Free;
@@ -192,7 +191,7 @@ pub(super) fn judge(files: &Files, who: &Credentials, program: &str) -> Verdict 
     let root = Credentials::root();
     let mut text = files.text("/etc/sudoers").unwrap_or_default();
     for name in files.list("/etc/sudoers.d", &root).unwrap_or_default() {
-        // sudo leaves out names with a dot or a tilde at the end.
+        // sudo skips files whose names contain a dot or end with a tilde.
         if !name.contains('.') && !name.ends_with('~') {
             let more = files.text(&format!("/etc/sudoers.d/{name}"));
             text.push_str(&more.unwrap_or_default());
@@ -239,7 +238,7 @@ pub(super) fn judge(files: &Files, who: &Credentials, program: &str) -> Verdict 
     verdict
 }
 
-/// `/bin` and `/usr/bin` are one directory.
+/// Compares two paths, treating `/bin` and `/usr/bin` as the same directory.
 fn same_program(one: &str, other: &str) -> bool {
     one.trim_start_matches("/usr") == other.trim_start_matches("/usr")
 }
@@ -304,10 +303,10 @@ fn doas(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Whose sudo it is.
+/// An implementation of sudo.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Maker {
-    /// That of sudo.ws.
+    /// The original sudo, from sudo.ws.
     Ws,
     /// sudo-rs.
     Rs,

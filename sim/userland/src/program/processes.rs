@@ -1,4 +1,4 @@
-//! Programs about processes: `kill`, `pkill`, `pgrep`, `ps`.
+//! Programs that list and signal processes: `kill`, `pkill`, `pgrep`, `ps`.
 
 use super::options::{self, Value};
 use super::{Invocation, Program};
@@ -150,7 +150,7 @@ async fn pgrep(invocation: &mut Invocation, kills: bool) -> u8 {
     u8::from(found.is_empty())
 }
 
-/// A column of `ps`.
+/// Returns the header and value of a `ps` column for one process.
 fn cell(
     pid: Pid,
     process: &Process,

@@ -47,7 +47,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// Prepares a program, or complains as all of these do.
+/// Prepares a command, or prints the calling program's error message if it cannot be run.
 fn prepare(invocation: &mut Invocation, words: Vec<String>) -> Result<Launch, u8> {
     let name = words.first().cloned().unwrap_or_default();
     invocation.launch(words).inspect_err(|status| {
@@ -178,7 +178,7 @@ async fn nice(invocation: &mut Invocation, short: &str) -> u8 {
     }
 }
 
-/// Ends what it watches when it is ended itself.
+/// Sends SIGTERM to the child when dropped, for example if `timeout` is killed.
 struct Guard(Child);
 
 impl Drop for Guard {
@@ -237,7 +237,7 @@ async fn timeout(invocation: &mut Invocation) -> u8 {
         Err(status) => return status,
     };
     let guard = Guard(launch.start());
-    // What it passes on is not its own.
+    // Drop our handles, so that only the child holds the streams open.
     invocation.stdin = Reader::null();
     invocation.stdout = fleet::stream::Writer::null();
     if limit.is_zero() {
@@ -265,7 +265,7 @@ async fn timeout(invocation: &mut Invocation) -> u8 {
     };
     let ends_itself = invocation.coreutils == Coreutils::Gnu;
     if ends_itself && (killed.is_none() || signal == Signal::KILL) {
-        // It ends itself by the same signal.
+        // GNU `timeout` is killed by its own SIGKILL too.
         invocation.control.signal(Signal::KILL);
         std::future::pending::<()>().await;
     }
@@ -276,7 +276,7 @@ async fn timeout(invocation: &mut Invocation) -> u8 {
     }
 }
 
-/// Signals a process and what came of it: `timeout` has a process group of its own.
+/// Signals a process and its descendants, because the real `timeout` signals its whole process group.
 fn signal_tree(invocation: &Invocation, child: &Child, signal: Signal) {
     let controls = invocation.host(|host| {
         let all = host.processes.all();
@@ -303,7 +303,7 @@ fn signal_tree(invocation: &Invocation, child: &Child, signal: Signal) {
     }
 }
 
-/// Splits the input of `xargs`: blanks separate, quotes and backslashes hold together.
+/// Splits the input of `xargs` at whitespace, honouring quotes and backslashes.
 fn split_words(text: &str) -> Result<Vec<String>, &'static str> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;

@@ -1,4 +1,4 @@
-//! `scp -t` and `scp -f`: the far end of the old protocol of `scp`.
+//! `scp -t` and `scp -f`: the server side of the legacy SCP protocol.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(scp(invocation)),
 }];
 
-/// How much is sent at a time.
+/// The chunk size of a transfer.
 const PIECE: usize = 64 << 10;
 
-/// What the near end asks for.
+/// The parsed command line.
 #[derive(Default)]
 struct Args {
     is_sink: bool,
@@ -24,7 +24,7 @@ struct Args {
     operands: Vec<String>,
 }
 
-/// Why a copy ends early: the streams are gone, or the near end does not speak the protocol.
+/// A fatal transfer error, such as a closed stream or a protocol violation by the client.
 struct Broken;
 
 async fn scp(invocation: &mut Invocation) -> u8 {
@@ -71,11 +71,11 @@ struct Copy<'a> {
     errors: usize,
 }
 
-/// Where the sink writes to.
+/// The destination of received files.
 enum Target {
     /// Into a directory.
     Inside(String),
-    /// To this very path.
+    /// To exactly this path.
     Exactly(String),
 }
 
@@ -94,7 +94,7 @@ impl Copy<'_> {
         written.map_err(|_ended| Broken)
     }
 
-    /// Tells the near end what went wrong, and goes on.
+    /// Sends a non-fatal error to the client.
     async fn complain(&mut self, text: &str) -> Result<(), Broken> {
         self.errors += 1;
         self.put(format!("\u{1}scp: {text}\n").as_bytes()).await
@@ -110,7 +110,7 @@ impl Copy<'_> {
         Ok(Some(text.trim_end_matches('\n').to_owned()))
     }
 
-    /// Waits for the near end to say that all is well.
+    /// Waits for the client's acknowledgement. Returns `false` if the client reports a non-fatal error.
     async fn answer(&mut self) -> Result<bool, Broken> {
         let byte = self.invocation.stdin.read(1).await;
         match byte.map_err(|_ended| Broken)?.first() {
@@ -187,7 +187,7 @@ impl Copy<'_> {
         Ok(())
     }
 
-    /// Makes a directory, and goes into it.
+    /// Creates a directory if necessary, and returns it as the new destination.
     async fn enter(&mut self, path: &str, mode: u32) -> Result<Target, Broken> {
         if !self.args.is_recursive {
             self.complain("received directory without -r").await?;
@@ -207,7 +207,7 @@ impl Copy<'_> {
         Ok(Target::Inside(path.to_owned()))
     }
 
-    /// Takes a file.
+    /// Receives a file.
     async fn take(
         &mut self,
         path: &str,
@@ -223,7 +223,7 @@ impl Copy<'_> {
             let is_new = files.stat(path, Follow::Yes, who).is_err();
             files.write(path, Vec::new(), mode, who, now)?;
             if !is_new && files.set_mode(path, mode, who).is_err() {
-                // The file of somebody else keeps its mode.
+                // A file owned by another user keeps its mode.
             }
             Ok::<_, Errno>(())
         });
@@ -334,7 +334,7 @@ impl Copy<'_> {
     }
 }
 
-/// Reads mode, size and name.
+/// Parses the mode, size and name in a file or directory header.
 fn header(text: &str) -> Option<(u32, u64, &str)> {
     let mut words = text.splitn(3, ' ');
     let mode = u32::from_str_radix(words.next()?, 8).ok()?;

@@ -14,17 +14,17 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(sed(invocation)),
 }];
 
-/// The longest a script may run over one line.
+/// Maximum number of commands executed for one input line.
 const MOST_STEPS: usize = 100_000;
 
-/// Where a command applies.
+/// Selects the lines that a command applies to.
 #[derive(Debug, Clone)]
 enum Address {
     Line(usize),
     Step(usize, usize),
     Last,
     Regex(Arc<Regex>),
-    /// That many lines more.
+    /// `+N`: the range ends this many lines after its start.
     More(usize),
 }
 
@@ -41,7 +41,7 @@ enum Action {
     Text(char, String),
     Branch(char, String),
     Label(String),
-    /// Where the block ends.
+    /// `{`, with the index of the end of the block.
     Block(usize),
     End,
     Quit(u8, bool),
@@ -65,7 +65,7 @@ struct Command {
     action: Action,
 }
 
-/// Why a script cannot be used.
+/// An unsupported or invalid script.
 enum Refusal {
     NotSimulated(String),
     Wrong(String),
@@ -109,7 +109,7 @@ impl Reader<'_> {
         text.parse().ok()
     }
 
-    /// Reads up to a delimiter; a backslash before it makes it plain.
+    /// Reads up to the next unescaped delimiter.
     fn until(&mut self, delimiter: char, is_regex: bool) -> Result<String, Refusal> {
         let mut text = String::new();
         let mut is_in_set = false;
@@ -414,7 +414,7 @@ fn pieces(text: &str) -> Vec<Piece> {
     pieces
 }
 
-/// Replaces in a line; `None` where nothing fits.
+/// Applies a substitution to a line. Returns `None` if nothing was replaced.
 fn replaced(
     line: &[u8],
     regex: &Regex,
@@ -463,12 +463,12 @@ fn replaced(
 struct Machine<'a> {
     commands: &'a [Command],
     lines: Vec<Vec<u8>>,
-    /// Whether the last line has its end.
+    /// Whether the last line ends with a newline.
     has_end: bool,
     next: usize,
     pattern: Vec<u8>,
     hold: Vec<u8>,
-    /// For each command, whether its range is open, and the line that ends it.
+    /// For each command with an active range, the last line number, or `usize::MAX` if not known in advance.
     ranges: Vec<Option<usize>>,
     is_quiet: bool,
     appended: Vec<u8>,
@@ -594,7 +594,7 @@ impl Machine<'_> {
                 Action::Text('a', text) => self.appended.extend_from_slice(text.as_bytes()),
                 Action::Text('i', text) => self.out.extend_from_slice(text.as_bytes()),
                 Action::Text(_, text) => {
-                    // In a range the text comes once, at its end.
+                    // For a range, `c` prints its text once, at the end.
                     if commands[at - 1].to.is_none() || self.ranges[at - 1].is_none() {
                         self.out.extend_from_slice(text.as_bytes());
                     }
@@ -689,7 +689,7 @@ impl Machine<'_> {
 }
 
 async fn sed(invocation: &mut Invocation) -> u8 {
-    // `-i.bak` has its value behind it.
+    // The backup suffix is attached to the option, as in `-i.bak`.
     for word in &mut invocation.arguments {
         if let Some(rest) = word.strip_prefix("-i").map(str::to_owned) {
             *word = format!("--in-place={rest}");
@@ -853,7 +853,7 @@ async fn in_place(
             if !suffix.is_empty() {
                 files.write(&format!("{path}{suffix}"), content, stat.mode, who, now)?;
             }
-            // A new file takes the place of the old one.
+            // Replace the file by renaming a temporary file over it.
             let temporary = format!("{path}.sed-new");
             files.write(&temporary, out, stat.mode, who, now)?;
             files.set_mode(&temporary, stat.mode, who)?;
@@ -871,7 +871,7 @@ async fn in_place(
         if let Err(errno) = written {
             let (directory, _) = fleet::files::split(&path);
             let temporary = format!("{directory}/sedq3Zx7K");
-            // A file that is mounted cannot be replaced.
+            // A bind-mounted file cannot be replaced.
             let what = match errno {
                 fleet::files::Errno::Busy => "cannot rename",
                 _ => "couldn't open temporary file",

@@ -1,5 +1,5 @@
-//! SELinux as scripts see it: `getenforce`, `setenforce`, `sestatus`. What it does now is in
-//! `/sys/fs/selinux/enforce`, what it does after a boot in `/etc/selinux/config`.
+//! The SELinux tools `getenforce`, `setenforce` and `sestatus`. The current mode is stored in
+//! `/sys/fs/selinux/enforce`, and the mode for the next boot in `/etc/selinux/config`.
 
 use super::{Invocation, Program};
 use fleet::selinux::{NOW, configured, is_enforcing};

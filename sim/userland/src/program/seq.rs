@@ -1,4 +1,4 @@
-//! `seq`, of whole numbers.
+//! `seq`, for integers only.
 
 use super::coreutils::{Coreutils, usage};
 use super::{Invocation, Program};
@@ -8,7 +8,7 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(async { seq(invocation) }),
 }];
 
-/// What is counted, and how it is shown.
+/// The range to print, and its format.
 struct Series {
     first: i64,
     step: i64,
@@ -65,7 +65,7 @@ fn read(invocation: &mut Invocation) -> Result<Series, u8> {
             Some(word) if word.starts_with('-') && word.parse::<f64>().is_err() => {
                 let is_known = usage::find("seq").is_some_and(|usage| usage.has(word));
                 if invocation.coreutils == Coreutils::Uutils && !is_known {
-                    // uutils takes it for a number.
+                    // uutils parses an unknown option as a number.
                     break;
                 }
                 return Err(invocation.not_simulated(&format!("the option {word}")));
@@ -83,7 +83,7 @@ fn read(invocation: &mut Invocation) -> Result<Series, u8> {
     })
 }
 
-/// Reads where it begins, by how much it goes on, and where it ends.
+/// Parses the first value, the increment and the last value.
 fn bounds(invocation: &mut Invocation, words: &[String]) -> Result<(i64, i64, i64), u8> {
     if let Some(word) = words.get(3) {
         let status = match invocation.coreutils {

@@ -1,4 +1,4 @@
-//! `socat`: between its own streams and a TCP connection.
+//! `socat`, limited to relaying between stdio and a TCP connection.
 
 use tokio::io::AsyncWriteExt as _;
 
@@ -9,7 +9,7 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(socat(invocation)),
 }];
 
-/// How much is copied at a time.
+/// The size of the copy buffer.
 const PIECE: usize = 64 << 10;
 
 async fn socat(invocation: &mut Invocation) -> u8 {
@@ -38,7 +38,7 @@ async fn socat(invocation: &mut Invocation) -> u8 {
                 break;
             }
         }
-        // The other end may be gone.
+        // The peer may already have closed the connection.
         let _ = to.shutdown().await;
         std::future::pending::<()>().await;
     };

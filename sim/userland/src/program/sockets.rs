@@ -1,4 +1,4 @@
-//! `ss`: who listens where.
+//! `ss`, for listening sockets only.
 
 use futures_util::future::BoxFuture;
 
@@ -15,7 +15,7 @@ fn ss(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     Box::pin(async move {
         let mut letters = String::new();
         let mut words = invocation.arguments.as_slice();
-        // Who asks for one state sees no column for it.
+        // With a filter for a single state, `ss` omits the State column.
         let has_state =
             !matches!(words, [.., state, one] if state == "state" && one == "listening");
         if !has_state {
@@ -43,7 +43,7 @@ fn ss(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Returns all that listens for TCP, in the order of their ports.
+/// Returns the listening TCP sockets of the host.
 fn listeners(invocation: &Invocation) -> Vec<Listener> {
     let one = |address: &str, port: u16, queue: u32| Listener {
         address: address.to_owned(),
@@ -54,7 +54,7 @@ fn listeners(invocation: &Invocation) -> Vec<Listener> {
         invocation.host(|host| (host.has_sshd(), host.has_containerd(), host.is_container));
     let mut all = Vec::new();
     if is_container {
-        // The name service of the engine that it is a container of.
+        // Docker's embedded DNS server, because this host is itself a container.
         all.push(one("127.0.0.11", 45_763, 4096));
     }
     if has_containerd {
@@ -74,7 +74,7 @@ fn listeners(invocation: &Invocation) -> Vec<Listener> {
     all
 }
 
-/// Aligns addresses and ports on the colon between them, as the real one does.
+/// Prints the TCP listeners, aligned on the colon between address and port as in the real `ss`.
 fn internet(invocation: &mut Invocation, has_head: bool, has_state: bool) {
     let all = listeners(invocation);
     let peer = |one: &Listener| match one.address.as_str() {
@@ -113,7 +113,7 @@ fn internet(invocation: &mut Invocation, has_head: bool, has_state: bool) {
     }
 }
 
-/// Sockets of the engine; others are not told of.
+/// Prints the Unix sockets of the engine. Other Unix sockets are not listed.
 fn local(invocation: &mut Invocation) {
     let is_running = invocation.host(|host| host.has_engine());
     let paths = [

@@ -1,4 +1,4 @@
-//! Programs that tell how a machine is: `uptime`, `lscpu`, `vmstat`, `last`, `lastlog`, `locale`.
+//! Programs that report system status: `uptime`, `lscpu`, `vmstat`, `last`, `lastlog`, `locale`.
 
 use super::options::{self, Value};
 use super::{Invocation, Program};
@@ -50,7 +50,7 @@ fn uptime(invocation: &mut Invocation) -> u8 {
         (true, _) => Some(format!("up {}", in_words(up))),
         (_, true) => date::format("%Y-%m-%d %H:%M:%S", now.saturating_sub(up)),
         _ => {
-            // Nobody has a terminal that `utmp` knows.
+            // Sessions are not recorded in `utmp`, so there are always 0 users.
             let load: Vec<&str> = load.split(' ').take(3).collect();
             date::format("%H:%M:%S", now).map(|clock| {
                 format!(
@@ -65,7 +65,7 @@ fn uptime(invocation: &mut Invocation) -> u8 {
     0
 }
 
-/// `1 day, 2:03`, as `uptime` has it.
+/// Formats a duration as `uptime` does: `1 day, 2:03`.
 fn in_figures(up: Duration) -> String {
     let minutes = up.as_secs() / 60;
     let (days, hours, minutes) = (minutes / 1440, minutes / 60 % 24, minutes % 60);
@@ -80,7 +80,7 @@ fn in_figures(up: Duration) -> String {
     }
 }
 
-/// `2 hours, 3 minutes`, as `uptime -p` has it.
+/// Formats a duration as `uptime -p` does: `2 hours, 3 minutes`.
 fn in_words(up: Duration) -> String {
     let minutes = up.as_secs() / 60;
     let parts = [
@@ -102,7 +102,7 @@ fn in_words(up: Duration) -> String {
     }
 }
 
-/// The processors of `/proc/cpuinfo`: one socket of an EPYC, or of a Neoverse.
+/// Prints the same CPUs as `/proc/cpuinfo`: a single EPYC or Neoverse socket.
 fn lscpu(invocation: &mut Invocation) -> u8 {
     if let Err(status) = options::read(invocation, "", &[]) {
         return status;
@@ -141,7 +141,7 @@ fn lscpu(invocation: &mut Invocation) -> u8 {
     0
 }
 
-/// `vmstat -s`, with the figures of `/proc/meminfo`; a host counts nothing else.
+/// `vmstat -s`, with the values of `/proc/meminfo`. Other counters are not simulated.
 fn vmstat(invocation: &mut Invocation) -> u8 {
     let options = match options::read(invocation, "s", &[("stats", 's', Value::None)]) {
         Ok(options) => options,
@@ -181,7 +181,7 @@ fn last(invocation: &mut Invocation) -> u8 {
     1
 }
 
-/// `lastlog`: nobody has logged in where a terminal is kept account of.
+/// `lastlog`. Logins are not recorded, so every user shows as never logged in.
 fn lastlog(invocation: &mut Invocation) -> u8 {
     let long = [("user", 'u', Value::Needed)];
     let options = match options::read(invocation, "u:", &long) {
@@ -240,7 +240,7 @@ fn locale(invocation: &mut Invocation) -> u8 {
     ] {
         let name = format!("LC_{part}");
         let line = match (all, of(&name)) {
-            // What is not said itself stands in quotes.
+            // Inherited values are printed in quotes.
             (Some(all), _) => format!("{name}=\"{all}\"\n"),
             (None, Some(own)) => format!("{name}={own}\n"),
             (None, None) if lang.is_empty() => format!("{name}=\"POSIX\"\n"),

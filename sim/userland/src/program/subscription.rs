@@ -1,4 +1,4 @@
-//! `subscription-manager`: whether a host of RHEL is registered. It is where it has a certificate.
+//! RHEL's `subscription-manager`. A host is registered if it has a consumer certificate.
 
 use super::{Invocation, Program};
 
@@ -16,7 +16,7 @@ fn identity(invocation: &Invocation) -> Option<String> {
     Some(text.trim().to_owned())
 }
 
-/// What dnf's plugin says before anything else, where it is there.
+/// Prints the banner of dnf's subscription-manager plugin, if it is installed.
 pub(crate) fn preamble(invocation: &mut Invocation, is_quiet: bool) {
     let is_there = invocation.host(|host| host.files.exists("/usr/sbin/subscription-manager"));
     if !is_there || is_quiet || invocation.credentials.uid != 0 {
@@ -66,7 +66,7 @@ fn manager(invocation: &mut Invocation) -> u8 {
         (["unregister"], Some(_)) => {
             let now = invocation.now();
             let root = fleet::files::Credentials::root();
-            // It was read a moment ago.
+            // The certificate exists: it was just read.
             let _ = invocation.host(|host| host.files.remove_file(CERTIFICATE, &root, now));
             invocation.print(
                 "Unregistering from: subscription.rhsm.redhat.com:443/subscription\nSystem has been \

@@ -1,7 +1,7 @@
-//! `sudo`, as sudo.ws has it (1.9), and sudo-rs (0.2.13), which Ubuntu 26.04 has: what it is asked for, and
-//! what each says where it refuses. The rules are read beside, in `privilege`.
+//! The options and error messages of `sudo`, for both sudo.ws 1.9 and sudo-rs 0.2.13 (Ubuntu 26.04).
+//! The `privilege` module evaluates the sudoers rules.
 //!
-//! What sudo-rs says was recorded with the published sudo-rs 0.2.13 (`testing/conformance`, state `uutils`).
+//! The sudo-rs messages were recorded from the published sudo-rs 0.2.13 (`testing/conformance`, state `uutils`).
 
 use fleet::host::SudoRequirement;
 use futures_util::future::BoxFuture;
@@ -23,7 +23,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// What sudo-rs says of its use.
+/// The usage message of sudo-rs.
 const USAGE: &str = "\
 usage: sudo -h | -K | -k | -V
 usage: sudo [-ABbknS] [-p prompt] [-D directory] [-g group] [-u user] [-i | -s] [command [arg ...]]
@@ -32,26 +32,26 @@ usage: sudo -l [-ABknS] [-p prompt] [-U user] [-g group] [-u user] [command [arg
 usage: sudo -e [-ABknS] [-p prompt] [-D directory] [-g group] [-u user] file ...
 ";
 
-/// What it wants to be told, at least one of.
+/// The error that sudo-rs prints if no action is given.
 const ACTIONS: &str = "expected one of these actions: --help, --version, --remove-timestamp, --validate, --list, \
                        --edit, --login, --shell, a command as a positional argument, --reset-timestamp";
 
-/// Options of sudo-rs that are not simulated, besides those that take part in others.
+/// Options of sudo-rs that are not simulated. Grouped options and `--name=value` are detected separately.
 const OTHER: &[&str] = &[
     "-A", "-B", "-b", "-K", "-D", "-g", "-U", "-e", "-s", "-h", "--help", "--shell", "--edit",
 ];
 
-/// How often it asks for a password: the default of `passwd_tries`.
+/// Maximum number of password attempts: the default of `passwd_tries`.
 const ATTEMPTS: usize = 3;
 
-/// What it is asked for.
+/// The parsed command line.
 #[derive(Debug, Default)]
 struct Call {
     never_asks: bool,
     /// Whether a password is read from standard input.
     reads_input: bool,
     prompt: Option<String>,
-    /// The option that wants the environment kept, as it was written.
+    /// `-E` or `--preserve-env`, as spelled on the command line.
     keeps: Option<String>,
     target: String,
     logs_in: bool,
@@ -128,7 +128,7 @@ fn run(invocation: &mut Invocation, maker: Maker) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Reads the arguments; fails with the exit status where nothing is left to do.
+/// Parses the arguments. Returns `Err` with the exit status if sudo should exit immediately.
 fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
     let mut call = Call {
         target: "root".to_owned(),
@@ -171,7 +171,7 @@ fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
     Ok(call)
 }
 
-/// Asks for the password of the user on standard input. Returns whether it was given.
+/// Prompts for the user's password and reads it from stdin. Returns whether authentication succeeded.
 async fn authenticate(invocation: &mut Invocation, maker: Maker, call: &Call) -> bool {
     let user = invocation.credentials.user.clone();
     let prompt = match (maker, &call.prompt) {
@@ -216,12 +216,12 @@ async fn authenticate(invocation: &mut Invocation, maker: Maker, call: &Call) ->
     false
 }
 
-/// Returns where a program is that somebody else is to run.
+/// Looks up a program in `SECURE_PATH`.
 fn find(invocation: &Invocation, name: &str) -> Option<String> {
     invocation.find_program_in(Some(SECURE_PATH), name)
 }
 
-/// Says that an option is not there, or not simulated.
+/// Reports an option as invalid or not simulated.
 fn strange(invocation: &mut Invocation, maker: Maker, word: &str) -> u8 {
     let is_group = !word.starts_with("--") && word.len() > 2;
     if maker == Maker::Ws || is_group || OTHER.contains(&word) || word.contains('=') {
@@ -235,7 +235,7 @@ fn misused(invocation: &mut Invocation, what: &str) -> u8 {
     1
 }
 
-/// Judges a call by the rules, and by what the host wants of everybody.
+/// Checks a call against the sudoers rules and any host-wide password or terminal requirement.
 fn verdict(invocation: &mut Invocation, maker: Maker, call: &Call) -> Verdict {
     let program = call.command.first();
     let program = program.and_then(|name| find(invocation, name));
@@ -247,7 +247,7 @@ fn verdict(invocation: &mut Invocation, maker: Maker, call: &Call) -> Verdict {
     match (requirement, maker) {
         (Some(SudoRequirement::Terminal), Maker::Ws) => Verdict::WithoutTerminal,
         (Some(SudoRequirement::Terminal), Maker::Rs) => {
-            // It does not know the setting, and goes on.
+            // sudo-rs does not support `requiretty`: it warns and continues.
             invocation.complain(
                 "/etc/sudoers:1:10: unknown setting: 'requiretty'\nDefaults requiretty\n         ^~~~~~~~~~",
             );
@@ -258,11 +258,11 @@ fn verdict(invocation: &mut Invocation, maker: Maker, call: &Call) -> Verdict {
     }
 }
 
-/// Refuses what the rules do not allow; returns the exit status where it does.
+/// If the call is denied, prints the error and returns the exit status.
 fn refuse(invocation: &mut Invocation, maker: Maker, call: &Call, verdict: Verdict) -> Option<u8> {
     let user = invocation.credentials.user.clone();
     let name = invocation.host(|host| host.host_name().to_owned());
-    // sudo-rs lets somebody see the rules, or prove who it is, who may do something at all.
+    // sudo-rs allows `-l` and `-v` for any user who has at least one rule.
     let wants_little = maker == Maker::Rs && (call.lists || call.validates);
     let diagnostic = match (maker, verdict) {
         (_, Verdict::Free) => return None,
@@ -298,7 +298,7 @@ fn refuse(invocation: &mut Invocation, maker: Maker, call: &Call, verdict: Verdi
     Some(1)
 }
 
-/// Tells what the user may do; `judge` is what counts. With a command, tells where it is.
+/// `sudo -l`: prints the user's privileges according to `judge`, or the full path of the given command.
 fn list(invocation: &mut Invocation, maker: Maker, call: &Call) -> u8 {
     if let Some(name) = call.command.first() {
         if maker == Maker::Ws {

@@ -1,4 +1,4 @@
-//! Programs about the system: mounts, parameters of the kernel, memory, time since the boot.
+//! System tools, such as `mount`, `umount`, `findmnt`, `sysctl` and `which`.
 
 use super::options::{self, Value};
 use super::{Invocation, Program};
@@ -221,7 +221,7 @@ fn sysctl(invocation: &mut Invocation) -> u8 {
         let path = format!("/proc/sys/{}", name.replace('.', "/"));
         let Some(text) = invocation.host(|host| host.files.text(&path)) else {
             if options.has('a') {
-                // A directory, or what is made when it is read.
+                // Skip directories and dynamically generated files.
                 continue;
             }
             invocation.error(&format!("cannot stat {path}: No such file or directory"));

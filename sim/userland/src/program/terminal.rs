@@ -129,7 +129,7 @@ fn flag<'a>(modes: &'a mut Modes, name: &str) -> Option<&'a mut bool> {
     })
 }
 
-/// Reads a key: `^C`, `undef`, a character.
+/// Parses a control character setting: `^C`, `undef` or a literal character.
 fn key_of(text: &str) -> Option<u8> {
     match text.as_bytes() {
         b"undef" | b"^-" => Some(0),
@@ -149,7 +149,7 @@ fn key_text(key: u8) -> String {
     }
 }
 
-/// Returns what `stty` tells: everything, or what is not as it usually is.
+/// Formats the terminal settings. With `is_short`, omits those that have their default value.
 fn told(terminal: &Terminal, is_short: bool) -> String {
     let mut modes = terminal.modes();
     let mut usual = Modes::default();
@@ -181,7 +181,7 @@ fn told(terminal: &Terminal, is_short: bool) -> String {
     text
 }
 
-/// Returns modes as a word that brings them back.
+/// Encodes the modes as an argument that `stty` can restore them from (`stty -g`).
 fn saved(mut modes: Modes) -> String {
     let bits = FLAGS.iter().enumerate().map(|(at, name)| {
         let is_on = flag(&mut modes, name).is_some_and(|flag| *flag);

@@ -1,4 +1,4 @@
-//! Programs that pass text on: `cat`, `head`, `tail`, `tee` and their like.
+//! Programs that copy text, such as `cat`, `head`, `tail` and `tee`.
 
 use super::options::{self, Options, Value};
 use super::{Invocation, Program};
@@ -44,20 +44,20 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// How much is passed on at a time.
+/// The chunk size for copying a stream.
 const PIECE: usize = 64 << 10;
 
-/// Returns the lines of a text with their ends.
+/// Splits text into lines, keeping the newlines.
 pub(crate) fn lines_of(bytes: &[u8]) -> Vec<&[u8]> {
     bytes.split_inclusive(|byte| *byte == b'\n').collect()
 }
 
-/// Returns a line without its end.
+/// Strips the trailing newline, if any.
 pub(crate) fn without_end(line: &[u8]) -> &[u8] {
     line.strip_suffix(b"\n").unwrap_or(line)
 }
 
-/// Returns the operands, or standard input where there are none.
+/// Returns the operands, or `-` (stdin) if there are none.
 pub(crate) fn operands_or_input(options: &Options) -> Vec<String> {
     match options.operands.is_empty() {
         true => vec!["-".to_owned()],
@@ -96,7 +96,7 @@ async fn cat(invocation: &mut Invocation) -> u8 {
         }
         invocation.flush().await;
     }
-    // uutils counts what it could not show.
+    // uutils exits with the number of files that failed.
     invocation.coreutils.pick(failures.min(1), failures)
 }
 
@@ -115,7 +115,7 @@ fn open(invocation: &mut Invocation, operand: &str) -> Option<Reader> {
     }
 }
 
-/// Passes a stream on piece by piece.
+/// Copies a stream to stdout in chunks.
 async fn pass_on(invocation: &mut Invocation, operand: &str, reader: &Reader) -> u8 {
     loop {
         match reader.read(PIECE).await {
@@ -160,7 +160,7 @@ const COUNTS: &[options::Long] = &[
     ("verbose", 'v', Value::None),
 ];
 
-/// Prints what stands above a file where there are several; `is_first` is whether nothing was shown yet.
+/// Prints the `==> name <==` header if required. All headers but the first are preceded by a blank line.
 fn print_header(
     invocation: &mut Invocation,
     options: &Options,
@@ -249,7 +249,7 @@ async fn head(invocation: &mut Invocation) -> u8 {
     status
 }
 
-/// Returns the stream of an operand, where it can be opened.
+/// Opens an operand for reading. Returns `None` for a directory or on failure.
 fn stream_of(invocation: &Invocation, operand: &str) -> Option<Reader> {
     if operand == "-" {
         return Some(invocation.stdin.clone());

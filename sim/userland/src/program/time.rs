@@ -1,4 +1,4 @@
-//! `date` and `sleep`. All hosts keep UTC.
+//! `date` and `sleep`. All hosts use UTC.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ fn date(invocation: &mut Invocation) -> u8 {
         ("set", 's', Value::Needed),
         ("reference", 'r', Value::Needed),
     ];
-    // `-Iseconds` has its value behind it.
+    // The value is attached to the option, as in `-Iseconds`.
     for word in &mut invocation.arguments {
         if let Some(rest) = word.strip_prefix("-I").map(str::to_owned) {
             *word = format!("--iso-8601={rest}");
@@ -149,7 +149,7 @@ async fn sleep(invocation: &mut Invocation) -> u8 {
         }
     }
     if whole == Duration::MAX {
-        // No clock gets there, however it jumps.
+        // Sleep forever without a timer, so that no jump of the clock can end the sleep.
         invocation.flush().await;
         std::future::pending::<()>().await;
     }

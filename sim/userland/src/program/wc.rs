@@ -10,7 +10,7 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(wc(invocation)),
 }];
 
-/// What is counted of a file: lines, words, characters, bytes; and how its name is shown.
+/// The line, word, character and byte counts of a file, and its label.
 type Row = ([usize; 4], String);
 
 async fn wc(invocation: &mut Invocation) -> u8 {
@@ -34,7 +34,7 @@ async fn wc(invocation: &mut Invocation) -> u8 {
                 if !is_directory {
                     continue;
                 }
-                // It is counted as empty, all the same.
+                // Despite the error, a directory gets a row of zeros.
                 is_sized = false;
                 Vec::new()
             }
@@ -60,7 +60,7 @@ fn is_directory(invocation: &Invocation, operand: &str) -> bool {
     })
 }
 
-/// Counts what will be shown: only bytes are quick to count.
+/// Computes only the counts that are needed, because all but the byte count require a scan.
 fn count(bytes: &[u8], options: &Options) -> [usize; 4] {
     let (mut lines, mut words, mut characters) = (0, 0, 0);
     if wants(options, 'l') {
@@ -88,7 +88,7 @@ fn total(rows: &[Row]) -> Row {
     (total, " total".to_owned())
 }
 
-/// Prints the requested counts; numbers are as wide as the size of all files, or 7 where one has no size.
+/// Prints the requested counts. Columns fit the total byte count, or are 7 wide if an input has no known size.
 fn print(invocation: &mut Invocation, options: &Options, rows: &[Row], is_sized: bool) {
     let shown: Vec<usize> = [('l', 0), ('w', 1), ('m', 2), ('c', 3)]
         .into_iter()
