@@ -1,4 +1,4 @@
-//! Installing and removing.
+//! Package installation and removal with `apt-get`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,7 +103,7 @@ pub(super) async fn upgrade(invocation: &mut Invocation, args: &Args) -> u8 {
     install(invocation, &args).await
 }
 
-/// Gets ready to change packages: with the lock, unless somebody has left dpkg half way.
+/// Takes the lock before packages are changed. Fails if the user is not root, or if dpkg was interrupted.
 async fn begin(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::Held>, u8> {
     if let Some(status) = lock::needs_root(invocation, lock::Which::Packages) {
         return Err(status);
@@ -152,8 +152,8 @@ fn read_lists(invocation: &mut Invocation, args: &Args) {
     }
 }
 
-/// Where a rehearsal may assume it, a package that nobody knows is one of the distribution: users'
-/// hooks install what they like.
+/// Marks unknown packages as installed if a user's command requests them and the rehearsal allows assumptions.
+/// Hooks may install any package of the distribution.
 fn assume_unknown(invocation: &mut Invocation, requests: &[Request]) {
     let assumes = invocation.world(|world| world.assumes);
     if !assumes || !invocation.is_users() {
@@ -212,7 +212,7 @@ fn complain(invocation: &mut Invocation, unavailable: &Unavailable) -> u8 {
     100
 }
 
-/// Prints names in lines of 79 characters, as apt does.
+/// Formats sorted names under a title, wrapped at 79 columns, as apt does.
 fn list(title: &str, mut names: Vec<String>) -> String {
     if names.is_empty() {
         return String::new();
@@ -287,7 +287,7 @@ fn announce(invocation: &mut Invocation, packages: &Packages, plan: &Plan) {
     invocation.print(&text);
 }
 
-/// Returns the packages that were to stay as they are, and would not.
+/// Returns the held packages that the plan would change or remove.
 fn held(packages: &Packages, plan: &Plan) -> Vec<String> {
     let replaced = plan.upgrade.iter().chain(&plan.downgrade);
     let replaced = replaced.map(|package| package.name.as_str());
@@ -300,7 +300,7 @@ fn held(packages: &Packages, plan: &Plan) -> Vec<String> {
         .collect()
 }
 
-/// Returns packages that came with others, and that nothing needs any more.
+/// Returns the automatically installed packages that are no longer required once `removed` are gone.
 fn unneeded(packages: &Packages, removed: &[String]) -> Vec<String> {
     let mut gone: Vec<String> = removed.to_vec();
     loop {
@@ -313,7 +313,7 @@ fn unneeded(packages: &Packages, removed: &[String]) -> Vec<String> {
     gone.split_off(removed.len())
 }
 
-/// Returns those that nothing needs any more, one step further.
+/// One iteration of `unneeded`: returns the automatic packages that no remaining package requires or recommends.
 fn unneeded_after(packages: &Packages, removed: &[String]) -> Vec<String> {
     let is_needed = |name: &str| {
         packages.installed.values().any(|other| {
@@ -405,7 +405,7 @@ async fn carry_out(
     let root = fleet::files::Credentials::root();
     invocation.host(|host| {
         let path = "/var/lib/apt/extended_states";
-        // What apt itself remembers; nothing reads it here.
+        // apt's record of automatic installations. The simulation only checks that it exists.
         let _ = host.files.write(path, "", 0o644, &root, now);
     });
     if failed_ones.is_empty() {
@@ -414,7 +414,7 @@ async fn carry_out(
     failed(invocation, &failed_ones)
 }
 
-/// Lets dpkg do it; returns the packages that it fails with.
+/// Applies the plan with dpkg. Returns the packages that failed.
 async fn change(
     invocation: &mut Invocation,
     packages: &Packages,
@@ -457,7 +457,7 @@ async fn change(
     broken
 }
 
-/// Says what would happen, as `-s` does.
+/// Prints the output of a dry run (`-s`).
 fn simulate(invocation: &mut Invocation, packages: &Packages, plan: &Plan) {
     let mut text = String::new();
     for name in removal_order(packages, &plan.remove) {
@@ -501,7 +501,7 @@ fn failed(invocation: &mut Invocation, names: &[String]) -> u8 {
     100
 }
 
-/// Refuses what the disk has no room for, as apt does before it begins.
+/// Checks for free disk space up front, as apt does. Returns the exit status if there is too little.
 fn check_room(invocation: &mut Invocation, fetched: u64, plan: &Plan) -> Option<u8> {
     let needed: u64 = plan.unpacks().iter().map(|one| one.installed_size).sum();
     let free = invocation.host(|host| host.disk_free("/var/cache/apt/archives"));
@@ -512,7 +512,7 @@ fn check_room(invocation: &mut Invocation, fetched: u64, plan: &Plan) -> Option<
     Some(100)
 }
 
-/// Fetches the archives; returns how many bytes they have.
+/// Downloads the archives and returns their total size in bytes.
 async fn fetch(
     invocation: &mut Invocation,
     args: &Args,

@@ -1,5 +1,4 @@
-//! Packages in files of a host: archives, and directories of them with a list, as `dpkg-scanpackages`
-//! makes it.
+//! Local packages: `.deb` files, and flat repositories with an index as written by `dpkg-scanpackages`.
 
 use std::sync::Arc;
 
@@ -9,15 +8,15 @@ use sha2::Sha256;
 
 use crate::program::{Invocation, digest, dpkg};
 
-/// How an archive begins. Behind it stand the control fields, for all that is in a real one.
+/// The magic bytes of a `.deb` file. In the simulation, only the control fields follow them.
 const MAGIC: &str = "!<arch>\n";
 
-/// Returns the control fields of an archive, if it is one.
+/// Returns the control fields, or `None` if `text` is not a `.deb` file.
 pub(crate) fn fields(text: &str) -> Option<&str> {
     text.strip_prefix(MAGIC)
 }
 
-/// Keeps the archives of packages.
+/// Writes the packages' `.deb` files to `directory`, by default apt's cache.
 pub(super) fn keep(invocation: &Invocation, directory: Option<&str>, packages: &[Arc<Package>]) {
     let directory = directory.unwrap_or("/var/cache/apt/archives");
     let (root, now) = (Credentials::root(), invocation.now());
@@ -25,7 +24,7 @@ pub(super) fn keep(invocation: &Invocation, directory: Option<&str>, packages: &
         let version = package.version.replace(':', "%3a");
         let name = format!("{}_{version}_{}.deb", package.name, package.architecture);
         let text = format!("{MAGIC}{}", dpkg::stanza(package, None));
-        // A full disk is what the installation will fail by.
+        // Ignore errors: a full disk is reported by the installation.
         let _ = invocation.host(|host| {
             host.files
                 .make_dirs(&format!("{directory}/partial"), 0o700, &root, now)?;
@@ -37,7 +36,7 @@ pub(super) fn keep(invocation: &Invocation, directory: Option<&str>, packages: &
     }
 }
 
-/// A package in the list of a directory.
+/// A stanza of a `Packages` index.
 struct Entry<'t>(&'t str);
 
 impl<'t> Entry<'t> {
@@ -47,7 +46,7 @@ impl<'t> Entry<'t> {
         found.map(|(_, value)| value.trim())
     }
 
-    /// Returns the package: what it brings is known from where it was published.
+    /// Builds the package. Its contents come from the repository that publishes the same version, if any.
     fn package(&self, invocation: &Invocation) -> Option<Arc<Package>> {
         let (name, version) = (self.field("Package")?, self.field("Version")?);
         let architecture = self.field("Architecture")?;
@@ -73,7 +72,7 @@ fn entries(text: &str) -> impl Iterator<Item = Entry<'_>> {
     stanzas.map(Entry)
 }
 
-/// Reads the list of a directory.
+/// Reads the `Packages` index of a flat repository.
 pub(super) fn index(
     invocation: &Invocation,
     url: &str,
@@ -90,11 +89,11 @@ pub(super) fn index(
     })
 }
 
-/// Compares an archive in a directory with what the list there says of it.
+/// Verifies the size and checksum of a `.deb` file against the index in `directory`.
 ///
 /// # Errors
 ///
-/// Returns what apt says of one that is missing or another one.
+/// Returns apt's message if the file is missing or cannot be verified.
 pub(super) fn check(
     invocation: &Invocation,
     directory: &str,

@@ -7,7 +7,7 @@ use fleet::packages::{Holder, Packages};
 use fleet::process::Pid;
 use fleet::{Fleet, HostId};
 
-/// Which of the locks.
+/// A lock file of apt or dpkg.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Which {
     /// `/var/lib/dpkg/lock-frontend`.
@@ -25,7 +25,7 @@ impl Which {
     }
 }
 
-/// A lock that is held until this is dropped.
+/// A guard that releases the lock when dropped.
 pub(crate) struct Held {
     fleet: Fleet,
     host: HostId,
@@ -45,11 +45,11 @@ impl Drop for Held {
     }
 }
 
-/// Takes a lock, at most `limit` later.
+/// Acquires a lock, waiting up to `limit` seconds.
 ///
 /// # Errors
 ///
-/// Returns who holds it.
+/// Returns the process that holds the lock on timeout.
 pub(crate) async fn take(
     invocation: &mut Invocation,
     which: Which,
@@ -90,7 +90,7 @@ pub(crate) async fn take(
     }
 }
 
-/// Says that a lock is held, as apt does.
+/// Prints apt's error for a held lock and returns the exit status.
 pub(crate) fn complain(invocation: &mut Invocation, which: Which, holder: &Holder) -> u8 {
     let (path, end) = match which {
         Which::Packages => (
@@ -111,7 +111,7 @@ pub(crate) fn complain(invocation: &mut Invocation, which: Which, holder: &Holde
     100
 }
 
-/// Refuses whoever is not root.
+/// Prints apt's permission error and returns the exit status, unless the user is root.
 pub(crate) fn needs_root(invocation: &mut Invocation, which: Which) -> Option<u8> {
     if invocation.credentials.uid == 0 {
         return None;

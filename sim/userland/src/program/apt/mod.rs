@@ -32,7 +32,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// The parsed command line, without the verb and the names.
+/// The parsed command line.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Args {
     pub(super) yes: bool,
@@ -46,11 +46,11 @@ pub(super) struct Args {
     pub(super) changes_held: bool,
     pub(super) names: Vec<String>,
     pub(super) only_downloads: bool,
-    /// Where it looks instead of where it looks by itself.
+    /// Path overrides from `-o Dir::…`.
     pub(super) places: Places,
-    /// How many seconds a lock is waited for.
+    /// The lock timeout, in seconds.
     pub(super) lock_timeout: u64,
-    /// A further configuration file.
+    /// An additional configuration file.
     pub(super) config: Option<String>,
 }
 
@@ -143,7 +143,7 @@ fn parse(arguments: &[String]) -> Result<Args, String> {
     Ok(args)
 }
 
-/// Settings that change nothing here, or that are known.
+/// Applies `-o name=value`. Some options are accepted and ignored; unknown ones are an error.
 fn option(args: &mut Args, text: &str) -> Result<(), String> {
     let (name, value) = text.split_once('=').unwrap_or((text, ""));
     if args.places.set(&name.to_ascii_lowercase(), value) {
@@ -168,13 +168,13 @@ fn option(args: &mut Args, text: &str) -> Result<(), String> {
     }
 }
 
-/// Returns what Debian calls the processor of the host.
+/// Returns the host's Debian architecture, such as `amd64`.
 pub(super) fn architecture(invocation: &Invocation) -> &'static str {
     let machine = invocation.host(|host| host.hardware.machine.clone());
     fleet::packages::debian_architecture(&machine)
 }
 
-/// Returns a time as apt says it: `3s`, `1min 5s`.
+/// Formats a duration as apt does: `3s`, `1min 5s`.
 pub(super) fn duration(time: std::time::Duration) -> String {
     match time.as_secs() {
         seconds @ 0..=59 => format!("{seconds}s"),

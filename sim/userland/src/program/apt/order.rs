@@ -1,11 +1,11 @@
-//! In which order dpkg removes packages and sets them up, and what comes last.
+//! The order in which dpkg removes and configures packages, and the triggers that run afterwards.
 
 use std::sync::Arc;
 
 use crate::program::Invocation;
 use fleet::packages::{Package, Packages, Plan};
 
-/// Those that need others go before these.
+/// Sorts packages so that each is removed before its dependencies.
 pub(super) fn removal_order(packages: &Packages, names: &[String]) -> Vec<String> {
     let mut left: Vec<String> = names.to_vec();
     let mut order = Vec::new();
@@ -27,8 +27,8 @@ fn needs(package: &Package, name: &str) -> bool {
     all.any(|relation| relation.name == name)
 }
 
-/// Those that are needed go before those that need them; else they come as they lie in the table of
-/// dpkg, whose hash and size these are (`lib/dpkg/pkg-hash.c`).
+/// Sorts packages so that each is configured after its dependencies. Ties follow dpkg's hash table; the hash
+/// function and table size are from `lib/dpkg/pkg-hash.c`.
 pub(super) fn setup_order(packages: &[Arc<Package>]) -> Vec<String> {
     let place = |name: &str| {
         let hash = name.bytes().fold(2_166_136_261_u32, |hash, byte| {
@@ -50,7 +50,7 @@ pub(super) fn setup_order(packages: &[Arc<Package>]) -> Vec<String> {
     order
 }
 
-/// Libraries that come or go let the cache of the linker be made anew.
+/// Prints the `libc-bin` trigger, which rebuilds the linker cache, if a library was installed or removed.
 pub(super) fn run_triggers(invocation: &mut Invocation, packages: &Packages, plan: &Plan) {
     let removed = plan
         .remove

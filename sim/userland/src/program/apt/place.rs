@@ -1,4 +1,4 @@
-//! Where apt looks, as `-o Dir::…` says it: other lists, another state, other sources, other archives.
+//! Overrides of apt's paths with `-o Dir::…`: package lists, status file, sources and archive cache.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,23 +7,23 @@ use fleet::packages::{Index, Packages};
 
 use crate::program::Invocation;
 
-/// Places that take the place of apt's own.
+/// Paths that override apt's defaults.
 #[derive(Debug, Clone, Default)]
 pub(in crate::program) struct Places {
-    /// The directory of lists.
+    /// Replaces `/var/lib/apt/lists`.
     pub(super) lists: Option<String>,
-    /// The directory of archives.
+    /// Replaces `/var/cache/apt/archives`.
     pub(super) archives: Option<String>,
-    /// The file that says what is installed.
+    /// Replaces `/var/lib/dpkg/status`.
     pub(super) status: Option<String>,
-    /// The file with sources.
+    /// Replaces `/etc/apt/sources.list`.
     pub(super) sources: Option<String>,
-    /// The directory of files with sources.
+    /// Replaces `/etc/apt/sources.list.d`.
     pub(super) parts: Option<String>,
 }
 
 impl Places {
-    /// Takes a setting, its name in small letters; returns whether it is one of a place.
+    /// Applies an option, whose `name` must be lowercase. Returns `false` if it is not a known path option.
     pub(super) fn set(&mut self, name: &str, value: &str) -> bool {
         let place = match name {
             "dir::state::lists" => &mut self.lists,
@@ -31,7 +31,7 @@ impl Places {
             "dir::state::status" => &mut self.status,
             "dir::etc::sourcelist" => &mut self.sources,
             "dir::etc::sourceparts" => &mut self.parts,
-            // Caches are only there for speed.
+            // These caches only affect speed.
             "dir::cache::pkgcache" | "dir::cache::srcpkgcache" => return true,
             _ => return false,
         };
@@ -39,7 +39,7 @@ impl Places {
         true
     }
 
-    /// Returns what is installed and offered, as these places have it. Another state is an empty one.
+    /// Returns the installed and available packages under these overrides. A custom status file counts as empty.
     pub(super) fn packages(&self, invocation: &Invocation) -> Packages {
         let mut packages = invocation.host(|host| host.packages.clone());
         if let Some(directory) = &self.lists {
@@ -56,7 +56,7 @@ impl Places {
             let base = packages.installed.values();
             let base = base.filter(|one| one.since == Duration::ZERO);
             let base = base.map(|one| Arc::clone(&one.package)).collect();
-            // The archive of the distribution has what its base system is made of.
+            // The distribution's repository also offers the packages of the base system.
             if let Some(archive) = archive {
                 let packages_of_base = Arc::new(base);
                 Arc::make_mut(&mut packages.indexes).push(Index {
@@ -70,7 +70,7 @@ impl Places {
     }
 }
 
-/// Complains of a directory that was named and is not there.
+/// Prints an error and returns the exit status if `directory` is set but does not exist.
 pub(super) fn lacking(
     invocation: &mut Invocation,
     directory: Option<&str>,

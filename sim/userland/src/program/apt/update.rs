@@ -1,4 +1,4 @@
-//! `apt-get update`: reads what sources say, and fetches the lists of packages.
+//! `apt-get update`: parses the sources and downloads their package lists.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,22 +12,22 @@ use fleet::files::{Credentials, Files};
 use fleet::packages::{Index, Package, Repository, Signature};
 use fleet::web::{self, Unfetched, Url};
 
-/// A source: one suite of a repository, with the components that are wanted.
+/// A source: one suite of a repository, with the selected components.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Source {
     pub(super) url: String,
     pub(super) suite: String,
     pub(super) components: Vec<String>,
-    /// The keyring that it must be signed by; those of the system without.
+    /// The `Signed-By` keyring. Defaults to the system's trusted keys.
     pub(super) keyring: Option<String>,
-    /// The architectures whose lists are fetched; that of the host without.
+    /// The architectures to fetch package lists for. Empty means the host's architecture.
     pub(super) architectures: Vec<String>,
-    /// Whether it needs no signature.
+    /// Whether signature verification is disabled (`trusted=yes`).
     pub(super) is_trusted: bool,
 }
 
 impl Source {
-    /// Returns the architectures whose lists are fetched on a host of one.
+    /// Returns the configured architectures, or the host's architecture `own` if there are none.
     fn architectures<'a>(&'a self, own: &'a str) -> Vec<&'a str> {
         match self.architectures.is_empty() {
             true => vec![own],
@@ -36,17 +36,17 @@ impl Source {
     }
 }
 
-/// How fetching one source went.
+/// The result of fetching one source.
 enum Fetched {
     Lists(Vec<Index>, u64),
-    /// From a directory of the host, with what is shown of it.
+    /// The index of a `file:` source, and its progress line.
     Local(Index, String),
-    /// What is said, and whether it is an error or but a warning.
+    /// A failure: `shown` is the progress line, and `said` the error or warning for stderr.
     Failed {
         shown: String,
         said: String,
         is_error: bool,
-        /// Whether there is a file of the repository at all.
+        /// Whether the repository has a `Release` file.
         has_release: bool,
     },
 }
@@ -55,7 +55,7 @@ pub(super) async fn update(invocation: &mut Invocation, args: &Args) -> u8 {
     if let Some(status) = lock::needs_root(invocation, lock::Which::Lists) {
         return status;
     }
-    // Each directory of lists has its own lock.
+    // A custom lists directory has its own lock, so the default one is not taken.
     let held = match args.places.lists {
         Some(_) => None,
         None => match lock::take(invocation, lock::Which::Lists, 0).await {
@@ -191,7 +191,7 @@ fn keep(invocation: &mut Invocation, places: &Places, sources: &[Source], indexe
     }
 }
 
-/// Returns whether lists are those that the host has.
+/// Returns whether the host already has all of `lists`.
 fn is_known(invocation: &Invocation, lists: &[Index], places: &Places) -> bool {
     let known = places.packages(invocation).indexes;
     lists.iter().all(|list| known.contains(list))
@@ -213,14 +213,14 @@ fn finish(invocation: &mut Invocation, warnings: &[String], errors: &[String]) -
     if errors.is_empty() { 0 } else { 100 }
 }
 
-/// Keeps files for every list, as apt does: hooks look for them.
+/// Creates the files in `/var/lib/apt/lists`, as apt does, because hooks check for them.
 fn remember(invocation: &mut Invocation, sources: &[Source]) {
     let now = invocation.now();
     let root = Credentials::root();
     let architecture = super::architecture(invocation);
     invocation.host(|host| {
         let lists = "/var/lib/apt/lists";
-        // A full disk is what the installation will fail by.
+        // Ignore errors: a full disk is reported by the installation.
         let _ = host
             .files
             .write(&format!("{lists}/lock"), "", 0o640, &root, now);
@@ -327,7 +327,7 @@ async fn fetch(invocation: &mut Invocation, source: &Source) -> Fetched {
                 url: url.clone(),
                 suite: repository.suite,
                 component: repository.component,
-                // apt 2.6 fetches the lists of others and finds no package in them by its name.
+                // apt 2.6 fetches the lists of foreign architectures, but does not find their packages by name.
                 packages: match is_for_own {
                     true => of_machine(&repository.packages, own),
                     false => Arc::default(),
@@ -343,7 +343,7 @@ async fn fetch(invocation: &mut Invocation, source: &Source) -> Fetched {
     Fetched::Lists(lists, size)
 }
 
-/// Reads the list of a directory (`deb [trusted=yes] file:/srv/packages ./`).
+/// Reads the index of a local flat repository (`deb [trusted=yes] file:/srv/packages ./`).
 fn in_directory(invocation: &Invocation, source: &Source, directory: &str) -> Fetched {
     let Source { url, suite, .. } = source;
     let from = format!("{url} {suite}");
@@ -372,7 +372,7 @@ fn in_directory(invocation: &Invocation, source: &Source, directory: &str) -> Fe
     }
 }
 
-/// Returns packages for an architecture: repositories have all of theirs for each.
+/// Relabels `amd64` packages as architecture `own`. Simulated repositories offer every package for every architecture.
 fn of_machine(packages: &Arc<Vec<Arc<Package>>>, own: &str) -> Arc<Vec<Arc<Package>>> {
     if own == "amd64" {
         return Arc::clone(packages);
@@ -429,7 +429,7 @@ fn warning(source: &Source, reason: &str) -> Fetched {
     }
 }
 
-/// Judges the signature of a repository by the keys that the host has for it.
+/// Verifies a repository's signature against the host's keys. Returns the failure, if any.
 fn judge(invocation: &Invocation, source: &Source, offered: &[Repository]) -> Option<Fetched> {
     let Source { url, suite, .. } = source;
     let first = offered.first()?;
@@ -443,7 +443,7 @@ fn judge(invocation: &Invocation, source: &Source, offered: &[Repository]) -> Op
             names.iter().filter_map(read).collect()
         }
     });
-    // What the distribution itself signs is trusted by every host of it.
+    // Every host trusts its distribution's key.
     let is_base = first.key == fleet::packages::DISTRIBUTION_KEY;
     let is_known = is_base || keys.iter().any(|text| text.contains(&first.key));
     let short = first
@@ -480,7 +480,7 @@ fn judge(invocation: &Invocation, source: &Source, offered: &[Repository]) -> Op
 ///
 /// # Errors
 ///
-/// Returns what apt says of a file that makes no sense.
+/// Returns apt's message if a file is malformed or keyrings conflict.
 pub(super) fn sources(files: &Files, places: &Places) -> Result<Vec<Source>, String> {
     let root = Credentials::root();
     let mut all = Vec::new();

@@ -1,4 +1,4 @@
-//! What dnf shows before it does anything.
+//! The summary that dnf prints before a transaction.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::sizes::dnf as number;
 use fleet::packages::Package;
 use fleet::packages::rpm::plan::{Arrival, Plan, Reason};
 
-/// A line of the table of what will happen.
+/// A row of the transaction table.
 struct Line {
     package: Arc<Package>,
     repository: String,
@@ -18,7 +18,7 @@ struct Line {
     replaces: Vec<Arc<Package>>,
 }
 
-/// Shows what will happen.
+/// Prints the transaction table.
 pub(super) fn announce(invocation: &mut Invocation, plan: &Plan, may_erase: bool) {
     let arriving = |wanted: Change, reason: Option<Reason>| {
         let own = plan.arrivals.iter().filter(move |one| {

@@ -10,63 +10,63 @@ pub(super) struct Args {
     pub(super) is_quiet: bool,
     pub(super) refreshes: bool,
     pub(super) is_cached: bool,
-    /// `--best` or `--nobest`, where one is said.
+    /// `--best` or `--nobest`, if given.
     pub(super) best: Option<bool>,
     pub(super) may_erase: bool,
     pub(super) skips_broken: bool,
     pub(super) checks_keys: bool,
     pub(super) keeps_unused: bool,
     pub(super) only_downloads: bool,
-    /// `--enablerepo`, `--disablerepo` and `--repo`, in their order.
+    /// `--enablerepo`, `--disablerepo` and `--repo`, in command-line order.
     pub(super) repositories: Vec<(Choice, String)>,
     pub(super) excludes: Vec<String>,
     pub(super) settings: Vec<(String, String)>,
     pub(super) release: Option<String>,
-    /// Another root, in which nothing is installed.
+    /// `--installroot`. The simulation treats it as having no packages installed.
     pub(super) root: Option<String>,
-    /// What only some commands know.
+    /// Subcommand-specific options and their values.
     pub(super) flags: Vec<(String, String)>,
 }
 
 impl Args {
-    /// Returns whether a flag of a command was given.
+    /// Returns whether a subcommand-specific option was given.
     pub(super) fn has(&self, flag: &str) -> bool {
         self.flags.iter().any(|(name, _)| name == flag)
     }
 
-    /// Returns the value of a flag of a command.
+    /// Returns the last value of a subcommand-specific option.
     pub(super) fn value(&self, flag: &str) -> Option<&str> {
         let mut found = self.flags.iter().rev().filter(|(name, _)| name == flag);
         found.next().map(|(_, value)| value.as_str())
     }
 
-    /// Returns how old what repositories tell may be.
+    /// Returns the cache policy for repository metadata.
     pub(super) fn age(&self) -> Age {
         if self.refreshes { Age::New } else { Age::Good }
     }
 }
 
-/// What is said of a repository.
+/// An option that enables or disables a repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Choice {
-    /// It is used.
+    /// `--enablerepo`.
     Enable,
-    /// It is not used.
+    /// `--disablerepo`.
     Disable,
-    /// It is used, and no other.
+    /// `--repo`, which also disables all other repositories.
     Only,
 }
 
-/// Why a command line cannot be used.
+/// An error in the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum BadLine {
     /// There is no such option.
     Unknown(String),
-    /// It is dnf's, and not known here.
+    /// The real dnf has this option, but it is not simulated.
     NotSimulated(String),
 }
 
-/// Options of dnf that change nothing here; whether they take a value.
+/// Options that are accepted and ignored, and whether each takes a value.
 const WITHOUT_EFFECT: &[(&str, bool)] = &[
     ("--color=never", false),
     ("--color", true),
@@ -87,7 +87,7 @@ const WITHOUT_EFFECT: &[(&str, bool)] = &[
     ("--enableplugin", true),
 ];
 
-/// Options of single commands; whether they take a value.
+/// Subcommand-specific options, and whether each takes a value.
 const OF_COMMANDS: &[(&str, bool)] = &[
     ("--installed", false),
     ("--available", false),
@@ -233,11 +233,11 @@ fn option(
     Ok(())
 }
 
-/// Whether what was fetched is used as long as it is good.
+/// The cache policy for repository metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Age {
-    /// It may be as old as it is good for.
+    /// Use cached metadata until it expires.
     Good,
-    /// It is looked after again.
+    /// Always refresh the metadata.
     New,
 }

@@ -1,4 +1,4 @@
-//! Fetching packages, and judging their signatures.
+//! Package downloads and signature verification.
 
 use std::collections::BTreeMap;
 
@@ -14,18 +14,18 @@ use fleet::packages::rpm::plan::{Arrival, Plan};
 use fleet::packages::rpm::{nevra, nvra};
 use fleet::packages::{Metadata, Package, armour};
 
-/// Keeps a place for an archive; what is in it nobody reads.
+/// Writes an empty placeholder for a downloaded package. Its content is never read.
 fn keep(invocation: &Invocation, path: &str) {
     let (root, now) = (Credentials::root(), invocation.now());
     let (directory, _) = fleet::files::split(path);
-    // Without room for it, it is fetched again.
+    // If the write fails, the package is downloaded again next time.
     let _ = invocation.host(|host| {
         host.files.make_dirs(directory, 0o755, &root, now)?;
         host.files.write(path, "", 0o644, &root, now)
     });
 }
 
-/// Fetches packages and judges their signatures.
+/// Downloads the plan's packages and verifies their signatures.
 pub(super) async fn download(
     invocation: &mut Invocation,
     args: &Args,
@@ -85,7 +85,7 @@ pub(super) async fn download(
     if !args.is_quiet && total > 0 {
         let time = invocation.fleet.elapsed() - started;
         let line = transfer("Total", total, time);
-        // This line alone has a blank more at its end.
+        // Only this line has an extra trailing space.
         let line = line.trim_end_matches('\n');
         invocation.print(&format!("{}\n{line} \n", "-".repeat(WIDTH)));
     }
@@ -114,7 +114,7 @@ fn say_failed(invocation: &mut Invocation, failure: &Failure, url: &str, name: &
     ));
 }
 
-/// Checks the signature of a package; fetches the keys of its repository where that helps.
+/// Verifies a package's signature, importing the repository's keys if the signing key is unknown.
 async fn check_key(
     invocation: &mut Invocation,
     args: &Args,
@@ -159,7 +159,7 @@ fn say_kept(invocation: &mut Invocation, args: &Args) {
     }
 }
 
-/// Takes the keys up that an address holds.
+/// Imports the GPG keys at a URL.
 async fn import(
     invocation: &mut Invocation,
     args: &Args,

@@ -1,4 +1,4 @@
-//! What is to be done, as the words of a command line mean it.
+//! Translates the command line into jobs for the dependency solver.
 
 use super::args::Args;
 use super::problem::Ask;
@@ -8,7 +8,7 @@ use fleet::packages::rpm::nevra;
 use fleet::packages::rpm::plan::{Job, Offer, Pool};
 use fleet::packages::rpm::version::compare;
 
-/// Returns what is to be done, and what was asked for.
+/// Returns the solver jobs and the kind of request.
 pub(super) fn jobs(
     invocation: &mut Invocation,
     args: &Args,
@@ -46,8 +46,7 @@ fn installs(invocation: &mut Invocation, args: &Args, pool: &Pool) -> Result<Vec
             say(invocation, args, &text);
             set_asked_for(invocation, &one.package.name);
         }
-        // Of every name that is meant the best one; nothing older than what is there, unless the
-        // version was asked for.
+        // Pick the best version of each matching name. Downgrade only if a version was specified.
         let mut names: Vec<&str> = offers.iter().map(|one| one.package.name.as_str()).collect();
         names.dedup();
         for own in names {
@@ -122,7 +121,7 @@ fn removals(invocation: &mut Invocation, args: &Args, pool: &Pool) -> Result<Vec
     Ok(jobs)
 }
 
-/// Returns what came with others and is needed by none.
+/// Returns removal jobs for automatically installed packages that are no longer required.
 fn unneeded(pool: &Pool) -> Vec<Job> {
     let mut gone: Vec<&str> = Vec::new();
     loop {
@@ -215,7 +214,7 @@ fn downgrades(invocation: &mut Invocation, args: &Args, pool: &Pool) -> Result<V
     some(invocation, jobs, "downgrade")
 }
 
-/// Returns what brings everything up to date.
+/// Returns the jobs that upgrade all installed packages.
 fn everything(pool: &Pool) -> Vec<Job> {
     let mut jobs = Vec::new();
     for name in pool.here.keys() {

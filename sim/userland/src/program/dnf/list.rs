@@ -1,4 +1,4 @@
-//! Commands of dnf that only look.
+//! The read-only commands of dnf.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use fleet::packages::rpm::version::compare;
 use fleet::packages::rpm::{capabilities, meets, needs, nvra, relation, show, without_epoch};
 use fleet::pattern;
 
-/// A package in a list, with where it is.
+/// A listed package and its repository.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Row {
     package: std::sync::Arc<Package>,
@@ -111,7 +111,7 @@ pub(super) fn repositories(invocation: &mut Invocation, args: &Args, settings: &
     0
 }
 
-/// `dnf history userinstalled`: what somebody has asked for.
+/// `dnf history userinstalled`: lists explicitly installed packages.
 pub(super) fn history(invocation: &mut Invocation, args: &Args) -> u8 {
     if args.names != ["userinstalled"] {
         return invocation.not_simulated("history but for userinstalled");
@@ -133,7 +133,7 @@ pub(super) fn history(invocation: &mut Invocation, args: &Args) -> u8 {
     0
 }
 
-/// Returns what is installed and what is offered, as far as the words mean it.
+/// Returns the installed and the available packages that match the arguments.
 fn chosen(invocation: &Invocation, args: &Args, pool: &Pool) -> (Vec<Row>, Vec<Row>) {
     let mut words: Vec<&str> = args.names.iter().map(String::as_str).collect();
     let mut wanted = "all";
@@ -296,7 +296,7 @@ fn info(row: &Row, pool: &Pool) -> String {
     text
 }
 
-/// `dnf check-update`: 100 where there is something newer.
+/// `dnf check-update`: exits with 100 if updates are available.
 fn check_update(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
     let is_wanted = |name: &str| {
         args.names.is_empty() || args.names.iter().any(|word| pattern::fits(word, name))
@@ -455,7 +455,7 @@ fn formatted(row: &Row, format: &str) -> String {
         ("\\n", "\n"),
         ("\\t", "\t"),
     ];
-    // Names of tags are those of `rpm` in small letters; `rpm`'s own are taken, too.
+    // Tags are the lowercase forms of `rpm`'s tags. Uppercase is accepted, too.
     values
         .iter()
         .fold(format.to_owned(), |text, (name, value)| {

@@ -1,4 +1,4 @@
-//! `dnf`, which is `yum`, too: version 4.
+//! `dnf` version 4, and its alias `yum`.
 
 mod announce;
 mod args;
@@ -68,7 +68,7 @@ fn dnf(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Returns the name of a command that has several.
+/// Resolves a command alias to its canonical name.
 fn proper(command: &str) -> &str {
     match command {
         "in" => "install",
@@ -189,8 +189,7 @@ const OTHERS: &[&str] = &[
     "history",
 ];
 
-/// Says which repositories the command line names and nobody has; one that is to be used must be
-/// there.
+/// Reports unknown repositories on the command line. Enabling one is an error; disabling one is a warning.
 fn judge_repositories(invocation: &mut Invocation, settings: &Settings) -> Option<u8> {
     for (choice, id) in &settings.unknown {
         if *choice == Choice::Disable {
@@ -229,7 +228,7 @@ fn no_repositories(invocation: &mut Invocation, settings: &Settings) -> u8 {
     1
 }
 
-/// `dnf clean`: what repositories have told is forgotten.
+/// `dnf clean`: discards the cached repository metadata.
 fn clean(invocation: &mut Invocation, args: &Args) -> u8 {
     let kinds = ["all", "metadata", "dbcache", "expire-cache", "packages"];
     if args
@@ -284,7 +283,7 @@ async fn change(invocation: &mut Invocation, args: &Args, settings: &Settings) -
     carry_out(invocation, args, settings, &metadata, &pool, &jobs, ask).await
 }
 
-/// Waits for the lock as long as it takes, and says so.
+/// Acquires the lock without a timeout, printing one message if it has to wait.
 async fn take(invocation: &mut Invocation) -> lock::Held {
     let mut has_said = false;
     loop {
@@ -303,8 +302,8 @@ async fn take(invocation: &mut Invocation) -> lock::Held {
     }
 }
 
-/// Where a rehearsal may assume it, a package that nobody knows is one of the distribution: users'
-/// hooks install what they like.
+/// Marks unknown packages as installed if a user's command requests them and the rehearsal allows assumptions.
+/// Hooks may install any package of the distribution.
 fn assume_unknown(
     invocation: &mut Invocation,
     args: &Args,
@@ -324,7 +323,7 @@ fn assume_unknown(
     }
 }
 
-/// Makes a plan of what is to be done, and carries it out.
+/// Resolves the jobs into a transaction and runs it.
 async fn carry_out(
     invocation: &mut Invocation,
     args: &Args,

@@ -1,4 +1,4 @@
-//! Plugins of dnf: `config-manager`, `versionlock`; and `module`, without any modules.
+//! The dnf plugins `config-manager` and `versionlock`, and a stub of `dnf module`.
 
 use fleet::packages::rpm::repofile;
 
@@ -71,7 +71,7 @@ pub(super) async fn config_manager(
     0
 }
 
-/// Adds a repository: a file of one that is fetched, or the address of one.
+/// Adds a repository from the URL of a `.repo` file, or from a base URL.
 async fn add(invocation: &mut Invocation, args: &Args, address: &str) -> u8 {
     if !args.is_quiet {
         invocation.print(&format!("Adding repo from: {address}\n"));
@@ -178,7 +178,7 @@ pub(super) async fn versionlock(
     0
 }
 
-/// `dnf module`: the repositories of the fleet have none.
+/// `dnf module`. Simulated repositories have no modules.
 pub(super) fn module(invocation: &mut Invocation, args: &Args) -> u8 {
     let (verb, names) = match args.names.split_first() {
         None => ("", &[][..]),

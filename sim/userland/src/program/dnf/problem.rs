@@ -1,19 +1,19 @@
-//! What dnf says of a transaction that cannot be.
+//! dnf's messages for unresolvable dependencies.
 
 use fleet::packages::rpm::plan::Problem;
 
-/// What was asked for.
+/// The kind of request, which affects the wording of a problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ask {
-    /// Packages by name.
+    /// Install the named packages.
     Install,
-    /// Newer versions of packages by name.
+    /// Upgrade the named packages.
     Upgrade,
-    /// Newer versions of everything.
+    /// Upgrade all packages.
     UpgradeAll,
 }
 
-/// Returns the text of a problem, without its first line's blank.
+/// Formats one `Problem:` block.
 pub(super) fn text(problem: &Problem, ask: Ask) -> String {
     let lines = match problem {
         Problem::Missing { chain } => missing(chain, ask),
@@ -99,7 +99,7 @@ fn in_the_way(
     lines
 }
 
-/// Returns what dnf advises.
+/// Returns dnf's `(try to add …)` hint.
 pub(super) fn advice(problems: &[Problem], is_best: bool, may_erase: bool) -> String {
     let is_in_the_way = problems.iter().any(|problem| match problem {
         Problem::InTheWay { .. } => true,

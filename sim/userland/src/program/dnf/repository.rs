@@ -1,4 +1,4 @@
-//! The configuration of dnf: its own settings, repositories, variables; and what repositories tell.
+//! dnf's configuration (main settings, repositories and variables) and its metadata cache.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,13 +15,13 @@ use super::table::transfer;
 use crate::program::rpm::fetch::{self, Failure};
 use crate::program::{Invocation, clock, digest};
 
-/// Where repositories are named.
+/// The default directory of `.repo` files.
 pub(super) const DIRECTORY: &str = "/etc/yum.repos.d";
 
-/// How long what a repository tells is good for.
+/// How long cached metadata stays valid.
 const EXPIRY: Duration = Duration::from_secs(48 * 3600);
 
-/// A repository.
+/// A repository as configured in a `.repo` file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Repo {
     pub(super) id: String,
@@ -37,19 +37,19 @@ pub(super) struct Repo {
     pub(super) path: String,
 }
 
-/// The settings of dnf.
+/// dnf's configuration, with command-line overrides applied.
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
     pub(super) main: Section,
     pub(super) repos: Vec<Repo>,
-    /// The directory of what was fetched, where it is not the one of the host.
+    /// The cache directory, if it is not the default.
     pub(super) cache: Option<String>,
-    /// Repositories that a command line names and nobody has.
+    /// Repositories that are named on the command line but not configured.
     pub(super) unknown: Vec<(Choice, String)>,
 }
 
 impl Settings {
-    /// Returns the directory of what was fetched from a repository, named as `libdnf/repo/Repo.cpp` does it.
+    /// Returns a repository's cache directory, named as in `libdnf/repo/Repo.cpp`.
     pub(super) fn cache_of(&self, id: &str) -> String {
         let cache = self.cache.as_deref().unwrap_or("/var/cache/dnf");
         let repo = self.repos.iter().find(|repo| repo.id == id);
@@ -59,13 +59,12 @@ impl Settings {
         format!("{cache}/{id}-{}", &sum[..16])
     }
 
-    /// Returns those repositories that are used.
     pub(super) fn enabled(&self) -> impl Iterator<Item = &Repo> {
         self.repos.iter().filter(|repo| repo.is_enabled)
     }
 }
 
-/// Reads the settings.
+/// Reads the configuration files and applies the command-line overrides.
 pub(super) fn read(invocation: &Invocation, args: &Args) -> Settings {
     let (files, machine) =
         invocation.host(|host| (host.files.clone(), host.hardware.machine.clone()));
@@ -121,7 +120,7 @@ pub(super) fn read(invocation: &Invocation, args: &Args) -> Settings {
     }
 }
 
-/// Reads all files that name repositories; one that makes no sense is left out.
+/// Parses all `.repo` files in `directory`, skipping malformed ones.
 fn sections(files: &Files, directory: &str) -> Vec<Section> {
     let root = Credentials::root();
     let names = files.list(directory, &root).unwrap_or_default();
@@ -188,7 +187,7 @@ fn repo_of(
     }
 }
 
-/// Returns the variables that repository files may name.
+/// Returns the variables available in `.repo` files, such as `$basearch`.
 fn variables(
     invocation: &Invocation,
     files: &Files,
@@ -216,7 +215,7 @@ fn variables(
     all
 }
 
-/// Returns what the package of the release says of itself.
+/// Returns the `$releasever` that the installed release package provides.
 fn release(invocation: &Invocation) -> Option<String> {
     invocation.host(|host| {
         host.packages.installed.values().find_map(|one| {
@@ -239,11 +238,11 @@ fn release(invocation: &Invocation) -> Option<String> {
     })
 }
 
-/// Fetches what repositories tell; returns it by their ids.
+/// Loads the metadata of the enabled repositories, from the cache or the network, keyed by repository ID.
 ///
 /// # Errors
 ///
-/// Fails with the exit status where a repository that has to be there is not.
+/// Returns the exit status if a required repository is unavailable.
 pub(super) async fn load(
     invocation: &mut Invocation,
     args: &Args,
@@ -270,7 +269,7 @@ pub(super) async fn load(
         let stat = invocation.host(|host| host.files.stat(&repo.path, Follow::Yes, &root));
         let written = stat.map_or(0, |stat| stat.modified.as_secs());
         let is_good = |one: &&Metadata| {
-            // What is older than the file that names it is looked after again.
+            // Metadata that is older than its `.repo` file is refreshed.
             let is_old = one.fetched.as_secs() < written;
             let is_young = now.saturating_sub(one.fetched) < EXPIRY && !is_old;
             one.url == url && (args.is_cached || (is_young && age == Age::Good))
@@ -314,7 +313,7 @@ pub(super) async fn load(
         });
     }
     let age = youngest.map_or(0, |youngest| (invocation.now() - youngest).as_secs());
-    // What has come this very second is not worth a word.
+    // dnf omits this line if the metadata is less than a second old.
     if let Some(youngest) = youngest.filter(|_| age > 0 && !args.is_quiet) {
         let since = clock::plain(youngest.as_secs());
         invocation.print(&format!(
@@ -327,17 +326,17 @@ pub(super) async fn load(
     Ok(found)
 }
 
-/// The file that says what a repository has. A real one has sums of others; here its address stands for them.
+/// A repository's index. The real file lists checksums of other files; the simulated one holds the fetch time and URL.
 const LIST: &str = "repodata/repomd.xml";
 
-/// Keeps what repositories tell in the directory that the command line names.
+/// Writes metadata to the cache directory given on the command line.
 fn keep(invocation: &Invocation, settings: &Settings, found: &BTreeMap<String, Metadata>) {
     let (root, now) = (Credentials::root(), invocation.now());
     for (id, metadata) in found {
         let path = format!("{}/{LIST}", settings.cache_of(id));
         let text = format!("{} {}\n", metadata.fetched.as_secs(), metadata.url);
         let (directory, _) = fleet::files::split(&path);
-        // Without room for it, it is fetched again.
+        // If the write fails, the metadata is downloaded again next time.
         let _ = invocation.host(|host| {
             host.files.make_dirs(directory, 0o755, &root, now)?;
             host.files.write(&path, text.as_str(), 0o644, &root, now)
@@ -345,7 +344,7 @@ fn keep(invocation: &Invocation, settings: &Settings, found: &BTreeMap<String, M
     }
 }
 
-/// Reads what was kept so.
+/// Reads the metadata that `keep` cached.
 fn kept(invocation: &Invocation, settings: &Settings) -> BTreeMap<String, Metadata> {
     let read = |repo: &Repo| {
         let path = format!("{}/{LIST}", settings.cache_of(&repo.id));
@@ -364,7 +363,7 @@ fn kept(invocation: &Invocation, settings: &Settings) -> BTreeMap<String, Metada
     settings.enabled().filter_map(read).collect()
 }
 
-/// Fetches what one repository tells; says why it does not.
+/// Downloads one repository's metadata. On failure, prints the error and returns `None`.
 async fn one(invocation: &mut Invocation, args: &Args, repo: &Repo, url: &str) -> Option<Metadata> {
     let started = invocation.fleet.elapsed();
     let proxy = repo.proxy.as_ref();

@@ -1,4 +1,4 @@
-//! Which packages a word of a command line means.
+//! Matches package specs from the command line against installed and available packages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use fleet::packages::rpm::{fits_machine, meets, relation, without_epoch};
 use fleet::packages::{Metadata, Package, State};
 use fleet::pattern;
 
-/// Where locked versions are kept.
+/// The lock list of the `versionlock` plugin.
 pub(super) const LOCKS: &str = "/etc/dnf/plugins/versionlock.list";
 
-/// Returns everything there is to choose from.
+/// Returns the installed and available packages, after applying excludes, version locks and priorities.
 pub(super) fn pool(
     invocation: &Invocation,
     args: &Args,
@@ -61,7 +61,7 @@ pub(super) fn pool(
         let repo = settings.repos.iter().find(|repo| repo.id == id);
         repo.map_or(99, |repo| repo.priority)
     };
-    // A name is offered by those repositories only that have the best priority for it.
+    // For each package name, keep only the repositories with the best priority.
     let best: BTreeMap<String, u32> = offers.iter().fold(BTreeMap::new(), |mut best, offer| {
         let own = priority(&offer.repository);
         let known = best.entry(offer.package.name.clone()).or_insert(own);
@@ -78,7 +78,7 @@ pub(super) fn pool(
     }
 }
 
-/// Returns what is installed.
+/// Returns the installed packages by name.
 pub(crate) fn here(invocation: &Invocation) -> BTreeMap<String, Here> {
     invocation.host(|host| {
         let all = host.packages.installed.values();
@@ -94,7 +94,7 @@ pub(crate) fn here(invocation: &Invocation) -> BTreeMap<String, Here> {
     })
 }
 
-/// Returns the locks of versions.
+/// Returns the `versionlock` entries.
 pub(super) fn locks(invocation: &Invocation) -> Vec<String> {
     let has_plugin = |host: &fleet::host::Host| {
         let mut installed = host.packages.installed.keys();
@@ -123,7 +123,7 @@ fn lock_fits(lock: &str, package: &Package) -> bool {
     pattern::fits(lock, &name)
 }
 
-/// Whether a word is a name of a package, in one of the forms that dnf takes.
+/// Returns whether the spec `word` matches a package, in any form that dnf accepts.
 pub(super) fn is_meant(package: &Package, word: &str) -> bool {
     let plain = without_epoch(&package.version);
     let version = plain.rsplit_once('-').map_or(plain, |(version, _)| version);
@@ -148,7 +148,7 @@ pub(super) fn is_meant(package: &Package, word: &str) -> bool {
         .any(|form| fits(form) || fits(&format!("{form}.{architecture}")))
 }
 
-/// Returns the offers that a word means: by name, else by what they provide.
+/// Returns the available packages that match a spec by name or, failing that, by provided capability.
 pub(super) fn offers_for<'a>(pool: &'a Pool, word: &str) -> Vec<&'a Offer> {
     let named = pool
         .offers
@@ -167,7 +167,7 @@ pub(super) fn offers_for<'a>(pool: &'a Pool, word: &str) -> Vec<&'a Offer> {
     found
 }
 
-/// Returns the installed packages that a word means.
+/// Returns the installed packages that match a spec.
 pub(super) fn here_for<'a>(pool: &'a Pool, word: &str) -> Vec<&'a Here> {
     let named = pool
         .here

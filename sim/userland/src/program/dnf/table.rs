@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use crate::sizes::dnf as number;
 
-/// How wide dnf takes an output to be that is no terminal.
+/// The width that dnf assumes if stdout is not a terminal.
 pub(super) const WIDTH: usize = 80;
 
-/// Shares the room among columns. Each column is given as its least width and the widths of what
-/// stands in it; columns that help most lines grow first, and `rest` gets what is left over.
+/// Computes column widths from their minimums (`least`) and the widths of their cells. The column that makes
+/// the most rows fit grows first, and column `rest` gets the remaining space.
 pub(super) fn widths(
     least: &[usize],
     cells: &[Vec<usize>],
@@ -27,7 +27,7 @@ pub(super) fn widths(
             lengths
         })
         .collect();
-    // Where nothing fits, every column is as wide as its widest cell.
+    // If the table does not fit, every column is as wide as its widest cell.
     let full: Vec<usize> = open
         .iter()
         .zip(least)
@@ -72,7 +72,7 @@ pub(super) fn widths(
     columns
 }
 
-/// Returns the column that would let most lines fit if it grew by what is left.
+/// Returns the column in which the most additional rows would fit if it grew by `left`.
 fn most_helped(columns: &[usize], open: &[BTreeMap<usize, usize>], left: usize) -> Option<usize> {
     let mut best: Option<(usize, usize)> = None;
     for (at, (column, lengths)) in columns.iter().zip(open).enumerate() {
@@ -83,7 +83,7 @@ fn most_helped(columns: &[usize], open: &[BTreeMap<usize, usize>], left: usize) 
             .sum();
         let most = best.map_or(0, |(_, most)| most);
         let is_last = at == columns.len() - 1;
-        // The last column rather overflows, and of two the later one grows.
+        // Prefer letting the last column overflow. In a tie, the later column grows.
         if helped == 0 || helped < most || (most > 0 && is_last && helped < 2 * most) {
             continue;
         }
@@ -92,7 +92,7 @@ fn most_helped(columns: &[usize], open: &[BTreeMap<usize, usize>], left: usize) 
     best.map(|(at, _)| at)
 }
 
-/// Writes cells side by side; a cell that is too long takes a line of its own.
+/// Formats a row. After a cell that is too long, the row continues on the next line.
 pub(super) fn line(cells: &[(&str, usize)], indent: &str) -> String {
     let mut text = indent.to_owned();
     let mut at = indent.len();
@@ -148,7 +148,7 @@ fn shares(names: &[String], count: usize) -> Option<Vec<usize>> {
     Some(widths.into_iter().map(|width| width + share).collect())
 }
 
-/// Writes what was fetched, how fast, and how long it took.
+/// Formats the progress line of a download: name, speed, size and duration.
 pub(super) fn transfer(name: &str, bytes: u64, time: std::time::Duration) -> String {
     let seconds = time.as_secs_f64().max(0.001);
     let speed = number((bytes as f64 / seconds) as u64);

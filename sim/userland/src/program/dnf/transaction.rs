@@ -1,4 +1,4 @@
-//! Carrying a plan out: what dnf shows before, fetches, checks and does.
+//! Runs a dnf transaction: summary, confirmation, download and installation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub(super) fn origin(invocation: &Invocation, name: &str) -> String {
     }
 }
 
-/// Carries a plan out.
+/// Runs the transaction and returns the exit status.
 pub(super) async fn run(
     invocation: &mut Invocation,
     args: &Args,
@@ -114,20 +114,20 @@ pub(super) async fn run(
     let (root, now) = (Credentials::root(), invocation.now());
     for arrival in plan.arrivals.iter().filter(|_| failed.is_empty()) {
         let path = kept_at(settings, arrival);
-        // It is of no use any more; one that is gone already is as good.
+        // Delete the cached package. It does not matter if it is already gone.
         let _ = invocation.host(|host| host.files.remove_file(&path, &root, now));
     }
     finish(invocation, args, &plan, &failed)
 }
 
-/// Where the archive of a package is until it is installed.
+/// Returns the path at which a downloaded package is cached until it is installed.
 pub(super) fn kept_at(settings: &Settings, arrival: &Arrival) -> String {
     let name = nvra(&arrival.offer.package);
     let cache = settings.cache_of(&arrival.offer.repository);
     format!("{cache}/packages/{name}.rpm")
 }
 
-/// Asks whether it may go on.
+/// Prompts for confirmation and reads the answer from stdin.
 async fn is_agreed(invocation: &mut Invocation) -> bool {
     invocation.print("Is this ok [y/N]: ");
     let input = invocation.read_input().await;
@@ -136,7 +136,7 @@ async fn is_agreed(invocation: &mut Invocation) -> bool {
     matches!(line.trim().to_ascii_lowercase().as_str(), "y" | "yes")
 }
 
-/// Does it; returns the names of packages that it fails with.
+/// Installs and removes the plan's packages. Returns the names of those that failed.
 async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> Vec<String> {
     let mut olds: Vec<(Arc<Package>, &'static str, u8)> = Vec::new();
     for arrival in &plan.arrivals {
@@ -215,7 +215,7 @@ fn show(
     }
 }
 
-/// Writes how far it is.
+/// Prints a progress line.
 fn progress(
     invocation: &mut Invocation,
     args: &Args,
@@ -233,7 +233,7 @@ fn progress(
     ));
 }
 
-/// Says of all packages that they are there, or gone.
+/// Prints a `Verifying` line for every installed or removed package.
 fn verify(invocation: &mut Invocation, args: &Args, plan: &Plan, total: usize) {
     let mut all: Vec<(Arc<Package>, bool)> = Vec::new();
     for arrival in &plan.arrivals {
@@ -244,7 +244,7 @@ fn verify(invocation: &mut Invocation, args: &Args, plan: &Plan, total: usize) {
     let removals = plan.removals.iter();
     all.extend(removals.map(|(package, _)| (Arc::clone(package), false)));
     let name_of = |package: &Package| {
-        // An old package stands behind the one that takes its place.
+        // An obsoleted package is listed after its replacement.
         let arrival = plan.arrivals.iter().find(|one| {
             let mut gone = one.obsoleted.iter();
             gone.any(|old| old.name == package.name)
@@ -266,7 +266,7 @@ fn verify(invocation: &mut Invocation, args: &Args, plan: &Plan, total: usize) {
     }
 }
 
-/// Says what has happened.
+/// Prints the final summary and returns the exit status.
 fn finish(invocation: &mut Invocation, args: &Args, plan: &Plan, failed: &[String]) -> u8 {
     let came = |wanted: Change| {
         let own = plan.arrivals.iter().filter(|one| change_of(one) == wanted);

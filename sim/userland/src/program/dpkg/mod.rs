@@ -1,4 +1,4 @@
-//! `dpkg` and `dpkg-query`, and what installs packages for `apt-get`.
+//! `dpkg`, `dpkg-query` and `dpkg-deb`, and the installation backend of `apt-get`.
 
 mod query;
 mod work;
@@ -97,7 +97,7 @@ fn dpkg_deb(invocation: &mut Invocation) -> u8 {
     }
 }
 
-/// Tells of installations that were interrupted.
+/// `dpkg --audit`: lists packages whose installation was interrupted.
 fn audit(invocation: &mut Invocation) -> u8 {
     let packages = invocation.host(|host| host.packages.clone());
     let rows = [
@@ -129,10 +129,10 @@ fn audit(invocation: &mut Invocation) -> u8 {
     0
 }
 
-/// Where dpkg keeps changes that are not in its database yet.
+/// The directory of changes that are not yet in dpkg's database.
 const JOURNAL: &str = "/var/lib/dpkg/updates";
 
-/// Returns the parts of the journal that an interrupted dpkg has left.
+/// Returns the journal files left by an interrupted dpkg.
 pub(crate) fn journal(invocation: &mut Invocation) -> Vec<String> {
     let parts = invocation.host(|host| host.files.list(JOURNAL, &Credentials::root()));
     let mut parts = parts.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What is installed.
+//! Queries of dpkg's database of installed packages.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -73,7 +73,7 @@ fn chosen(invocation: &Invocation, names: &[String]) -> (Vec<Arc<Installed>>, Ve
     (found, missing)
 }
 
-/// The same in the order of names, as tables and formats show it.
+/// Like `chosen`, but sorted by name and deduplicated, for tables and formatted output.
 fn sorted(invocation: &Invocation, names: &[String]) -> (Vec<Arc<Installed>>, Vec<String>) {
     let (mut found, missing) = chosen(invocation, names);
     found.sort_by(|one, other| one.package.name.cmp(&other.package.name));
@@ -98,7 +98,7 @@ fn show(invocation: &mut Invocation, names: &[String], format: Option<&str>) -> 
     u8::from(!missing.is_empty())
 }
 
-/// Fills in a format of `dpkg-query -f`.
+/// Renders a `dpkg-query -f` format. The error is the name of an unsupported field.
 fn render(format: &str, one: &Installed) -> Result<String, String> {
     let mut text = String::new();
     let mut rest = format;
@@ -217,7 +217,7 @@ fn list(invocation: &mut Invocation, names: &[String]) -> u8 {
     u8::from(!missing.is_empty())
 }
 
-/// Returns the fields of a package; with its state where it is installed.
+/// Formats a package's control fields, with a `Status` field if `state` is given.
 pub(crate) fn stanza(package: &Package, state: Option<State>) -> String {
     let mut text = format!("Package: {}\n", package.name);
     // Writing to a string cannot fail.

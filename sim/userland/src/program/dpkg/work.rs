@@ -1,4 +1,4 @@
-//! Unpacking, setting up, removing: files and the scripts of maintainers.
+//! Unpacks, configures and removes packages, and runs their maintainer scripts.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use fleet::stream::Reader;
 
 type Moment = std::time::Duration;
 
-/// Whether a run of dpkg has read its database: it says so once, before its first change.
+/// Prints `(Reading database ...` once per dpkg run, before the first change.
 #[derive(Debug, Default)]
 pub(crate) struct Reading {
     is_done: bool,
@@ -33,7 +33,7 @@ impl Reading {
     }
 }
 
-/// Puts the files of a package in place.
+/// Unpacks a package's files and returns the exit status.
 pub(crate) async fn unpack(
     invocation: &mut Invocation,
     package: &Arc<Package>,
@@ -133,7 +133,7 @@ pub(crate) fn place(
         PackageFile::Text(_, mode, text) => {
             replace(files, Kind::File(Content::from(text.as_str())), *mode)
         }
-        // A configuration file that is there stays as it is (`--force-confold`).
+        // An existing configuration file is kept (`--force-confold`).
         PackageFile::Configuration(..) if files.exists(path) => Ok(()),
         PackageFile::Configuration(_, mode, text) => {
             replace(files, Kind::File(Content::from(text.as_str())), *mode)
@@ -145,14 +145,14 @@ pub(crate) fn place(
 pub(crate) fn take_away(files: &mut Files, file: &PackageFile, now: Moment) {
     let root = Credentials::root();
     let path = file.path();
-    // Directories with other files in them stay, and what is not there is gone already.
+    // Ignore errors: non-empty directories stay, and files may already be gone.
     let _ = match file {
         PackageFile::Directory(_) => files.remove_dir(path, &root, now),
         _ => files.remove_file(path, &root, now),
     };
 }
 
-/// Sets a package up that was unpacked.
+/// Configures an unpacked package by running its `postinst` script.
 pub(crate) async fn configure(invocation: &mut Invocation, name: &str) -> u8 {
     let Some(installed) = invocation.host(|host| host.packages.get(name).cloned()) else {
         invocation.complain(&format!(
@@ -170,7 +170,7 @@ pub(crate) async fn configure(invocation: &mut Invocation, name: &str) -> u8 {
     invocation.flush().await;
     invocation.host(|host| host.packages.set_state(name, State::HalfConfigured));
     invocation.spend(fleet::time::of("dpkg configure")).await;
-    // By the old version the script knows an upgrade, and restarts its services.
+    // The script detects an upgrade by the previous version, and then restarts its services.
     let arguments = ["configure", installed.set_up_before.as_str()];
     let status = script(invocation, &package, "postinst", &arguments).await;
     if status != 0 {
@@ -229,13 +229,13 @@ fn is_configuration(file: &&PackageFile) -> bool {
     matches!(file, PackageFile::Configuration(..))
 }
 
-/// Whether something of a package is left when it is removed.
+/// Returns whether removal leaves anything to purge: configuration files or a `postrm` script.
 fn has_rest(package: &Package) -> bool {
     package.files.iter().any(|file| is_configuration(&file))
         || package.scripts.contains_key("postrm")
 }
 
-/// Removes what is left of a package that was removed.
+/// Purges a removed package: deletes its configuration files and runs `postrm purge`.
 pub(crate) async fn purge(invocation: &mut Invocation, name: &str, reading: &mut Reading) -> u8 {
     let found = invocation.host(|host| host.packages.installed.get(name).cloned());
     let Some(installed) = found else {
@@ -261,7 +261,7 @@ pub(crate) async fn purge(invocation: &mut Invocation, name: &str, reading: &mut
     status
 }
 
-/// Runs a script of the maintainer, as dpkg does: from a file of the host.
+/// Writes a maintainer script to `/var/lib/dpkg/info` and runs it from there, as dpkg does.
 async fn script(
     invocation: &mut Invocation,
     package: &Package,
@@ -287,7 +287,7 @@ async fn script(
     words.extend(arguments.iter().map(|word| (*word).to_owned()));
     let status = run(invocation, words).await;
     if which == "postrm" {
-        // The script of a package that is gone stays until it is purged; its file is no matter.
+        // Real dpkg keeps `postrm` until the purge. Here the file is rewritten for every call.
         let _ = invocation.host(|host| host.files.remove_file(&path, &root, now));
     }
     let is_there = invocation.host(|host| host.files.stat(&path, Follow::No, &root).is_ok());
@@ -297,7 +297,7 @@ async fn script(
     status
 }
 
-/// Runs a program with the outputs of dpkg: where those are a terminal, with one.
+/// Runs a program with dpkg's stdout and stderr. If dpkg runs on a terminal, so does the program.
 async fn run(invocation: &mut Invocation, words: Vec<String>) -> u8 {
     if !invocation.is_on_terminal {
         return invocation.run_program(&words, Reader::null()).await;
@@ -315,7 +315,7 @@ async fn run(invocation: &mut Invocation, words: Vec<String>) -> u8 {
         ..launch
     };
     let (status, said) = tokio::join!(invocation.run_launch(launch), reader.read_to_end());
-    // A pipe of ours can be read.
+    // Reading from this pipe cannot fail.
     invocation.print_bytes(&said.unwrap_or_default());
     status
 }

@@ -1,4 +1,4 @@
-//! `rpm -i`, `-U`, `-F` and `-e`: without anybody who looks for what is missing.
+//! `rpm -i`, `-U`, `-F` and `-e`, which do not resolve missing dependencies.
 
 use std::sync::Arc;
 
@@ -67,7 +67,7 @@ pub(super) async fn erase(invocation: &mut Invocation, args: &Args) -> u8 {
     status
 }
 
-/// Says what installed packages need of those that go.
+/// Returns an error line for each dependency that removing `going` would break.
 fn broken_by(all: &[Installed], going: &[Installed]) -> String {
     let goes = |one: &Installed| going.iter().any(|other| other.package == one.package);
     let stays: Vec<&Installed> = all.iter().filter(|one| !goes(one)).collect();
@@ -85,18 +85,18 @@ fn broken_by(all: &[Installed], going: &[Installed]) -> String {
     text
 }
 
-/// How packages are installed.
+/// The installation mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum How {
-    /// Beside what is there.
+    /// `-i`, which the simulation treats like `-U`.
     Install,
-    /// In the place of what is there.
+    /// `-U`: install, replacing any installed version.
     Upgrade,
-    /// Only where an older one is there.
+    /// `-F`: upgrade only if an older version is installed.
     Freshen,
 }
 
-/// `rpm -i`, `-U`, `-F` with addresses of packages.
+/// `rpm -i`, `-U` or `-F` with package URLs.
 pub(super) async fn install(invocation: &mut Invocation, args: &Args, how: How) -> u8 {
     if args.operands.is_empty() {
         let verb = if how == How::Install {
@@ -189,7 +189,7 @@ fn missing(invocation: &Invocation, packages: &[Arc<Package>]) -> String {
     text
 }
 
-/// Finds a package by an address: that of a repository and its name.
+/// Finds a package by its URL, which must name an `.rpm` file in a simulated repository.
 async fn find(invocation: &mut Invocation, operand: &str) -> Result<Arc<Package>, String> {
     let Some(url) = Url::parse(operand).filter(|_| operand.contains("://")) else {
         let path = invocation.path(operand);
@@ -214,7 +214,7 @@ async fn find(invocation: &mut Invocation, operand: &str) -> Result<Arc<Package>
         .ok_or_else(|| format!("error: skipping {operand} - transfer failed\n"))
 }
 
-/// Says what scripts printed, and what rpm says of them.
+/// Prints scriptlet output and rpm's warnings to stderr, and returns the exit status.
 fn report(invocation: &mut Invocation, done: &Done) -> u8 {
     for one in &done.happened {
         let (Happened::Script(said) | Happened::Files(said)) = one;

@@ -1,4 +1,4 @@
-//! Fetching what a repository tells, and its packages: for dnf and zypper alike.
+//! Downloads of repository metadata and packages, shared by dnf and zypper.
 
 use std::time::Duration;
 
@@ -7,16 +7,16 @@ use fleet::fetch;
 use fleet::packages::{Metadata, Package, Signature};
 use fleet::web::{self, Unfetched, Url};
 
-/// Why nothing comes from a repository.
+/// A download error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// The server answers with a status; its address.
+    /// An HTTP error status, and the server's IP address.
     Status(u16, String),
-    /// curl gives up: its number, its words for that, and what it says of this time.
+    /// A curl error: its code, generic description and detailed message.
     Curl(u8, &'static str, String),
 }
 
-/// Fetches an address; what comes back, and how many bytes a second.
+/// Fetches a URL. Returns the body and the bandwidth in bytes per second.
 pub(crate) async fn page(
     invocation: &mut Invocation,
     address: &str,
@@ -86,15 +86,15 @@ pub(crate) fn proxy_failure(invocation: &Invocation, proxy: &Url, url: &str) -> 
     Some(Failure::Curl(7, words, said))
 }
 
-/// Fetches what a repository tells.
+/// Downloads a repository's metadata.
 pub(crate) async fn metadata(invocation: &mut Invocation, url: &str) -> Result<Metadata, Failure> {
     let url = url.trim_end_matches('/');
     page(invocation, &format!("{url}/repodata/repomd.xml")).await?;
-    // A page without a repository behind it is none.
+    // A URL that responds but is not a simulated repository counts as 404.
     published(invocation, url).ok_or_else(|| Failure::Status(404, String::new()))
 }
 
-/// Returns what a repository has published, whether the host reaches it or not.
+/// Returns a repository's metadata directly, without network access.
 pub(crate) fn published(invocation: &Invocation, url: &str) -> Option<Metadata> {
     let repository = invocation.world(|world| {
         let mut all = world.repositories.iter();
@@ -110,7 +110,7 @@ pub(crate) fn published(invocation: &Invocation, url: &str) -> Option<Metadata> 
     })
 }
 
-/// Fetches a package: takes the time that its bytes take.
+/// Simulates a package download by sleeping for the transfer time.
 pub(crate) async fn package(
     invocation: &mut Invocation,
     url: &str,
@@ -123,7 +123,7 @@ pub(crate) async fn package(
     Ok(())
 }
 
-/// Judges the signature of a package by the keys that the host has.
+/// Verifies the signature of a repository's packages against the host's imported keys.
 pub(crate) fn judge(invocation: &Invocation, metadata: &Metadata) -> Verdict {
     let is_known = invocation.host(|host| host.packages.keys.contains(&metadata.key));
     match metadata.signature {
@@ -133,18 +133,18 @@ pub(crate) fn judge(invocation: &Invocation, metadata: &Metadata) -> Verdict {
     }
 }
 
-/// What a signature is worth.
+/// The result of a signature check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// It is by a key that the host has.
+    /// Signed with an imported key.
     Good,
-    /// It is by a key that the host does not have.
+    /// Signed with a key that is not imported.
     Unknown,
-    /// There is none.
+    /// Not signed.
     Unsigned,
 }
 
-/// Returns how many bytes there is too little room for what comes, where that is so.
+/// Returns the shortfall in bytes if `/usr` has less than `grows` bytes free.
 pub(crate) fn lacking(invocation: &Invocation, grows: u64) -> Option<u64> {
     let free = invocation.host(|host| host.disk_free("/usr"));
     (grows > free).then(|| grows - free)

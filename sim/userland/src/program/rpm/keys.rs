@@ -1,4 +1,4 @@
-//! Keys in the database of rpm: each is a package by the name `gpg-pubkey`.
+//! GPG keys in rpm's database, where each is a package named `gpg-pubkey`.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use fleet::fetch;
 use fleet::packages::{Installed, Package, armour};
 use fleet::web::{self, Url};
 
-/// When keys of the fleet were made, in the release of their package.
+/// The creation time of all simulated keys, in hex. rpm uses it as the package's release.
 const MADE: &str = "6b0869a9";
 
 /// Returns a key as the package that rpm shows.
@@ -21,13 +21,13 @@ pub(super) fn package(key: &str) -> Installed {
     Installed::new(Arc::new(package), std::time::Duration::ZERO)
 }
 
-/// Returns the name of the package of a key.
+/// Returns a key's full package name, `gpg-pubkey-VERSION-RELEASE`.
 pub(crate) fn name_of(key: &str) -> String {
     let version = package(key).package.version.clone();
     format!("gpg-pubkey-{version}")
 }
 
-/// Takes a key up; the same one twice is one.
+/// Imports a key, unless it is already imported.
 pub(crate) fn trust(invocation: &Invocation, key: &str) {
     invocation.host(|host| {
         if host.packages.keys.iter().all(|known| known != key) {
@@ -75,15 +75,15 @@ pub(super) async fn import(invocation: &mut Invocation, operands: &[String]) -> 
     status
 }
 
-/// Reads a file or an address; fails with the number that rpm says.
+/// Reads a file or URL. The error is the code in rpm's `import read failed(N)`.
 async fn fetch(invocation: &mut Invocation, operand: &str) -> Result<String, u8> {
     if !operand.contains("://") {
         let Ok(bytes) = invocation.read_file(operand) else {
-            // rpm says its own number, whatever the reason was.
+            // rpm reports 2 regardless of the errno.
             return Err(2);
         };
         let text = String::from_utf8_lossy(&bytes).into_owned();
-        // Less than a key is read as nothing at all.
+        // A file that is too short to be a key fails with code 0.
         return if text.len() < 64 { Err(0) } else { Ok(text) };
     }
     let url = Url::parse(operand).ok_or(2)?;

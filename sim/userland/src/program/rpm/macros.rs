@@ -1,11 +1,11 @@
-//! `rpm --eval`: macros of rpm, and those of files on the host.
+//! `rpm --eval`: expands built-in macros and those defined in the host's macro files.
 
 use std::collections::BTreeMap;
 
 use crate::program::Invocation;
 use fleet::files::Credentials;
 
-/// Macros that rpm itself brings; `_arch` and `_dbpath` come from the host.
+/// The built-in macros. `_arch` and `_dbpath` depend on the host, and are added later.
 const OWN: &[(&str, &str)] = &[
     ("_prefix", "/usr"),
     ("_exec_prefix", "%{_prefix}"),
@@ -27,7 +27,7 @@ const OWN: &[(&str, &str)] = &[
     ("_unitdir", "/usr/lib/systemd/system"),
 ];
 
-/// How deep macros may name each other.
+/// The maximum depth of macro expansion.
 const DEPTH: u8 = 16;
 
 pub(super) fn evaluate(invocation: &mut Invocation, expression: &str) -> u8 {
@@ -41,7 +41,7 @@ pub(super) fn evaluate(invocation: &mut Invocation, expression: &str) -> u8 {
     }
 }
 
-/// Reads all macros of a host; what comes later wins.
+/// Reads all macros of a host. Later definitions override earlier ones.
 fn known(invocation: &Invocation) -> BTreeMap<String, String> {
     let mut macros: BTreeMap<String, String> = OWN
         .iter()
@@ -83,7 +83,7 @@ fn known(invocation: &Invocation) -> BTreeMap<String, String> {
     macros
 }
 
-/// Expands a text; what is no macro stays as it is.
+/// Expands the macros in `text`. Undefined macros are left unchanged.
 fn expand(macros: &BTreeMap<String, String>, text: &str, depth: u8) -> Result<String, String> {
     let mut out = String::new();
     let mut rest = text;
@@ -117,7 +117,7 @@ fn expand(macros: &BTreeMap<String, String>, text: &str, depth: u8) -> Result<St
     Ok(out)
 }
 
-/// Expands what stands in one `%{...}`.
+/// Expands the content of one `%{...}`.
 fn one(
     macros: &BTreeMap<String, String>,
     inner: &str,

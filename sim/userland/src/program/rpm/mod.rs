@@ -1,4 +1,4 @@
-//! `rpm`: the database of packages, asked and changed.
+//! `rpm`: queries and changes the package database.
 
 mod change;
 pub(crate) mod fetch;
@@ -25,11 +25,11 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// What rpm says to whoever may not write its database.
+/// The error for a user without write access to the database.
 const LOCKED_AWAY: &str =
     "error: can't create transaction lock on /var/lib/rpm/.rpm.lock (Permission denied)";
 
-/// What is to be done.
+/// The mode of operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verb {
     Query,
@@ -43,7 +43,7 @@ enum Verb {
     Initialise,
 }
 
-/// The parsed command line, without the verb.
+/// The parsed command line.
 #[derive(Debug, Clone)]
 struct Args {
     verb: Option<Verb>,
@@ -58,7 +58,7 @@ struct Args {
     operands: Vec<String>,
 }
 
-/// Why a command line cannot be used.
+/// An error in the command line.
 enum BadLine {
     Unknown(String),
     NotSimulated(String),
@@ -108,7 +108,7 @@ fn rpm(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Where a rehearsal may assume it, takes a package that nobody knows to be installed.
+/// Marks an unknown package as installed, if the rehearsal allows assumptions.
 pub(crate) fn assume(invocation: &mut Invocation, name: &str) {
     if !invocation.world(|world| world.assumes) {
         return;
@@ -127,7 +127,7 @@ pub(crate) fn assume(invocation: &mut Invocation, name: &str) {
     });
 }
 
-/// `rpm -K`: packages on the host are none here, so nothing has a signature.
+/// `rpm -K`. Always fails, because files on simulated hosts are not real RPM packages.
 fn check(invocation: &mut Invocation, operands: &[String]) -> u8 {
     for operand in operands {
         let path = invocation.path(operand);

@@ -7,7 +7,7 @@ use fleet::packages::rpm::{capabilities, meets, needs, nvra, relation, show};
 use fleet::packages::{Installed, PackageFile, State};
 use fleet::pattern;
 
-/// What is asked of each package.
+/// The information to print for each package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ask {
     Name,
@@ -23,7 +23,7 @@ pub(super) enum Ask {
     Nothing,
 }
 
-/// Which packages are meant by an operand.
+/// How an operand selects packages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Which {
     Name,
@@ -39,7 +39,7 @@ pub(super) fn query(invocation: &mut Invocation, args: &Args) -> u8 {
         return 1;
     }
     let all = database(invocation);
-    // The status is the number of operands that lead nowhere.
+    // The exit status is the number of operands without a match.
     let mut status: u8 = 0;
     let mut chosen: Vec<Installed> = Vec::new();
     if args.which == Which::All {
@@ -68,10 +68,10 @@ pub(super) fn query(invocation: &mut Invocation, args: &Args) -> u8 {
     status
 }
 
-/// Whether a package is meant.
+/// A predicate that selects packages.
 type Fits<'a> = dyn Fn(&Installed) -> bool + 'a;
 
-/// What is said of an operand that leads nowhere, and where.
+/// The message for an operand without a match, for stdout or stderr.
 enum Said {
     Out(String),
     Error(String),
@@ -119,7 +119,7 @@ fn select(
     Ok(found)
 }
 
-/// Returns all packages, keys among them.
+/// Returns all installed packages, including the `gpg-pubkey` entries.
 pub(super) fn database(invocation: &Invocation) -> Vec<Installed> {
     invocation.host(|host| {
         let installed = host.packages.installed.values();
@@ -133,8 +133,8 @@ pub(super) fn database(invocation: &Invocation) -> Vec<Installed> {
     })
 }
 
-/// Whether a package is called by an operand: name, name-version, name-version-release, each with
-/// an architecture or without.
+/// Returns whether `operand` is the package's `name`, `name-version` or `name-version-release`, with an
+/// optional `.arch` suffix.
 pub(super) fn is_spelt(one: &Installed, operand: &str) -> bool {
     let package = &one.package;
     let plain = fleet::packages::rpm::without_epoch(&package.version);
@@ -285,7 +285,7 @@ fn scripts(one: &Installed) -> String {
     text
 }
 
-/// `rpm -V`: says which files are not as they came.
+/// `rpm -V`: lists the files that differ from the packaged ones.
 pub(super) fn verify(invocation: &mut Invocation, args: &Args) -> u8 {
     let all = database(invocation);
     let mut status = 0;

@@ -1,13 +1,13 @@
-//! What rpm knows of a package by the names of its tags, and the language of `--queryformat`.
+//! RPM header tags and the `--queryformat` language.
 
 use crate::program::clock;
 use fleet::packages::rpm::{capabilities, nevra, nvra, show, without_epoch};
 use fleet::packages::{Installed, Package};
 
-/// When packages of the fleet were built: 2023-11-14.
+/// The build time of all simulated packages: 2023-11-14.
 pub(super) const BUILT: u64 = 1_700_000_000;
 
-/// The values of a tag; none where there is no such tag.
+/// Returns the values of a tag, or `None` if the tag is unknown.
 pub(super) fn values(installed: &Installed, tag: &str) -> Option<Vec<String>> {
     let package = &*installed.package;
     let plain = without_epoch(&package.version);
@@ -59,7 +59,7 @@ fn names_of_needs(package: &Package) -> Vec<String> {
     needs.map(|need| need.name.clone()).collect()
 }
 
-/// Returns the paths of a package, in their order.
+/// Returns the sorted paths of a package's files.
 pub(super) fn paths(package: &Package) -> Vec<String> {
     let own = package.files.iter().map(|file| file.path().to_owned());
     let mut all: Vec<String> = own
@@ -69,7 +69,7 @@ pub(super) fn paths(package: &Package) -> Vec<String> {
     all
 }
 
-/// Returns what a package needs, as `--requires` shows it.
+/// Returns a package's dependencies, as `--requires` prints them.
 pub(super) fn requirements(package: &Package) -> Vec<String> {
     let mut all: Vec<String> = package.depends.iter().flatten().map(show).collect();
     if all.iter().all(|one| !one.starts_with("rpmlib(")) {
@@ -81,30 +81,29 @@ pub(super) fn requirements(package: &Package) -> Vec<String> {
     all
 }
 
-/// Why a format cannot be used.
+/// An error in a query format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum BadFormat {
     /// There is no such tag.
     Tag(String),
-    /// Something is not closed.
+    /// A syntax error, such as an unclosed bracket.
     Syntax(&'static str),
-    /// It is rpm's, and not known here.
+    /// Real rpm supports this, but it is not simulated.
     NotSimulated(String),
 }
 
-/// Writes a package by a format.
+/// Renders a query format for a package.
 ///
 /// # Errors
 ///
-/// Fails where the format makes no sense.
+/// Fails if the format is invalid or not simulated.
 pub(super) fn format(installed: &Installed, format: &str) -> Result<String, BadFormat> {
     let mut out = String::new();
     write(installed, format, None, &mut out)?;
     Ok(out)
 }
 
-/// Writes up to the end; `index` is which of the values of a list, and the result is how many there
-/// are at most.
+/// Renders `format` into `out`, using element `index` of array tags. Returns the length of the longest array.
 fn write(
     installed: &Installed,
     format: &str,
@@ -167,7 +166,7 @@ fn write(
     Ok(longest)
 }
 
-/// Writes `TAG?{there}:{not there}`.
+/// Renders the conditional `TAG?{present}:{absent}`.
 fn choose(
     installed: &Installed,
     condition: &str,

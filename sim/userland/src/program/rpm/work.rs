@@ -1,4 +1,4 @@
-//! Putting packages in place and taking them away: files, scripts, and what the database holds.
+//! Installs and erases RPM packages: their files, scriptlets and database entries.
 
 use std::sync::Arc;
 
@@ -10,38 +10,38 @@ use fleet::packages::rpm::nvra;
 use fleet::packages::{Installed, Package, PackageFile, State};
 use fleet::stream::{Reader, pipe};
 
-/// What happened to a package, in its order.
+/// One step of installing or erasing a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Happened {
-    /// A script was run; what it printed, and what rpm says of it.
+    /// A scriptlet ran. Holds its output and rpm's messages about it.
     Script(String),
-    /// Its files came or went; what rpm says of them.
+    /// Files were installed or removed. Holds rpm's messages about them.
     Files(String),
 }
 
-/// What came of a package.
+/// The outcome of installing or erasing a package.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Done {
-    /// What happened.
+    /// The steps, in order.
     pub(crate) happened: Vec<Happened>,
-    /// The script that failed, as dnf calls it.
+    /// dnf's name for the scriptlet that failed, if any.
     pub(crate) failed_script: Option<&'static str>,
-    /// Whether nothing of it was done.
+    /// Whether the operation was aborted.
     pub(crate) is_refused: bool,
 }
 
-/// Where a package comes from, and how.
+/// The origin of a package and the options for installing it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Source {
-    /// The repository.
+    /// The ID of the repository.
     pub(crate) repository: String,
-    /// Whether it comes because others need it.
+    /// Whether the package is installed as a dependency.
     pub(crate) is_automatic: bool,
-    /// Whether its scripts are run.
+    /// Whether to skip the scriptlets.
     pub(crate) is_quiet: bool,
 }
 
-/// Installs a package; one of the same name stays in place until it is erased.
+/// Installs a package. The caller erases any previous version afterwards.
 pub(crate) async fn install(
     invocation: &mut Invocation,
     package: &Arc<Package>,
@@ -99,7 +99,7 @@ pub(crate) async fn install(
     done
 }
 
-/// Erases a package; `left` is how many of its name stay.
+/// Erases a package. `left` is the number of its versions that remain installed.
 pub(crate) async fn erase(invocation: &mut Invocation, package: &Arc<Package>, left: u8) -> Done {
     let mut done = Done::default();
     let count = left.to_string();
@@ -127,7 +127,7 @@ pub(crate) async fn erase(invocation: &mut Invocation, package: &Arc<Package>, l
             {
                 let saved = format!("{path}.rpmsave");
                 let root = Credentials::root();
-                // What cannot be kept is lost, as with rpm itself.
+                // As in real rpm, a failure to save the file does not stop the removal.
                 let _ = host.files.rename(path, &saved, &root, now);
                 said.push_str(&format!("warning: {path} saved as {saved}\n"));
                 continue;
@@ -141,7 +141,7 @@ pub(crate) async fn erase(invocation: &mut Invocation, package: &Arc<Package>, l
     done
 }
 
-/// Puts a file in place; a configuration file that somebody has changed stays.
+/// Installs a file and returns any warning. A locally modified configuration file is kept.
 fn put(
     host: &mut fleet::host::Host,
     file: &PackageFile,
@@ -175,7 +175,7 @@ fn put(
     Ok(said)
 }
 
-/// Runs a script of a package from a file, with what it prints kept.
+/// Runs a scriptlet from a temporary file, and records its output in `done`.
 async fn script(
     invocation: &mut Invocation,
     package: &Package,
@@ -193,7 +193,7 @@ async fn script(
     let root = Credentials::root();
     let content = Content::from(text.as_str());
     let written = invocation.host(|host| {
-        // What an interrupted run has left.
+        // Remove any file left by an interrupted run.
         let _ = host.files.remove_file(&path, &root, now);
         let kind = Kind::File(content);
         host.files.make_node(&path, kind, 0o644, &root, now)

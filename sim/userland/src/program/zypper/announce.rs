@@ -1,11 +1,11 @@
-//! What zypper shows before it does anything.
+//! The summary that zypper prints before a transaction.
 
 use super::table::{bytes, names};
 use crate::program::Invocation;
 use fleet::packages::rpm::plan::{Arrival, Plan};
 use fleet::packages::rpm::version::compare;
 
-/// The packages that come in a way, by name.
+/// Returns the sorted names of the incoming packages that match `fits`.
 fn coming(plan: &Plan, fits: impl Fn(&Arrival) -> bool) -> Vec<String> {
     let own = plan.arrivals.iter().filter(|one| fits(one));
     let mut names: Vec<String> = own.map(|one| one.offer.package.name.clone()).collect();
@@ -18,7 +18,7 @@ pub(super) fn order(arrival: &Arrival) -> Option<std::cmp::Ordering> {
     Some(compare(&arrival.offer.package.version, &old.version))
 }
 
-/// Shows what will happen.
+/// Prints the transaction summary.
 pub(super) fn announce(invocation: &mut Invocation, plan: &Plan) {
     use std::cmp::Ordering::{Equal, Greater, Less};
     let new = coming(plan, |one| order(one).is_none());
@@ -61,7 +61,7 @@ pub(super) fn announce(invocation: &mut Invocation, plan: &Plan) {
     invocation.print(&text);
 }
 
-/// Says which packages come from somebody else.
+/// Returns the support notice for packages whose vendor is not SUSE.
 fn unsupported(plan: &Plan) -> String {
     let foreign = coming(plan, |one| !one.offer.package.vendor.starts_with("SUSE"));
     let list = names(&foreign);

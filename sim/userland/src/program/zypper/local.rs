@@ -1,6 +1,6 @@
-//! Packages as files: what `--download-only` keeps, and directories of them as repositories (`dir:`).
+//! Local RPM files: the cache that `--download-only` fills, and `dir:` repositories.
 //!
-//! Of a package, its file holds where it comes from.
+//! A simulated `.rpm` file contains only the URL of the repository that it came from.
 
 use std::sync::Arc;
 
@@ -11,18 +11,18 @@ use fleet::files::Credentials;
 use fleet::packages::rpm::nvra;
 use fleet::packages::{Metadata, Package, Signature};
 
-/// Returns the directory that an address names.
+/// Returns the path of a `dir:` URL.
 pub(super) fn directory(url: &str) -> Option<&str> {
     url.strip_prefix("dir:")
         .map(|path| path.trim_start_matches("//"))
 }
 
-/// Returns the name of the file of a package.
+/// Returns a package's file name.
 fn file_of(package: &Package) -> String {
     format!("{}.rpm", nvra(package))
 }
 
-/// Keeps a package that was fetched from a repository.
+/// Writes a downloaded package to the cache.
 pub(super) fn keep(
     invocation: &Invocation,
     args: &Args,
@@ -34,14 +34,14 @@ pub(super) fn keep(
     let directory = format!("{caches}/packages/{alias}/{}", package.architecture);
     let path = format!("{directory}/{}", file_of(package));
     let (root, now) = (Credentials::root(), invocation.now());
-    // Without room for it, it is fetched again.
+    // If the write fails, the package is downloaded again next time.
     let _ = invocation.host(|host| {
         host.files.make_dirs(&directory, 0o755, &root, now)?;
         host.files.write(&path, url, 0o644, &root, now)
     });
 }
 
-/// Returns the repository that a file of a directory comes from.
+/// Returns the metadata of the repository from which a package in `directory` was downloaded.
 pub(super) fn origin(
     invocation: &Invocation,
     directory: &str,
@@ -52,7 +52,7 @@ pub(super) fn origin(
     fetch::published(invocation, url.trim())
 }
 
-/// Reads what a directory holds.
+/// Builds repository metadata from the `.rpm` files in a directory.
 pub(super) fn read(invocation: &Invocation, directory: &str) -> Metadata {
     let files = invocation.host(|host| host.files.clone());
     let names = files.list(directory, &Credentials::root());

@@ -1,4 +1,4 @@
-//! Commands of zypper that only look, and locks of packages.
+//! The read-only commands of zypper, and package locks.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,10 @@ use fleet::packages::rpm::{fits_machine, meets, relation, without_epoch};
 use fleet::packages::{Metadata, Package, State};
 use fleet::pattern;
 
-/// Where locks of packages are kept.
+/// The file that lists locked packages.
 const LOCKS: &str = "/etc/zypp/locks";
 
-/// Returns everything there is to choose from.
+/// Returns the installed and available packages.
 pub(super) fn pool(
     invocation: &Invocation,
     repos: &[Repo],
@@ -68,7 +68,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &Args) -> u8 {
     }
 }
 
-/// How zypper shows whether a package is there.
+/// Returns the status column: `i+` if installed explicitly, `i` if installed as a dependency, otherwise empty.
 fn state(pool: &Pool, invocation: &Invocation, name: &str) -> &'static str {
     let Some(_) = pool.here.get(name) else {
         return "";
@@ -241,7 +241,7 @@ fn updates(invocation: &mut Invocation, pool: &Pool) -> u8 {
     0
 }
 
-/// Returns the names that are locked.
+/// Returns the names of the locked packages.
 pub(super) fn locked(invocation: &Invocation) -> Vec<String> {
     let text = invocation
         .host(|host| host.files.text(LOCKS))

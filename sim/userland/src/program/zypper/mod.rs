@@ -1,4 +1,4 @@
-//! `zypper`.
+//! `zypper`: argument parsing, locking and command dispatch.
 
 mod announce;
 mod local;
@@ -47,21 +47,21 @@ struct Args {
     flags: Vec<(String, String)>,
 }
 
-/// Where another place is used than that of the system.
+/// Global options that override the system's paths and release.
 #[derive(Debug, Clone, Default)]
 struct Places {
-    /// The directory that names repositories.
+    /// `--reposd-dir`: the directory of `.repo` files.
     repositories: Option<String>,
-    /// The directory of all caches.
+    /// `--cache-dir`: the root of all caches.
     caches: Option<String>,
-    /// The root that packages are for; repositories stay those of the host.
+    /// `--installroot`: the root to install into. The host's repositories are still used.
     root: Option<String>,
-    /// The release that repositories are named with.
+    /// `--releasever`: the value of `$releasever`.
     release: Option<String>,
 }
 
 impl Places {
-    /// Returns the place that an option sets.
+    /// Returns the field that an option sets.
     fn of(&mut self, option: &str) -> Option<&mut Option<String>> {
         Some(match option {
             "-D" | "--reposd-dir" => &mut self.repositories,
@@ -92,7 +92,7 @@ impl Args {
     }
 }
 
-/// The options of a command: how each is written, what it is called here, whether it has a value.
+/// A command's options: spelling, internal name, and whether the option takes a value.
 type Known = &'static [(&'static str, &'static str, bool)];
 
 const REPOS: Known = &[
@@ -173,7 +173,7 @@ const SEARCH: Known = &[
     ("--name", "n", false),
 ];
 
-/// Lets packages of one vendor take the place of those of another. `install` knows it since zypper
+/// Allows replacing packages with those of another vendor. `install` supports it since zypper
 /// 1.14.8 (`zypper.changes`, bsc#428822): not on SLES 12.
 const VENDOR_CHANGE: &str = "--allow-vendor-change";
 
@@ -210,7 +210,7 @@ const INSTALL: Known = &[
     ("--details", "v", false),
 ];
 
-/// Commands by all their names: the one that they have here, their options, whether they need root.
+/// For each command: its aliases, canonical name, options, and whether it requires root.
 const COMMANDS: &[(&[&str], &str, Known, bool)] = &[
     (&["repos", "lr"], "repos", REPOS, false),
     (&["addrepo", "ar"], "addrepo", ADDREPO, true),
@@ -235,7 +235,7 @@ const COMMANDS: &[(&[&str], &str, Known, bool)] = &[
     (&["locks", "ll"], "locks", &[], false),
 ];
 
-/// Why a command line cannot be used.
+/// An error in the command line.
 enum BadLine {
     Command(String),
     Option(String),
@@ -389,7 +389,7 @@ async fn run(invocation: &mut Invocation, args: &Args, needs_root: bool) -> u8 {
         invocation.complain("Required argument missing.\n");
         return status::SYNTAX;
     }
-    // Only those that change something take the lock.
+    // Read-only commands do not take the lock.
     let _held = match needs_root {
         true => match take(invocation).await {
             Ok(held) => Some(held),
@@ -397,7 +397,7 @@ async fn run(invocation: &mut Invocation, args: &Args, needs_root: bool) -> u8 {
         },
         false => None,
     };
-    // What a cache of its own holds is not what that of the system does.
+    // With `--cache-dir`, start from an empty cache, and restore the system's cache afterwards.
     let own = invocation.host(|host| Arc::clone(&host.packages.metadata));
     if args.places.caches.is_some() {
         invocation.host(|host| host.packages.metadata = Arc::default());
@@ -423,7 +423,7 @@ async fn carry_out(invocation: &mut Invocation, args: &Args) -> u8 {
     }
 }
 
-/// Takes the lock, as long as `ZYPP_LOCK_TIMEOUT` lets it wait.
+/// Acquires the lock, waiting up to `ZYPP_LOCK_TIMEOUT` seconds.
 async fn take(invocation: &mut Invocation) -> Result<lock::Held, u8> {
     let limit = invocation
         .variable("ZYPP_LOCK_TIMEOUT")

@@ -12,13 +12,13 @@ use fleet::files::{Credentials, Files};
 use fleet::packages::rpm::repofile::{self, Section};
 use fleet::packages::{Metadata, Signature, armour};
 
-/// Where repositories are named.
+/// The default directory of `.repo` files.
 pub(super) const DIRECTORY: &str = "/etc/zypp/repos.d";
 
-/// How long zypper does not look again after a refresh.
+/// The minimum interval between automatic refreshes.
 const DELAY: Duration = Duration::from_secs(600);
 
-/// A repository.
+/// A repository as configured in a `.repo` file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Repo {
     pub(super) alias: String,
@@ -32,7 +32,7 @@ pub(super) struct Repo {
     pub(super) path: String,
 }
 
-/// Reads all repositories, by their aliases.
+/// Reads all repositories, sorted by alias.
 pub(super) fn read(invocation: &Invocation, args: &Args) -> Vec<Repo> {
     let (files, machine) =
         invocation.host(|host| (host.files.clone(), host.hardware.machine.clone()));
@@ -76,7 +76,7 @@ fn repo_of(section: &Section, variables: &BTreeMap<String, String>) -> Repo {
     }
 }
 
-/// Returns the variables that repository files may name.
+/// Returns the variables available in `.repo` files, such as `$basearch`.
 fn variables(files: &Files, machine: &str, release: Option<&str>) -> BTreeMap<String, String> {
     let text = files.text("/etc/products.d/SLES.prod").unwrap_or_default();
     let version = text
@@ -107,7 +107,7 @@ fn variables(files: &Files, machine: &str, release: Option<&str>) -> BTreeMap<St
     all
 }
 
-/// Says what zypper has to say of priorities before it lists.
+/// The notice printed if all enabled repositories have the same priority.
 const PRIORITIES: &str =
     "Repository priorities are without effect. All enabled repositories share the same priority.\n";
 
@@ -123,7 +123,7 @@ fn yes(is: bool) -> &'static str {
     if is { "Yes" } else { "No" }
 }
 
-/// How the column of signatures shows a repository.
+/// Returns a repository's value in the `GPG Check` column.
 fn check(invocation: &Invocation, repo: &Repo) -> String {
     if !repo.is_enabled {
         return "----".to_owned();
@@ -237,7 +237,7 @@ fn details(invocation: &mut Invocation, args: &Args, all: &[Repo]) -> u8 {
     0
 }
 
-/// Finds a repository by alias, number or address.
+/// Finds a repository by alias, URL, name or number.
 fn find<'a>(all: &'a [Repo], word: &str) -> Option<&'a Repo> {
     let number = word.parse::<usize>().ok();
     let by_number = number.and_then(|number| all.get(number.checked_sub(1)?));
@@ -348,7 +348,7 @@ pub(super) fn remove(invocation: &mut Invocation, args: &Args) -> u8 {
     0
 }
 
-/// Returns the text of a file without one of its sections.
+/// Removes the section `[alias]` from the text of a `.repo` file.
 fn without(text: &str, alias: &str) -> String {
     let mut is_inside = false;
     let kept = text.lines().filter(|line| {
@@ -479,7 +479,7 @@ pub(super) async fn refresh(invocation: &mut Invocation, args: &Args) -> u8 {
     status::ZYPP
 }
 
-/// Fetches what a repository tells, where it is not what is known; says why it cannot.
+/// Refreshes one repository's metadata. On failure, prints the error and returns `false`.
 async fn update(invocation: &mut Invocation, args: &Args, repo: &Repo, is_forced: bool) -> bool {
     let known = invocation.host(|host| host.packages.metadata.get(&repo.alias).cloned());
     let known = known.filter(|known| known.url == repo.url);
@@ -590,9 +590,9 @@ fn invalid(invocation: &mut Invocation, args: &Args, repo: &Repo, history: &str)
     }
 }
 
-/// Whether what a repository tells is signed by a key that the host has, or may take up.
+/// Returns whether the metadata passes the signature check, importing the key if that is allowed.
 fn is_trusted(invocation: &mut Invocation, args: &Args, repo: &Repo, metadata: &Metadata) -> bool {
-    // A directory tells nothing of itself that could be signed.
+    // A plain directory has no metadata to sign.
     if !repo.checks_keys || args.skips_keys || local::directory(&repo.url).is_some() {
         return true;
     }
@@ -630,7 +630,7 @@ fn is_trusted(invocation: &mut Invocation, args: &Args, repo: &Repo, metadata: &
     false
 }
 
-/// Refreshes before packages are looked at; returns what is known, and whether something failed.
+/// Refreshes stale metadata. Returns the enabled repositories, their metadata, and whether any failed.
 pub(super) async fn ready(
     invocation: &mut Invocation,
     args: &Args,
@@ -678,7 +678,7 @@ pub(super) async fn ready(
     (enabled, used, has_failed)
 }
 
-/// Says why there is no cache of a repository that was never fetched, and is not to be refreshed.
+/// Prints the error for a repository that has no cached metadata while refreshing is disabled.
 async fn say_unbuilt(invocation: &mut Invocation, repo: &Repo) {
     let (alias, url) = (&repo.alias, &repo.url);
     let history = match fetch::metadata(invocation, url).await {

@@ -1,6 +1,6 @@
 //! Tables and sizes as zypper writes them.
 
-/// Returns a table; a line of its own under the heads.
+/// Formats a table with a rule below the header.
 pub(super) fn table(heads: &[&str], rows: &[Vec<String>]) -> String {
     let width = |at: usize| {
         let cells = rows.iter().filter_map(|row| row.get(at));
@@ -29,7 +29,7 @@ pub(super) fn table(heads: &[&str], rows: &[Vec<String>]) -> String {
     text
 }
 
-/// Returns a number of bytes: `6.3 KiB`, `28.0 B`.
+/// Formats a size: `6.3 KiB`, `28.0 B`.
 pub(super) fn bytes(count: u64) -> String {
     let (value, unit) = scaled(count);
     match count {
@@ -38,7 +38,7 @@ pub(super) fn bytes(count: u64) -> String {
     }
 }
 
-/// Returns the same in columns: `  6.3 KiB`, `   28   B`.
+/// Formats a size with a fixed width: `  6.3 KiB`, `   28   B`.
 pub(super) fn wide(count: u64) -> String {
     let (value, unit) = scaled(count);
     match unit {
@@ -61,7 +61,7 @@ fn scaled(count: u64) -> (f64, &'static str) {
     (value, unit)
 }
 
-/// Writes names side by side, in lines of 79 characters.
+/// Formats an indented list of names, wrapped at 79 columns.
 pub(super) fn names(list: &[String]) -> String {
     let mut text = String::new();
     let mut width = 79;

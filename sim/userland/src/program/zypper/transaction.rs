@@ -1,4 +1,4 @@
-//! `install`, `remove`, `update`, `dist-upgrade`.
+//! `zypper install`, `remove`, `update` and `dist-upgrade`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &Args) -> u8 {
     found
 }
 
-/// Where a rehearsal may assume it, a package that nobody knows is one of the distribution.
+/// Marks unknown packages as installed, if the rehearsal allows assumptions.
 fn assume_unknown(invocation: &mut Invocation, args: &Args, pool: &Pool) {
     for name in &args.names {
         let is_plain = !name.contains(['*', '/', '=', '<', '>']);
@@ -77,7 +77,7 @@ fn say(invocation: &mut Invocation, args: &Args, text: &str) {
     }
 }
 
-/// A word of a command line: a name, and the versions that will do.
+/// Parses a spec such as `name>=1.0` into the name and the relation `name >= 1.0`.
 fn wanted(word: &str) -> (String, String) {
     let at = word.find(['=', '<', '>']);
     let Some(at) = at else {
@@ -106,14 +106,14 @@ fn installs(invocation: &mut Invocation, args: &Args, pool: &Pool) -> (Vec<Job>,
         offers.retain(|offer| meets(&offer.package, &need));
         let is_exact = offers.is_empty();
         if is_exact {
-            // The name may end with a version, or be something that packages provide.
+            // The argument may be `name-version`, or a capability.
             offers = pool
                 .offers
                 .iter()
                 .filter(|one| is_spelt(&one.package, word))
                 .collect();
         }
-        // Files are no capabilities here: zypper has not loaded them when it looks.
+        // File paths do not match as capabilities: zypper has not loaded the file lists at this point.
         if offers.is_empty() && !pool.here.contains_key(&name) && !word.starts_with('/') {
             offers = pool.providers(&need);
         }
@@ -148,7 +148,7 @@ fn installs(invocation: &mut Invocation, args: &Args, pool: &Pool) -> (Vec<Job>,
     (jobs, status)
 }
 
-/// Whether a word is `name-version` or `name-version-release`, with an architecture or without.
+/// Returns whether `word` is the package's `name-version`, `name-version-release` or full name with architecture.
 fn is_spelt(package: &Package, word: &str) -> bool {
     let plain = nvra(package);
     let without = plain
@@ -158,7 +158,7 @@ fn is_spelt(package: &Package, word: &str) -> bool {
     word == plain || word == without || word == version || word == nevra(package)
 }
 
-/// Decides what becomes of a package that is there.
+/// Returns the job, if any, for a request to install `offer` over the installed version `here`.
 fn over(
     invocation: &mut Invocation,
     args: &Args,
@@ -289,12 +289,12 @@ async fn carry_out(
         }
     }
     let policy = Policy {
-        // What does not fit stays as it is where everything is brought up to date.
+        // A full update skips packages whose dependencies cannot be resolved.
         is_best: !is_whole,
         may_erase: args.command == "remove",
         cleans: args.has("clean"),
         takes_recommended: !args.has("no-recommends"),
-        // What is installed stays with its vendor, unless the whole distribution changes.
+        // Packages keep their vendor, except with `--allow-vendor-change` or `dist-upgrade`.
         changes_vendor: args.has("vendor") || args.command == "dist-upgrade",
     };
     let plan = match plan::plan(pool, jobs, policy) {
@@ -333,7 +333,7 @@ async fn carry_out(
     change(invocation, args, &plan).await
 }
 
-/// Says what a dry run does not know.
+/// Warns that a dry run cannot check for file conflicts in packages that were not downloaded.
 fn say_unchecked(invocation: &mut Invocation, args: &Args, count: usize) {
     if args.is_quiet || count == 0 {
         return;
@@ -364,7 +364,7 @@ fn refuse_lock(invocation: &mut Invocation, package: &Package) -> u8 {
     status::ZYPP
 }
 
-/// Says what is in the way; nobody chooses a way out.
+/// Prints the dependency problems with their possible solutions, and cancels.
 fn refuse(invocation: &mut Invocation, jobs: &[Job], problems: &[Problem]) -> u8 {
     let asked = jobs.iter().find_map(|job| match job {
         Job::Install(offers) => offers.first().map(|offer| nevra(&offer.package)),
@@ -437,7 +437,7 @@ async fn is_agreed(invocation: &mut Invocation) -> bool {
     matches!(line.as_str(), "y" | "yes")
 }
 
-/// Fetches packages and judges their signatures.
+/// Downloads the plan's packages and verifies their signatures.
 async fn download(
     invocation: &mut Invocation,
     args: &Args,
@@ -514,7 +514,7 @@ fn say_aborted(invocation: &mut Invocation) {
     );
 }
 
-/// Does it, and says so.
+/// Removes and installs the plan's packages, printing progress. Returns the exit status.
 async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> u8 {
     let count = plan.arrivals.len() + plan.removals.len();
     let (mut at, mut found) = (0, 0);
@@ -574,7 +574,7 @@ async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> u8 {
     found
 }
 
-/// What a package takes the place of, and how many of each stay.
+/// Returns the packages that `arrival` replaces, each with the number of its versions that remain installed.
 fn olds(arrival: &Arrival) -> impl Iterator<Item = (Arc<Package>, u8)> + '_ {
     let old = arrival.old.iter().map(|old| (Arc::clone(old), 1));
     old.chain(arrival.obsoleted.iter().map(|old| (Arc::clone(old), 0)))
