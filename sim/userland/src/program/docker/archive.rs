@@ -1,4 +1,4 @@
-//! `save`, `load`.
+//! `docker save` and `docker load`.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use fleet::daemon::archive::{self, Unread};
 use fleet::daemon::disk::cannot;
 use fleet::files::{Content, Follow};
 
-/// How many bytes of an archive are written or read in a second.
+/// The speed of reading or writing an archive, in bytes per second.
 const BANDWIDTH: u64 = 200_000_000;
 
 impl Docker<'_> {
@@ -29,14 +29,14 @@ impl Docker<'_> {
             Some(output) => self.write_output(&output, content)?,
             None => {
                 self.invocation.flush().await;
-                // Where nobody reads, the rest is not written.
+                // Ignore a broken pipe.
                 self.invocation.stdout.write_content(&content).await.ok();
             }
         }
         Ok(0)
     }
 
-    /// Fails where there is no directory for a file.
+    /// Fails if the output file's directory does not exist.
     fn check_output(&self, output: &str) -> Result<(), Failure> {
         let path = fleet::files::normalise(&self.invocation.path(output));
         let (directory, _) = fleet::files::split(&path);

@@ -1,4 +1,4 @@
-//! `rm`, `stop`, `wait`, …
+//! Container lifecycle commands: `docker rm`, `stop`, `wait` and others.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use fleet::engine::build;
 use fleet::engine::container::Restart;
 use fleet::process::Signal;
 
-/// Commands that the real one has, and that are not simulated.
+/// Commands of the real CLI that are not simulated.
 const UNKNOWN: &[&str] = &[
     "attach",
     "build",
@@ -38,7 +38,7 @@ const UNKNOWN: &[&str] = &[
 ];
 
 impl Docker<'_> {
-    /// Commands of containers, with or without the word `container`.
+    /// Dispatches a container command, given with or without the `container` prefix.
     pub(super) async fn container(&mut self, word: &str, rest: &[&str]) -> Outcome {
         match word {
             "ps" | "ls" | "list" => self.list_containers(rest).await,
@@ -120,7 +120,7 @@ impl Docker<'_> {
         Ok(status)
     }
 
-    /// Asks a container to end, and ends it where it does not within a time.
+    /// Stops a container with SIGTERM, and kills it after the grace period.
     async fn stop_one(&mut self, name: &str, grace: Duration) -> Result<(), Failure> {
         let (id, is_program, took, code) = self
             .engine(|world, host, _| {
@@ -143,7 +143,7 @@ impl Docker<'_> {
             }
             true => {
                 let ended = tokio::time::timeout(grace, self.until_ended(&id)).await;
-                // After a time, what does not listen is killed.
+                // A process that outlives the grace period gets SIGKILL.
                 if ended.is_ok() { 0 } else { 137 }
             }
         };
@@ -151,7 +151,7 @@ impl Docker<'_> {
             .await
     }
 
-    /// Says why something failed, and returns the exit status.
+    /// Prints an error message and returns its exit status. Other kinds of failure are propagated.
     pub(super) fn tell(&mut self, failure: Failure) -> Outcome {
         match failure {
             Failure::Said(text, status) => {
@@ -162,7 +162,7 @@ impl Docker<'_> {
         }
     }
 
-    /// Says that a container is not there, as `rm` and `logs` did before version 25.
+    /// Rewords a "No such …" error for clients before version 25, as their `rm` and `logs` print it.
     pub(super) fn of_client(&self, failure: Failure) -> Failure {
         match failure {
             Failure::Said(text, status) if build::major(&self.client_version()) < 25 => {
@@ -205,7 +205,7 @@ impl Docker<'_> {
                 Err(failure) => {
                     let failure = self.of_client(failure);
                     let code = self.tell(failure)?;
-                    // By force, what is not there is removed already (since 20.10).
+                    // Since 20.10, `rm --force` succeeds for a missing container.
                     let is_there = self
                         .engine(|world, host, _| Ok(world.engine(host).find(name).is_some()))
                         .await?;
@@ -237,7 +237,7 @@ impl Docker<'_> {
         Ok(0)
     }
 
-    /// `docker update`: only of the policy by which it is started again.
+    /// `docker update`. Only `--restart` is simulated.
     async fn update_containers(&mut self, words: &[&str]) -> Outcome {
         let flags = Flags::parse(&[Flag::value("restart")], words)?;
         some(&flags, "update")?;

@@ -1,4 +1,4 @@
-//! `exec`.
+//! `docker exec`.
 
 use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, unknown, usage};
@@ -54,7 +54,7 @@ impl Docker<'_> {
         self.run_program(program, &flags).await
     }
 
-    /// Finds a program in a container that runs.
+    /// Resolves the program to execute. Fails if the container is not running.
     async fn find_program(
         &mut self,
         name: &str,

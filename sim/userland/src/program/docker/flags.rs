@@ -1,8 +1,8 @@
-//! The reader of its command line.
+//! The flag parser of the Docker CLI.
 
 use super::{Failure, said, unknown};
 
-/// A flag that is simulated.
+/// The definition of a simulated flag.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Flag {
     name: &'static str,
@@ -11,7 +11,7 @@ pub(super) struct Flag {
 }
 
 impl Flag {
-    /// A flag that is there or not.
+    /// A boolean flag.
     pub(super) const fn switch(name: &'static str) -> Self {
         Self {
             name,
@@ -29,7 +29,7 @@ impl Flag {
         }
     }
 
-    /// Adds a letter.
+    /// Adds a short form, such as `-f`.
     pub(super) const fn short(self, letter: char) -> Self {
         Self {
             short: Some(letter),
@@ -38,22 +38,22 @@ impl Flag {
     }
 }
 
-/// What was given.
+/// The parsed flags and arguments.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Flags {
     values: Vec<(&'static str, String)>,
-    /// What is no flag.
+    /// The positional arguments.
     pub(super) rest: Vec<String>,
 }
 
 impl Flags {
-    /// Reads flags that may stand anywhere.
+    /// Parses flags that may be mixed with positional arguments.
     pub(super) fn parse(known: &[Flag], words: &[&str]) -> Result<Self, Failure> {
         let words: Vec<String> = words.iter().map(|&word| word.to_owned()).collect();
         Self::read(known, &words, false)
     }
 
-    /// Reads flags before the first other word: what follows belongs to somebody else.
+    /// Parses flags up to the first positional argument. The remainder belongs to a subcommand or a container.
     pub(super) fn parse_until_word(known: &[Flag], words: &[String]) -> Result<Self, Failure> {
         Self::read(known, words, true)
     }
@@ -154,7 +154,7 @@ impl Flags {
             .collect()
     }
 
-    /// Returns the filters, all of which have to be simulated ones.
+    /// Returns the `--filter` pairs. Fails if a filter is not in `simulated`.
     pub(super) fn filters(&self, simulated: &[&str]) -> Result<Vec<(String, String)>, Failure> {
         let filters = self.pairs("filter");
         let mut names = filters.iter().map(|(name, _)| name.as_str());
@@ -168,7 +168,7 @@ impl Flags {
     }
 }
 
-/// Filters that the real command has, somewhere.
+/// Filters that at least one real Docker command supports.
 const FILTERS: &[&str] = &[
     "ancestor",
     "before",
@@ -206,7 +206,7 @@ fn needs(flag: &str) -> Failure {
     }
 }
 
-/// Flags that the real command has, somewhere, and that are not simulated everywhere.
+/// Flags that at least one real Docker command supports, but that are not simulated for every command.
 const REAL: &[&str] = &[
     "add-host",
     "all",
@@ -388,7 +388,7 @@ const REAL: &[&str] = &[
     "workdir",
 ];
 
-/// A flag that is not in the list: one that is not simulated, or one that there is not.
+/// Returns the error for an unrecognized flag: "not simulated" if real Docker has it, otherwise "unknown flag".
 fn not_known(name: &str, word: &str) -> Failure {
     match REAL.contains(&name) {
         true => unknown(format!("the flag --{name}")),

@@ -1,4 +1,4 @@
-//! `pull`, `images`, `login`, …
+//! Image and registry commands: `docker pull`, `images`, `login` and others.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ const COLUMNS: &[(&str, &str)] = &[
     ("Size", "SIZE"),
 ];
 
-/// Returns the name under which the logins for a registry are kept.
+/// Returns a registry's key under `auths` in `config.json`.
 pub(super) fn server(domain: &str) -> &str {
     if domain == "docker.io" {
         "https://index.docker.io/v1/"
@@ -37,7 +37,7 @@ pub(super) fn server(domain: &str) -> &str {
 }
 
 impl Docker<'_> {
-    /// Commands of images.
+    /// Dispatches `docker image`.
     pub(super) async fn image(&mut self, words: &[&str]) -> Outcome {
         match words {
             ["pull", rest @ ..] => self.pull(rest).await,
@@ -58,7 +58,7 @@ impl Docker<'_> {
         let name = only(&flags, "pull")?;
         let is_old = build::major(&self.client_version()) < 23;
         let reference = Reference::parse(name).map_err(|text| match text.split_once(" (") {
-            // Which name it is was told only later.
+            // Before version 23, the message does not include the invalid name.
             Some((start, rest)) if is_old => {
                 let end = rest.split_once(')').map_or("", |(_, end)| end);
                 said(format!("{start}{end}"))
@@ -77,7 +77,7 @@ impl Docker<'_> {
         Ok(0)
     }
 
-    /// Pulls an image; returns what is printed on the way, and its whole name.
+    /// Pulls an image. Returns the progress output and the fully qualified reference.
     pub(super) async fn fetch(
         &mut self,
         reference: &Reference,
@@ -376,7 +376,7 @@ impl Docker<'_> {
     }
 }
 
-/// Returns JSON as the command writes its files: with tabs.
+/// Formats JSON with tab indentation, as Docker does in `config.json`.
 fn indented(value: &Json) -> String {
     let text = serde_json::to_string_pretty(value).unwrap_or_default();
     let lines = text.lines().map(|line| {
@@ -386,7 +386,7 @@ fn indented(value: &Json) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns whether a name fits a pattern with stars.
+/// Returns whether `name` matches a pattern with `*` wildcards.
 fn is_like(pattern: &str, name: &str) -> bool {
     match pattern.split_once('*') {
         None => pattern == name,
@@ -431,7 +431,7 @@ fn rows(local: &Local, wall: Duration, is_whole: bool) -> Vec<Value> {
     tags.collect()
 }
 
-/// Finds an image.
+/// Looks up a local image, or returns the engine's 404 error.
 pub(super) fn find<'a>(world: &'a World, host: HostId, name: &str) -> Result<&'a Local, Refusal> {
     let found = world.engine(host).images.find(name);
     found.ok_or_else(|| {
@@ -471,7 +471,7 @@ fn remove(
     let user = containers.into_iter().find(|one| one.image_id == id);
     if let Some(user) = user.filter(|user| is_last && (!is_forced || user.state.status.is_alive()))
     {
-        // A name can be taken away from under a container that runs; the image itself cannot.
+        // While a container runs, its image can be untagged by force, but not deleted.
         let how = match (named.is_some(), user.state.status.is_alive()) {
             (false, true) => "cannot be forced",
             _ => "must force",

@@ -1,11 +1,11 @@
-//! `docker info` as lines.
+//! The plain-text output of `docker info`.
 
 use std::time::Duration;
 
 use fleet::engine::names;
 use fleet::engine::value::Value;
 
-/// Returns what `docker info` prints; nothing of the engine where it does not answer.
+/// Formats the output of `docker info`. The server section is empty if the engine is unreachable (`problem`).
 pub(super) fn plain(info: &Value, client: &Value, problem: Option<&str>) -> String {
     let mut out = match client.at(&["Platform", "Name"]).as_text() {
         "" => "Client:\n".to_owned(),
@@ -32,7 +32,7 @@ fn shown(value: &Value) -> String {
     }
 }
 
-/// Adds a line for each name.
+/// Appends a `label: value` line for each pair of label and field path.
 fn lines(out: &mut String, value: &Value, indent: &str, names: &[(&str, &[&str])]) {
     for (label, path) in names {
         out.push_str(&format!("{indent}{label}: {}\n", shown(value.at(path))));

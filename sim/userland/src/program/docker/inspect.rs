@@ -1,4 +1,4 @@
-//! `inspect`, of everything.
+//! `docker inspect`, for all object types.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use fleet::engine::swarm::objects::Kind;
 use fleet::engine::value::Value;
 use fleet::world::World;
 
-/// The kinds, in the order in which they are tried.
+/// The object types, in lookup order.
 const KINDS: &[&str] = &[
     "container",
     "image",
@@ -28,7 +28,7 @@ const KINDS: &[&str] = &[
 ];
 
 impl Docker<'_> {
-    /// Shows things of a kind, or of the first kind that has one of that name.
+    /// Prints the named objects. If no type is given, the first type with a match is used.
     pub(super) async fn inspect(&mut self, words: &[&str], kind: Option<&str>) -> Outcome {
         let known = [
             Flag::value("format").short('f'),
@@ -42,7 +42,7 @@ impl Docker<'_> {
             return Err(said(format!("\"{kind}\" is not a valid value for --type")));
         }
         let major = build::major(&self.client_version());
-        // Before version 23, `json` was a text like any other.
+        // Before version 23, `--format json` is an ordinary template.
         let is_json = flags.value("format") == Some("json") && major >= 23;
         let format = flags.value("format").filter(|_| !is_json);
         let format = format.map(template).transpose()?;
@@ -88,7 +88,7 @@ impl Docker<'_> {
             return Ok(0);
         }
         let text = problems.join("\n");
-        // Commands of the swarm wrapped what was not there, before version 23.
+        // Before version 23, Swarm commands wrap the error in `Status: …, Code: 1`.
         let wraps = kind
             .is_some_and(|kind| ["node", "service", "config", "secret"].contains(&kind.as_str()));
         Err(said(match wraps && major < 23 {
@@ -98,7 +98,7 @@ impl Docker<'_> {
     }
 }
 
-/// Says that something is not there: the command did so itself before version 25.
+/// Returns the message for a failed lookup. Clients before version 25 use their own wording for missing objects.
 fn missing(kind: &str, name: &str, refusal: &Refusal, major: u32) -> String {
     if refusal.is_missing() && major < 23 && kind == "service" {
         return format!("Error: no such service: {name}");
@@ -109,7 +109,7 @@ fn missing(kind: &str, name: &str, refusal: &Refusal, major: u32) -> String {
     format!("Error response from daemon: {}", refusal.message)
 }
 
-/// Returns the document of a thing.
+/// Returns the `inspect` document of an object.
 pub(super) fn look(
     world: &World,
     host: HostId,

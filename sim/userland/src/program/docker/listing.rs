@@ -1,4 +1,4 @@
-//! Tables, and the templates of `--format`.
+//! The output of list commands: tables and `--format` templates.
 
 use std::collections::BTreeMap;
 
@@ -7,36 +7,35 @@ use super::{Docker, Failure, Outcome, said};
 use fleet::engine::template::{Missing, Template};
 use fleet::engine::value::Value;
 
-/// What is listed.
+/// The data that a list command prints.
 pub(super) struct Listing<'a> {
-    /// The columns of the table: names of members, and what stands above them.
+    /// The field name and header of each column.
     pub(super) columns: &'a [(&'a str, &'a str)],
-    /// The rows: maps.
+    /// One map of fields per row.
     pub(super) rows: Vec<Value>,
-    /// The member that `-q` prints.
+    /// The field that `-q` prints.
     pub(super) key: &'a str,
 }
 
-/// Parses a template; a mistake has the words of the command.
+/// Parses a `--format` template. Errors use Docker's wording.
 pub(super) fn template(text: &str) -> Result<Template, Failure> {
     let text = text.replace("\\t", "\t").replace("\\n", "\n");
     Template::parse(&text).map_err(|problem| said(format!("template parsing error: {problem}")))
 }
 
-/// Carries a template out.
+/// Renders a template.
 pub(super) fn fill(template: &Template, value: &Value) -> Result<String, Failure> {
     let filled = template.execute(value, Missing::Key);
     filled.map_err(|problem| said(format!("template parsing error: {problem}")))
 }
 
-/// Returns labels as a cell of a table shows them.
+/// Formats labels as comma-separated `name=value` pairs.
 pub(super) fn labels(labels: &BTreeMap<String, String>) -> String {
     let labels = labels.iter().map(|(name, value)| format!("{name}={value}"));
     labels.collect::<Vec<_>>().join(",")
 }
 
-/// Returns whether the filter `label=wanted` lets through what has these labels: `wanted` is a
-/// name, or a name and a value.
+/// Returns whether `labels` match a `label` filter. `wanted` is `name` or `name=value`.
 pub(super) fn has_label(labels: &BTreeMap<String, String>, wanted: &str) -> bool {
     match wanted.split_once('=') {
         Some((name, value)) => labels.get(name).is_some_and(|own| own == value),
@@ -44,7 +43,7 @@ pub(super) fn has_label(labels: &BTreeMap<String, String>, wanted: &str) -> bool
     }
 }
 
-/// Returns a word with a capital letter, as tables show states.
+/// Capitalizes the first letter, as tables do for states.
 pub(super) fn capital(word: &str) -> String {
     let mut letters = word.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
@@ -123,7 +122,7 @@ impl Listing<'_> {
     }
 }
 
-/// Returns a name in capital letters with blanks between its words.
+/// Converts a field name to a header: `CreatedAt` becomes `CREATED AT`.
 fn spaced(name: &str) -> String {
     let mut out = String::new();
     let mut was_small = false;
@@ -137,7 +136,7 @@ fn spaced(name: &str) -> String {
     out
 }
 
-/// Aligns columns: at least ten wide, three blanks between them, none behind the last.
+/// Aligns columns, with a minimum width of 10 and a gap of three spaces. The last column is not padded.
 fn aligned(rows: &[Vec<String>]) -> String {
     let count = rows.iter().map(Vec::len).max().unwrap_or_default();
     let widths: Vec<usize> = (0..count)

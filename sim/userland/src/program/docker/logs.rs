@@ -1,4 +1,4 @@
-//! `logs`, and what those see who are attached.
+//! `docker logs`, and the output of attached containers.
 
 use super::flags::{Flag, Flags};
 use super::{Docker, Outcome, only, said};
@@ -10,7 +10,7 @@ use fleet::engine::process::Attached;
 use fleet::stream::{Reader, Writer, pipe};
 use fleet::world::World;
 
-/// How much is passed on at a time.
+/// The chunk size for copying output, in bytes.
 const PIECE: usize = 64 << 10;
 
 const LOGS: &[Flag] = &[
@@ -44,7 +44,7 @@ impl Docker<'_> {
         self.print_log(&id, &wanted, flags.has("follow")).await
     }
 
-    /// Prints what a container prints until it has ended, and returns its exit status.
+    /// Follows a container's log until it exits, and returns its exit status.
     pub(super) async fn attach(&mut self, id: &str) -> Outcome {
         let wanted = Wanted {
             since: None,
@@ -98,8 +98,8 @@ impl Docker<'_> {
         }
     }
 
-    /// Starts a container and shows what it prints until it has ended; returns its exit status.
-    /// `is_open` is whether it reads the standard input.
+    /// Starts a container, forwards its output until it exits, and returns its exit status.
+    /// If `is_open` is set, stdin is forwarded, too.
     pub(super) async fn start_attached(&mut self, name: &str, is_open: bool) -> Outcome {
         let (stdout, out) = pipe();
         let (stderr, error) = pipe();
@@ -134,7 +134,7 @@ impl Docker<'_> {
         self.until_ended(&id).await
     }
 
-    /// Waits until a container has ended; returns its exit status.
+    /// Waits for a container to exit and returns its exit status.
     pub(super) async fn until_ended(&mut self, id: &str) -> Outcome {
         loop {
             let state = self
@@ -152,7 +152,7 @@ impl Docker<'_> {
     }
 }
 
-/// Passes on what comes, as long as somebody takes it.
+/// Copies `from` to `to` until EOF or a write error.
 async fn pass_on(from: &Reader, to: &Writer) {
     loop {
         let piece = from.read(PIECE).await.unwrap_or_default();
@@ -162,7 +162,7 @@ async fn pass_on(from: &Reader, to: &Writer) {
     }
 }
 
-/// Which lines of a log are wanted.
+/// The `--since`, `--tail` and `--timestamps` options.
 struct Wanted {
     since: Option<String>,
     tail: usize,
@@ -170,7 +170,7 @@ struct Wanted {
 }
 
 impl Wanted {
-    /// Returns the place of the first line.
+    /// Returns the index of the first line to print.
     fn first(&self, world: &World, host: HostId, container: &Container) -> usize {
         let by_tail = container.log.len().saturating_sub(self.tail);
         let Some(since) = &self.since else {

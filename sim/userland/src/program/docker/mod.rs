@@ -1,16 +1,16 @@
-//! The docker command.
+//! The Docker CLI.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | [`archive`] | `save`, `load` |
 //! | [`container`] | `rm`, `stop`, `wait`, … |
 //! | [`exec`] | `exec` |
-//! | [`flags`] | the reader of its command line |
+//! | [`flags`] | the flag parser |
 //! | [`image`] | `pull`, `images`, `login`, … |
-//! | [`info`] | `info` as lines |
-//! | [`inspect`] | `inspect`, of everything |
-//! | [`listing`] | tables, and the templates of `--format` |
-//! | [`logs`] | `logs`, and what those see who are attached |
+//! | [`info`] | the plain-text output of `info` |
+//! | [`inspect`] | `inspect`, for all object types |
+//! | [`listing`] | tables and `--format` templates |
+//! | [`logs`] | `logs`, and the output of attached containers |
 //! | [`network`], [`volume`] | networks and volumes |
 //! | [`node`] | `node` |
 //! | [`object`] | `config`, `secret` |
@@ -55,29 +55,28 @@ use fleet::host::{Host, Init};
 use fleet::systemd::Active;
 use fleet::world::World;
 
-/// The programs of this module.
 pub(crate) const PROGRAMS: &[Program] = &[Program {
     name: "docker",
     run,
 }];
 
-/// How long the command takes to start, and the engine to answer.
+/// The latency of every command: CLI startup plus the engine's response.
 const TAKES: Duration = Duration::from_millis(45);
 
-/// The longest time without a look at a container that is waited for.
+/// The maximum polling interval while waiting for a container.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// What comes of a command: its exit status.
+/// The exit status of a command, or its failure.
 type Outcome = Result<u8, Failure>;
 
 /// Why a command fails.
 #[derive(Debug)]
 enum Failure {
-    /// It says so.
+    /// An error message for stderr, and the exit status.
     Said(String, u8),
-    /// It was given a flag that there is not.
+    /// A flag that real Docker does not have either.
     NoFlag(String),
-    /// It is not simulated.
+    /// A feature that is not simulated.
     NotSimulated(String),
 }
 
@@ -98,7 +97,7 @@ fn unknown(what: impl Into<String>) -> Failure {
     Failure::NotSimulated(what.into())
 }
 
-/// One run of the command.
+/// One invocation of the CLI.
 struct Docker<'a> {
     invocation: &'a mut Invocation,
 }
@@ -125,7 +124,7 @@ fn run(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Commands that have commands.
+/// Commands that have subcommands.
 const GROUPS: &[&str] = &[
     "builder",
     "config",
@@ -145,7 +144,7 @@ const GROUPS: &[&str] = &[
     "volume",
 ];
 
-/// Returns the words of a command line that say which command it is.
+/// Extracts the command name, such as `ps` or `node ls`, from the arguments.
 fn command_of(words: &[String]) -> String {
     let global = Flags::parse_until_word(GLOBAL, words);
     let words = global.map(|global| global.rest).unwrap_or_default();
@@ -161,7 +160,7 @@ fn command_of(words: &[String]) -> String {
         .join(" ")
 }
 
-/// Flags before the command.
+/// Global flags, which precede the command.
 const GLOBAL: &[Flag] = &[
     Flag::value("config"),
     Flag::value("host").short('H'),
@@ -225,7 +224,7 @@ impl Docker<'_> {
         self.invocation.host
     }
 
-    /// Does something with the engine, as far as nothing keeps the command from reaching it.
+    /// Connects to the engine, checks `DOCKER_API_VERSION`, and runs `work` as one API request.
     async fn engine<T>(
         &mut self,
         work: impl FnOnce(&mut World, HostId, Duration) -> Result<T, Refusal>,
@@ -243,8 +242,8 @@ impl Docker<'_> {
         done.map_err(|refusal| self.in_words_of_client(refusal))
     }
 
-    /// Says why the engine refuses. Before version 25, the command had words of its own for what is
-    /// not there (rows of `testing/conformance/recorded/manager`, with 20.10).
+    /// Converts an API error to the CLI's message. Clients before version 25 use their own wording for missing
+    /// objects (recorded with 20.10 in `testing/conformance/recorded/manager`).
     fn in_words_of_client(&self, refusal: Refusal) -> Failure {
         if !refusal.is_missing() || build::major(&self.client_version()) >= 25 {
             return Failure::from(refusal);
@@ -260,7 +259,7 @@ impl Docker<'_> {
         }
     }
 
-    /// Waits for the engine, and fails where it cannot be reached.
+    /// Waits while the engine hangs or is starting. Fails if access is denied or the engine is not running.
     async fn reach(&mut self) -> Result<(), Failure> {
         if !self.may_reach() {
             return Err(said(format!(
@@ -287,8 +286,8 @@ impl Docker<'_> {
         }
     }
 
-    /// Returns what the command asks the engine for first. Where it could not ask for the version of
-    /// the API, it speaks the oldest.
+    /// Returns the path of the command's first API request. If version negotiation fails, the client falls back
+    /// to the oldest API version.
     fn asks_for(&self) -> String {
         let command = command_of(&self.invocation.arguments);
         match command.as_str() {
@@ -299,7 +298,7 @@ impl Docker<'_> {
         }
     }
 
-    /// Returns whether the user may use the socket: root, and the group docker.
+    /// Returns whether the user may access the socket, as root or as a member of the `docker` group.
     fn may_reach(&self) -> bool {
         let credentials = &self.invocation.credentials;
         if credentials.uid == 0 {
@@ -315,7 +314,7 @@ impl Docker<'_> {
         id.is_some_and(|id| credentials.gid == id || credentials.groups.contains(&id))
     }
 
-    /// Returns the version of this command.
+    /// Returns the CLI's version, which is the same as the engine's.
     fn client_version(&self) -> String {
         let host = self.host();
         let version = self
@@ -328,7 +327,7 @@ impl Docker<'_> {
         }
     }
 
-    /// Sleeps until something may have happened.
+    /// Sleeps until an engine changes, the next scheduled event is due, or the polling interval ends.
     async fn wait(&mut self) {
         let (next, changes) = clock::enter(&self.invocation.fleet, |world, now| {
             let next = world.engines.queue.next();
@@ -344,7 +343,7 @@ impl Docker<'_> {
         }
     }
 
-    /// Does something for each name; what cannot be done is told, and the others go on.
+    /// Runs `work` for each name and prints its result. An API error does not stop the remaining names.
     async fn each(
         &mut self,
         names: &[String],
@@ -367,7 +366,7 @@ impl Docker<'_> {
         Ok(status)
     }
 
-    /// Returns the file in which logins are.
+    /// Returns the path of `config.json`, which stores registry credentials.
     fn config_path(&self) -> String {
         let directory = self.invocation.variable("DOCKER_CONFIG").map(str::to_owned);
         let home = || {
@@ -380,7 +379,7 @@ impl Docker<'_> {
         self.invocation.path(&format!("{directory}/config.json"))
     }
 
-    /// Returns the login for a registry that the user has.
+    /// Returns the user's stored credentials for a registry.
     fn login_for(&self, domain: &str) -> Option<Login> {
         use base64::Engine as _;
         let path = self.config_path();
@@ -403,11 +402,10 @@ impl Docker<'_> {
     }
 }
 
-/// What the command says where no engine listens.
-/// Returns whether an engine is about to come up. Its socket is there before it is: who connects waits.
+/// Returns whether the engine is about to start. With socket activation, clients block until it is up.
 fn is_on_its_way(host: &mut Host) -> bool {
     if host.init != Init::Systemd {
-        // Nobody listens for it.
+        // Only systemd provides socket activation.
         return false;
     }
     let service = host.systemd.state("docker.service");
@@ -424,7 +422,7 @@ fn is_on_its_way(host: &mut Host) -> bool {
 const CANNOT_CONNECT: &str = "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. \
                               Is the docker daemon running?";
 
-/// Synopses and summaries of commands, as they stand behind diagnostics about arguments.
+/// The name, synopsis and summary of commands, as printed after a usage error.
 const SYNOPSES: &[(&str, &str, &str)] = &[
     (
         "run",
@@ -461,7 +459,7 @@ const SYNOPSES: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// Says that arguments are missing, or too many, as the command does.
+/// Returns Docker's error for a wrong number of arguments.
 fn usage(command: &str, wants: &str) -> Failure {
     let known = SYNOPSES.iter().find(|(name, ..)| *name == command);
     let more = known.map_or_else(String::new, |(_, synopsis, summary)| {
@@ -472,7 +470,7 @@ fn usage(command: &str, wants: &str) -> Failure {
     ))
 }
 
-/// Fails where there is an argument.
+/// Fails if there are any positional arguments.
 fn none(flags: &Flags, command: &str) -> Result<(), Failure> {
     match flags.rest.is_empty() {
         true => Ok(()),

@@ -1,4 +1,4 @@
-//! Networks.
+//! `docker network`.
 
 use super::flags::{Flag, Flags};
 use super::listing::{Listing, labels};
@@ -17,7 +17,6 @@ const COLUMNS: &[(&str, &str)] = &[
 ];
 
 impl Docker<'_> {
-    /// Commands of networks.
     pub(super) async fn network(&mut self, words: &[&str]) -> Outcome {
         match words {
             ["create", rest @ ..] => self.create_network(rest).await,

@@ -1,4 +1,4 @@
-//! `node`.
+//! `docker node`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +27,6 @@ const COLUMNS: &[(&str, &str)] = &[
 ];
 
 impl Docker<'_> {
-    /// Commands of nodes.
     pub(super) async fn node(&mut self, words: &[&str]) -> Outcome {
         match words {
             ["ls" | "list", rest @ ..] => self.list_nodes(rest).await,
@@ -134,7 +133,7 @@ impl Docker<'_> {
             })
             .await;
         updated.map_err(|failure| match failure {
-            // The command itself looks for the labels.
+            // The client checks the labels itself, so the message has no daemon prefix.
             Failure::Said(text, status) if text.contains("doesn't exist in node's labels") => {
                 let text = text.trim_start_matches("Error response from daemon: ");
                 Failure::Said(text.to_owned(), status)
@@ -224,7 +223,7 @@ impl Docker<'_> {
     }
 }
 
-/// Describes a node as `nodeInspectPrettyTemplate` of the command does
+/// Formats a node like the CLI's `nodeInspectPrettyTemplate`
 /// (`cli/command/formatter/node.go` of docker/cli).
 fn described(node: &Value) -> String {
     let text = |names: &[&str]| node.at(names).as_text().to_owned();
@@ -287,7 +286,7 @@ fn described(node: &Value) -> String {
     out
 }
 
-/// Describes the plugins of a node, those of one type in a line.
+/// Formats a node's plugins, one line per type.
 fn plugins(plugins: &Value) -> String {
     let mut types: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     if let Value::List(plugins) = plugins {

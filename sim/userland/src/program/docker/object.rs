@@ -1,4 +1,4 @@
-//! `config`, `secret`.
+//! `docker config` and `docker secret`.
 
 use super::flags::{Flag, Flags};
 use super::listing::{Listing, labels};
@@ -17,7 +17,7 @@ const COLUMNS: &[(&str, &str)] = &[
     ("UpdatedAt", "UPDATED"),
 ];
 
-/// Secrets have a driver, too.
+/// Unlike configs, secrets have a `DRIVER` column.
 const COLUMNS_OF_SECRETS: &[(&str, &str)] = &[
     ("ID", "ID"),
     ("Name", "NAME"),
@@ -27,7 +27,7 @@ const COLUMNS_OF_SECRETS: &[(&str, &str)] = &[
 ];
 
 impl Docker<'_> {
-    /// Commands of configs and secrets.
+    /// Dispatches `docker config` or `docker secret`.
     pub(super) async fn object(&mut self, kind: Kind, words: &[&str]) -> Outcome {
         match words {
             ["create", rest @ ..] => self.create_object(kind, rest).await,

@@ -1,4 +1,4 @@
-//! `ps`.
+//! `docker ps`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,7 +73,7 @@ impl Docker<'_> {
     }
 }
 
-/// Returns a container as listings show it.
+/// Returns the fields of a container's row.
 fn row(world: &World, host: HostId, one: &Container, now: Duration, is_whole: bool) -> Value {
     let command = show::container::command(world, host, one);
     let command = if is_whole || command.chars().count() <= 20 {
@@ -153,7 +153,7 @@ impl Filters {
         }
         let names = all.get("name").into_iter().flatten();
         let names = names.map(|name| {
-            // The engine has the syntax of Go, which is that of the crate, too.
+            // The engine uses Go's regex syntax, which the `regex` crate shares.
             posix::build(name, false).map_err(|_wrong| {
                 said(format!(
                     "Error response from daemon: invalid filter 'name={name}'"

@@ -1,4 +1,4 @@
-//! `run`, `create`.
+//! `docker run` and `docker create`.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ const RUN: &[Flag] = &[
     Flag::switch("init"),
 ];
 
-/// A failure before a container runs has a status of its own.
+/// Rewords an error from before the container starts, and changes its exit status to 125.
 fn before(failure: Failure) -> Failure {
     match failure {
         Failure::Said(text, 1) => {
@@ -52,7 +52,7 @@ fn before(failure: Failure) -> Failure {
                 "docker: Error response from daemon",
                 1,
             );
-            // The command ends a sentence that has no end.
+            // The CLI appends a period if there is none.
             let text = text.trim_end_matches('.');
             Failure::Said(format!("{text}.\nSee 'docker run --help'."), 125)
         }
@@ -80,7 +80,7 @@ impl Drop for AutoRemove<'_> {
                     is_forced: true,
                     with_volumes: true,
                 };
-                // This fails only if somebody else is removing it.
+                // This fails only if another removal is in progress.
                 let _ = lifecycle::remove(world, self.host, self.id, how, now);
             }
         });
@@ -115,7 +115,7 @@ impl Docker<'_> {
         self.attach_from_start(&id, is_open).await
     }
 
-    /// Fails where a terminal is asked for, and the input is none.
+    /// For `-t`: fails if `-i` is also set and stdin is not a terminal.
     pub(super) fn needs_terminal(&self, flags: &Flags) -> Result<(), Failure> {
         let has_terminal = self.invocation.stdin.as_terminal().is_some();
         match flags.has("interactive") && !has_terminal {
@@ -124,7 +124,7 @@ impl Docker<'_> {
         }
     }
 
-    /// Says why a container could not be started; one that removes itself is gone then.
+    /// Maps a failed start to the error of `docker run`, and removes the container if `--rm` is set.
     async fn or_unstarted<T>(
         &mut self,
         id: &str,
@@ -154,7 +154,7 @@ impl Docker<'_> {
         })
     }
 
-    /// Shows what a container prints. One that removes itself is read before it is gone.
+    /// Starts a container attached. `--rm` is postponed until the output has been read.
     async fn attach_from_start(&mut self, id: &str, is_open: bool) -> Outcome {
         let removes = self
             .engine(|world, host, _| {
@@ -246,7 +246,7 @@ impl Docker<'_> {
         Ok(environment)
     }
 
-    /// Returns a pair: of a name alone, with the value that the command itself has.
+    /// Returns `NAME=value`. A bare name takes its value from the client's environment, or yields `None` if unset.
     fn variable_line(&self, text: &str) -> Option<String> {
         if text.contains('=') {
             return Some(text.to_owned());
@@ -309,7 +309,7 @@ impl Docker<'_> {
         Ok(mounts)
     }
 
-    /// Makes a container; an image that is not there is pulled first.
+    /// Creates a container, first pulling its image as `--pull` requires.
     async fn make(&mut self, flags: &Flags, spec: Spec) -> Result<String, Failure> {
         let pull = flags.value("pull").unwrap_or("missing");
         if !["missing", "always", "never"].contains(&pull) {

@@ -1,4 +1,4 @@
-//! `service`.
+//! `docker service`.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ const COLUMNS: &[(&str, &str)] = &[
     ("Ports", "PORTS"),
 ];
 
-/// The columns of tasks.
+/// The columns of a task listing.
 pub(super) const TASKS: &[(&str, &str)] = &[
     ("ID", "ID"),
     ("Name", "NAME"),
@@ -83,7 +83,6 @@ const UPDATE: &[Flag] = &[
 ];
 
 impl Docker<'_> {
-    /// Commands of services.
     pub(super) async fn service(&mut self, words: &[&str]) -> Outcome {
         match words {
             ["ls" | "list", rest @ ..] => self.list_services(rest).await,
@@ -181,7 +180,7 @@ impl Docker<'_> {
             .await;
         let rows = match rows {
             Err(Failure::Said(text, status)) => {
-                // The command looks for the names itself.
+                // The client resolves the names itself, and has its own message.
                 let text = match text.strip_prefix("Error: No such service: ") {
                     Some(name) => format!("no such service: {name}"),
                     None => text,
@@ -307,8 +306,8 @@ impl Docker<'_> {
         self.converge(&id, &flags).await
     }
 
-    /// Asks the registry for the digest of an image, so that all nodes run the same one. Without an
-    /// answer the name goes as it is.
+    /// Pins an image to its digest in the registry, so that all nodes run the same image. If the lookup fails,
+    /// prints a warning and returns the reference unchanged.
     async fn with_digest(&mut self, image: String) -> Result<String, Failure> {
         let Ok(reference) = Reference::parse(&image) else {
             return Ok(image);
@@ -360,7 +359,7 @@ impl Docker<'_> {
         Ok(0)
     }
 
-    /// Waits until as many tasks run as there should be.
+    /// Unless `--detach` is set, waits until the desired number of tasks runs and any update has completed.
     async fn converge(&mut self, id: &str, flags: &Flags) -> Outcome {
         if flags.has("detach") {
             return Ok(0);
@@ -469,7 +468,7 @@ fn number(text: &str) -> Result<u64, Failure> {
         .ok_or_else(|| Failure::Said(format!("invalid argument \"{text}\": invalid syntax"), 125))
 }
 
-/// Reads a time like `10s`, `1m30s`, `500ms`.
+/// Parses a duration such as `10s`, `1m30s` or `500ms`.
 fn span(text: &str) -> Result<Duration, Failure> {
     let bad = || Failure::Said(format!("invalid duration {text:?}"), 125);
     let mut total = Duration::ZERO;
@@ -546,7 +545,7 @@ fn desired(swarm: &Swarm, task: &Task, now: Duration) -> &'static str {
     }
 }
 
-/// Returns a task as listings show it.
+/// Returns the fields of a task's row.
 pub(super) fn task_row(swarm: &Swarm, task: &Task, now: Duration, flags: &Flags) -> Value {
     let is_whole = flags.has("no-trunc");
     let resolves = !flags.has("no-resolve");

@@ -1,4 +1,4 @@
-//! `swarm`.
+//! `docker swarm`, and stubs of `docker stack ls` and `docker plugin ls`.
 
 use std::time::Duration;
 
@@ -38,7 +38,6 @@ const JOIN: &[Flag] = &[
 ];
 
 impl Docker<'_> {
-    /// Commands of the swarm.
     pub(super) async fn swarm(&mut self, words: &[&str]) -> Outcome {
         match words {
             ["init", rest @ ..] => self.init(rest).await,
@@ -245,7 +244,7 @@ impl Docker<'_> {
         Ok(0)
     }
 
-    /// `docker stack ls`: there are none.
+    /// `docker stack ls`. The list is always empty.
     pub(super) async fn list_stacks(&mut self, words: &[&str]) -> Outcome {
         let flags = Flags::parse(&[Flag::value("format")], words)?;
         self.engine(|world, host, _| managed(world, host)).await?;
@@ -258,7 +257,7 @@ impl Docker<'_> {
         self.list_nothing(&columns[..if is_old { 3 } else { 2 }], &flags)
     }
 
-    /// `docker plugin ls`: there are none.
+    /// `docker plugin ls`. The list is always empty.
     pub(super) async fn list_plugins(&mut self, words: &[&str]) -> Outcome {
         let flags = Flags::parse(&[Flag::value("format")], words)?;
         self.engine(|_, _, _| Ok(())).await?;

@@ -1,4 +1,4 @@
-//! `info`, `version`, `system`.
+//! `docker info`, `docker version` and `docker system`.
 
 use super::flags::{Flag, Flags};
 use super::listing::{Listing, fill, template};
@@ -19,7 +19,6 @@ impl Docker<'_> {
         Ok(0)
     }
 
-    /// Commands of the system.
     pub(super) async fn system(&mut self, words: &[&str]) -> Outcome {
         match words {
             ["df", rest @ ..] => self.disk_use(rest).await,
@@ -29,7 +28,7 @@ impl Docker<'_> {
         }
     }
 
-    /// Returns how this command was built.
+    /// Returns the client's build information.
     fn build(&self) -> Build {
         let version = self.client_version();
         self.invocation.world(|world| world.build(&version))
@@ -39,7 +38,7 @@ impl Docker<'_> {
         build::major(&self.client_version()) < 23
     }
 
-    /// Returns what the command tells of itself in `docker info`.
+    /// Returns the `ClientInfo` section of `docker info`.
     fn client_info(&self) -> Value {
         let mut told = vec![
             ("Debug", Value::from(false)),
@@ -56,7 +55,7 @@ impl Docker<'_> {
         Value::Map(told.map(|(name, value)| (name.to_owned(), value)).collect())
     }
 
-    /// Returns what the command tells of itself in `docker version`.
+    /// Returns the `Client` section of `docker version`.
     fn client(&self) -> Value {
         let build = self.build();
         let api = build::api_version(&self.client_version());
@@ -123,7 +122,7 @@ impl Docker<'_> {
         if let Err(wrong) = filled {
             return Err(said(wrong));
         }
-        // The command told of it by its status only since version 23.
+        // With `--format`, an unreachable engine causes a nonzero exit status only since version 23.
         match problem {
             Some(problem) if !is_old => {
                 self.invocation.complain(&problem);
@@ -155,7 +154,7 @@ impl Docker<'_> {
                 let filled = fill(&template(format)?, &both);
                 match (filled, failure.is_some()) {
                     (Ok(text), _) => self.invocation.print(&format!("{text}\n")),
-                    // What the engine does not say matters more.
+                    // The engine's error takes precedence over the template error.
                     (Err(_), true) => self.invocation.print("\n"),
                     (Err(problem), false) => return Err(problem),
                 }

@@ -1,4 +1,4 @@
-//! Volumes.
+//! `docker volume`.
 
 use super::flags::{Flag, Flags};
 use super::listing::{Listing, has_label, labels};
@@ -11,7 +11,6 @@ use fleet::engine::{Volume, build, names};
 const COLUMNS: &[(&str, &str)] = &[("Driver", "DRIVER"), ("Name", "VOLUME NAME")];
 
 impl Docker<'_> {
-    /// Commands of volumes.
     pub(super) async fn volume(&mut self, words: &[&str]) -> Outcome {
         match words {
             ["create", rest @ ..] => self.create_volume(rest).await,
@@ -129,7 +128,7 @@ impl Docker<'_> {
         if !flags.has("force") {
             return Err(unknown("a question to the user"));
         }
-        // Before version 23, those with a name went without being asked for.
+        // Before version 23, named volumes are pruned even without `--all`.
         let takes_all = flags.has("all") || build::major(&self.client_version()) < 23;
         let removed: Result<(Vec<String>, u64), Failure> = self
             .engine(|world, host, now| {
