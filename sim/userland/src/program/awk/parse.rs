@@ -1,6 +1,6 @@
-//! The grammar of `awk`.
+//! The lexer and parser of `awk`.
 
-/// When a rule applies.
+/// The condition under which a rule runs.
 #[derive(Debug)]
 pub(super) enum When {
     Begin,
@@ -10,7 +10,7 @@ pub(super) enum When {
     Range(Expression, Expression),
 }
 
-/// A rule.
+/// A `pattern { action }` pair.
 #[derive(Debug)]
 pub(super) struct Rule {
     pub(super) when: When,
@@ -18,7 +18,6 @@ pub(super) struct Rule {
     pub(super) action: Option<Statement>,
 }
 
-/// A statement.
 #[derive(Debug)]
 pub(super) enum Statement {
     Block(Vec<Statement>),
@@ -41,7 +40,6 @@ pub(super) enum Statement {
     Exit(Option<Expression>),
 }
 
-/// An expression.
 #[derive(Debug, Clone)]
 pub(super) enum Expression {
     Number(f64),
@@ -69,7 +67,7 @@ enum Token {
     Text(String),
     Regex(String),
     Name(String),
-    /// A name with its parenthesis.
+    /// A function name followed by `(`.
     Call(String),
     Operator(&'static str),
     Newline,
@@ -197,7 +195,7 @@ fn number_length(text: &str) -> usize {
 ///
 /// # Errors
 ///
-/// Fails with what is not simulated, or not understood.
+/// Returns a description of the unsupported or invalid construct.
 pub(super) fn parse(text: &str) -> Parsed<Vec<Rule>> {
     let tokens = lex(text)?;
     let mut reader = Reader {
@@ -221,9 +219,9 @@ struct Reader {
     tokens: Vec<Token>,
     at: usize,
     depth: usize,
-    /// `>` is a redirection here.
+    /// Inside `print` or `printf`, where `>` is a redirection.
     is_printing: bool,
-    /// `in` belongs to the loop here.
+    /// Inside a `for` header, where `in` is not an operator.
     is_in_for: bool,
 }
 
@@ -434,7 +432,7 @@ impl Reader {
         let mut values = Vec::new();
         self.is_printing = true;
         while !self.is_end() {
-            // `print (a, b)` has its list in parentheses.
+            // The argument list may be in parentheses: `print (a, b)`.
             if values.is_empty() && matches!(self.peek(), Some(Token::Operator("("))) {
                 let start = self.at;
                 self.at += 1;
@@ -684,7 +682,7 @@ impl Reader {
                     return Err("lists in parentheses".to_owned());
                 }
                 self.expect(")")?;
-                // A value in parentheses is no place.
+                // A parenthesized expression is not an lvalue.
                 match inner {
                     Expression::Variable(_) | Expression::Field(_) | Expression::Element(..) => {
                         Expression::Call("(".to_owned(), vec![inner])

@@ -1,4 +1,4 @@
-//! Running a program of `awk`.
+//! The interpreter of `awk`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use super::parse::{Expression, Rule, Statement, When};
 use crate::shell::format::{self, Style};
 use fleet::posix::{self, Syntax};
 
-/// How many turns all loops may take together.
+/// The maximum number of iterations, summed over all loops.
 const MOST_TURNS: usize = 1_000_000;
 
-/// A value: a number, a text, or text of the input, which is a number where it looks like one.
+/// A number, a string, or a string from the input, which counts as a number if it looks like one.
 #[derive(Debug, Clone)]
 enum Value {
     Number(f64),
@@ -20,7 +20,7 @@ enum Value {
     Input(String),
 }
 
-/// Where a statement leads to.
+/// The control flow after a statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Flow {
     On,
@@ -32,7 +32,7 @@ enum Flow {
 
 type Done<T> = Result<T, String>;
 
-/// The state of a program.
+/// The interpreter's state.
 pub(super) struct Machine {
     variables: BTreeMap<String, Value>,
     arrays: BTreeMap<String, BTreeMap<String, Value>>,
@@ -41,14 +41,14 @@ pub(super) struct Machine {
     regexes: BTreeMap<String, Arc<Regex>>,
     open_ranges: BTreeMap<usize, bool>,
     turns: usize,
-    /// What was printed.
+    /// The buffered output.
     pub(super) out: String,
-    /// The status, where `exit` gave one.
+    /// The status passed to `exit`, if any.
     pub(super) status: Option<u8>,
     is_over: bool,
 }
 
-/// Writes a number as `print` does.
+/// Formats a number as `print` does.
 fn number_text(number: f64) -> String {
     if number == number.trunc() && number.abs() < 1e16 {
         return format!("{}", number as i64);
@@ -61,7 +61,7 @@ fn number_text(number: f64) -> String {
     }
 }
 
-/// Reads the number that a text begins with.
+/// Parses the numeric prefix of `text`, or returns 0.
 fn number_of(text: &str) -> f64 {
     let text = text.trim_start();
     let mut end = 0;
@@ -130,7 +130,7 @@ fn truth(answer: bool) -> Value {
 }
 
 impl Machine {
-    /// Makes a machine that has run nothing.
+    /// Creates an interpreter with the default separators and `ENVIRON`.
     pub(super) fn new(environment: BTreeMap<String, String>) -> Self {
         let preset = [
             ("FS", " "),
@@ -160,18 +160,18 @@ impl Machine {
         }
     }
 
-    /// Sets a variable to text of the input.
+    /// Sets a variable to a string that is treated like input.
     pub(super) fn set_text(&mut self, name: &str, value: &str) {
         self.variables
             .insert(name.to_owned(), Value::Input(value.to_owned()));
     }
 
-    /// Starts to read a file.
+    /// Resets `FNR` for a new input file.
     pub(super) fn start_file(&mut self) {
         self.variables.insert("FNR".to_owned(), Value::Number(0.0));
     }
 
-    /// Runs what comes before the input; returns whether to go on.
+    /// Runs the `BEGIN` rules. Returns `false` after `exit`.
     pub(super) fn begin(&mut self, rules: &[Rule]) -> Done<bool> {
         for rule in rules.iter().filter(|rule| matches!(rule.when, When::Begin)) {
             if self.act(rule)? == Flow::Exit {
@@ -181,7 +181,7 @@ impl Machine {
         Ok(true)
     }
 
-    /// Runs what comes behind the input.
+    /// Runs the `END` rules.
     pub(super) fn end(&mut self, rules: &[Rule]) -> Done<()> {
         if self.is_over && !rules.iter().any(|rule| matches!(rule.when, When::End)) {
             return Ok(());
@@ -198,7 +198,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Runs the rules over a line; returns whether to go on.
+    /// Runs the rules on one line. Returns `false` after `exit`.
     pub(super) fn line(&mut self, rules: &[Rule], line: &str) -> Done<bool> {
         for name in ["NR", "FNR"] {
             let number = self.number(name) + 1.0;
@@ -589,7 +589,7 @@ impl Machine {
             return Err("such a printf".to_owned());
         };
         let format = self.value(first)?.text();
-        // Each conversion takes one value; whole ones are cut.
+        // Each conversion consumes one argument; integer conversions truncate it.
         let mut letters = Vec::new();
         let mut characters = format.chars();
         while let Some(one) = characters.next() {

@@ -1,11 +1,11 @@
-//! Whose coreutils a program is of: those of GNU, or those of uutils, which Ubuntu 26.04 has.
+//! The differences between GNU coreutils and uutils, which Ubuntu 26.04 ships.
 //!
-//! What programs do is written once, in the modules beside this one. They ask the implementation that they
-//! run as ([`Coreutils`]) for its words, and which it is for the few things that it does otherwise. Which
-//! implementation that is, the file says that is run: it holds `stat`, or `uutils/stat`.
+//! Each program is implemented once, in a sibling module. It takes its messages from [`Coreutils`], and branches
+//! on it for the few differences in behaviour. The content of the executable file selects the implementation:
+//! for example `stat` or `uutils/stat`.
 //!
-//! Ubuntu 26.04 has uutils 0.8.0 for everything but `cp`, `mv` and `rm`, which stay those of GNU: Canonical's
-//! "An update on rust-coreutils" of 2026-04-22 (discourse.ubuntu.com/t/80773). What uutils says and does was
+//! Ubuntu 26.04 uses uutils 0.8.0 for everything except `cp`, `mv` and `rm`, which remain GNU's: see Canonical's
+//! "An update on rust-coreutils" of 2026-04-22 (discourse.ubuntu.com/t/80773). The behaviour of uutils was
 //! recorded with the published coreutils 0.8.0 (`testing/conformance`, state `uutils`).
 
 pub(crate) mod usage;
@@ -13,24 +13,24 @@ mod words;
 
 use super::Invocation;
 
-/// Stands before the name of a program in the content of its file where it is of uutils.
+/// The prefix of the program name in an executable file that belongs to uutils.
 const OF_UUTILS: &str = "uutils/";
 
-/// What `--version` says of uutils.
+/// The `--version` output of uutils, after the program name.
 const VERSION: &str = "(uutils coreutils) 0.8.0";
 
-/// Whose coreutils a program is of.
+/// The coreutils implementation that a program belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum Coreutils {
-    /// GNU's; also of everything that is no part of coreutils.
+    /// GNU coreutils. Also used for programs that are not part of coreutils.
     #[default]
     Gnu,
-    /// Those of uutils.
+    /// uutils, the Rust reimplementation.
     Uutils,
 }
 
 impl Coreutils {
-    /// Returns whose a program is, and its plain name.
+    /// Splits the content of an executable file into the implementation and the program name.
     pub(crate) fn of(image: &str) -> (Self, &str) {
         match image.strip_prefix(OF_UUTILS) {
             Some(name) => (Self::Uutils, name),
@@ -38,7 +38,7 @@ impl Coreutils {
         }
     }
 
-    /// Chooses between the texts, or the numbers, of both.
+    /// Returns the value for this implementation.
     pub(crate) fn pick<T>(self, gnu: T, uutils: T) -> T {
         match self {
             Self::Gnu => gnu,
@@ -47,8 +47,8 @@ impl Coreutils {
     }
 }
 
-/// Answers what programs of uutils answer alike: `--version`, which all have but `test`, and words that those
-/// do not take that take none. Returns the exit status where nothing is left to do.
+/// Handles the cases common to uutils programs: `--version` (except for `test`), and unexpected arguments to
+/// programs without operands. Returns the exit status if the command is finished.
 pub(crate) fn answer_first(invocation: &mut Invocation) -> Option<u8> {
     if invocation.coreutils == Coreutils::Gnu || invocation.name == "test" {
         return None;
@@ -69,7 +69,7 @@ pub(crate) fn answer_first(invocation: &mut Invocation) -> Option<u8> {
     }
     usage.filter(usage::Usage::is_bare)?;
     match invocation.name.as_str() {
-        // They read their options themselves.
+        // These programs parse their own options.
         "uname" | "id" => None,
         _ => usage::unknown(invocation, &first),
     }

@@ -1,5 +1,5 @@
-//! What uutils says of wrong calls: the words of its argument parser, clap 4, around what
-//! `data/uutils-usage.txt` tells of each program.
+//! Usage errors of uutils: the messages of its argument parser, clap 4, filled in with each program's syntax
+//! from `data/uutils-usage.txt`.
 
 use std::fmt::Write as _;
 
@@ -7,24 +7,24 @@ use crate::program::Invocation;
 
 const USAGE: &str = include_str!("../../../data/uutils-usage.txt");
 
-/// How a program is called.
+/// The command-line syntax of a program.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct Usage {
-    /// The exit status of a wrong call.
+    /// The exit status of a usage error.
     status: u8,
-    /// Whether it takes no operands.
+    /// Whether the program takes no operands.
     is_bare: bool,
-    /// Whether what it says of its use is not simulated.
+    /// Whether the usage text is left out of the simulation.
     is_long: bool,
-    /// The ways to call it.
+    /// The synopsis lines.
     calls: Vec<&'static str>,
-    /// What has to be there.
+    /// The required options and operands.
     required: Vec<&'static str>,
-    /// Letter, name and value of its options, each empty where there is none.
+    /// The short name, long name and value placeholder of each option. Absent parts are empty.
     options: Vec<[&'static str; 3]>,
 }
 
-/// Returns how a program of uutils is called; `None` for one that reads its arguments itself.
+/// Returns the syntax of a uutils program, or `None` if it parses its arguments without clap.
 pub(crate) fn find(name: &str) -> Option<Usage> {
     let mut lines = USAGE
         .lines()
@@ -57,7 +57,7 @@ pub(crate) fn find(name: &str) -> Option<Usage> {
 }
 
 impl Usage {
-    /// Returns the option that a word like `-n` or `--lines` means.
+    /// Looks up an option written as `-n` or `--lines`.
     fn option(&self, word: &str) -> Option<&[&'static str; 3]> {
         let is_it = |option: &&[&str; 3]| match word.strip_prefix("--") {
             Some(name) => option[1] == name,
@@ -66,22 +66,22 @@ impl Usage {
         self.options.iter().find(is_it)
     }
 
-    /// Returns whether it has an option, written as `-n` or `--lines`.
+    /// Returns whether the program has an option, written as `-n` or `--lines`.
     pub(crate) fn has(&self, word: &str) -> bool {
         self.option(word).is_some()
     }
 
-    /// Returns the name of the option that a word means.
+    /// Returns the long name of an option.
     pub(crate) fn names(&self, word: &str) -> Option<&'static str> {
         self.option(word).map(|option| option[1])
     }
 
-    /// Returns whether it takes no operands.
+    /// Returns whether the program takes no operands.
     pub(crate) fn is_bare(&self) -> bool {
         self.is_bare
     }
 
-    /// Returns the lines that tell how it is called.
+    /// Formats the `Usage:` lines.
     fn calls(&self) -> String {
         let mut text = String::new();
         for (number, call) in self.calls.iter().enumerate() {
@@ -92,7 +92,7 @@ impl Usage {
         text
     }
 
-    /// Says that an option is unknown, as clap does.
+    /// Returns clap's error for an unexpected argument.
     fn unexpected(&self, word: &str) -> String {
         let tip = match self.is_bare {
             true => String::new(),
@@ -102,7 +102,7 @@ impl Usage {
         format!("error: unexpected argument '{word}' found\n\n{tip}{calls}\n{MORE}")
     }
 
-    /// Says that an option has no value, as clap does.
+    /// Returns clap's error for an option without a value.
     fn valueless(&self, word: &str) -> String {
         let option = match self.option(word) {
             Some(["", name, value]) => format!("--{name} {value}"),
@@ -113,7 +113,7 @@ impl Usage {
         format!("error: a value is required for '{option}' but none was supplied\n\n{MORE}")
     }
 
-    /// Says what is missing where there are so many operands, as clap does; nothing where all is there.
+    /// Returns clap's error for missing required arguments, given the number of operands. `None` if none is missing.
     fn incomplete(&self, operands: usize) -> Option<String> {
         let named = self.required.iter().filter(|what| what.starts_with('-'));
         let places = self.required.iter().filter(|what| what.starts_with('<'));
@@ -129,14 +129,14 @@ impl Usage {
     }
 }
 
-/// What `env` says where it cannot run something: it may stand behind `#!`.
+/// The hint that `env` adds to its errors, in case it was run from a `#!` line.
 pub(crate) const SHEBANG: &str = "use -[v]S to pass options in shebang lines";
 
-/// The last line of what clap says.
+/// The last line of clap's errors.
 const MORE: &str = "For more information, try '--help'.\n";
 
-/// Says that an option is not known; where uutils has it, that it is not simulated. Returns the exit
-/// status; `None` where the program is not one whose arguments clap reads.
+/// Reports an unknown option and returns the exit status. Returns `None` if the real program has the option,
+/// or does not use clap.
 pub(crate) fn unknown(invocation: &mut Invocation, word: &str) -> Option<u8> {
     let usage = find(&invocation.name)?;
     if usage.has(word) {
@@ -148,22 +148,22 @@ pub(crate) fn unknown(invocation: &mut Invocation, word: &str) -> Option<u8> {
     Some(wrong(invocation, &usage, &usage.unexpected(word)))
 }
 
-/// Says that an option lacks its value; returns the exit status.
+/// Reports an option without a value and returns the exit status.
 pub(crate) fn valueless(invocation: &mut Invocation, word: &str) -> Option<u8> {
     let usage = find(&invocation.name)?;
     let status = wrong(invocation, &usage, &usage.valueless(word));
-    // `ls` and `sort` have another status only for options that they do not know.
+    // `ls` and `sort` exit with 2 only for unknown options.
     Some(if status == 2 { 1 } else { status })
 }
 
-/// Says what has to be there besides so many operands; `None` where clap has nothing to say.
+/// Reports missing required arguments and returns the exit status. `None` if clap accepts this many operands.
 pub(crate) fn incomplete(invocation: &mut Invocation, operands: usize) -> Option<u8> {
     let usage = find(&invocation.name)?;
     let text = usage.incomplete(operands)?;
     Some(wrong(invocation, &usage, &text))
 }
 
-/// Says that an operand is too many; `name` is what clap calls the operands.
+/// Reports an extra operand and returns the exit status. `name` is clap's placeholder for the operands.
 pub(crate) fn too_many(invocation: &mut Invocation, word: &str, name: &str) -> Option<u8> {
     let usage = find(&invocation.name)?;
     let text = format!(

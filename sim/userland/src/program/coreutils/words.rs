@@ -1,12 +1,11 @@
-//! What coreutils complain of, in the words of each implementation: GNU's first (9.1 of Debian 12), then those
-//! of uutils (0.8.0).
+//! The error messages that differ between GNU coreutils (9.1, from Debian 12) and uutils (0.8.0).
 //!
-//! Only what they say differently is here, a function for each diagnostic; the rest stands where it is said.
+//! There is one function per message. Messages that are the same in both are in the programs' own modules.
 
 use super::Coreutils;
 use fleet::files::Errno;
 
-/// Returns the words of an errno as uutils has most of them: those of the kinds of Rust's errors.
+/// Formats an errno as uutils usually does, by Rust's `io::ErrorKind`.
 fn plain(errno: Errno) -> String {
     match errno {
         Errno::Exists => "Already exists".to_owned(),
@@ -14,12 +13,12 @@ fn plain(errno: Errno) -> String {
     }
 }
 
-/// Returns the words of an errno as Rust prints an error of the system.
+/// Formats an errno like Rust's `io::Error`.
 pub(super) fn numbered(errno: Errno) -> String {
     format!("{errno} (os error {})", errno.number())
 }
 
-/// Returns why uutils cannot read a mode.
+/// Returns the reason that uutils gives for an invalid mode.
 fn mode_problem(text: &str) -> String {
     if text.starts_with(|one: char| one.is_ascii_digit()) {
         return "invalid digit found in string".to_owned();
@@ -29,26 +28,25 @@ fn mode_problem(text: &str) -> String {
     format!("invalid operator (expected +, -, or =, but found {found})")
 }
 
-/// Errors of the system.
+/// OS errors.
 impl Coreutils {
-    /// An errno; uutils prints Rust's error here.
+    /// Formats an errno. uutils appends `(os error N)`.
     pub(crate) fn errno(self, errno: Errno) -> String {
         self.pick(errno.to_string(), numbered(errno))
     }
 
-    /// A file or a stream that `tee` cannot write to; uutils leaves its own name out.
+    /// `tee` cannot write to a file or stream. uutils omits the program name.
     pub(crate) fn tee(self, operand: &str, errno: Errno) -> String {
         let gnu = format!("tee: {operand}: {errno}");
         self.pick(gnu, format!("{operand}: {}", numbered(errno)))
     }
 
-    /// `env -C`.
+    /// `env -C` cannot change the directory.
     pub(crate) fn change_directory(self, path: &str, errno: Errno) -> String {
         format!("cannot change directory to '{path}': {}", self.errno(errno))
     }
 
-    /// A command that cannot be started, of `env`, `nice`, `nohup` or `timeout`; nothing where uutils
-    /// says nothing.
+    /// `env`, `nice`, `nohup` or `timeout` cannot start a command. `None` if uutils prints nothing.
     pub(crate) fn run(self, program: &str, command: &str, errno: Errno) -> Option<String> {
         let gnu = match program {
             "env" | "nice" => format!("'{command}': {errno}"),
@@ -64,8 +62,7 @@ impl Coreutils {
         }
     }
 
-    /// An output that refuses what is written to it, with the last operand; nothing where a program of
-    /// uutils does not notice.
+    /// A write to stdout failed. `operand` is the last operand. `None` if the uutils program ignores the error.
     pub(crate) fn write(self, program: &str, operand: Option<&str>, why: &str) -> Option<String> {
         let gnu = format!("{program}: write error: {why}");
         let operand = operand.unwrap_or("-");
@@ -89,9 +86,9 @@ impl Coreutils {
     }
 }
 
-/// Files that are made, and links.
+/// Errors when creating files and links.
 impl Coreutils {
-    /// `mkdir`; whether with `-p`.
+    /// `mkdir` cannot create a directory. `has_parents` stands for `-p`.
     pub(crate) fn make_directory(self, shown: &str, errno: Errno, has_parents: bool) -> String {
         let gnu = format!("cannot create directory '{shown}': {errno}");
         let uutils = match errno {
@@ -101,18 +98,18 @@ impl Coreutils {
         self.pick(gnu, uutils)
     }
 
-    /// A mode of `mkdir`.
+    /// `mkdir` was given an invalid mode.
     pub(crate) fn mode(self, text: &str) -> String {
         self.pick(format!("invalid mode '{text}'"), mode_problem(text))
     }
 
-    /// A symbolic link of `ln`.
+    /// `ln` cannot create a symbolic link.
     pub(crate) fn symbolic_link(self, target: &str, errno: Errno) -> String {
         let gnu = format!("failed to create symbolic link '{target}': {errno}");
         self.pick(gnu, plain(errno))
     }
 
-    /// A hard link of `ln`.
+    /// `ln` cannot create a hard link.
     pub(crate) fn hard_link(self, source: &str, target: &str, errno: Errno) -> String {
         let gnu = match errno {
             Errno::NotFound | Errno::Exists => {
@@ -125,25 +122,25 @@ impl Coreutils {
         self.pick(gnu, uutils)
     }
 
-    /// What `ln` should give another name, and is not there.
+    /// `ln` cannot find the source of a hard link.
     pub(crate) fn linked(self, source: &str, target: &str, errno: Errno) -> String {
         let gnu = format!("failed to access '{source}': {errno}");
         self.pick(gnu, self.hard_link(source, target, errno))
     }
 
-    /// A target that has to be a directory, for several sources.
+    /// There are several sources, but the target is not a directory.
     pub(crate) fn target(self, target: &str, errno: Errno) -> String {
         let gnu = format!("target '{target}': {errno}");
         self.pick(gnu, format!("target '{target}' is not a directory"))
     }
 
-    /// A date of `touch`.
+    /// `touch` was given an invalid date.
     pub(crate) fn date(self, text: &str) -> String {
         let gnu = format!("invalid date format '{text}'");
         self.pick(gnu, format!("Unable to parse date: {text}"))
     }
 
-    /// A file of `touch`; whether it could be looked at.
+    /// `touch` cannot update a file. `is_seen` is whether `stat` fails with an error other than `EACCES`.
     pub(crate) fn touch(self, operand: &str, errno: Errno, is_seen: bool) -> String {
         let gnu = format!("cannot touch '{operand}': {errno}");
         let uutils = match (errno, is_seen) {
@@ -153,7 +150,7 @@ impl Coreutils {
         self.pick(gnu, uutils)
     }
 
-    /// What `mktemp` cannot make: a kind of file, its template, and the path that was tried.
+    /// `mktemp` cannot create a file or directory (`kind`). `shown` is the template, and `path` the attempted path.
     pub(crate) fn temporary(self, kind: &str, shown: &str, path: &str, errno: Errno) -> String {
         let gnu = format!("failed to create {kind} via template '{shown}': {errno}");
         let uutils = match errno {
@@ -164,7 +161,7 @@ impl Coreutils {
     }
 }
 
-/// What files are.
+/// Errors when reading or changing file metadata.
 impl Coreutils {
     /// A file that `stat` does not find.
     pub(crate) fn stat(self, operand: &str, errno: Errno) -> String {
@@ -212,34 +209,34 @@ impl Coreutils {
     }
 }
 
-/// `install`.
+/// Errors of `install`.
 impl Coreutils {
-    /// A mode.
+    /// The mode is invalid.
     pub(crate) fn install_mode(self, text: &str) -> String {
         let uutils = format!("Invalid mode string: {}", mode_problem(text));
         self.pick(format!("invalid mode '{text}'"), uutils)
     }
 
-    /// A user or a group (`kind`) that is not there.
+    /// The user or group (`kind`) does not exist.
     pub(crate) fn install_owner(self, kind: &str, name: &str) -> String {
         let colon = self.pick("", ":");
         format!("invalid {kind}{colon} '{name}'")
     }
 
-    /// A file that may not be given to somebody.
+    /// The target's owner cannot be changed.
     pub(crate) fn install_chown(self, target: &str, errno: Errno) -> String {
         let gnu = format!("cannot change ownership of '{target}': {errno}");
         let why = self.change_owner("ownership", target, errno);
         self.pick(gnu, format!("failed to chown '{target}': {why}"))
     }
 
-    /// A source that is not there.
+    /// The source does not exist.
     pub(crate) fn install_source(self, source: &str, errno: Errno) -> String {
         let gnu = format!("cannot stat '{source}': {errno}");
         self.pick(gnu, plain(errno))
     }
 
-    /// A file that cannot be made.
+    /// The target cannot be created.
     pub(crate) fn install_file(self, target: &str, errno: Errno) -> String {
         let gnu = format!("cannot create regular file '{target}': {errno}");
         let uutils = match errno {
@@ -249,14 +246,14 @@ impl Coreutils {
         self.pick(gnu, uutils)
     }
 
-    /// A file that would have to take the place of a directory.
+    /// A file would overwrite a directory.
     pub(crate) fn install_over(self, source: &str, target: &str) -> String {
         let gnu = format!("cannot overwrite directory '{target}' with non-directory");
         self.pick(gnu.clone(), format!("{gnu} '{source}'"))
     }
 }
 
-/// Texts, and numbers.
+/// Errors of the text utilities and `dd`.
 impl Coreutils {
     /// A file that `uniq` cannot open.
     pub(crate) fn uniq(self, operand: &str, errno: Errno) -> String {
@@ -269,13 +266,13 @@ impl Coreutils {
         self.pick(format!("{operand}: {errno}"), errno.to_string())
     }
 
-    /// A directory that `sort` should read.
+    /// `sort` was given a directory.
     pub(crate) fn sort_directory(self, operand: &str) -> String {
         let errno = Errno::IsDirectory;
         self.pick(format!("read failed: {operand}: {errno}"), numbered(errno))
     }
 
-    /// A list of `cut` that makes no sense, and whether more is said behind it.
+    /// `cut` was given an invalid range list.
     pub(crate) fn cut_range(self, list: &str) -> String {
         let gnu = "invalid field range".to_owned();
         let why = match list.split([',', '-', ' ']).any(|part| part == "0") {
@@ -285,12 +282,12 @@ impl Coreutils {
         self.pick(gnu, format!("range '{list}' was invalid: {why}"))
     }
 
-    /// What `base64` cannot read.
+    /// `base64` cannot decode its input.
     pub(crate) fn base64(self) -> &'static str {
         self.pick("invalid input", "error: invalid input")
     }
 
-    /// An output of `dd` that refuses.
+    /// `dd` cannot write its output.
     pub(crate) fn dd_write(self, operand: &str, errno: Errno) -> String {
         self.pick(
             format!("error writing '{operand}': {errno}"),
@@ -298,7 +295,7 @@ impl Coreutils {
         )
     }
 
-    /// A number of `dd`.
+    /// `dd` was given an invalid number.
     pub(crate) fn dd_number(self, text: &str) -> String {
         let (open, close) = self.pick(("'", "'"), ("\u{2018}", "\u{2019}"));
         format!("invalid number: {open}{text}{close}")

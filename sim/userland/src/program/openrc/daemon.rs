@@ -1,4 +1,4 @@
-//! `start-stop-daemon` of dpkg: starts what stays, and stops it by the file that its number is in.
+//! dpkg's `start-stop-daemon`: starts daemons, and stops them by their PID file.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,7 @@ const LONG: &[Long] = &[
     ("remove-pidfile", 'M', Value::None),
 ];
 
-/// How long a program may take to end where nothing else is said.
+/// The default timeout for a daemon to exit.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 pub(super) fn start_stop_daemon(invocation: &mut Invocation) -> Running<'_> {
@@ -61,7 +61,7 @@ pub(super) fn start_stop_daemon(invocation: &mut Invocation) -> Running<'_> {
     })
 }
 
-/// Returns the number in the file, and whether a process of the program has it.
+/// Returns the daemon's PID, from `--pidfile` if given, and whether a process that matches `--exec` has that PID.
 fn find(invocation: &Invocation, options: &Options) -> (Option<Pid>, bool) {
     let program = options.value('x').map(|path| invocation.path(path));
     let file = options.value('p').map(|path| invocation.path(path));
@@ -91,7 +91,7 @@ fn status(invocation: &Invocation, options: &Options) -> u8 {
     }
 }
 
-/// Returns what is said where there is nothing to do.
+/// Prints `said` if no action was needed, unless `--quiet` is set. Returns 0 with `--oknodo`, otherwise 1.
 fn nothing(invocation: &mut Invocation, options: &Options, said: &str) -> u8 {
     if !options.has('q') {
         invocation.print(&format!("{said}\n"));
@@ -154,7 +154,7 @@ async fn begin(invocation: &mut Invocation, options: &Options) -> u8 {
     note(invocation, options, &program, child.pid)
 }
 
-/// Writes the file with the number: ours, or that of a program that goes to the background itself.
+/// Writes the PID file, for `--make-pidfile` or on behalf of an unsimulated program that daemonizes itself.
 fn note(invocation: &mut Invocation, options: &Options, program: &str, pid: Pid) -> u8 {
     let is_own = !options.has('b') && !is_simulated(invocation, program);
     let Some(file) = options.value('p').filter(|_| options.has('m') || is_own) else {
@@ -172,7 +172,7 @@ fn note(invocation: &mut Invocation, options: &Options, program: &str, pid: Pid)
     }
 }
 
-/// Whether a program does something of its own; what others do is not known, and they stay.
+/// Returns whether `path` is a simulated program or a script. Other daemons become idle placeholder processes.
 fn is_simulated(invocation: &Invocation, path: &str) -> bool {
     let root = Credentials::root();
     invocation.host(|host| match host.files.node(path, Follow::Yes, &root) {
@@ -247,19 +247,19 @@ async fn end(invocation: &mut Invocation, options: &Options) -> u8 {
     0
 }
 
-/// What removes the file with its number itself.
+/// A daemon that removes its own PID file.
 const TIDY: &str = "/usr/sbin/sshd";
 
 fn remove_file(invocation: &Invocation, options: &Options) {
     let goes = options.has('M') || options.value('x') == Some(TIDY);
     if let Some(file) = options.value('p').filter(|_| goes) {
         let file = invocation.path(file);
-        // It may be gone.
+        // The file may already be gone.
         let _ = invocation.files(|files, who, now| files.remove_file(&file, who, now));
     }
 }
 
-/// Waits for the end of a process. One that is there from the start has no task, and just goes.
+/// Waits for a process to exit; returns `false` on timeout. A resident process has no task, and is just removed.
 async fn wait(invocation: &mut Invocation, pid: Pid, limit: Duration) -> bool {
     let began = invocation.fleet.elapsed();
     loop {

@@ -1,4 +1,4 @@
-//! dockerd as a process of its own, as scripts of services start it.
+//! dockerd as a standalone process, as init scripts start it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,21 +11,21 @@ use fleet::process::{Birth, Child, Control, Ended, Pid, Signal};
 use fleet::stream::Writer;
 use fleet::{Fleet, HostId, engine, launch};
 
-/// Where its number is, where it is not told.
+/// The default PID file.
 const PIDFILE: &str = "/run/docker.pid";
 
-/// Kills the engine of a host. Nobody starts it again.
+/// Kills a host's dockerd with SIGKILL. It is not restarted.
 pub(crate) fn kill(fleet: &Fleet, host: HostId) {
     fleet.host(host, |host| {
         let found = host.processes.of_program("/usr/bin/dockerd");
         if let Some(pid) = found.map(|(pid, _)| pid) {
-            // It is there: nobody else has the host.
+            // This cannot fail: the host has been locked since the lookup.
             let _ = host.processes.kill(pid, Signal::KILL, "root");
         }
     });
 }
 
-/// Starts it; what it says goes to `said`.
+/// Starts dockerd, which logs to `said`.
 pub(super) fn start(invocation: &Invocation, words: Vec<String>, said: Writer) -> Child {
     let pidfile = words
         .iter()
@@ -72,7 +72,7 @@ impl Dockerd {
             None => seam::start(&self.fleet, self.host, &[]),
         };
         if let Err(why) = started {
-            // Whoever is told by nobody finds it in the log.
+            // The reason appears only in the log.
             let _ = said.write(format!("{why}\n").as_bytes()).await;
             self.write_pidfile(None);
             return (Ended::Code(1), Duration::ZERO);
@@ -98,7 +98,7 @@ impl Dockerd {
     async fn say(&self, said: &Writer, level: &str, message: &str) {
         let at = engine::names::timestamp(self.fleet.time_of(self.host));
         let line = format!("time=\"{at}\" level={level} msg=\"{message}\"\n");
-        // On a disk that is full nothing is logged.
+        // The line is lost if the disk is full.
         let _ = said.write(line.as_bytes()).await;
     }
 
@@ -106,7 +106,7 @@ impl Dockerd {
         let now = self.fleet.time_of(self.host);
         let root = Credentials::root();
         self.fleet.host(self.host, |host| {
-            // On a disk that is full there is none, and one that is gone need not be removed.
+            // Ignore errors: the disk may be full, or the file already gone.
             let _ = match pid {
                 Some(pid) => {
                     let text = format!("{}\n", pid.0);
@@ -119,7 +119,7 @@ impl Dockerd {
 }
 
 impl Drop for Dockerd {
-    /// A process that is killed takes its engine along; one that lost its power did before.
+    /// Kills the engine along with the process, unless a power loss or reboot has already stopped it.
     fn drop(&mut self) {
         let same_boot = self.fleet.host(self.host, |host| {
             host.boot_id == self.boot && host.power != fleet::host::Power::Off

@@ -6,19 +6,19 @@ use fleet::handle::Launch;
 use fleet::openrc::{self, BOOT};
 use fleet::{Fleet, HostId};
 
-/// Starts what starts with a host, runlevel by runlevel.
+/// Boots a host by entering each boot runlevel in turn.
 pub(crate) async fn boot(fleet: &Fleet, host: HostId) {
     let now = fleet.time_of(host);
     fleet.host(host, |host| openrc::make_state(&mut host.files, now));
     for level in BOOT {
         let words = ["/usr/sbin/openrc", level].map(str::to_owned).to_vec();
         let launch = Launch::of_root(fleet, host, "/usr/sbin/openrc".to_owned(), words);
-        // A service that does not start keeps no host from booting.
+        // A failed service does not stop the boot.
         let _ = launch.finish().await;
     }
 }
 
-/// `openrc [RUNLEVEL]`: stops what is not in the runlevel, starts what is.
+/// `openrc [RUNLEVEL]`: stops the services outside the runlevel, and starts those in it.
 pub(super) fn openrc(invocation: &mut Invocation) -> Running<'_> {
     Box::pin(async move {
         let current = invocation.host(|host| openrc::level(&host.files));
@@ -68,7 +68,7 @@ async fn enter(invocation: &mut Invocation, level: &str) {
     }
 }
 
-/// What `rc-status` was asked for.
+/// The parsed command line of `rc-status`.
 #[derive(Debug, Default)]
 struct Args {
     all: bool,
@@ -105,7 +105,7 @@ async fn answer(invocation: &mut Invocation, question: char) -> u8 {
     let (level, levels) =
         invocation.host(|host| (openrc::level(&host.files), openrc::levels(&host.files)));
     match question {
-        // What died is not noticed where start-stop-daemon is dpkg's.
+        // OpenRC does not detect crashed services with dpkg's `start-stop-daemon`.
         'c' => return 1,
         'l' => invocation.print(&(levels.join("\n") + "\n")),
         'r' => invocation.print(&format!("{level}\n")),
@@ -152,7 +152,7 @@ async fn show(invocation: &mut Invocation, args: Args) -> u8 {
     0
 }
 
-/// Returns what runs and is in no runlevel that is on.
+/// Returns the started services that belong to no active runlevel.
 fn manual(invocation: &Invocation) -> Vec<String> {
     invocation.host(|host| {
         let files = &host.files;

@@ -1,5 +1,4 @@
-//! OpenRC's commands, and what packages of Debian call of it: `rc-service` and what stands for it are
-//! here.
+//! OpenRC's commands and Debian's wrappers. This file implements `rc-service`, `service` and `invoke-rc.d`.
 
 mod daemon;
 mod dockerd;
@@ -58,7 +57,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// What `rc-service` does only where a service is so.
+/// The service state required by `--ifstarted`, `--ifstopped` or `--ifinactive`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Only {
     Started,
@@ -66,18 +65,18 @@ enum Only {
     Inactive,
 }
 
-/// What was asked of `rc-service`.
+/// The parsed command line of `rc-service`.
 #[derive(Debug, Default)]
 struct Asked {
     only: Option<Only>,
-    /// Whether a service that is not there is no failure.
+    /// `--ifexists`: a missing service is not an error.
     may_be_missing: bool,
     /// `--exists`, `--resolve`, `--list`.
     question: Option<char>,
     words: Vec<String>,
 }
 
-/// Reads the arguments of `rc-service`; options that are openrc-run's are handed on.
+/// Parses the arguments of `rc-service`. Options of `openrc-run` are passed through.
 fn read(arguments: &[String]) -> Result<Asked, String> {
     let mut asked = Asked::default();
     for word in arguments {
@@ -96,7 +95,7 @@ fn read(arguments: &[String]) -> Result<Asked, String> {
             _ => asked.words.push(word.clone()),
         }
     }
-    // The service comes first, whatever options stand before it.
+    // Move the options to the end, so that the service name comes first.
     asked.words.sort_by_key(|word| word.starts_with('-'));
     Ok(asked)
 }
@@ -151,7 +150,7 @@ async fn rc_service(invocation: &mut Invocation) -> u8 {
     become_script(invocation, words).await
 }
 
-/// Returns the script of a service. One whose script is gone is still known by its runlevel.
+/// Returns the path of a service's init script. A service in the current runlevel resolves even if it has none.
 fn resolve(files: &fleet::files::Files, name: &str) -> Option<String> {
     let root = Credentials::root();
     let path = format!("{SCRIPTS}/{name}");
@@ -176,7 +175,7 @@ async fn become_script(invocation: &mut Invocation, words: Vec<String>) -> u8 {
     }
 }
 
-/// `service NAME COMMAND`: the script, in an environment of its own.
+/// `service NAME COMMAND`: executes the init script.
 async fn plain_service(invocation: &mut Invocation) -> u8 {
     if let Some(status) = refuse_systemd(invocation) {
         return status;
@@ -195,7 +194,7 @@ async fn plain_service(invocation: &mut Invocation) -> u8 {
     }
 }
 
-/// `invoke-rc.d NAME COMMAND`, as packages start what they bring.
+/// `invoke-rc.d NAME COMMAND`, which maintainer scripts use to control services.
 async fn invoke(invocation: &mut Invocation) -> u8 {
     if let Some(status) = refuse_systemd(invocation) {
         return status;
@@ -218,27 +217,26 @@ async fn invoke(invocation: &mut Invocation) -> u8 {
     }
 }
 
-/// Programs of Debian that have another part to play under systemd.
+/// Reports "not simulated" on a systemd host, where Debian's wrappers behave differently.
 fn refuse_systemd(invocation: &mut Invocation) -> Option<u8> {
     let is_systemd = invocation.host(|host| host.init == Init::Systemd);
     is_systemd.then(|| invocation.not_simulated("on a host with systemd"))
 }
 
-/// Returns whether who asks may change services.
 fn is_root(invocation: &Invocation) -> bool {
     invocation.credentials.uid == 0
 }
 
-/// Returns whether a service counts as started.
+/// Returns whether a service is marked as started.
 fn is_started(invocation: &Invocation, name: &str) -> bool {
     invocation.host(|host| openrc::is_started(&host.files, name))
 }
 
-/// Lets a service count as started, or not.
+/// Marks a service as started or stopped.
 fn set_started(invocation: &Invocation, name: &str, is_started: bool) {
     let now = invocation.now();
     invocation.host(|host| openrc::set_started(&mut host.files, name, is_started, now));
 }
 
-/// A future of a program.
+/// A future that resolves to a program's exit status.
 type Running<'a> = BoxFuture<'a, u8>;

@@ -1,4 +1,4 @@
-//! `openrc-run`: what starts and stops one service. The script itself is run by a shell.
+//! `openrc-run`, which starts and stops one service. A shell runs the init script itself.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use fleet::handle::Launch;
 use fleet::openrc::{self, Depends, RUNNER, SCRIPTS};
 use fleet::stream::{Reader, Writer, pipe};
 
-/// What scripts find programs by.
+/// The `PATH` of init scripts.
 const PATH: &str = "/lib/rc/bin:/lib/rc/sbin:/sbin:/usr/sbin:/bin:/usr/bin";
 
-/// What `openrc-run` says without a command.
+/// The text printed if no command is given.
 const USAGE: &str = "Usage: NAME [options] stop | start | restart | describe | zap
 
 Options: [ dDsSvl:ZChqVv ]
@@ -30,12 +30,12 @@ Options: [ dDsSvl:ZChqVv ]
 
 const LEARNT: &str = " * Caching service dependencies ... [ ok ]\n";
 
-/// What was asked of a service.
+/// One invocation of `openrc-run` for a service.
 struct Order {
     name: String,
     is_quiet: bool,
     ignores_others: bool,
-    /// What it says itself on standard output, which comes when it ends.
+    /// The stdout of `openrc-run` itself, buffered until it exits.
     said: String,
 }
 
@@ -157,8 +157,8 @@ fn all(depends: &Depends) -> impl Iterator<Item = (&String, bool)> {
     needs.chain(depends.wants.iter().map(|name| (name, false)))
 }
 
-/// Whether a service is there and does not run. What is not there is something virtual (`net`), which
-/// the distribution provides.
+/// Returns whether a service has a script and is not started. A name without a script is a virtual service
+/// (`net`), which the distribution provides.
 fn can_start(invocation: &Invocation, name: &str) -> bool {
     invocation.host(|host| {
         let has_script = host.files.exists(&format!("{SCRIPTS}/{name}"));
@@ -196,7 +196,7 @@ pub(super) async fn command(invocation: &mut Invocation, name: &str, what: &str)
     invocation.run_program(&words, Reader::null()).await
 }
 
-/// Runs what a script says about a command.
+/// Runs the init script's implementation of the command `what`.
 async fn run(invocation: &mut Invocation, name: &str, what: &str) -> u8 {
     let stdout = invocation.stdout.clone();
     match prepared(invocation, name, what, stdout) {
@@ -229,7 +229,7 @@ fn prepared(invocation: &Invocation, name: &str, what: &str, stdout: Writer) -> 
     })
 }
 
-/// Returns what a service depends on, as its script says.
+/// Returns the dependencies that a service's init script declares.
 pub(super) async fn depends_of(invocation: &mut Invocation, name: &str) -> Depends {
     let path = format!("{SCRIPTS}/{name}");
     let text = invocation.host(|host| host.files.read(&path, &Credentials::root()));
@@ -238,7 +238,7 @@ pub(super) async fn depends_of(invocation: &mut Invocation, name: &str) -> Depen
         .unwrap_or_default();
     let first = text.lines().next().unwrap_or_default();
     if !first.ends_with("openrc-run") && !first.ends_with("runscript") {
-        // What LSB's headers name is virtual.
+        // Dependencies in LSB headers are treated as virtual.
         return Depends::default();
     }
     invocation.flush().await;
@@ -251,7 +251,7 @@ pub(super) async fn depends_of(invocation: &mut Invocation, name: &str) -> Depen
         ..launch
     };
     let (said, _) = tokio::join!(reader.read_to_end(), invocation.run_launch(launch));
-    // A pipe of ours can be read.
+    // Reading from this pipe cannot fail.
     Depends::read(&String::from_utf8_lossy(&said.unwrap_or_default()))
 }
 
@@ -264,10 +264,10 @@ pub(super) async fn in_order(invocation: &mut Invocation, names: Vec<String>) ->
     openrc::in_order(names, &depends)
 }
 
-/// Says that dependencies were read anew, where they were.
+/// Updates the dependency cache if it is stale, and prints a notice if so.
 pub(super) fn tell_learnt(invocation: &mut Invocation) {
     let now = invocation.now();
-    // Others cannot write down what they read, and say nothing.
+    // Only root can write the cache; other users get no notice.
     if is_root(invocation) && invocation.host(|host| openrc::learn(&mut host.files, now)) {
         invocation.print(LEARNT);
     }

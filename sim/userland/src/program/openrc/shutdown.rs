@@ -1,16 +1,15 @@
-//! `shutdown` of the init of System V, as sysvinit-core 3.06 of Debian 12 has it. It knows no long
-//! options, and goes nowhere without a time.
+//! System V `shutdown`, as in sysvinit-core 3.06 of Debian 12. It has no long options and requires a time.
 
 use super::Invocation;
 use crate::program::power;
 
 const USAGE: &str = include_str!("../../../data/openrc/shutdown-usage.txt");
 
-/// What was asked of `shutdown`.
+/// The parsed command line.
 #[derive(Debug, PartialEq, Eq)]
 enum Asked {
     Now(&'static str),
-    /// What is wrong with it, before the usage.
+    /// An error message, printed before the usage text.
     Wrong(String),
     NotSimulated(String),
 }
@@ -32,7 +31,7 @@ pub(crate) async fn shutdown(invocation: &mut Invocation) -> u8 {
     }
 }
 
-/// Reads options as `getopt` does, before and behind the time.
+/// Parses the arguments. As with `getopt`, options may come before or after the time.
 fn read(name: &str, arguments: &[String]) -> Asked {
     let mut flags = String::new();
     let mut operands = Vec::new();

@@ -1,10 +1,10 @@
-//! Who is in which runlevel: `rc-update`, and `update-rc.d` for packages.
+//! Runlevel membership: `rc-update`, and `update-rc.d` for maintainer scripts.
 
 use super::{Invocation, is_root};
 use fleet::files::Credentials;
 use fleet::openrc::{self, SCRIPTS};
 
-/// What is done with a service and a runlevel.
+/// Whether a service is added to or deleted from a runlevel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Change {
     Add,
@@ -124,7 +124,7 @@ fn delete(invocation: &Invocation, name: &str, level: &str) -> Result<String, St
     })
 }
 
-/// A line for each service, a column for each runlevel.
+/// `rc-update show`: prints a row per service and a column per runlevel.
 fn show(invocation: &mut Invocation, levels: &[String], shows_all: bool) -> u8 {
     let levels = match levels.is_empty() {
         true => invocation.host(|host| openrc::levels(&host.files)),
@@ -185,7 +185,7 @@ pub(super) fn update_rc_d(invocation: &mut Invocation) -> u8 {
         },
         "remove" | "disable" => {
             for level in invocation.host(|host| openrc::levels(&host.files)) {
-                // It is in some of them.
+                // Ignore the runlevels that do not contain the service.
                 let _ = delete(invocation, name, &level);
             }
             0

@@ -1,4 +1,4 @@
-//! `ssh`: runs the command that another host has set for a key.
+//! `ssh`: logs in to another host with a key, and prints the output of the server's forced command.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,12 +13,12 @@ use super::super::Invocation;
 use super::super::options;
 use super::{Piece, plain};
 
-/// Ends as `ssh` does when it has failed itself.
+/// The exit status for errors of `ssh` itself.
 const FAILED: u8 = 255;
-/// How many questions may stay unanswered: `ServerAliveCountMax`.
+/// The number of unanswered keepalives before disconnecting (`ServerAliveCountMax`).
 const UNANSWERED: u32 = 3;
 
-/// What it was called with.
+/// The parsed command line.
 struct Call {
     address: String,
     port: u16,
@@ -31,7 +31,7 @@ struct Call {
 }
 
 impl Call {
-    /// Reads the arguments; none where they are not simulated.
+    /// Parses the arguments. Returns `None` if the combination is not simulated.
     fn read(words: &options::Options) -> Option<Self> {
         let settings = words.values('o').map(|word| word.split_once('='));
         let mut settings: BTreeMap<&str, &str> = settings.collect::<Option<_>>()?;
@@ -70,7 +70,7 @@ pub(super) async fn ssh(invocation: &mut Invocation) -> u8 {
     match talk(invocation, &call).await {
         Ok(status) => status,
         Err(said) => {
-            // It ends lines as terminals want them.
+            // OpenSSH ends its messages with CRLF.
             invocation.complain(&format!("{said}\r"));
             FAILED
         }
@@ -123,7 +123,7 @@ fn unreached(call: &Call, why: &str) -> String {
     )
 }
 
-/// Fails where the server is not the one that is known.
+/// Verifies the server's host key against the known hosts file.
 fn check_server(invocation: &Invocation, call: &Call, shown: &str) -> Result<(), String> {
     let path = invocation.path(&call.known_hosts);
     let known = invocation.host(|host| host.files.text(&path));
@@ -146,7 +146,7 @@ fn check_server(invocation: &Invocation, call: &Call, shown: &str) -> Result<(),
     ))
 }
 
-/// Returns the public half of the key that it was told to use; none where the file is no key, or others may read it.
+/// Returns the public key of the identity file, or `None` if the file is missing, invalid or accessible to others.
 fn identity(invocation: &mut Invocation, call: &Call) -> Option<String> {
     let path = invocation.path(&call.identity);
     let (text, stat) = invocation.host(|host| {
@@ -167,7 +167,7 @@ fn identity(invocation: &mut Invocation, call: &Call) -> Option<String> {
     key
 }
 
-/// Prints what comes, in the time that it takes on its way.
+/// Forwards the remote output at the link's bandwidth, and returns the remote exit status.
 async fn receive(
     invocation: &mut Invocation,
     call: &Call,
@@ -196,7 +196,7 @@ async fn receive(
     if route.is_ok() {
         return Err(format!("Connection to {address} closed by remote host."));
     }
-    // Nobody has told that the other host is gone.
+    // An unreachable host sends no FIN or reset, so the client waits for its keepalives to time out.
     invocation.sleep(call.interval * UNANSWERED).await;
     Err(format!("Timeout, server {address} not responding."))
 }

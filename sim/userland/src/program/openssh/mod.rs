@@ -1,7 +1,7 @@
-//! `ssh` and `sshd` between hosts, as far as one host hands the output of a command to another.
+//! `ssh` and `sshd` between simulated hosts: just enough to stream a command's output from one host to another.
 //!
-//! Keys are real ones, and are compared as the real programs do. What travels is not encrypted: a line with the key of the
-//! server, a line with that of the client, a line of the server that lets it in, and pieces of output.
+//! Keys are real, and are compared as OpenSSH does. The wire protocol is plaintext: one line each for the host key,
+//! the client's user and key, and the authentication result, followed by frames of output.
 
 mod client;
 mod server;
@@ -21,10 +21,10 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// How much is sent at a time.
+/// The maximum payload of a frame, in bytes.
 const PIECE: usize = 64 << 10;
 
-/// What a server sends to a client that it has let in.
+/// A frame that the server sends to an authenticated client.
 #[derive(Debug, PartialEq, Eq)]
 enum Piece {
     Output(Vec<u8>),
@@ -48,7 +48,7 @@ impl Piece {
         to.write_all(bytes).await
     }
 
-    /// Reads the next piece; none where the connection has ended.
+    /// Reads the next frame, or returns `None` if the connection is closed.
     async fn read(from: &mut (impl AsyncRead + Unpin)) -> Option<Self> {
         let kind = from.read_u8().await.ok()?;
         let mut bytes = vec![0; from.read_u32().await.ok()? as usize];
@@ -61,7 +61,7 @@ impl Piece {
     }
 }
 
-/// Returns kind and content of a public key, without its comment.
+/// Returns the algorithm and base64 data of a public key, without its comment.
 fn plain(key: &str) -> Option<(&str, &str)> {
     let mut words = key.split_whitespace();
     Some((words.next()?, words.next()?))

@@ -1,4 +1,4 @@
-//! `sshd`: a server beside that of the host, with a configuration of its own and one command for all.
+//! `sshd`: a second SSH server on a host, with its own configuration and a `ForceCommand`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use super::super::Invocation;
 use super::super::options;
 use super::{PIECE, Piece, plain};
 
-/// Ends as `sshd` does when it cannot begin.
+/// The exit status if `sshd` fails to start.
 const FAILED: u8 = 255;
 
-/// Settings that change nothing here.
+/// Settings that must have exactly these values, but have no effect in the simulation.
 const UNSEEN: [(&str, &str); 6] = [
     ("AuthenticationMethods", "publickey"),
     ("PermitRootLogin", "prohibit-password"),
@@ -28,7 +28,7 @@ const UNSEEN: [(&str, &str); 6] = [
     ("ClientAliveInterval", "15"),
 ];
 
-/// Its configuration.
+/// The parsed `sshd_config`.
 #[derive(Clone)]
 struct Settings {
     address: String,
@@ -40,7 +40,7 @@ struct Settings {
 }
 
 impl Settings {
-    /// Reads a configuration; returns what of it is not simulated.
+    /// Parses a configuration. The error describes the part that is not simulated.
     fn read(text: &str) -> Result<Self, String> {
         let lines = text.lines().filter_map(|line| line.split_once(' '));
         let mut settings: BTreeMap<&str, &str> = lines.collect();
@@ -100,7 +100,7 @@ pub(super) async fn sshd(invocation: &mut Invocation) -> u8 {
     serve(invocation, &settings, &key, number).await
 }
 
-/// Returns the public half of the server's key; none where others may read the file.
+/// Returns the public host key, or `None` if the key file is missing, invalid or accessible to others.
 fn host_key(invocation: &mut Invocation, path: &str) -> Option<String> {
     let (text, stat) = invocation.host(|host| {
         let stat = host.files.stat(path, Follow::Yes, &Credentials::root());
@@ -160,7 +160,7 @@ async fn serve(invocation: &mut Invocation, settings: &Settings, key: &str, numb
             command: vec!["sshd: root@notty".to_owned()],
             ignored: invocation.control.ignored(),
         };
-        // It goes on when the server has ended.
+        // A session is a separate process, which outlives the listener.
         fleet::launch::start(&invocation.fleet, invocation.host, birth, |_, _| async {
             session.run(stream).await;
             (Ended::Code(0), Duration::ZERO)
@@ -168,7 +168,7 @@ async fn serve(invocation: &mut Invocation, settings: &Settings, key: &str, numb
     }
 }
 
-/// A connection.
+/// One client connection.
 struct Session {
     settings: Settings,
     key: String,
@@ -224,7 +224,7 @@ impl Session {
                 }
             }
         };
-        // A client that is gone takes the command with it: nobody reads what it writes.
+        // If the client disconnects, the command ends with a broken pipe.
         tokio::select! {
             () = write => {}
             () = async { read.await; std::future::pending().await } => {}

@@ -9,21 +9,20 @@ use fleet::files::{Content, Credentials, Errno, Files, Follow, Kind, Stat};
 use fleet::host::Host;
 use fleet::{Fleet, HostId};
 
-/// How much is kept before it is put behind what the file holds: each time the file is copied.
+/// The size of the append buffer. Appends are batched because each one copies the whole file.
 const KEPT: usize = 4 << 20;
-/// How long a file may get.
+/// The maximum file size.
 const LONGEST: u64 = 4 << 30;
 
-/// A directory that is read.
+/// An open directory handle.
 pub(super) struct Directory {
-    /// Where it is.
     pub(super) path: String,
     names: Vec<String>,
     at: usize,
 }
 
 impl Directory {
-    /// Makes one at its start.
+    /// Creates a handle that lists `.`, `..` and then `names`.
     pub(super) fn new(path: &str, names: Vec<String>) -> Self {
         let own = [".", ".."].map(str::to_owned).into_iter();
         Self {
@@ -33,7 +32,7 @@ impl Directory {
         }
     }
 
-    /// Returns the next names.
+    /// Returns up to `most` further names.
     pub(super) fn next(&mut self, most: usize) -> Vec<String> {
         let end = (self.at + most).min(self.names.len());
         let names = self.names[self.at..end].to_vec();
@@ -42,29 +41,27 @@ impl Directory {
     }
 }
 
-/// What is asked for.
+/// The parameters for opening a file.
 pub(super) struct OpenRequest<'a> {
-    /// The file.
     pub(super) path: &'a str,
-    /// How it is opened.
     pub(super) flags: OpenFlags,
-    /// The mode that it gets where it is made.
+    /// The mode of a newly created file.
     pub(super) mode: u32,
-    /// The time of the host.
+    /// The host's wall-clock time.
     pub(super) now: Duration,
     /// The time since the start of the fleet.
     pub(super) elapsed: Duration,
 }
 
-/// A file that is open.
+/// An open file handle.
 pub(super) struct OpenFile {
-    /// Where it is, without links.
+    /// The path, with symlinks resolved.
     pub(super) path: String,
     inode: u64,
     flags: OpenFlags,
-    /// What it held when it was opened, where it is only read.
+    /// For a read-only handle, a snapshot of the content when it was opened.
     content: Option<Content>,
-    /// What was written behind its end, and is not there yet; with where it starts.
+    /// The offset and data of buffered appends.
     kept: Option<(u64, Vec<u8>)>,
 }
 
@@ -73,7 +70,7 @@ impl OpenFile {
     ///
     /// # Errors
     ///
-    /// Fails as that does.
+    /// Returns the errno of `open(2)`.
     pub(super) fn open(
         host: &mut Host,
         request: &OpenRequest<'_>,
@@ -94,7 +91,7 @@ impl OpenFile {
                 match &node.kind {
                     Kind::Directory(_) => return Err(Errno::IsDirectory),
                     Kind::File(_) => {}
-                    // Devices have no place in the tree that could be read or written at.
+                    // Devices have no content that could be read or written at an offset.
                     _ => return Err(Errno::NoDevice),
                 }
                 if writes && flags.contains(OpenFlags::TRUNCATE) {
@@ -121,11 +118,11 @@ impl OpenFile {
         })
     }
 
-    /// Reads from a place.
+    /// Reads up to `length` bytes at `offset`.
     ///
     /// # Errors
     ///
-    /// Fails where it was not opened for that, or is gone.
+    /// Fails if the file is not open for reading, or no longer exists.
     pub(super) fn read(
         &self,
         fleet: &Fleet,
@@ -146,11 +143,11 @@ impl OpenFile {
         })
     }
 
-    /// Writes at a place.
+    /// Writes `data` at `offset`. Appends are buffered.
     ///
     /// # Errors
     ///
-    /// Fails where it was not opened for that, or the file system refuses.
+    /// Fails if the file is not open for writing, or on a file system error.
     pub(super) fn write(
         &mut self,
         fleet: &Fleet,
@@ -172,7 +169,7 @@ impl OpenFile {
         }
         self.settle(fleet, host)?;
         let Some(stat) = self.stat(fleet, host) else {
-            // It was removed or replaced: nobody sees what is written.
+            // The file was removed or replaced, so the data is discarded.
             return Ok(());
         };
         let offset = match self.flags.contains(OpenFlags::APPEND) {
@@ -186,11 +183,11 @@ impl OpenFile {
         self.put(fleet, host, offset, data)
     }
 
-    /// Lets everybody see what was written.
+    /// Flushes buffered appends to the file.
     ///
     /// # Errors
     ///
-    /// Fails where the file system refuses.
+    /// Fails on a file system error.
     pub(super) fn settle(&mut self, fleet: &Fleet, host: HostId) -> Result<(), Errno> {
         let Some((offset, data)) = self.kept.take() else {
             return Ok(());
@@ -208,7 +205,7 @@ impl OpenFile {
         })
     }
 
-    /// Returns the file, where it is still the one that was opened.
+    /// Returns the file's metadata if the path still refers to the opened inode.
     fn stat(&self, fleet: &Fleet, host: HostId) -> Option<Stat> {
         let root = Credentials::root();
         let stat = fleet.host(host, |host| host.files.stat(&self.path, Follow::No, &root));

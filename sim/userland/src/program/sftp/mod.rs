@@ -1,5 +1,4 @@
-//! `sftp-server`: version 3 of the protocol, with the extensions that OpenSSH's clients use, over
-//! the streams of its process.
+//! `sftp-server`: SFTP version 3 over stdin and stdout, with the extensions that OpenSSH's clients use.
 
 mod handle;
 
@@ -29,11 +28,11 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(sftp_server(invocation)),
 }];
 
-/// How many bytes are on their way to and from the protocol.
+/// The size of the buffer between stdio and the protocol task.
 const MIDDLE: usize = 64 << 10;
-/// How many names are told at a time.
+/// The maximum number of entries in a `READDIR` response.
 const NAMES: usize = 100;
-/// What the server can besides version 3.
+/// The advertised extensions and their versions.
 const EXTENSIONS: &[(&str, &str)] = &[
     ("posix-rename@openssh.com", "1"),
     ("statvfs@openssh.com", "2"),
@@ -60,19 +59,18 @@ async fn sftp_server(invocation: &mut Invocation) -> u8 {
     let stdin = std::mem::replace(&mut invocation.stdin, Reader::null());
     let stdout = std::mem::replace(&mut invocation.stdout, Writer::null());
     let mut outside = tokio::io::join(stdin, stdout);
-    // The library serves in a task of its own: it ends when this process, and with it the other end,
-    // is gone.
+    // `russh_sftp` serves in its own task, which ends when this process drops `middle`.
     let (inside, mut middle) = tokio::io::duplex(MIDDLE);
     server::run(inside, server).await;
     tokio::select! {
-        // However the streams end, it is over.
+        // Both EOF and an I/O error end the session.
         _ = tokio::io::copy_bidirectional(&mut outside, &mut middle) => {}
         _ = end => {}
     }
     0
 }
 
-/// What has been opened.
+/// The target of a handle.
 enum Open {
     File(OpenFile),
     Directory(Directory),
@@ -86,13 +84,13 @@ struct Server {
     directory: String,
     handles: HashMap<String, Open>,
     next: u64,
-    /// Is gone when nobody serves any more.
+    /// Dropped when the protocol task ends, which makes the process exit.
     _ended: oneshot::Sender<()>,
 }
 
 type Answer<T> = Result<T, StatusCode>;
 
-/// Returns what the protocol says of an error, as OpenSSH has it.
+/// Maps an errno to an SFTP status code, as OpenSSH does.
 fn status_of(errno: Errno) -> StatusCode {
     match errno {
         Errno::NotFound | Errno::NotDirectory | Errno::Loop => StatusCode::NoSuchFile,
@@ -170,7 +168,7 @@ impl Server {
         }
     }
 
-    /// Lets everybody see what was written and is still kept.
+    /// Flushes the buffered writes of all open files.
     fn settle(&mut self) -> Answer<()> {
         for open in self.handles.values_mut() {
             if let Open::File(file) = open {
@@ -250,7 +248,7 @@ impl Server {
     fn extend(&mut self, id: u32, request: &str, data: Vec<u8>) -> Answer<Packet> {
         fn read<T: serde::de::DeserializeOwned>(data: Vec<u8>) -> Answer<T> {
             let mut bytes = Bytes::from(data);
-            // The protocol knows no finer words for it.
+            // SFTP has no more specific status code.
             russh_sftp::de::from_bytes(&mut bytes).or(Err(StatusCode::BadMessage))
         }
         match request {
@@ -439,7 +437,7 @@ impl Handler for Server {
         }
         let entries = names.iter().filter_map(|name| {
             let full = fleet::launch::absolute(&path, name);
-            // What has gone since is not told of.
+            // Skip entries that were removed after the directory was opened.
             self.entry(name, &full).ok()
         });
         let files = entries.collect();
@@ -483,7 +481,7 @@ impl Handler for Server {
         self.settle()?;
         let (from, to) = (self.absolute(&from), self.absolute(&to));
         self.on_host(|host, who, now| {
-            // Version 3 does not replace.
+            // In SFTP version 3, a rename does not overwrite its target.
             match host.files.stat(&to, Follow::No, who) {
                 Ok(_) => Err(Errno::Exists),
                 Err(_) => host.files.rename(&from, &to, who, now),
@@ -509,7 +507,7 @@ impl Handler for Server {
         })
     }
 
-    /// OpenSSH, both client and server, has the two the other way round than the draft.
+    /// OpenSSH's client and server both swap the two paths relative to the SFTP draft.
     async fn symlink(&mut self, id: u32, target: String, link: String) -> Answer<Status> {
         let link = self.absolute(&link);
         self.on_host(|host, who, now| host.files.link_symbolic(&target, &link, who, now))?;

@@ -1,4 +1,4 @@
-//! Starting and stopping.
+//! Starts and stops systemd units.
 
 use std::time::Duration;
 
@@ -10,30 +10,30 @@ use fleet::process::{Pid, Process, Signal};
 use fleet::systemd::{Active, Behaviour, Entry, Load, Unit, UnitState, split_words};
 use fleet::{Fleet, HostId};
 
-/// Why a unit was not started or stopped, and the status that `systemctl` ends with.
+/// The error of a failed job, such as starting or stopping a unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Refused {
-    /// What is printed.
+    /// The message for stderr.
     pub(crate) text: String,
     /// The exit status.
     pub(crate) status: u8,
 }
 
-/// Who starts and stops: a command, or the host itself when it boots.
+/// A handle to a host's service manager, used by commands and at boot.
 #[derive(Debug, Clone)]
 pub(super) struct Manager {
     pub(super) fleet: Fleet,
     pub(super) host: HostId,
 }
 
-/// Starts a unit and what it needs.
+/// Starts a unit and its dependencies.
 pub(crate) async fn start(invocation: &mut Invocation, name: &str) -> Result<(), Refused> {
     let known = unit(invocation, name);
     refuse(&known, name, "start")?;
     Manager::of(invocation).start(&known, 0).await
 }
 
-/// Stops a unit, and what needs it.
+/// Stops a unit and the units that require it.
 pub(crate) async fn stop(invocation: &mut Invocation, name: &str) -> Result<(), Refused> {
     let known = unit(invocation, name);
     let manager = Manager::of(invocation);
@@ -56,7 +56,6 @@ pub(crate) async fn stop(invocation: &mut Invocation, name: &str) -> Result<(), 
     Ok(())
 }
 
-/// Restarts a unit.
 pub(crate) async fn restart(invocation: &mut Invocation, name: &str) -> Result<(), Refused> {
     let known = unit(invocation, name);
     refuse(&known, name, "restart")?;
@@ -65,7 +64,7 @@ pub(crate) async fn restart(invocation: &mut Invocation, name: &str) -> Result<(
     manager.start(&known, 0).await
 }
 
-/// Lets a unit read its configuration again.
+/// `systemctl reload` and `reload-or-restart`.
 pub(super) async fn reload(
     invocation: &mut Invocation,
     name: &str,
@@ -97,7 +96,7 @@ pub(super) async fn reload(
     Ok(())
 }
 
-/// Sends a service a signal; the engine is started again as its unit says.
+/// `systemctl kill`: stops a service, and restarts it if `Restart=` is set and is not `no`.
 pub(super) async fn kill(invocation: &mut Invocation, name: &str) -> Result<(), Refused> {
     let known = unit(invocation, name);
     refuse(&known, name, "kill")?;
@@ -112,7 +111,7 @@ pub(super) async fn kill(invocation: &mut Invocation, name: &str) -> Result<(), 
     Ok(())
 }
 
-/// Kills the engine of a host; systemd starts it again, as its unit says.
+/// Kills a host's dockerd with SIGKILL, and simulates systemd's automatic restart.
 pub(crate) async fn kill_engine(fleet: &Fleet, host: HostId) {
     let manager = Manager {
         fleet: fleet.clone(),
@@ -149,7 +148,7 @@ pub(crate) async fn kill_engine(fleet: &Fleet, host: HostId) {
     }
 }
 
-/// Starts everything that starts with a host.
+/// Starts all units that are enabled at boot.
 pub(crate) async fn boot(fleet: &Fleet, host: HostId) {
     let manager = Manager {
         fleet: fleet.clone(),
@@ -159,7 +158,7 @@ pub(crate) async fn boot(fleet: &Fleet, host: HostId) {
     for name in wanted {
         let known = manager.unit(&name);
         if known.load == Load::Loaded && !manager.state(&known.name).is_active() {
-            // A service that does not start keeps no host from booting.
+            // A failed service does not stop the boot.
             let _ = manager.start(&known, 0).await;
         }
     }
@@ -231,7 +230,7 @@ impl Manager {
         });
     }
 
-    /// Starts a unit; those that it needs come first. `depth` ends circles.
+    /// Starts a unit after its dependencies. `depth` bounds the recursion in dependency cycles.
     async fn start(&self, unit: &Unit, depth: usize) -> Result<(), Refused> {
         let name = unit.name.clone();
         if self.state(&name).is_active() || depth > 8 {
@@ -299,7 +298,7 @@ impl Manager {
         }
     }
 
-    /// Whether a service was started too often lately (`StartLimitBurst`).
+    /// Returns whether a service has hit its start rate limit (`StartLimitBurst`). If not, records the attempt.
     fn is_over_limit(&self, unit: &Unit) -> bool {
         if !unit.name.ends_with(".service") {
             return false;
@@ -348,7 +347,7 @@ impl Manager {
             Behaviour::Engine => {
                 let command = unit.value("Service", "ExecStart").unwrap_or_default();
                 let flags = split_words(command).into_iter().skip(1);
-                // Variables of the service are taken to be empty.
+                // Variables in `ExecStart` are treated as empty.
                 let flags = flags.filter(|word| !word.starts_with('$'));
                 let flags: Vec<String> = flags.collect();
                 seam::start(&self.fleet, self.host, &flags).map_err(Exit::saying)
@@ -418,7 +417,7 @@ impl Manager {
         }
     }
 
-    /// Says something as dockerd words it.
+    /// Writes messages to the journal in dockerd's log format.
     fn say_as_engine(&self, name: &str, pid: u32, all: &[&str]) {
         let now = self.fleet.time_of(self.host);
         for said in all {
@@ -432,7 +431,7 @@ impl Manager {
         }
     }
 
-    /// Puts the process of a service into the table.
+    /// Adds a service's main process to the process table and returns its PID.
     fn add_process(&self, unit: &Unit, program: &str) -> u32 {
         let command = unit.value("Service", "ExecStart").unwrap_or(program);
         let process = Process {
@@ -480,7 +479,7 @@ impl Manager {
         }
     }
 
-    /// Stops a unit, and before it those that require it.
+    /// Stops the units that require `unit`, and then `unit` itself.
     async fn stop(&self, unit: &Unit) {
         let name = unit.name.clone();
         let dependants: Vec<String> = self.fleet.host(self.host, |host| {
@@ -524,7 +523,7 @@ impl Manager {
             seam::stop(&self.fleet, self.host);
         }
         self.fleet.host(self.host, |host| {
-            // It may have ended by itself.
+            // The process may have exited already.
             let _ = host
                 .processes
                 .kill(Pid(before.main_pid), Signal::TERM, "root");

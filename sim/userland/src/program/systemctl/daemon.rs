@@ -1,5 +1,4 @@
-//! What services run: real programs of the host, where they are simulated; and what the engine says
-//! of itself.
+//! The main processes of services, and the messages that dockerd writes to the journal.
 
 use fleet::files::{Content, Credentials, Follow, Kind};
 use fleet::handle::Launch;
@@ -9,7 +8,7 @@ use fleet::systemd::{Active, Behaviour, Unit, split_words};
 
 use super::control::Manager;
 
-/// What dockerd says while it starts (20.10, recorded on the lab).
+/// dockerd's startup messages (20.10, recorded in the lab).
 pub(super) const STARTING: &[&str] = &[
     "Starting up",
     "[core] [Channel #1] Channel created",
@@ -26,7 +25,7 @@ pub(super) const STARTING: &[&str] = &[
     "Daemon has completed initialization",
 ];
 
-/// What dockerd says before it ends.
+/// dockerd's shutdown messages.
 pub(super) const STOPPING: &[&str] = &[
     "Processing signal 'terminated'",
     "[core] Channel Connectivity change to SHUTDOWN",
@@ -35,23 +34,23 @@ pub(super) const STOPPING: &[&str] = &[
     "Daemon shutdown complete",
 ];
 
-/// What dockerd says where iptables lacks modules of the kernel, as on EL 10.
+/// dockerd's error if kernel modules for iptables are missing, as on EL 10.
 pub(super) const WITHOUT_IPTABLES: &str = "failed to start daemon: Error initializing network controller: error obtaining controller \
      instance: failed to register \"bridge\" driver: failed to add jump rules to ipv4 NAT table: \
      (iptables failed: iptables --wait -t nat -A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER: \
      Warning: Extension addrtype revision 0 not supported, missing kernel module?)";
 
-/// How a process ended that should have gone on, or should have ended well.
+/// An unexpected or unsuccessful exit of a service's process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Exit {
-    /// Its status.
+    /// The exit status.
     pub(super) status: u8,
-    /// What it said.
+    /// The error message, if any.
     pub(super) said: Option<String>,
 }
 
 impl Exit {
-    /// A process that says why it ends.
+    /// Creates an exit with status 1 and an error message.
     pub(super) fn saying(said: String) -> Self {
         Self {
             status: 1,
@@ -60,7 +59,7 @@ impl Exit {
     }
 }
 
-/// Returns how systemd words the end of a process.
+/// Formats an exit status as systemd does.
 pub(super) fn ended(status: u8) -> String {
     let name = match status {
         1 => "FAILURE",
@@ -70,8 +69,8 @@ pub(super) fn ended(status: u8) -> String {
     format!("code=exited, status={status}/{name}")
 }
 
-/// Starts the program of a service of type `simple`, where it is one that is simulated, or none.
-/// What other programs do is not known: they stay.
+/// Spawns the `ExecStart` of a `simple` or `exec` service if it is a simulated program, a script, or missing.
+/// Returns `None` for other programs, which are assumed to keep running.
 pub(super) fn start(manager: &Manager, unit: &Unit, behaviour: &Behaviour) -> Option<Child> {
     let kind = unit.value("Service", "Type").unwrap_or("simple");
     if !matches!(behaviour, Behaviour::Daemon(_)) || !["simple", "exec"].contains(&kind) {
@@ -104,7 +103,7 @@ pub(super) fn start(manager: &Manager, unit: &Unit, behaviour: &Behaviour) -> Op
     })
 }
 
-/// Waits for the end of a service, and takes note of it.
+/// Spawns a task that updates the unit's state when its main process exits.
 pub(super) fn watch(manager: &Manager, unit: &Unit, child: Child) {
     let (manager, name) = (manager.clone(), unit.name.clone());
     let command = unit.value("Service", "ExecStart").unwrap_or_default();
@@ -119,7 +118,7 @@ pub(super) fn watch(manager: &Manager, unit: &Unit, child: Child) {
             return;
         }
         let status = match how {
-            // What cannot be executed has a status of its own.
+            // systemd reports a missing executable as `203/EXEC`.
             Ended::Code(_) if is_missing => 203,
             Ended::Code(status) => status,
             Ended::Signal(signal) => signal.0,

@@ -1,4 +1,4 @@
-//! Lists of units.
+//! The `list-*` commands of `systemctl`, and `is-system-running`.
 
 use super::{Args, Invocation};
 use fleet::systemd::{self, Active, DIRECTORIES};
@@ -146,7 +146,7 @@ pub(super) fn files(invocation: &mut Invocation, args: &Args) -> u8 {
     0
 }
 
-/// `list-dependencies`: the unit and what it needs, each behind its names of those.
+/// `list-dependencies --plain`: prints the unit, then its direct dependencies by name, with targets last.
 pub(super) fn dependencies(invocation: &mut Invocation, args: &Args) -> u8 {
     let Some(name) = args.names.first().filter(|_| args.plain) else {
         return invocation.not_simulated("list-dependencies without --plain and a unit");

@@ -1,4 +1,4 @@
-//! `systemctl`, and what packages of Debian call of it.
+//! `systemctl`, and Debian's wrappers `deb-systemd-helper` and `deb-systemd-invoke`.
 
 mod control;
 mod daemon;
@@ -150,7 +150,7 @@ async fn run(invocation: &mut Invocation, verb: &str, args: &Args) -> u8 {
     }
 }
 
-/// Verbs of the real one that are not simulated.
+/// Verbs of the real `systemctl` that are not simulated.
 const VERBS: &[&str] = &[
     "add-requires",
     "add-wants",
@@ -199,7 +199,7 @@ const VERBS: &[&str] = &[
     "whoami",
 ];
 
-/// Returns the names that arguments stand for: a pattern stands for all units that it fits.
+/// Expands glob patterns to the names of matching loaded units. Other names are kept.
 pub(crate) fn expand(invocation: &Invocation, names: &[String]) -> Vec<String> {
     let known = invocation.host(|host| host.systemd.read.keys().cloned().collect::<Vec<_>>());
     let mut all = Vec::new();
@@ -214,7 +214,7 @@ pub(crate) fn expand(invocation: &Invocation, names: &[String]) -> Vec<String> {
     all
 }
 
-/// Returns a unit as the manager knows it.
+/// Returns the unit as systemd has loaded it.
 pub(crate) fn unit(invocation: &Invocation, name: &str) -> std::sync::Arc<Unit> {
     invocation.host(|host| {
         let files = host.files.clone();
@@ -319,8 +319,7 @@ fn reset_failed(invocation: &mut Invocation, args: &Args) -> u8 {
     status
 }
 
-/// Tells of links: the arrow is one of ASCII where the locale has no other, and to a terminal goes
-/// a carriage return in front of the end of a line.
+/// Prints messages about symlinks to stderr. Uses `->` for the arrow in a non-UTF-8 locale, and CRLF on a terminal.
 fn tell(invocation: &mut Invocation, said: &str) {
     if said.is_empty() {
         return;
@@ -339,7 +338,7 @@ fn tell(invocation: &mut Invocation, said: &str) {
     }
 }
 
-/// Makes and removes the links that let units start with the host, or keep them from starting.
+/// Creates or removes the symlinks that enable or mask units.
 fn change_links(invocation: &mut Invocation, verb: &str, args: &Args) -> u8 {
     let now = invocation.now();
     for name in &args.names {
@@ -365,7 +364,7 @@ fn change_links(invocation: &mut Invocation, verb: &str, args: &Args) -> u8 {
                 return 1;
             }
         }
-        // The manager reads units again after each of these verbs.
+        // These verbs imply a `daemon-reload`.
         invocation.host(|host| {
             let files = host.files.clone();
             host.systemd.reload(&files);
@@ -459,7 +458,7 @@ fn make_link(files: &mut Files, link: &str, target: &str, now: Moment) -> String
         if stat.target.as_deref() == Some(target) {
             return String::new();
         }
-        // What is in the way is replaced, as `--force` is not asked for only by links of its own.
+        // An existing file or link is replaced, even without `--force`.
         let _ = files.remove_file(link, &root, now);
     }
     let (directory, _) = fleet::files::split(link);
@@ -472,8 +471,7 @@ fn make_link(files: &mut Files, link: &str, target: &str, now: Moment) -> String
     }
 }
 
-/// `deb-systemd-helper`: keeps links, and remembers which were there, for packages that go and
-/// come.
+/// `deb-systemd-helper`: manages the symlinks of units when packages are installed or removed.
 fn helper(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     Box::pin(async move {
         let mut words: Vec<String> = invocation.arguments.clone();
@@ -486,7 +484,7 @@ fn helper(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
             let name = full_name(name);
             let said = invocation.host(|host| {
                 let files = &mut host.files;
-                // `systemctl preset` speaks; what the helper does itself, it does in silence.
+                // Only `enable` prints anything, because the real helper delegates it to `systemctl preset`.
                 match verb.as_str() {
                     "enable" => return enable(files, &name, now).unwrap_or_default(),
                     "update-state" => drop(enable(files, &name, now)),
@@ -516,7 +514,7 @@ fn helper(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Removes every link to a unit that is no more.
+/// Removes the `.wants` symlinks of a purged unit. Returns whether any was removed.
 fn purge(files: &mut Files, name: &str, now: Moment) -> bool {
     let root = Credentials::root();
     let mut links = Vec::new();
@@ -526,7 +524,7 @@ fn purge(files: &mut Files, name: &str, now: Moment) -> bool {
             links.push(path.to_owned());
         }
     });
-    // Drop-ins stay; where there are none, their directory goes along.
+    // Remove the drop-in directory only if it is empty.
     let _ = files.remove_dir(&format!("/etc/systemd/system/{name}.d"), &root, now);
     let removed = links
         .iter()
@@ -534,8 +532,7 @@ fn purge(files: &mut Files, name: &str, now: Moment) -> bool {
     removed.count() > 0
 }
 
-/// `deb-systemd-invoke`: starts and stops services for packages, unless they are masked or
-/// forbidden by policy.
+/// `deb-systemd-invoke`: starts and stops services for maintainer scripts, skipping masked units.
 fn invoke(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     Box::pin(async move {
         let words = invocation.arguments.clone();

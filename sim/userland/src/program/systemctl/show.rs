@@ -1,4 +1,4 @@
-//! What `systemctl` tells of single units.
+//! The `systemctl` commands that report on individual units, such as `show`, `status` and `is-active`.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use super::{Args, Invocation, expand, unit};
 use crate::program::clock;
 use fleet::systemd::{self, Active, Behaviour, Load, Unit, UnitState, full_name};
 
-/// The properties that are told, in the order of `systemctl show`. Another one is refused loudly.
+/// The supported properties, in the order of `systemctl show`. Any other is reported as not simulated.
 const PROPERTIES: [&str; 22] = [
     "Type",
     "Restart",
@@ -32,7 +32,7 @@ const PROPERTIES: [&str; 22] = [
     "NeedDaemonReload",
 ];
 
-/// Those that only services have.
+/// The properties that only services have.
 const OF_SERVICES: [&str; 6] = [
     "Type",
     "Restart",
@@ -123,7 +123,7 @@ pub(super) fn show(invocation: &mut Invocation, args: &Args) -> u8 {
 fn property_of(invocation: &Invocation, unit: &Unit, property: &str) -> String {
     let name = &unit.name;
     let state = invocation.host(|host| host.systemd.state(name));
-    // Nothing is remembered of a unit that is gone and does not run.
+    // systemd forgets the state of an inactive unit whose file is gone.
     let is_gone = unit.load == Load::NotFound && state.active == Active::Inactive;
     let state = if is_gone { UnitState::default() } else { state };
     let own = |key: &str, other: &str| unit.value("Service", key).unwrap_or(other).to_owned();
