@@ -1,4 +1,4 @@
-//! Hosts of Ubuntu 26.04, beside those of 24.04.
+//! Tests uutils and sudo-rs on Ubuntu 26.04, compared with Ubuntu 24.04.
 
 use crate::testing::{self, Ran};
 
@@ -7,7 +7,7 @@ async fn on(profile: &str, script: &str) -> Ran {
     testing::bash(&fleet, host, script).await
 }
 
-/// Which implementation answers is a matter of the file that is run.
+/// The executable file determines the implementation.
 #[tokio::test(start_paused = true)]
 async fn the_file_says_whose_program_it_is() {
     let script = "stat /nix; gnustat /nix; cp nix x; /usr/lib/cargo/bin/coreutils/cp --version; \
@@ -41,8 +41,8 @@ async fn older_releases_have_those_of_gnu() {
     assert_eq!(ran.stdout, "/usr/bin/stat\n/usr/bin/sudo\n");
 }
 
-/// The lists of files in Ubuntu's own index of packages (resolute): links are of one package, what they lead to of
-/// others, and an alternative of none.
+/// Matches the file lists in Ubuntu's package index (resolute): one package owns the symlinks, others own their
+/// targets, and none owns an `update-alternatives` link.
 #[tokio::test(start_paused = true)]
 async fn packages_are_those_of_resolute() {
     let script = "dpkg -S /usr/bin/stat; dpkg -S /usr/bin/cp; dpkg -S /usr/bin/gnucp; \
@@ -66,7 +66,7 @@ async fn packages_are_those_of_resolute() {
     assert_eq!(ran.stderr, nobody);
 }
 
-/// What comes through a pipe is a source like any other, for both; uutils fails where the target is there.
+/// Both implementations accept a pipe as the source, but uutils fails if the target exists.
 #[tokio::test(start_paused = true)]
 async fn install_reads_pipes() {
     let script = "cd /tmp; echo one | install -m 640 /dev/stdin f; cat f; echo two | install /dev/stdin f; echo $?; cat f";
@@ -78,7 +78,7 @@ async fn install_reads_pipes() {
     assert_eq!(uutils.stdout, "one\n1\none\n");
 }
 
-/// sudo-rs does not know `requiretty`: it says so, and goes on.
+/// sudo-rs does not support `requiretty`: it warns and continues.
 #[tokio::test(start_paused = true)]
 async fn sudo_rs_wants_no_terminal() {
     let (fleet, host) = testing::host_of("ubuntu-26.04", |spec| {
@@ -97,7 +97,7 @@ async fn sudo_rs_wants_no_terminal() {
     );
 }
 
-/// What is known of calls is known of every program of uutils that is simulated, and of no other.
+/// `uutils-usage.txt` lists only simulated programs, and programs without an entry do not get clap's errors.
 #[tokio::test(start_paused = true)]
 async fn calls_are_known_of_all_programs_that_let_clap_read() {
     let data = include_str!("../../data/uutils-usage.txt");

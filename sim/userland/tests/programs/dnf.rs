@@ -1,4 +1,4 @@
-//! dnf on hosts of RHEL and its children.
+//! Tests dnf on RHEL and its derivatives.
 
 use std::time::Duration;
 
@@ -143,7 +143,7 @@ async fn a_query_takes_the_names_of_rpm_for_its_tags() {
     assert_eq!(ran.stdout, "jq jq\n", "{ran:?}");
 }
 
-/// As dnf 4.14 does it.
+/// Matches the behaviour of dnf 4.14.
 #[tokio::test(start_paused = true)]
 async fn what_another_root_has_fetched_is_installed_without_a_network() {
     let (fleet, host) = host_of("rocky-9", |_| {});

@@ -1,4 +1,4 @@
-//! What clients and servers say was recorded with OpenSSH 9.2.
+//! Tests `ssh` and `sshd`. The expected messages were recorded with OpenSSH 9.2.
 
 use fleet::listener::{KeyKind, halves_of, key_of, text_of};
 
@@ -18,7 +18,7 @@ LoginGraceTime 20
 ClientAliveInterval 15
 ";
 
-/// Runs a server and a client on one host, after a change of their files, and returns what the client says.
+/// Writes keys and a configuration, runs the script `change`, and connects to a local `sshd`. Returns `ssh`'s result.
 async fn connect(change: &str, port: u16) -> testing::Ran {
     let (fleet, host) = testing::fleet();
     let key = |name: &str| key_of(1, KeyKind::Ecdsa, &[name]).unwrap();

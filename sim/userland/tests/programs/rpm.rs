@@ -1,4 +1,4 @@
-//! A host of Rocky Linux 9 asked by rpm.
+//! Tests rpm on Rocky Linux 9.
 
 use crate::testing::{bash as sh, host_of};
 

@@ -1,4 +1,4 @@
-//! Scripts that mean the same and look different.
+//! Tests script mutation, which changes a script's text but not its meaning.
 
 use std::collections::BTreeSet;
 

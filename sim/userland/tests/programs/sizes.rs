@@ -1,10 +1,10 @@
-//! Numbers of bytes, as package managers write them.
+//! Tests how package managers format sizes.
 
 use userland::sizes;
 
 #[test]
 fn apt_counts_in_thousands() {
-    // From a run on the lab: sizes of packages and sums.
+    // Package sizes and totals from a run in the lab.
     let rows = [
         (0, "0 B"),
         (309_000, "309 kB"),

@@ -1,4 +1,4 @@
-//! What a host tells about itself.
+//! Tests the commands that report a host's status.
 
 use crate::testing::{self, Ran};
 

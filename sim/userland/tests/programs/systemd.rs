@@ -1,4 +1,4 @@
-//! Programs of systemd.
+//! Tests systemd's utilities.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Small hosts for tests.
+//! Test helpers that create minimal hosts and run commands on them.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use fleet::host::Host;
 use fleet::stream::{Reader, pipe};
 use fleet::{Fleet, HostId};
 
-/// What came of a run.
+/// The output and exit status of a command.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Ran {
     pub(crate) stdout: String,
@@ -17,7 +17,7 @@ pub(crate) struct Ran {
     pub(crate) status: u8,
 }
 
-/// Returns a tree with every program and little else.
+/// Returns a minimal file system that contains every simulated program.
 pub(crate) fn tree() -> Files {
     let mut files = Files::new();
     let root = Credentials::root();
@@ -67,7 +67,7 @@ pub(crate) fn fleet() -> (Fleet, HostId) {
     (fleet, HostId(0))
 }
 
-/// Returns a fleet with one host of a distribution, and repositories with an engine; root logs in.
+/// Returns a fleet with one host of the given profile, `root` as the login user, and distribution and MCR repositories.
 pub(crate) fn host_of(profile: &str, change: impl FnOnce(&mut HostSpec)) -> (Fleet, HostId) {
     let fleet = Fleet::new(3, Duration::from_secs(1_795_000_000), &userland::Posix);
     let name = format!("{}1", profile.get(..1).unwrap_or_default());
@@ -86,7 +86,7 @@ pub(crate) async fn bash(fleet: &Fleet, host: HostId, script: &str) -> Ran {
     run_with(fleet, host, &["bash", "-c", script], "").await
 }
 
-/// Returns what starts a program as root in `/work`.
+/// Returns a `Launch` that runs a program as root in `/work`.
 pub(crate) fn launch(fleet: &Fleet, host: HostId, words: &[&str]) -> Launch {
     let environment = [
         ("PATH", "/usr/bin:/bin"),
@@ -114,7 +114,7 @@ pub(crate) fn launch(fleet: &Fleet, host: HostId, words: &[&str]) -> Launch {
     }
 }
 
-/// Runs a program to its end.
+/// Runs a program to completion and captures its output.
 pub(crate) async fn run_with(fleet: &Fleet, host: HostId, words: &[&str], stdin: &str) -> Ran {
     let (stdout, out) = pipe();
     let (stderr, err) = pipe();

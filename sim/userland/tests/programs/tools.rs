@@ -1,4 +1,4 @@
-//! Small programs.
+//! Tests small utilities such as `dd` and `jq`.
 
 use crate::testing::run;
 
@@ -28,7 +28,7 @@ async fn dd_takes_sizes_with_units() {
     }
 }
 
-/// A block that came in part counts as one.
+/// A partial read counts as one block.
 #[tokio::test(start_paused = true)]
 async fn dd_reads_no_more_than_it_was_asked_for() {
     let late = "(printf 123; sleep 1; printf 4567890123456789)";

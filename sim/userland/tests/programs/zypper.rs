@@ -1,4 +1,4 @@
-//! zypper on a host of SLES 15.
+//! Tests zypper on SLES 15.
 
 use std::time::Duration;
 

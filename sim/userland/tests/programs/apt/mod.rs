@@ -1,4 +1,4 @@
-//! apt on hosts of Debian and Ubuntu.
+//! Tests apt on Debian and Ubuntu hosts.
 
 mod place;
 
@@ -6,7 +6,7 @@ use crate::testing::{bash, host_of};
 
 #[tokio::test(start_paused = true)]
 async fn a_source_for_another_architecture_has_no_package_for_the_host() {
-    // apt 2.6.1 of Debian 12, with `APT::Architecture=arm64`.
+    // Matches apt 2.6.1 on Debian 12, with `APT::Architecture=arm64`.
     let missing = "install 100\nE: Unable to locate package docker-ee\n";
     let fetched = "/stable-25.0 amd64 Packages [";
     for (stanza, line, said) in [
@@ -46,7 +46,7 @@ async fn a_source_for_another_architecture_has_no_package_for_the_host() {
     }
 }
 
-/// Returns a script that makes a channel the only one, and runs `apt-get` with `words`.
+/// Returns a script that configures `channel` as the only MCR source, and runs `apt-get` with `words`.
 fn with_channel(channel: &str, words: &str) -> String {
     format!(
         "PATH=$PATH:/usr/sbin:/sbin\ncurl -fsSL https://repos.mirantis.com/ubuntu/gpg | gpg \

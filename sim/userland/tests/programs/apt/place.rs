@@ -1,8 +1,8 @@
-//! Repositories in directories.
+//! Tests apt with `-o Dir::…` overrides and local `file:` repositories.
 
 use crate::testing::{bash, host_of};
 
-/// A repository in a directory, as `apt-get` 2.6.1 of Debian 12 makes and reads it.
+/// Matches the behaviour of `apt-get` 2.6.1 on Debian 12.
 #[tokio::test(start_paused = true)]
 async fn packages_are_collected_and_installed_without_a_network() {
     let (fleet, host) = host_of("ubuntu-22.04", |_| {});

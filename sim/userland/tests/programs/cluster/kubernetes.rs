@@ -1,4 +1,4 @@
-//! The Kubernetes of a cluster, through `curl` on one of its hosts.
+//! Tests a cluster's Kubernetes API with `curl` on one of its hosts.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ kube() {
 "#;
 
 impl Cluster {
-    /// A cluster of MKE with one manager.
+    /// Creates an MKE cluster with one manager.
     async fn with_mke(seed: u64, workers: usize, arguments: &[&str]) -> Self {
         let cluster = Self::swarm(seed, 1, workers).await;
         cluster

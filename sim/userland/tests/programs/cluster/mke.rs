@@ -1,4 +1,4 @@
-//! MKE from its installation to its removal.
+//! Tests the lifecycle of MKE, from installation to removal.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use fleet::engine::image::Reference;
 use fleet::engine::swarm::node::Availability;
 
 impl Cluster {
-    /// Starts the bootstrapper as `docker run -d --name ucp` does.
+    /// Starts the bootstrapper like `docker run -d --name ucp`, waits for it to exit, and returns the elapsed time.
     pub(super) async fn bootstrap(
         &self,
         host: usize,

@@ -1,4 +1,4 @@
-//! Whole engines and swarms in virtual time.
+//! The fixture for testing engines and swarms in virtual time.
 
 mod kubernetes;
 mod mke;
@@ -17,7 +17,7 @@ use fleet::engine::swarm::{Request, Settings};
 use fleet::world::World;
 use fleet::{Fleet, HostId};
 
-/// A fleet of hosts whose engines run.
+/// A fleet with a running engine on every host.
 pub(crate) struct Cluster {
     pub(crate) fleet: Fleet,
     pub(crate) hosts: Vec<HostId>,
@@ -51,7 +51,7 @@ impl Cluster {
         Self { fleet, hosts }
     }
 
-    /// A swarm of some managers; the other hosts are workers.
+    /// Creates a swarm in which the first `managers` hosts are managers, and the rest are workers.
     pub(crate) async fn swarm(seed: u64, managers: usize, workers: usize) -> Self {
         let cluster = Self::new(seed, managers + workers);
         cluster.init(0).await;
@@ -74,7 +74,7 @@ impl Cluster {
         tokio::time::sleep(took).await;
     }
 
-    /// Joins as the product does: through the API.
+    /// Joins a host to the swarm through the Engine API, as launchpad does.
     pub(crate) async fn join(&self, host: usize, as_manager: bool) {
         let token = self.see(|world, _| world.swarm(0).tokens.token(as_manager));
         let answer = self.join_with(host, &token, "10.0.0.1:2377").await;
@@ -127,14 +127,14 @@ impl Cluster {
         self.start_as(host, "25.0.9");
     }
 
-    /// Starts an engine in a version.
+    /// Starts a host's engine with the given version.
     pub(crate) fn start_as(&self, host: usize, version: &str) {
         self.see(|world, now| {
             power::start(world, self.hosts[host], version, &[], now).unwrap();
         });
     }
 
-    /// The hosts whose nodes are in a state.
+    /// Returns the sorted indices of the hosts whose nodes are in `state`.
     pub(crate) fn nodes(&self, state: &str) -> Vec<usize> {
         self.see(|world, now| {
             let nodes = world.swarm(0).nodes.values();

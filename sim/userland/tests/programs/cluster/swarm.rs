@@ -1,4 +1,4 @@
-//! Swarms: joining, elections, tasks, leaving.
+//! Tests Swarm: joining, leader election, tasks and leaving.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ async fn hosts_join_with_the_right_token_only() {
         "{said}"
     );
     assert!(before.elapsed() >= Duration::from_secs(20));
-    // It goes on in the background until somebody gives it up.
+    // The join continues in the background until `swarm leave` cancels it.
     let (_, info) = cluster.get(1, "/info").await;
     assert_eq!(info["Swarm"]["LocalNodeState"], "pending");
     let (_, said) = cluster.join_with(1, &token, "10.0.0.1:2377").await;
@@ -168,7 +168,7 @@ async fn a_global_service_is_on_every_node_that_takes_tasks() {
     assert!(cluster.see(|world, _| world.swarm(0).tasks.is_empty()));
 }
 
-/// Two releases of MKE hand a worker over like this.
+/// This is how a worker passes from one MKE release to the next.
 #[tokio::test(start_paused = true)]
 async fn a_task_ends_after_that_of_another_service_has_taken_its_place() {
     let cluster = Cluster::swarm(8, 1, 1).await;

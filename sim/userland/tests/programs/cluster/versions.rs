@@ -1,4 +1,4 @@
-//! Versions of the API that engines speak.
+//! Tests which API versions each engine supports.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Checks of the settings of the engine.
+//! Tests the validation of dockerd's configuration.
 
 use crate::cluster::Cluster;
 use crate::testing::{Ran, host_of, run_with};
@@ -17,7 +17,7 @@ async fn validate(profile: &str, channel: &str, words: &[&str], stdin: &str) -> 
 
 #[tokio::test(start_paused = true)]
 async fn a_good_file_is_ok_and_a_bad_one_is_explained() {
-    // From runs of 26.1.5 and 29.9.3 that are published.
+    // The messages are from published runs of 26.1.5 and 29.9.3.
     let rows = [
         ("{\"live-restore\": true}", "configuration OK\n"),
         ("", "configuration OK\n"),

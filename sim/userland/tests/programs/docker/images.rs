@@ -1,4 +1,4 @@
-//! Images: archives.
+//! Tests image archives: `docker save` and `docker load`.
 
 use super::*;
 
@@ -20,7 +20,7 @@ async fn an_archive_is_loaded_on_another_host() {
     let mut lines = said.lines();
     let size: u64 = lines.next().unwrap().parse().unwrap();
     assert!((196_000_000..196_300_000).contains(&size), "{size}");
-    // Two descriptions, two manifests, one layer and three.
+    // Two image configs, two manifests, and four layers (one and three per image).
     assert_eq!(lines.collect::<Vec<_>>(), ["8", "8017920"]);
     let content = cluster.fleet.host(cluster.hosts[0], |host| {
         let root = fleet::files::Credentials::root();

@@ -1,4 +1,4 @@
-//! The command, typed into a shell as people and launchpad do it.
+//! Tests the Docker CLI through a shell, as users and launchpad run it.
 
 mod autolock;
 mod daemon;
@@ -30,14 +30,14 @@ impl Cluster {
         ran
     }
 
-    /// What a script prints that has to succeed.
+    /// Runs a script, asserts that it succeeds, and returns its stdout.
     async fn good(&self, host: usize, script: &str) -> String {
         let ran = self.sh(host, script).await;
         assert_eq!(ran.status, 0, "{script}: {}{}", ran.stdout, ran.stderr);
         ran.stdout
     }
 
-    /// What a script says that has to fail.
+    /// Runs a script, asserts that it fails, and returns its exit status and stderr.
     async fn bad(&self, host: usize, script: &str) -> (u8, String) {
         let ran = self.sh(host, script).await;
         assert_ne!(ran.status, 0, "{script}: {}", ran.stdout);
@@ -52,7 +52,7 @@ const STATUS: &str = include_str!("../../../../../crates/product/src/installer/s
 const STATE: &str = "docker info --format '{{.Swarm.LocalNodeState}} {{.Swarm.NodeID}} \
     {{if .Swarm.Cluster}}{{.Swarm.Cluster.ID}}{{end}} {{.Swarm.ControlAvailable}}'";
 
-/// Returns what a run of launchpad reads of the container of MKE's installer.
+/// Returns the state of the MKE installer's container, as launchpad's `status.sh` reports it.
 async fn status(cluster: &Cluster) -> String {
     let ran = cluster.sh_with(0, STATUS, &["ucp"], "").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -115,7 +115,7 @@ async fn a_cluster_is_backed_up_by_its_bootstrapper_and_by_its_api() {
 #[tokio::test(start_paused = true)]
 async fn a_cluster_from_nothing_to_mke_and_back() {
     let cluster = Cluster::new(31, 3);
-    // The recordings are from the lab, which has no such container.
+    // The recordings are from the lab, which has no kubelet container.
     cluster
         .fleet
         .set_quirk(fake_mke::quirk::Quirk::NoKubeletContainer, true);
@@ -148,7 +148,7 @@ async fn a_cluster_from_nothing_to_mke_and_back() {
     let log = install(&cluster).await;
     assert!(log.contains("All Installation Steps Completed"), "{log}");
     cluster.good(0, "docker rm --force ucp").await;
-    // The command prints an empty line where it has nothing to show.
+    // Docker prints an empty line for a missing container.
     assert_eq!(status(&cluster).await, "\nabsent\n");
     cluster.wait(120).await;
 
@@ -178,7 +178,7 @@ async fn a_cluster_from_nothing_to_mke_and_back() {
     let volumes = cluster
         .good(0, "docker volume ls -q --filter name=ucp-")
         .await;
-    // The certificates of the user stay, as with the real uninstaller.
+    // As with the real uninstaller, the user's certificates are kept.
     assert_eq!(volumes, "ucp-controller-server-certs\n");
     for host in [2, 1, 0] {
         let said = cluster.good(host, "docker swarm leave --force").await;
@@ -188,7 +188,7 @@ async fn a_cluster_from_nothing_to_mke_and_back() {
     assert!(said.contains("not part of a swarm"), "{said}");
 }
 
-/// Questions about a manager, against what a real one answered.
+/// Compares the output of discovery commands on a manager with a recording from a real one.
 async fn discovered(cluster: &Cluster) {
     let recorded = include_str!("recorded/manager.txt");
     let lines = |part: &str| -> Vec<Value> {
@@ -305,10 +305,10 @@ async fn get(
     let mut stream = connector.connect(name, stream).await?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
-    // Go's server answers somebody who has closed his half of the connection, too.
+    // Go's HTTP server still responds after the client half-closes the connection.
     stream.get_mut().0.shutdown().await?;
     let mut answer = String::new();
-    // The other end may hang up without a word of TLS.
+    // The server may close the connection without a TLS `close_notify`.
     stream.read_to_string(&mut answer).await.ok();
     Ok(answer)
 }
@@ -494,7 +494,7 @@ async fn a_full_disk_stops_a_pull() {
 #[tokio::test(start_paused = true)]
 async fn nodes_are_labelled_drained_and_demoted() {
     let cluster = Cluster::swarm(39, 3, 1).await;
-    // Until then swarm changes the nodes, too, and refuses what others change at the same moment.
+    // Wait for Swarm's own node updates to finish, because it rejects concurrent updates.
     tokio::time::sleep(Duration::from_secs(15)).await;
 
     let script = "id=$(docker node ls -q --filter name=h3)

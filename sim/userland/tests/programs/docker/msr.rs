@@ -1,4 +1,4 @@
-//! MSR from its installation to its removal, as an installer without knowledge of the fleet does it.
+//! Tests the lifecycle of MSR, from installation to removal, with the commands that a real installer would run.
 
 use super::install;
 use crate::cluster::Cluster;
@@ -51,7 +51,7 @@ async fn replicas_are_installed_joined_and_upgraded() {
     cluster.good(0, "docker network rm dtr-ol").await;
 }
 
-/// What a replica says of itself.
+/// Returns the version and replica ID from the labels of a replica's RethinkDB container.
 async fn known(cluster: &Cluster, host: usize) -> String {
     let script = "docker inspect $(docker ps -aq --filter name=dtr-rethinkdb) --format \
         '{{ index .Config.Labels \"com.docker.dtr.version\"}} \
@@ -70,7 +70,7 @@ async fn reconfigure_restarts_all_replicas_with_another_certificate() {
     let served = |host: usize| cluster.fleet.replica_certificate(cluster.hosts[host], 443);
     let own = served(1).unwrap();
     assert_eq!(served(2).as_ref(), Some(&own));
-    // Any certificate with its key will do: that of a controller.
+    // Any certificate and matching key will do, so use the MKE controller's.
     let kept = "cd $(docker volume inspect ucp-node-certs --format '{{.Mountpoint}}') && cat controller.json";
     let kept: serde_json::Value = serde_json::from_str(&cluster.good(0, kept).await).unwrap();
     let part = |name: &str| kept["identity"][name].as_str().unwrap().to_owned();
@@ -192,7 +192,7 @@ async fn a_replica_is_destroyed() {
     assert_eq!(cluster.good(1, left).await, "");
 }
 
-/// What a replica says of the registry.
+/// Returns a replica's `cluster_status` response, followed by the HTTP status.
 async fn health(cluster: &Cluster, host: usize) -> String {
     let ask = "curl -ks -w '%{http_code}\n' -u 'admin:orca orca' \
         https://localhost/api/v0/meta/cluster_status";

@@ -1,4 +1,4 @@
-//! Containers that run programs.
+//! Tests containers that run simulated programs.
 
 use super::*;
 

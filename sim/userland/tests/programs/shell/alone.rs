@@ -1,4 +1,4 @@
-//! What has no real counterpart: virtual time, signals, limits.
+//! Shell tests that cannot be compared with a real shell: virtual time, signals and limits.
 
 use std::time::Duration;
 

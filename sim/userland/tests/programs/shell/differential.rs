@@ -1,10 +1,10 @@
-//! The same scripts, run by the real `/bin/sh` and by ours.
+//! Differential tests: runs the same scripts in the real `/bin/sh` and in the simulated shell.
 
 use std::process::{Command, Stdio};
 
 use crate::testing::{self, Ran};
 
-/// Runs a script with the real shell in a directory of its own.
+/// Runs a script with the real shell in a temporary directory.
 fn real(script: &str) -> Ran {
     let directory = tempfile::tempdir().unwrap();
     let output = Command::new("/usr/bin/sh")
@@ -87,7 +87,7 @@ async fn no_script_is_recognised_by_its_text() {
     let tables = [include_str!("language.txt"), include_str!("programs.txt")];
     let mut wrong = Vec::new();
     for script in tables.into_iter().flat_map(cases) {
-        // Lines and traces of commands change with the text.
+        // Skip scripts whose output has line numbers, traces, PIDs or random names, which mutation may change.
         let as_it_is = testing::run(script).await;
         if as_it_is.stdout.contains("sh: ")
             || script.contains("set -x")

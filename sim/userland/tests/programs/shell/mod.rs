@@ -1,4 +1,4 @@
-//! The interpreter beside the real `sh` of this machine.
+//! Tests the shell interpreter, on its own and against this machine's real `sh`.
 
 mod alone;
 mod differential;
