@@ -1,4 +1,4 @@
-//! Backups: what a cluster knows of those that were made of it, and the archive that each is.
+//! Backups: the records that a cluster keeps of them, and their archives.
 
 use std::io::{self, Write as _};
 use std::time::Duration;
@@ -12,16 +12,16 @@ use crate::log::timestamp;
 use crate::password::derive;
 use crate::state::ClusterState;
 
-/// How the names of the configs begin that hold a record each. The real one has a database for them.
+/// The name prefix of the swarm configs that hold one record each. The real MKE uses a database.
 pub const RECORDS: &str = "ucp-backup-";
 
-/// For how long a backup is recent. The documentation does not say how old one may be.
+/// The maximum age of a recent backup. The documentation does not specify one.
 pub const RECENT: Duration = Duration::from_secs(24 * 3600);
 
-/// For how long a backup may go on; one that takes longer was ended.
+/// The age after which an unfinished backup counts as aborted.
 const LONGEST: Duration = Duration::from_secs(3600);
 
-/// What is known of a backup, in the form in which the API shows it (`ee/admin/backup/back-up-ucp.md`
+/// The metadata of a backup, in the format of the API (`ee/admin/backup/back-up-ucp.md`
 /// of docker/docs).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -30,40 +30,40 @@ pub struct Record {
     pub id: String,
     /// Whether it has a passphrase.
     pub encrypted: bool,
-    /// The name of its file; empty where it was printed.
+    /// The file name of the archive; empty if the archive went to stdout.
     pub file_name: String,
-    /// The name of the file with its log; empty where there is none.
+    /// The name of the log file; empty if there is none.
     pub log_file_name: String,
-    /// The directory of both on the host.
+    /// The host directory that contains both files.
     pub backup_path: String,
-    /// How it is.
+    /// The state of the backup.
     pub backup_state: Progress,
     /// The name of the host that it was made on.
     pub node_location: String,
-    /// Why it has failed.
+    /// The error message of a failed backup.
     pub short_error: String,
     /// When it began, as RFC 3339 in UTC.
     #[serde(rename = "created_at")]
     pub created_at: String,
-    /// When it was over.
+    /// The completion time, in the same format.
     #[serde(rename = "completed_at")]
     pub completed_at: String,
 }
 
-/// How a backup is.
+/// The state of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum Progress {
-    /// It goes on.
+    /// The backup is running.
     InProgress,
-    /// It is good.
+    /// The backup succeeded.
     Success,
-    /// It is none.
+    /// The backup failed.
     Failed,
 }
 
 impl Record {
-    /// Returns the records that an engine shows, the newest first.
+    /// Returns the records in the swarm's configs, newest first.
     pub fn all(view: &View) -> Vec<Self> {
         let configs = view.configs.iter();
         let ours = configs.filter(|config| config.name.starts_with(RECORDS));
@@ -81,32 +81,32 @@ impl Record {
 
     /// Returns the content of its config.
     pub fn payload(&self) -> Payload {
-        // Strings and truths always have a form in JSON.
+        // Serializing strings and booleans cannot fail.
         Payload(serde_json::to_vec(self).unwrap_or_default())
     }
 
-    /// Returns whether it is good, and not too old at a time since 1970.
+    /// Returns whether the backup succeeded and is still recent at the given Unix time.
     pub fn is_recent(&self, time: Duration) -> bool {
         // Times in this form compare as text.
         let oldest = timestamp(time.saturating_sub(RECENT).as_secs());
         self.backup_state == Progress::Success && self.completed_at >= oldest
     }
 
-    /// Returns whether it goes on at a time since 1970.
+    /// Returns whether the backup is running at the given Unix time.
     pub fn goes_on(&self, time: Duration) -> bool {
         let oldest = timestamp(time.saturating_sub(LONGEST).as_secs());
         self.backup_state == Progress::InProgress && self.created_at >= oldest
     }
 }
 
-/// Makes an id up, in the form of a UUID.
+/// Derives a UUID-formatted id from the seed.
 pub(crate) fn id(seed: Seed, purpose: &str) -> String {
     let digits = hex::encode(&derive(seed, purpose)[..16]);
     let parts = [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &digits[part]);
     parts.join("-")
 }
 
-/// The volumes of a manager with certificates that are in a backup (`ucp-architecture.md` of
+/// The certificate volumes of a manager that a backup includes (`ucp-architecture.md` of
 /// docker/docs).
 const CERTIFICATES: [&str; 8] = [
     "ucp-auth-api-certs",
@@ -119,10 +119,10 @@ const CERTIFICATES: [&str; 8] = [
     "ucp-kv-certs",
 ];
 
-/// The volumes with data that are in a backup.
+/// The data volumes that a backup includes.
 const DATA: [&str; 3] = ["ucp-auth-store-data", "ucp-auth-worker-data", "ucp-kv"];
 
-/// Returns the files of a backup: 27, as many as one has at least (`backup-procedure` of MKE 3.8).
+/// Returns the 27 files of a backup, the minimum for a real one (`backup-procedure` of MKE 3.8).
 pub(crate) fn entries(state: &ClusterState, server: &Identity) -> Vec<Entry> {
     let entry = |volume: &str, name: &str, content: &str| Entry {
         path: format!("./{volume}/{name}"),

@@ -1,4 +1,4 @@
-//! The entries of a client bundle: what a user needs to talk to a cluster.
+//! Client bundles: the certificates and scripts that give a user access to a cluster.
 
 use std::fmt;
 
@@ -28,23 +28,23 @@ impl fmt::Debug for Entry {
     }
 }
 
-/// Who a bundle is for, and where the cluster is.
+/// The user and the cluster endpoint that a bundle is generated for.
 #[derive(Debug, Clone)]
 pub struct Owner<'a> {
     /// The name of the user.
     pub username: &'a str,
     /// The name or address by which the user has reached the controllers.
     pub host: &'a str,
-    /// Their port.
+    /// The port of the controllers.
     pub port: u16,
-    /// The CA of their certificates.
+    /// The CA of the controllers' certificates.
     pub ca: &'a str,
     /// The certificate of the user.
     pub identity: &'a Identity,
 }
 
-/// Returns the files of a bundle: those that MKE 3.2 and 3.3 have sent, in their order and without
-/// entries for directories.
+/// Returns the files of a bundle, with the names and order seen in MKE 3.2 and 3.3. There are no
+/// directory entries.
 pub fn entries(owner: &Owner<'_>) -> Vec<Entry> {
     let Owner { ca, identity, .. } = owner;
     let (ca, certificate, key) = (*ca, identity.certificate.as_str(), identity.key.as_str());
@@ -76,7 +76,7 @@ pub fn entries(owner: &Owner<'_>) -> Vec<Entry> {
     entries
 }
 
-/// Returns the public key of a user as PEM; nothing where the key cannot be read.
+/// Returns the user's public key as PEM, or `None` if the private key is invalid.
 fn public_key(identity: &Identity) -> Option<String> {
     let key = PrivateKeyDer::from_pem_slice(identity.key.as_bytes()).ok()?;
     let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).ok()?;
@@ -91,13 +91,13 @@ fn public_key(identity: &Identity) -> Option<String> {
     ))
 }
 
-/// Returns what a bundle calls everything in Kubernetes.
+/// Returns the name that the kubeconfig uses for the cluster, the user and the context.
 fn name(owner: &Owner<'_>) -> String {
     format!("ucp_{}:{KUBE_PORT}_{}", owner.host, owner.username)
 }
 
-/// Returns the scripts that point `docker` and `kubectl` to the cluster, from within the directory
-/// of the bundle: for shells, PowerShell and the command prompt.
+/// Returns `env.sh`, `env.ps1` and `env.cmd`, which point `docker` and `kubectl` at the cluster when
+/// run in the bundle's directory.
 fn environments(owner: &Owner<'_>) -> (String, String, String) {
     let Owner { host, port, .. } = owner;
     let name = name(owner);
@@ -142,7 +142,7 @@ fn kube(owner: &Owner<'_>) -> String {
     )
 }
 
-/// Returns the description of a docker context.
+/// Returns the `meta.json` of a Docker context.
 fn context(owner: &Owner<'_>) -> String {
     let Owner { host, port, .. } = owner;
     json!({

@@ -1,4 +1,4 @@
-//! Authorities and certificates as MKE has them. Whoever runs a machine brings the keys.
+//! Generates MKE's CAs and certificates. The adapter supplies the keys.
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, Error, ExtendedKeyUsagePurpose, IsCa, Issuer,
@@ -7,14 +7,14 @@ use rcgen::{
 
 use crate::engine::Identity;
 
-/// The name of the authority of a cluster.
+/// The common name of the cluster CA.
 pub const AUTHORITY: &str = "UCP Client Root CA";
 
-/// Makes an authority.
+/// Creates a self-signed CA.
 ///
 /// # Errors
 ///
-/// Fails where the key cannot sign.
+/// Fails if the key cannot sign.
 pub fn authority(name: &str, key: &KeyPair) -> Result<Identity, Error> {
     let certificate = authority_params(name)?.self_signed(key)?;
     Ok(Identity {
@@ -23,7 +23,7 @@ pub fn authority(name: &str, key: &KeyPair) -> Result<Identity, Error> {
     })
 }
 
-/// What makes an authority the same again: signing needs its name and its key.
+/// Returns the parameters of a CA. `issue` rebuilds the issuer from these and the CA's key.
 fn authority_params(name: &str) -> Result<CertificateParams, Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -32,12 +32,12 @@ fn authority_params(name: &str) -> Result<CertificateParams, Error> {
     Ok(params)
 }
 
-/// Makes a certificate for names, addresses and a common name, good for servers and clients. The
-/// authority has the name that it was made with.
+/// Issues a certificate for server and client authentication, with `names` as its SANs. `name` must be
+/// the name that the CA was created with.
 ///
 /// # Errors
 ///
-/// Fails where a name cannot be in a certificate, or the authority has no key.
+/// Fails if a SAN or the CA's key is invalid.
 pub fn issue(
     (authority, name): (&Identity, &str),
     key: &KeyPair,

@@ -1,4 +1,4 @@
-//! What can be run: operations of the bootstrapper, and roles of its own containers.
+//! The supported commands and their flags: bootstrapper operations, and the roles of MKE's containers.
 
 use std::fmt;
 
@@ -7,14 +7,14 @@ use crate::msr;
 use crate::msr::task::{TASKS, Task};
 use crate::quirk::Quirk;
 
-/// What a process finds around it, besides its command line.
+/// The inputs of a process other than its command line.
 #[derive(Debug, Clone)]
 pub struct World {
     /// The name of the image that its container runs from.
     pub image: String,
     /// Its environment.
     pub environment: Environment,
-    /// What salts and generated passwords are made from; every process has another.
+    /// The seed for salts and generated passwords, unique to each process.
     pub seed: Seed,
 }
 
@@ -28,18 +28,18 @@ impl fmt::Debug for Seed {
     }
 }
 
-/// An operation.
+/// A bootstrapper operation, or the role of one of MKE's containers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Operation {
-    /// Makes a cluster.
+    /// Installs MKE on a swarm.
     Install,
-    /// Brings a cluster to the version of this image.
+    /// Upgrades a cluster to the version of this image.
     Upgrade,
-    /// Says whether that can be done.
+    /// Checks whether the upgrade is possible.
     UpgradeChecks,
-    /// Packs what a manager knows of its cluster.
+    /// Archives the cluster state of a manager.
     Backup,
-    /// Makes a cluster of a backup.
+    /// Installs MKE from a backup.
     Restore,
     /// Removes MKE from all nodes.
     Uninstall,
@@ -49,19 +49,19 @@ pub enum Operation {
     DumpCerts,
     /// Prints the id of the cluster.
     Id,
-    /// Role: keeps the containers of its node as they should be.
+    /// Role: reconciles the MKE containers of its node.
     Agent,
     /// Role: removes MKE from its node.
     UninstallAgent,
     /// Role: serves the API.
     Controller,
-    /// Role: is there.
+    /// Role: idles.
     Proxy,
-    /// What MSR can do.
+    /// An operation of MSR.
     Msr(Task),
 }
 
-/// All operations, under their names; one has two words.
+/// MKE's operations by subcommand. `upgrade checks` consists of two arguments.
 pub const OPERATIONS: &[(&str, Operation)] = &[
     ("install", Operation::Install),
     ("upgrade", Operation::Upgrade),
@@ -79,7 +79,7 @@ pub const OPERATIONS: &[(&str, Operation)] = &[
 ];
 
 impl Operation {
-    /// Returns the words of the command line.
+    /// Returns the subcommand.
     pub fn name(self) -> &'static str {
         if let Self::Msr(task) = self {
             return task.name();
@@ -116,7 +116,7 @@ const REGISTRY_USERNAME: Flag = Flag::one("registry-username").variable("REGISTR
 
 const REGISTRY_PASSWORD: Flag = Flag::one("registry-password").variable("REGISTRY_PASSWORD");
 
-/// Flags of `install`: the documentation of UCP 3.2 to MKE 3.9.
+/// Flags of `install`, from the documentation of UCP 3.2 to MKE 3.9.
 const INSTALL: &[Flag] = &[
     Flag::one("admin-username").variable("UCP_ADMIN_USER"),
     Flag::one("admin-password").variable("UCP_ADMIN_PASSWORD"),
@@ -173,7 +173,6 @@ const INSTALL: &[Flag] = &[
     Flag::switch("unmanaged-cni"),
 ];
 
-/// Flags of `upgrade`.
 const UPGRADE: &[Flag] = &[
     Flag::one("admin-username").variable("UCP_ADMIN_USER"),
     Flag::one("admin-password").variable("UCP_ADMIN_PASSWORD"),
@@ -192,7 +191,6 @@ const UPGRADE: &[Flag] = &[
     Flag::switch("unmanaged-cni"),
 ];
 
-/// Flags of `backup`.
 const BACKUP: &[Flag] = &[
     Flag::one("file"),
     Flag::switch("include-logs"),
@@ -200,7 +198,6 @@ const BACKUP: &[Flag] = &[
     Flag::one("passphrase"),
 ];
 
-/// Flags of `restore`.
 const RESTORE: &[Flag] = &[
     Flag::one("data-path-addr"),
     Flag::switch("force-minimums"),
@@ -212,7 +209,6 @@ const RESTORE: &[Flag] = &[
     Flag::one("unlock-key").variable("UNLOCK_KEY"),
 ];
 
-/// Flags of `uninstall-ucp`.
 const UNINSTALL: &[Flag] = &[
     Flag::one("id"),
     Flag::switch("no-purge-secret"),
@@ -223,7 +219,6 @@ const UNINSTALL: &[Flag] = &[
     Flag::switch("unmanaged-cni"),
 ];
 
-/// Flags of `images`.
 const IMAGES: &[Flag] = &[
     Flag::switch("enable-windows"),
     Flag::switch("list"),
@@ -233,14 +228,13 @@ const IMAGES: &[Flag] = &[
     Flag::switch("swarm-only"),
 ];
 
-/// Flags of `dump-certs`.
 const DUMP_CERTS: &[Flag] = &[
     Flag::switch("ca"),
     Flag::switch("cluster"),
     Flag::switch("etcd"),
 ];
 
-/// A command line that makes sense.
+/// A parsed command line.
 #[derive(Debug, Clone)]
 pub struct Command {
     /// The operation.
@@ -249,24 +243,23 @@ pub struct Command {
     pub flags: Flags,
 }
 
-/// A command line that makes no sense: what is printed, and the exit status.
+/// The output and exit status for an invalid command line or a request for help.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Usage {
-    /// The text.
+    /// The text to print.
     pub text: String,
     /// The exit status.
     pub status: u8,
-    /// The flag that is not known, where that is what is wrong.
+    /// The unknown flag, if one caused the error.
     pub unknown_flag: Option<String>,
 }
 
 impl Command {
-    /// Reads a command line without the name of the program.
+    /// Parses a command line, without the program name.
     ///
     /// # Errors
     ///
-    /// Returns what is to be printed where there is no such operation or flag, and where only help
-    /// is wanted.
+    /// Returns the usage text if the operation or a flag is invalid, or if help was requested.
     pub fn parse(arguments: &[String], environment: &Environment) -> Result<Self, Usage> {
         let Some((word, rest)) = arguments.split_first() else {
             return Err(help(0));
@@ -305,7 +298,7 @@ impl Command {
             })
     }
 
-    /// Reads a command line of MSR. Flags that it does not have end it with help, and status 0.
+    /// Parses an MSR command line. An unknown flag prints the help and exits with status 0.
     fn parse_msr(words: &[String], environment: &Environment) -> Result<Self, Usage> {
         let operations = TASKS.iter().take(7).map(|(name, _)| *name);
         let help = || describe("MSR", msr::PROGRAM, operations.collect(), 0);
@@ -329,7 +322,7 @@ impl Command {
     }
 }
 
-/// Returns whether a command line only asks for the flags of an operation.
+/// Returns whether the last argument is `--help`.
 pub fn asks_for_help(arguments: &[String]) -> bool {
     arguments.last().is_some_and(|last| last == "--help")
 }
@@ -364,7 +357,7 @@ fn options(operation: Operation, environment: &Environment) -> Usage {
     }
 }
 
-/// The words and the status of the library that the real ones are made with.
+/// Reports an unknown subcommand, with the message and exit status of the real bootstrappers' CLI library.
 fn no_topic(word: &str) -> Usage {
     Usage {
         text: format!("No help topic for '{word}'"),

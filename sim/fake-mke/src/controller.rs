@@ -1,7 +1,7 @@
-//! What the API of a controller answers.
+//! The API handlers of a controller.
 //!
-//! A request is answered at once or with one question in between, which the adapter puts to its
-//! engine: [`Controller::begin`], then [`Controller::finish`].
+//! [`Controller::begin`] returns either the response or one query, which the adapter runs against its
+//! engine. [`Controller::finish`] turns the result of that query into the response.
 
 use std::collections::BTreeMap;
 
@@ -18,12 +18,12 @@ use crate::password::{derive, is_equal, mac};
 use crate::sessions::Sessions;
 use crate::state::ClusterState;
 
-/// What a controller serves.
+/// The configuration of a controller.
 #[derive(Debug, Clone)]
 pub struct Site {
     /// The state of the cluster.
     pub state: ClusterState,
-    /// The certificate to serve with.
+    /// The server certificate and its key.
     pub server: Identity,
     /// The CA of that certificate.
     pub ca: String,
@@ -41,62 +41,61 @@ pub struct Controller {
     sessions: Sessions,
 }
 
-/// How a request goes on.
+/// The next step in handling a request.
 #[derive(Debug)]
 pub enum Handling {
-    /// This is the answer.
+    /// Send this response.
     Answer(Answer),
-    /// Something has to be known first.
+    /// Run this query first.
     Ask(Question),
 }
 
-/// What has to be known for an answer.
+/// A query that the adapter must run before the controller can respond. Each variant names its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Question {
-    /// The node's membership: [`Told::Swarm`].
+    /// Reads the node's swarm membership: [`Told::Swarm`].
     Health,
-    /// What the engine answers to a GET of this path: [`Told::Engine`].
+    /// Sends a GET request for this path to the engine: [`Told::Engine`].
     Engine(String),
-    /// What the engine answers to a request of one of its clients, whose paths begin with a version: [`Told::Engine`].
+    /// Forwards a Docker client's request, whose path starts with an API version, to the engine: [`Told::Engine`].
     Forward(Box<Request>),
-    /// A certificate for the user, who has reached the controller under this name or address:
+    /// Issues a client certificate. The value is the request's `Host` header:
     /// [`Told::Identity`].
     Certificate(Option<String>),
-    /// Has a container run that makes the backup with this id: [`Told::Done`].
+    /// Runs the container that creates the backup with this id: [`Told::Done`].
     Backup(String, Box<ContainerSpec>),
-    /// [`Part::Configs`], for all backups or the one with this id: [`Told::View`].
+    /// Reads [`Part::Configs`], for all backups or the one with this id: [`Told::View`].
     ///
     /// [`Part::Configs`]: crate::engine::Part::Configs
     Backups(Option<String>),
-    /// What the Kubernetes of the cluster answers: [`Told::Kubernetes`].
+    /// Passes the request to the cluster's Kubernetes: [`Told::Kubernetes`].
     Kubernetes(Box<Call>),
 }
 
-/// What the adapter has found out.
+/// The result of a query.
 #[derive(Debug, Clone)]
 pub enum Told {
-    /// The node's membership.
+    /// The node's swarm membership.
     Swarm(Swarm),
-    /// An answer of the engine, passed on as it is.
+    /// The engine's response, which is forwarded unchanged.
     Engine {
-        /// Its status.
+        /// The HTTP status.
         status: u16,
         /// Its body.
         body: Vec<u8>,
     },
     /// A certificate.
     Identity(Identity),
-    /// What the engine shows.
+    /// The state of the engine.
     View(Box<View>),
-    /// What Kubernetes answers.
+    /// The response of Kubernetes.
     Kubernetes(Answer),
-    /// That it is done.
+    /// The query succeeded without a value.
     Done,
-    /// Nothing.
+    /// The query failed.
     Refused(Refusal),
 }
 
-/// What a path is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Route {
     Ping,
@@ -110,10 +109,10 @@ enum Route {
     Engine,
 }
 
-/// The path of backups; the id of one may follow it.
+/// The backup endpoint. A backup id may follow.
 const BACKUP: &str = "/api/ucp/backup";
 
-/// The paths, the methods that they have, and whether everybody may use them.
+/// The routing table: path, allowed methods, required access and handler.
 const ROUTES: &[(&str, &str, Access, Route)] = &[
     ("/_ping", "GET, HEAD", Access::Public, Route::Ping),
     ("/ca", "GET, HEAD", Access::Public, Route::Ca),
@@ -143,7 +142,7 @@ enum Access {
 }
 
 impl Controller {
-    /// Makes the API of a site; the seed makes sessions unpredictable.
+    /// Creates a controller. The seed makes session tokens unpredictable.
     pub fn new(site: Site, seed: Seed) -> Self {
         Self {
             site,
@@ -158,7 +157,7 @@ impl Controller {
         &self.sessions
     }
 
-    /// Takes a request.
+    /// Authenticates and routes a request.
     pub fn begin(&mut self, request: &Request) -> Handling {
         let backup = request.path.strip_prefix(BACKUP);
         let backup = backup.and_then(|rest| rest.strip_prefix('/'));
@@ -208,7 +207,7 @@ impl Controller {
         }
     }
 
-    /// Answers, with what the adapter has found out.
+    /// Builds the response from the result of a query.
     pub fn finish(&self, question: &Question, told: Told) -> Answer {
         match (question, told) {
             (Question::Health, Told::Swarm(swarm)) => health(&swarm),
@@ -221,7 +220,7 @@ impl Controller {
             (Question::Certificate(host), Told::Identity(identity)) => {
                 self.bundle(host.as_deref(), &identity)
             }
-            // The documentation speaks of an id, not of the form in which it comes.
+            // The documentation mentions an id, but not the format of the response.
             (Question::Backup(id, _), Told::Done) => Answer::json(200, &json!({ "id": id })),
             (Question::Backup(..), Told::Refused(refusal)) => {
                 Answer::error(500, "INTERNAL", &refusal.to_string())
@@ -233,7 +232,7 @@ impl Controller {
         }
     }
 
-    /// Returns what makes the certificate of a user.
+    /// Returns the action that issues the administrator's client certificate.
     pub fn user_certificate(&self) -> Action {
         Action::Issue {
             authority: self.site.state.authority.clone(),
@@ -263,7 +262,7 @@ impl Controller {
         Answer::json(200, &json!({ "auth_token": token }))
     }
 
-    /// Has a container make a backup, as `backup` does with a directory of the host.
+    /// Requests a container that runs `backup` with a host directory mounted.
     fn back_up(&mut self, body: &[u8]) -> Handling {
         let body = serde_json::from_slice::<Value>(body).unwrap_or_default();
         let text = |name: &str| body[name].as_str();
@@ -302,7 +301,7 @@ impl Controller {
         Handling::Ask(Question::Backup(id, Box::new(container)))
     }
 
-    /// Returns whether somebody is who they have to be; a token of any controller will do.
+    /// Returns whether a request is authenticated by a client certificate, or by a token from any controller.
     fn knows(&mut self, request: &Request) -> bool {
         let token = token(request);
         let is_ours = |(nonce, signature): (&str, &str)| {
@@ -323,8 +322,8 @@ impl Controller {
         hex::encode(mac(state.authority.key.as_bytes(), &parts))
     }
 
-    /// Packs a bundle. It leads to where the request says that it was sent: a bundle that somebody
-    /// had fetched through a tunnel had `DOCKER_HOST=tcp://127.0.0.1:8443` and
+    /// Builds a client bundle whose endpoints come from the `Host` header. A real bundle that was
+    /// downloaded through a tunnel had `DOCKER_HOST=tcp://127.0.0.1:8443` and
     /// `--server https://127.0.0.1:6443`.
     fn bundle(&self, host: Option<&str>, identity: &Identity) -> Answer {
         let state = &self.site.state;
@@ -351,7 +350,7 @@ fn token(request: &Request) -> &str {
     header.strip_prefix("Bearer ").unwrap_or_default()
 }
 
-/// Returns whether a path is one of the engine's API, as its clients write them: `/v1.41/nodes`.
+/// Returns whether a path is a versioned Docker API path, such as `/v1.41/nodes`.
 fn is_versioned(path: &str) -> bool {
     let rest = path.strip_prefix("/v1.");
     rest.is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
@@ -369,7 +368,7 @@ fn backups(view: &View, id: Option<&str>) -> Answer {
     }
 }
 
-/// A manager is well while it has a quorum around it.
+/// Responds to `/_ping`. A manager is healthy while the swarm has a quorum.
 fn health(swarm: &Swarm) -> Answer {
     match &swarm.error {
         Some(error) => Answer::text(500, format!("the swarm is not well: {error}\n")),

@@ -1,4 +1,4 @@
-//! The view of an engine, and what can be asked of one.
+//! The observed state of a Docker engine, and the actions that an operation can request.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,7 +7,7 @@ use std::time::Duration;
 /// The label of workers that keep the old release in a phased upgrade.
 pub const HOLD_LABEL: &str = "com.docker.ucp.upgrade-hold";
 
-/// A part of the view; only what is asked for is looked at.
+/// A section of the view. The adapter reads only the requested sections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
     /// [`View::swarm`] and [`View::host_name`].
@@ -32,22 +32,22 @@ pub enum Part {
     Time,
 }
 
-/// What an engine shows at one moment, as far as it was looked at.
+/// A snapshot of an engine's state. Only the requested sections are filled in.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
     /// The name of the host.
     pub host_name: String,
     /// The version of the engine.
     pub engine_version: String,
-    /// The node's membership.
+    /// The node's swarm membership.
     pub swarm: Swarm,
     /// All nodes.
     pub nodes: Vec<Node>,
     /// The services whose name starts with `ucp`.
     pub services: Vec<Service>,
-    /// The tasks of the service that was asked for; none where there is no such service.
+    /// The tasks of the requested service; empty if the service does not exist.
     pub tasks: Vec<Task>,
-    /// The node's containers whose name has `ucp` or `k8s_` in it, stopped ones too.
+    /// The node's containers whose name contains `ucp` or `k8s_`, including stopped ones.
     pub containers: Vec<Container>,
     /// The labels of the node itself.
     pub labels: BTreeMap<String, String>,
@@ -57,22 +57,22 @@ pub struct View {
     pub volumes: Vec<String>,
     /// The names of the node's images.
     pub images: Vec<String>,
-    /// The time since 1970.
+    /// The current Unix time.
     pub time: Duration,
 }
 
 impl View {
-    /// Returns the container with a name.
+    /// Finds a container by name.
     pub fn container(&self, name: &str) -> Option<&Container> {
         self.containers.iter().find(|one| one.name == name)
     }
 
-    /// Returns the config with a name.
+    /// Finds a config by name.
     pub fn config(&self, name: &str) -> Option<&Config> {
         self.configs.iter().find(|one| one.name == name)
     }
 
-    /// Returns the service with a name.
+    /// Finds a service by name.
     pub fn service(&self, name: &str) -> Option<&Service> {
         self.services.iter().find(|one| one.name == name)
     }
@@ -85,7 +85,7 @@ impl View {
     }
 }
 
-/// A node's membership, from its own engine.
+/// A node's swarm membership, as its own engine reports it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Swarm {
     /// The id of the node; empty outside a swarm.
@@ -94,9 +94,9 @@ pub struct Swarm {
     pub node_address: String,
     /// Whether the node is an active manager.
     pub is_manager: bool,
-    /// The id of the swarm; empty where the managers have no quorum.
+    /// The id of the swarm; empty if the managers have no quorum.
     pub cluster_id: String,
-    /// What is wrong, like a lost quorum.
+    /// The error that the engine reports, such as a lost quorum.
     pub error: Option<String>,
 }
 
@@ -142,7 +142,7 @@ pub struct Task {
     pub node_id: String,
     /// `running`, `complete`, `failed`, …
     pub state: String,
-    /// The status with which its container has ended.
+    /// The exit status of its container.
     pub exit_code: i64,
 }
 
@@ -160,7 +160,7 @@ pub struct Container {
 }
 
 impl Container {
-    /// Returns whether its process is there.
+    /// Returns whether the container is running, paused or restarting.
     pub fn is_alive(&self) -> bool {
         ["running", "paused", "restarting"].contains(&self.state.as_str())
     }
@@ -177,7 +177,7 @@ pub struct Config {
     pub data: Payload,
 }
 
-/// Bytes that are never printed: keys and hashes are in them.
+/// Bytes that `Debug` redacts, because they may contain keys and hashes.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Payload(pub Vec<u8>);
 
@@ -187,19 +187,18 @@ impl fmt::Debug for Payload {
     }
 }
 
-/// Something that is asked of the engine, or of the adapter itself.
+/// An action for the engine, or for the adapter itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Reaches a cluster through the API of its MKE. From then on, looks and actions go to the manager that has
-    /// answered.
+    /// Connects to a cluster through the MKE API. All later reads and actions go to the manager that responded.
     Connect(Connect),
     /// Creates an overlay network for the containers of all nodes.
     CreateNetwork(String),
-    /// Makes a certificate authority: [`Reply::Identity`].
+    /// Creates a CA: [`Reply::Identity`].
     MakeAuthority,
-    /// Makes a certificate that an authority has signed: [`Reply::Identity`].
+    /// Issues a certificate: [`Reply::Identity`].
     Issue {
-        /// The authority.
+        /// The signing CA.
         authority: Identity,
         /// The common name.
         common_name: String,
@@ -213,80 +212,80 @@ pub enum Action {
         /// Its content.
         data: Payload,
     },
-    /// Removes a config; one that is not there is no error.
+    /// Removes a config, if it exists.
     RemoveConfig(String),
     /// Creates a global service.
     CreateService(ServiceSpec),
-    /// Gives a service another specification.
+    /// Replaces the specification of a service.
     UpdateService(ServiceSpec),
-    /// Removes a service; one that is not there is no error.
+    /// Removes a service, if it exists.
     RemoveService(String),
-    /// Gives a node a label; managers only.
+    /// Sets a node label; managers only.
     SetLabel {
-        /// The id of the node, where it is not the node itself.
+        /// The node id, or `None` for the local node.
         node: Option<String>,
-        /// Its name.
+        /// The name of the label.
         name: String,
-        /// Its value.
+        /// The value of the label.
         value: String,
     },
     /// Creates and starts a container.
     RunContainer(ContainerSpec),
-    /// Ends and removes a container; one that is not there is no error.
+    /// Stops and removes a container, if it exists.
     RemoveContainer(String),
-    /// Ends a container and starts it again.
+    /// Restarts a container.
     RestartContainer(String),
-    /// Removes a volume; one that is not there is no error.
+    /// Removes a volume, if it exists.
     RemoveVolume(String),
     /// Pulls an image.
     PullImage {
         /// Its name.
         image: String,
-        /// Who asks for it.
+        /// The registry credentials.
         login: Option<Login>,
     },
     /// Reads a file out of a container of the node: [`Reply::File`].
     ReadContainerFile {
         /// The name of the container.
         container: String,
-        /// The path in it.
+        /// The path inside the container.
         path: String,
     },
     /// Reads a file of the process's own container: [`Reply::File`].
     ReadFile(String),
     /// Writes a file of the process's own container.
     WriteFile {
-        /// Where.
+        /// The path inside the container.
         path: String,
-        /// What.
+        /// The content to write.
         content: Payload,
     },
 }
 
-/// What comes of an [`Action`] that was carried out.
+/// The result of a successful [`Action`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
-    /// It is done.
+    /// The action has no result value.
     Done,
     /// A certificate and its key.
     Identity(Identity),
     /// The content of a file.
     File(Payload),
-    /// What the containers of a product need to know to reach the cluster themselves: variables of their environment.
+    /// The environment variables that a product's containers need to connect to the cluster.
     Access(Vec<(String, String)>),
 }
 
-/// Why an action or a look came to nothing.
+/// The error of a failed action or read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// The status of the engine's answer; none where there was no answer.
+    /// The HTTP status, or `None` if the engine did not respond.
     pub status: Option<u16>,
-    /// What it said.
+    /// The error message.
     pub message: String,
 }
 
 impl Refusal {
-    /// Returns a failure without an answer of the engine.
+    /// Creates an error for a request that got no response.
     pub fn unanswered(message: impl Into<String>) -> Self {
         Self {
             status: None,
@@ -294,7 +293,7 @@ impl Refusal {
         }
     }
 
-    /// Returns an answer of the engine.
+    /// Creates an error from the engine's response.
     pub fn new(status: u16, message: impl Into<String>) -> Self {
         Self {
             status: Some(status),
@@ -302,7 +301,7 @@ impl Refusal {
         }
     }
 
-    /// Returns whether what was meant is not there.
+    /// Returns whether the status is 404.
     pub fn is_missing(&self) -> bool {
         self.status == Some(404)
     }
@@ -320,7 +319,7 @@ impl fmt::Display for Refusal {
 /// A certificate and its key, as PEM; the key is never printed.
 #[derive(Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Identity {
-    /// The certificate, and those that lead to its root.
+    /// The certificate chain.
     pub certificate: String,
     /// The private key.
     pub key: String,
@@ -332,25 +331,25 @@ impl fmt::Debug for Identity {
     }
 }
 
-/// How a process without an engine of its own reaches a cluster.
+/// Connection settings for a process that has no access to a local engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Connect {
     /// The address of a controller, with or without `https://`.
     pub url: String,
-    /// The administrator.
+    /// The administrator's credentials.
     pub login: Login,
-    /// The certificates that the controller's is verified with.
+    /// The CA certificates for verifying the controller.
     pub authority: Option<String>,
-    /// Whether it is not verified.
+    /// Whether to skip certificate verification.
     pub is_insecure: bool,
-    /// The version of the engine's API that is spoken; the newest by default.
+    /// The Docker API version to use; the newest by default.
     pub api: Option<&'static str>,
 }
 
-/// Who asks a registry for an image, or a controller for its cluster; never printed.
+/// Credentials for a registry or a controller. `Debug` redacts them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Login {
-    /// The name.
+    /// The user name.
     pub username: String,
     /// The password.
     pub password: String,
@@ -362,7 +361,7 @@ impl fmt::Debug for Login {
     }
 }
 
-/// A service with one task on every Linux node that fits, each of which talks to its node's engine.
+/// A global service for Linux nodes. Each task has access to its node's engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServiceSpec {
     /// Its name.
@@ -373,22 +372,22 @@ pub struct ServiceSpec {
     pub arguments: Vec<String>,
     /// The environment.
     pub environment: Vec<(String, String)>,
-    /// When a task that has ended is started again.
+    /// The restart policy.
     pub restart: Restart,
-    /// Which nodes have a task, besides that they run Linux.
+    /// The placement constraints, in addition to the one for Linux.
     pub constraints: Vec<String>,
 }
 
-/// When a task that has ended is started again.
+/// The restart policy of a service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Restart {
-    /// Always.
+    /// Restart a task whenever it exits.
     Always,
-    /// Only when it has failed.
+    /// Restart a task only if it fails.
     OnFailure,
 }
 
-/// A container that talks to its engine.
+/// The specification of a container that has access to its node's engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ContainerSpec {
     /// Its name.
@@ -401,14 +400,14 @@ pub struct ContainerSpec {
     pub environment: Vec<(String, String)>,
     /// The labels.
     pub labels: BTreeMap<String, String>,
-    /// Named volumes, directories of the host, and where they are mounted.
+    /// The mounts: a volume name or host directory, and its mount point.
     pub volumes: Vec<(String, String)>,
-    /// The network that it is connected to, where that is another than the default one.
+    /// The network to connect to, or `None` for the default network.
     pub network: Option<String>,
-    /// Ports of the node, and those of the container that they lead to.
+    /// The published ports, as pairs of host port and container port.
     pub ports: Vec<(u16, u16)>,
-    /// Whether it lives in the network of its host.
+    /// Whether the container uses the host's network.
     pub uses_host_network: bool,
-    /// Whether it is removed when it has ended; else it is started again, also with its engine.
+    /// Whether the container is removed on exit. Otherwise it restarts after an exit or an engine restart.
     pub removes_itself: bool,
 }

@@ -1,4 +1,4 @@
-//! Faults that a test can ask for; how is on the front page of the crate.
+//! Faults that tests can inject. The crate documentation lists their flags.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,27 +6,27 @@ use std::time::Duration;
 
 use crate::flags::Flags;
 
-/// The volume whose presence on the node lets a held operation go on.
+/// Creating this volume on the node resumes an operation that `--sim-hold` has paused.
 pub const RELEASE: &str = "ucp-sim-release";
 
-/// Where faults can happen, in the order of an operation.
+/// The points at which faults can trigger, in the order in which an operation reaches them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
-    /// Nothing was looked at.
+    /// Before any check.
     Started,
-    /// Everything was looked at, nothing is changed.
+    /// After all checks, and before the first change.
     Checked,
-    /// The images are there.
+    /// The images are pulled.
     Pulled,
     /// The state of the cluster is stored.
     Stored,
     /// The service is created or updated.
     Deployed,
-    /// All is done but the end.
+    /// Just before a successful exit.
     Finished,
 }
 
-/// The points under their names.
+/// The values of `--sim-at`.
 pub const POINTS: &[(&str, Point)] = &[
     ("started", Point::Started),
     ("checked", Point::Checked),
@@ -51,9 +51,9 @@ pub(crate) struct Faults {
 }
 
 impl Faults {
-    /// Reads them off the flags.
+    /// Parses the `--sim-*` flags.
     ///
-    /// Fails where a value makes no sense: a fault that does not happen proves nothing.
+    /// Fails on an invalid value, so that a test cannot pass without its fault.
     pub(crate) fn parse(flags: &Flags) -> Result<Self, String> {
         let at = flags.value("sim-at").unwrap_or("checked");
         let point = POINTS.iter().find(|(name, _)| *name == at);

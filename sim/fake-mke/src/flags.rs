@@ -1,48 +1,47 @@
 //! The parser of the bootstrapper's command line, with the rules of Go's `flag` package.
 //!
-//! One dash is as good as two; a value follows `=` or is the next argument, whatever it looks
-//! like; a switch takes a value only behind `=`. A flag that the operation does not have is an
-//! error.
+//! `-flag` and `--flag` are equivalent. A value follows `=` or is the next argument, even if that
+//! starts with a dash. A boolean flag takes a value only after `=`. Unknown flags are errors.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What a flag takes.
+/// How many values a flag takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Takes {
-    /// Nothing: it is on or off.
+    /// None: the flag is boolean.
     Nothing,
-    /// One value; the last one counts.
+    /// One value; the last occurrence wins.
     One,
-    /// A value each time it is given, and lists with commas.
+    /// Any number: the flag can be repeated, and accepts comma-separated lists.
     Many,
 }
 
-/// A flag that an operation has.
+/// The definition of a flag.
 #[derive(Debug, Clone, Copy)]
 pub struct Flag {
     /// Its name, without dashes.
     pub name: &'static str,
     /// A short name.
     pub short: Option<&'static str>,
-    /// What it takes.
+    /// How many values it takes.
     pub takes: Takes,
-    /// The variable that stands for it in the environment.
+    /// The environment variable that is read if the flag is absent.
     pub variable: Option<&'static str>,
 }
 
 impl Flag {
-    /// Names a flag that is on or off.
+    /// Defines a boolean flag.
     pub const fn switch(name: &'static str) -> Self {
         Self::of(name, Takes::Nothing)
     }
 
-    /// Names a flag with one value.
+    /// Defines a flag with one value.
     pub const fn one(name: &'static str) -> Self {
         Self::of(name, Takes::One)
     }
 
-    /// Names a flag with many values.
+    /// Defines a repeatable flag.
     pub const fn many(name: &'static str) -> Self {
         Self::of(name, Takes::Many)
     }
@@ -62,22 +61,22 @@ impl Flag {
         self
     }
 
-    /// Adds the variable that stands for it.
+    /// Sets the environment variable that is read if the flag is absent.
     pub const fn variable(mut self, variable: &'static str) -> Self {
         self.variable = Some(variable);
         self
     }
 }
 
-/// What is wrong with a command line, in the words of Go's `flag` package.
+/// A parse error, with the message of Go's `flag` package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Misuse(pub String);
 
-/// How a flag that is not known is told of.
+/// The message prefix for an unknown flag.
 const UNKNOWN: &str = "flag provided but not defined: -";
 
 impl Misuse {
-    /// Returns the flag that is not known, where that is what is wrong.
+    /// Returns the unknown flag, if one caused the error.
     pub fn unknown_flag(&self) -> Option<&str> {
         self.0.strip_prefix(UNKNOWN)
     }
@@ -102,11 +101,11 @@ impl fmt::Debug for Flags {
 }
 
 impl Flags {
-    /// Reads arguments, then the environment for what they do not say.
+    /// Parses the arguments. Absent flags fall back to their environment variables.
     ///
     /// # Errors
     ///
-    /// Fails at the first argument that is no flag of `known`, or lacks its value.
+    /// Fails at the first argument that is not a flag in `known`, or lacks its value.
     pub fn parse(
         known: &[Flag],
         arguments: &[String],
@@ -171,7 +170,7 @@ impl Flags {
         self.value(name).is_some_and(|value| value != "false")
     }
 
-    /// Returns all values of a flag, lists with commas taken apart.
+    /// Returns all values of a flag, split at commas.
     pub fn list(&self, name: &str) -> Vec<String> {
         let values = self.0.get(name).into_iter().flatten();
         values
@@ -182,7 +181,7 @@ impl Flags {
     }
 }
 
-/// Takes the dashes off an argument, and its value.
+/// Splits an argument into the flag name, without dashes, and the value after `=`.
 fn split(argument: &str) -> Result<(&str, Option<&str>), Misuse> {
     let Some(name) = argument.strip_prefix('-').filter(|name| !name.is_empty()) else {
         return Err(Misuse("unexpected argument behind the flags".to_owned()));
@@ -237,7 +236,7 @@ impl fmt::Debug for Environment {
     }
 }
 
-/// The faults; see the front page of the crate.
+/// The fault injection flags; see the crate documentation.
 pub(crate) const FAULTS: &[Flag] = &[
     Flag::one("sim-at").variable("UCP_SIM_AT"),
     Flag::one("sim-fail").variable("UCP_SIM_FAIL"),

@@ -1,4 +1,4 @@
-//! Requests to a controller and its answers.
+//! The HTTP requests and responses of a controller.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ pub struct Request {
     pub method: String,
     /// The path, without its query.
     pub path: String,
-    /// What follows the `?`.
+    /// The query string, without the `?`.
     pub query: Option<String>,
     /// The value of the header `Host`.
     pub host: Option<String>,
@@ -23,7 +23,7 @@ pub struct Request {
     pub authorization: Option<String>,
     /// The value of the header `Content-Type`.
     pub content_type: Option<String>,
-    /// Whether the client has shown a certificate that the cluster has signed.
+    /// Whether the client presented a certificate signed by the cluster CA.
     pub has_certificate: bool,
     /// The body.
     pub body: Vec<u8>,
@@ -45,20 +45,20 @@ impl fmt::Debug for Request {
     }
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     /// The status.
     pub status: u16,
-    /// The methods that the path has, where another was tried.
+    /// The `Allow` header of a 405 response.
     pub allow: Option<&'static str>,
-    /// In how many seconds the client may try again (`Retry-After`).
+    /// The `Retry-After` header, in seconds.
     pub retry_after: Option<u64>,
     /// The body.
     pub body: Body,
 }
 
-/// The body of an answer.
+/// The body of a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
     /// `text/plain`.
@@ -70,23 +70,23 @@ pub enum Body {
 }
 
 impl Answer {
-    /// Answers with text.
+    /// Creates a plain-text response.
     pub fn text(status: u16, text: impl Into<String>) -> Self {
         Self::with(status, Body::Text(text.into()))
     }
 
-    /// Answers with a value.
+    /// Creates a JSON response.
     pub fn json(status: u16, value: &Value) -> Self {
         Self::with(status, Body::Json(value.to_string().into_bytes()))
     }
 
-    /// Answers with what is wrong, in the form that MKE has for it.
+    /// Creates an error response in MKE's format.
     pub fn error(status: u16, code: &str, message: &str) -> Self {
         let error = json!({ "code": code, "message": message });
         Self::json(status, &json!({ "errors": [error] }))
     }
 
-    /// Answers with a body.
+    /// Creates a response with the given body.
     pub fn with(status: u16, body: Body) -> Self {
         Self {
             status,

@@ -1,13 +1,13 @@
-//! Names of images: where they come from, and how they compare.
+//! Parses, builds and compares image names.
 
-/// What MKE is made of; each is an image, and all are the fake MKE.
+/// A component of MKE. Each has its own image, but all images run the fake MKE.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Component {
-    /// Runs on every node and keeps the others there.
+    /// Runs on every node and keeps the other components running.
     Agent,
     /// Serves the API of a manager.
     Controller,
-    /// Runs on every node; its image tells the version of MKE.
+    /// Runs on every node; its image tag is the installed MKE version.
     Proxy,
 }
 
@@ -25,7 +25,7 @@ impl Component {
     }
 }
 
-/// Where the images of a release are, taken from the name of one of them.
+/// The repository and tag that all images of a release share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Release {
     /// The repository without the name, like `mirantis` or `registry.lab:5000/foo`.
@@ -35,7 +35,7 @@ pub struct Release {
 }
 
 impl Release {
-    /// Reads the name of an image, like `docker.io/mirantis/ucp:3.8.8`.
+    /// Parses an image name such as `docker.io/mirantis/ucp:3.8.8`.
     pub fn of(image: &str) -> Self {
         let image = short(image);
         let (path, last) = match image.rsplit_once('/') {
@@ -54,7 +54,7 @@ impl Release {
         self.named(component.name())
     }
 
-    /// Returns an image of the release under any name.
+    /// Returns `REPOSITORY/NAME:TAG` for an image of this release.
     pub fn named(&self, name: &str) -> String {
         format!("{}/{name}:{}", self.repository, self.tag)
     }
@@ -68,15 +68,14 @@ impl Release {
     }
 }
 
-/// Returns the name of an image as swarm has it: without the registry that needs no name, and
-/// without a digest.
+/// Normalizes an image name to the form that swarm uses, without the default registry. Also strips the digest.
 pub fn short(image: &str) -> &str {
     let image = image.split_once('@').map_or(image, |(name, _)| name);
     let image = image.strip_prefix("docker.io/").unwrap_or(image);
     image.strip_prefix("index.docker.io/").unwrap_or(image)
 }
 
-/// Returns whether two names are of one image.
+/// Returns whether two names refer to the same image.
 pub fn is_same(one: &str, other: &str) -> bool {
     short(one) == short(other)
 }

@@ -1,22 +1,22 @@
-//! The forms of log lines: the three formats of logrus, and plain text.
+//! Log line formats: the three formats of logrus, and plain text.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-/// How a line is meant.
+/// The severity of a log line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// Only with `--debug`.
     Debug,
-    /// What is going on.
+    /// An informational message.
     Info,
-    /// What may matter.
+    /// A possible problem.
     Warning,
-    /// What went wrong.
+    /// An error.
     Error,
-    /// What ended the operation.
+    /// An error that ends the operation.
     Fatal,
 }
 
@@ -36,18 +36,18 @@ impl Level {
 /// A line that a process prints.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Line {
-    /// Talk; goes to the standard error.
+    /// A log message, for stderr.
     Log {
-        /// How it is meant.
+        /// The severity.
         level: Level,
         /// The message.
         message: String,
-        /// Further fields, in their order.
+        /// Additional fields, in order.
         fields: Vec<(&'static str, String)>,
     },
-    /// Data; goes to the standard output.
+    /// A line of output, for stdout.
     Plain(String),
-    /// The same without an end of its own: a whole file.
+    /// Output for stdout without an added newline, such as a whole file.
     Raw(String),
 }
 
@@ -69,7 +69,7 @@ impl Line {
         self
     }
 
-    /// Returns the text of the line, without its end.
+    /// Formats the line without adding a newline.
     pub fn render(&self, format: Format, unix_seconds: u64) -> String {
         match self {
             Self::Plain(text) | Self::Raw(text) => text.clone(),
@@ -86,7 +86,7 @@ impl Line {
     }
 }
 
-/// The form of log lines.
+/// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     /// `time="…" level=info msg="…"`.
@@ -135,7 +135,7 @@ fn json(level: Level, message: &str, fields: &[(&str, String)], unix_seconds: u6
     Value::Object(object).to_string()
 }
 
-/// Quotes a value only where logrus does: where it holds more than these characters, or nothing.
+/// Quotes a value as logrus does: only if it is empty or contains special characters.
 fn value(text: &str) -> String {
     let is_bare = !text.is_empty()
         && text
@@ -161,7 +161,7 @@ fn value(text: &str) -> String {
     quoted
 }
 
-/// Returns a time as RFC 3339 in UTC, from seconds since 1970.
+/// Formats a Unix time as RFC 3339 in UTC.
 pub fn timestamp(unix_seconds: u64) -> String {
     let time = Timestamp::UNIX_EPOCH.checked_add(Duration::from_secs(unix_seconds));
     format!("{:.0}", time.unwrap_or(Timestamp::MAX))

@@ -1,7 +1,7 @@
-//! The machine: one operation, driven step by step by whoever owns an engine.
+//! The state machine of one operation, which an adapter drives step by step.
 //!
-//! Operations are written as `async` functions, so that they read from top to bottom; the future
-//! is the state. It waits for nothing but the next [`Input`], so no runtime is behind it: each
+//! Operations are `async` functions, so that they read from top to bottom; the future holds the
+//! state. It awaits only the next [`Input`], so it needs no runtime: each
 //! [`Machine::step`] polls it once.
 
 use std::future::Future;
@@ -14,16 +14,16 @@ use crate::log::{Format, Line};
 use crate::mailbox::{End, Input, Mailbox, Next};
 use crate::operation;
 
-/// What a machine wants.
+/// The output of one step.
 #[derive(Debug)]
 pub struct Step {
-    /// Lines to print, at once.
+    /// Lines to print immediately.
     pub lines: Vec<Line>,
-    /// What is next.
+    /// What the adapter must do next.
     pub next: Next,
 }
 
-/// An operation that goes on with each step.
+/// An operation that advances one step at a time.
 pub struct Machine {
     mailbox: Mailbox,
     operation: Option<Pin<Box<dyn Future<Output = End> + Send>>>,
@@ -31,7 +31,7 @@ pub struct Machine {
     history: Option<History>,
 }
 
-/// Everything that a machine was given. A future cannot be cloned, but it can be replayed.
+/// All inputs of a machine. A future cannot be cloned, but it can be replayed.
 #[derive(Clone)]
 struct History {
     command: Command,
@@ -91,14 +91,14 @@ impl Machine {
         Some(clone)
     }
 
-    /// Returns the form in which lines are to be printed.
+    /// Returns the format for printing log lines.
     pub fn format(&self) -> Format {
         self.format
     }
 
-    /// Goes on to what is next; `now` is the time since the start.
+    /// Runs the operation until its next request. `now` is the time since the start.
     ///
-    /// A machine that has ended ends again, with status 70: its adapter is at fault.
+    /// Stepping a finished machine is a bug in the adapter, and yields exit status 70.
     pub fn step(&mut self, now: Duration, input: Input) -> Step {
         if let Some(history) = &mut self.history {
             history.inputs.push((now, input.clone()));

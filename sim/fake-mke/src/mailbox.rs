@@ -1,4 +1,4 @@
-//! What passes between a machine and its operation: looks, actions, lines.
+//! The messages between an operation and its adapter: engine reads, actions and output lines.
 
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,45 +9,45 @@ use crate::controller::Site;
 use crate::engine::{Action, Part, Refusal, Reply, View};
 use crate::log::{Level, Line};
 
-/// How an operation ends.
+/// The final request of an operation.
 pub(crate) type End = Next;
 
-/// What the adapter tells a machine.
+/// The input that the adapter passes to a step.
 #[derive(Debug, Clone)]
 pub enum Input {
     /// The first step.
     Start,
-    /// What [`Next::Look`] has seen.
+    /// The result of [`Next::Look`].
     Seen(Box<View>),
-    /// What came of [`Next::Do`].
+    /// The result of [`Next::Do`].
     Done(Reply),
-    /// The look or the action came to nothing.
+    /// The read or the action failed.
     Refused(Refusal),
 }
 
-/// What is next.
+/// What the adapter must do next.
 #[derive(Debug)]
 pub enum Next {
-    /// Wait, then look at parts of the engine, and give them to the machine.
+    /// Wait, then read the engine's state and pass it to the machine.
     Look {
         /// How long to wait.
         after: Duration,
-        /// What to look at; nothing where it only waits.
+        /// The sections to read; empty for a plain sleep.
         parts: Vec<Part>,
     },
-    /// Carry something out.
+    /// Execute an action.
     Do(Action),
-    /// Serve the API, until a signal comes.
+    /// Serve the controller's API until a signal arrives.
     Serve(Box<Site>),
-    /// Answer for a replica of MSR ([`msr::status`](crate::msr::status)), until a signal comes.
+    /// Serve the API of an MSR replica ([`msr::status`](crate::msr::status)) until a signal arrives.
     Answer,
-    /// Nothing, until a signal comes.
+    /// Sleep until a signal arrives.
     Idle,
-    /// End with a status.
+    /// Exit with this status.
     Exit(u8),
 }
 
-/// Where a machine and its operation leave things for each other.
+/// The state that a machine shares with its operation's future.
 #[derive(Clone)]
 pub(crate) struct Mailbox(Arc<Mutex<Messages>>);
 
@@ -96,7 +96,7 @@ impl Mailbox {
         self.messages().now
     }
 
-    /// Prints a line; debug lines only where they are wanted.
+    /// Prints a line. Debug lines are dropped unless `--debug` is set.
     pub(crate) fn print(&self, line: Line) {
         let mut messages = self.messages();
         let is_debug = matches!(
@@ -111,7 +111,7 @@ impl Mailbox {
         }
     }
 
-    /// Asks for something and waits for what comes of it.
+    /// Sends a request to the adapter and waits for the result.
     async fn ask(&self, next: Next) -> Input {
         let mut next = Some(next);
         poll_fn(|_| {
@@ -125,7 +125,7 @@ impl Mailbox {
         .await
     }
 
-    /// Waits, then looks at the engine.
+    /// Waits, then reads the engine's state.
     pub(crate) async fn look(&self, after: Duration, parts: &[Part]) -> Result<View, Refusal> {
         let parts = parts.to_vec();
         match self.ask(Next::Look { after, parts }).await {
@@ -135,7 +135,7 @@ impl Mailbox {
         }
     }
 
-    /// Has something done.
+    /// Executes an action through the adapter.
     pub(crate) async fn act(&self, action: Action) -> Result<Reply, Refusal> {
         match self.ask(Next::Do(action)).await {
             Input::Done(reply) => Ok(reply),
@@ -145,7 +145,7 @@ impl Mailbox {
     }
 }
 
-/// An adapter that answers something else than it was asked.
+/// Returns the error for an input that does not match the request.
 pub(crate) fn out_of_turn() -> Refusal {
     Refusal::unanswered("the answer does not belong to what was asked")
 }

@@ -1,4 +1,4 @@
-//! Writes and reads passphrase-encrypted OpenPGP messages (RFC 4880), with other code than launchpad reads them.
+//! Writes and reads passphrase-encrypted OpenPGP messages (RFC 4880), independently of launchpad's implementation.
 //!
 //! The vendor documents only that `gpg --decrypt` opens a backup. The algorithms and the armor are
 //! assumptions. The key derivation is the cheapest that the format allows, to keep tests fast.

@@ -1,4 +1,4 @@
-//! Salted hashes of passwords, and secrets that are made up.
+//! Salted password hashes and generated secrets.
 
 use std::fmt;
 
@@ -10,10 +10,10 @@ use sha2::Sha256;
 
 use crate::command::Seed;
 
-/// How often a password is hashed. The hash only has to hide it from a search, and each test pays for the rounds.
+/// The PBKDF2 iteration count. It is low to keep tests fast: the hash only has to hide a password from a text search.
 const ROUNDS: u32 = 16;
 
-/// What is kept of a password: PBKDF2 with HMAC-SHA-256 over a salt.
+/// A salted password hash: PBKDF2 with HMAC-SHA-256.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordHash {
     rounds: u32,
@@ -38,7 +38,7 @@ impl PasswordHash {
         }
     }
 
-    /// Returns whether this is the password.
+    /// Returns whether `password` matches the hash.
     pub fn fits(&self, password: &str) -> bool {
         let Ok(wanted) = BASE64_STANDARD.decode(&self.hash) else {
             return false;
@@ -47,10 +47,10 @@ impl PasswordHash {
     }
 }
 
-/// Returns the first block of PBKDF2, which is all of it for a hash of this length.
+/// Computes PBKDF2. A 32-byte output needs only the first block.
 pub fn stretch(password: &str, salt: &str, rounds: u32) -> [u8; 32] {
     let Ok(keyed) = Hmac::new_from_slice(password.as_bytes()) else {
-        // Never: HMAC takes keys of every length.
+        // Unreachable: HMAC accepts keys of any length.
         return [0; 32];
     };
     let mut block = finish(keyed.clone(), &[salt.as_bytes(), &1_u32.to_be_bytes()]);
@@ -64,7 +64,7 @@ pub fn stretch(password: &str, salt: &str, rounds: u32) -> [u8; 32] {
     sum
 }
 
-/// Returns HMAC-SHA-256 of some parts under a key.
+/// Returns the HMAC-SHA-256 of the concatenated parts.
 pub(crate) fn mac(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
     // HMAC takes keys of every length.
     Hmac::new_from_slice(key).map_or([0; 32], |keyed| finish(keyed, parts))
@@ -75,7 +75,7 @@ fn finish(mut keyed: Hmac<Sha256>, parts: &[&[u8]]) -> [u8; 32] {
     keyed.finalize().into_bytes().into()
 }
 
-/// Compares without telling by its time where two values differ.
+/// Compares two values in constant time.
 pub(crate) fn is_equal(one: &[u8], other: &[u8]) -> bool {
     one.len() == other.len()
         && one
@@ -85,12 +85,12 @@ pub(crate) fn is_equal(one: &[u8], other: &[u8]) -> bool {
             == 0
 }
 
-/// Returns a value that nobody can guess without the seed.
+/// Derives a pseudorandom value from the seed, distinct for each purpose.
 pub(crate) fn derive(seed: Seed, purpose: &str) -> [u8; 32] {
     mac(&seed.0, &[purpose.as_bytes()])
 }
 
-/// Makes a password up.
+/// Generates a password from the seed.
 pub fn make_up(seed: Seed) -> String {
     let random = derive(seed, "password");
     BASE64_STANDARD

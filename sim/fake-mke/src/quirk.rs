@@ -1,6 +1,6 @@
 //! Behaviour that the real products may have, although the fake does not by default.
 //!
-//! A quirk lasts, unlike a fault. A process has the quirks whose variables are in its environment.
+//! Unlike a fault, a quirk is permanent. Each quirk is enabled by an environment variable of the process.
 
 use crate::flags::Environment;
 

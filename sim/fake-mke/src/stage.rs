@@ -1,4 +1,4 @@
-//! What an operation works with: the engine, its flags, the faults that were asked for.
+//! The context of an operation: engine access, flags and injected faults.
 
 use std::time::Duration;
 
@@ -11,32 +11,32 @@ use crate::log::{Level, Line};
 use crate::mailbox::{Mailbox, out_of_turn};
 use crate::quirk::Quirk;
 
-/// How often a held operation looks whether it is released.
+/// The interval at which a held operation polls for its release.
 const HELD: Duration = Duration::from_millis(200);
 
 /// The length of a long line, in bytes.
 const LONG_LINE: usize = 100 << 10;
 
-/// How often an operation that waits looks again.
+/// The polling interval of a waiting operation.
 pub(crate) const POLL: Duration = Duration::from_millis(300);
 
-/// Why an operation does not go on.
+/// The reason why an operation aborts.
 #[derive(Debug)]
 pub(crate) enum Stop {
-    /// With a fatal line and status 1.
+    /// Log a fatal line and exit with status 1.
     Fatal(String),
-    /// With a status alone.
+    /// Exit with this status, without a fatal line.
     Exit(u8),
 }
 
 impl Stop {
-    /// Stops because something could not be done.
+    /// Creates the fatal error `unable to WHAT: ERROR`.
     pub(crate) fn cannot(what: &str, refusal: &Refusal) -> Self {
         Self::Fatal(format!("unable to {what}: {refusal}"))
     }
 }
 
-/// What an operation works with.
+/// The context of a running operation.
 pub(crate) struct Stage {
     pub(crate) mailbox: Mailbox,
     pub(crate) flags: Flags,
@@ -46,7 +46,7 @@ pub(crate) struct Stage {
 }
 
 impl Stage {
-    /// Passes a point: whatever fault belongs here happens.
+    /// Triggers the faults that are configured for this point.
     pub(crate) async fn pass(&self, point: Point) -> Result<(), Stop> {
         let faults = &self.faults;
         if let Some(slow) = faults.slow {
@@ -89,30 +89,30 @@ impl Stage {
         self.mailbox.print(Line::log(level, message));
     }
 
-    /// Prints data.
+    /// Prints a line to stdout.
     pub(crate) fn data(&self, text: impl Into<String>) {
         self.mailbox.print(Line::Plain(text.into()));
     }
 
-    /// Does nothing for some time.
+    /// Sleeps for `time`.
     pub(crate) async fn rest(&self, time: Duration) {
-        // Nothing is looked at, so nothing can be refused.
+        // An empty read cannot fail.
         let _ = self.mailbox.look(time, &[]).await;
     }
 
-    /// Looks at the engine at once.
+    /// Reads the engine's state immediately.
     pub(crate) async fn look(&self, parts: &[Part]) -> Result<View, Stop> {
         let seen = self.mailbox.look(Duration::ZERO, parts).await;
         seen.map_err(|refusal| Stop::cannot("ask the engine", &refusal))
     }
 
-    /// Has something done; `what` completes "unable to".
+    /// Executes an action. `what` follows "unable to" in the error message.
     pub(crate) async fn act(&self, what: &str, action: Action) -> Result<Reply, Stop> {
         let done = self.mailbox.act(action).await;
         done.map_err(|refusal| Stop::cannot(what, &refusal))
     }
 
-    /// Looks at the engine of a node that has to be a manager.
+    /// Reads the engine's state. Fails unless the node is a manager of a healthy swarm.
     pub(crate) async fn look_as_manager(&self, parts: &[Part]) -> Result<View, Stop> {
         let view = self.look(&[&[Part::Swarm], parts].concat()).await?;
         if !view.swarm.is_manager {
@@ -127,7 +127,7 @@ impl Stage {
         }
     }
 
-    /// Checks that the user means this cluster.
+    /// Checks that `--id` matches this cluster.
     pub(crate) fn check_id(&self, view: &View) -> Result<(), Stop> {
         let id = &view.swarm.cluster_id;
         match self.flags.value("id") {
@@ -153,7 +153,7 @@ impl Stage {
     }
 }
 
-/// Takes the certificate out of a reply.
+/// Extracts the certificate and key from a reply.
 pub(crate) fn identity_of(reply: Reply) -> Result<crate::engine::Identity, Stop> {
     match reply {
         Reply::Identity(identity) => Ok(identity),

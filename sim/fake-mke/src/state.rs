@@ -1,4 +1,4 @@
-//! What a cluster keeps in its swarm: one config that every manager can read.
+//! The cluster state, stored in one swarm config that every manager can read.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,29 +8,29 @@ use crate::password::PasswordHash;
 /// The config that holds the state.
 pub const STATE: &str = "ucp-cluster-state";
 
-/// The config by which a configuration reaches `install --existing-config`.
+/// The config that `install --existing-config` reads.
 pub const USER_CONFIG: &str = "com.docker.ucp.config";
 
-/// The service whose tasks keep MKE on every node.
+/// The service that runs an agent on every node.
 pub const AGENT_SERVICE: &str = "ucp-agent";
 
-/// How the names of the services begin that keep MKE on workers while some of them are held back.
-/// Where there are several, a phased upgrade is not finished.
+/// The name prefix of the worker agent services of a phased upgrade. If more than one exists, the
+/// upgrade is unfinished.
 pub const WORKER_AGENTS: &str = "ucp-worker-agent";
 
 /// The service that removes MKE from every node.
 pub const UNINSTALL_SERVICE: &str = "ucp-uninstall-agent";
 
-/// The label of a manager with the names that its certificate is for.
+/// The node label that lists the SANs of a manager's certificate.
 pub const NAMES_LABEL: &str = "com.docker.ucp.SANs";
 
-/// How the names of the containers begin that Kubernetes runs.
+/// The name prefix of the containers that Kubernetes runs.
 pub const POD: &str = "k8s_";
 
 /// The container of the kubelet.
 pub const KUBELET: &str = "ucp-kubelet";
 
-/// The volume with the server certificate of the user.
+/// The volume with the user-supplied server certificate.
 pub const SERVER_CERTS: &str = "ucp-controller-server-certs";
 
 /// The volume with the certificates of the node.
@@ -45,19 +45,19 @@ pub const NODE_CERTS_PATH: &str = "/node";
 /// The state of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterState {
-    /// The authority that signs the certificates of nodes and users.
+    /// The CA that signs the certificates of nodes and users.
     pub authority: Identity,
-    /// The names that the controllers' certificates are for, besides their own.
+    /// Additional SANs for the controllers' certificates.
     pub sans: Vec<String>,
     /// The name of the administrator.
     pub username: String,
-    /// What is kept of the administrator's password.
+    /// The hash of the administrator's password.
     pub password: PasswordHash,
     /// The port of the controllers.
     pub port: u16,
-    /// Whether the controllers serve with the certificate of the user.
+    /// Whether MKE was installed with `--external-server-cert`.
     pub uses_external_cert: bool,
-    /// The license, if one was given.
+    /// Whether a license was given.
     pub has_license: bool,
     /// Whether the configuration switches MetalLB on.
     #[serde(default)]
@@ -65,19 +65,19 @@ pub struct ClusterState {
     /// Whether it was installed without Kubernetes.
     #[serde(default)]
     pub is_swarm_only: bool,
-    /// The cloud that it runs in.
+    /// The value of `--cloud-provider`.
     #[serde(default)]
     pub cloud_provider: Option<String>,
 }
 
 impl ClusterState {
-    /// Returns the state that an engine shows, with the id of its config.
+    /// Reads the state from the swarm's configs, and returns it with the id of its config.
     pub fn of(view: &View) -> Option<(String, Self)> {
         let config = view.config(STATE)?;
         Some((config.id.clone(), Self::read(config)?))
     }
 
-    /// Returns the file of each host without which no kubelet starts there.
+    /// Returns the path of the cloud provider's configuration file, which the kubelet requires on every host.
     pub fn cloud_config(&self) -> Option<&'static str> {
         match self
             .cloud_provider
@@ -97,7 +97,7 @@ impl ClusterState {
 
     /// Returns the content of the config.
     pub fn payload(&self) -> Payload {
-        // Strings, numbers and truths always have a form in JSON.
+        // Serializing strings, numbers and booleans cannot fail.
         Payload(serde_json::to_vec(self).unwrap_or_default())
     }
 }

@@ -1,5 +1,5 @@
-//! How requests and answers travel: HTTP of `hyper`, TLS of `rustls`. Who serves a controller has
-//! the stream, the clock and the limits.
+//! HTTP (`hyper`) and TLS (`rustls`) for adapters that serve a controller. The adapter provides the
+//! stream, the clock and the timeouts.
 
 use std::io::{Cursor, Write as _};
 use std::sync::Arc;
@@ -18,14 +18,14 @@ use crate::controller::Site;
 use crate::engine::Identity;
 use crate::http::{Answer, Body, Request};
 
-/// The largest request that is read, in bytes.
+/// The maximum size of a request body, in bytes.
 pub const LARGEST: usize = 1 << 20;
 
-/// Sets TLS up: a client may show a certificate, and then it has to be one of the cluster's.
+/// Builds a controller's TLS configuration. Client certificates are optional, but must be signed by the cluster CA.
 ///
 /// # Errors
 ///
-/// Fails where a certificate or a key of the site is no good.
+/// Fails if a certificate or key is invalid.
 pub fn tls(site: &Site) -> Result<ServerConfig, String> {
     let (certificates, key) = read(&site.server)?;
     let mut roots = RootCertStore::empty();
@@ -49,11 +49,11 @@ pub fn tls(site: &Site) -> Result<ServerConfig, String> {
         .map_err(|error| format!("the server certificate cannot be used: {error}"))
 }
 
-/// Sets TLS up with a certificate, without asking clients for theirs.
+/// Builds a TLS configuration without client authentication.
 ///
 /// # Errors
 ///
-/// Fails if the certificate or its key cannot be used, and if they do not belong together.
+/// Fails if the certificate or its key is invalid, or if they do not match.
 pub fn tls_of(identity: &Identity) -> Result<ServerConfig, String> {
     let (certificates, key) = read(identity)?;
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -76,11 +76,11 @@ fn read(
     Ok((certificates, key))
 }
 
-/// Reads a request to its end.
+/// Reads a request, including its whole body.
 ///
 /// # Errors
 ///
-/// Fails with the answer to a request that is too large, or that breaks off.
+/// Returns a 413 response if the body is too large or truncated.
 pub async fn request(
     request: hyper::Request<Incoming>,
     has_certificate: bool,
@@ -105,7 +105,7 @@ pub async fn request(
     })
 }
 
-/// Returns an answer as it is sent.
+/// Converts a response to the type that `hyper` sends.
 pub fn response(answer: Answer) -> Response<Full<Bytes>> {
     let (kind, body) = content(answer.body);
     let mut response = Response::new(Full::new(Bytes::from(body)));
@@ -122,7 +122,7 @@ pub fn response(answer: Answer) -> Response<Full<Bytes>> {
     response
 }
 
-/// Returns the type of a body, and its bytes.
+/// Returns the content type and the bytes of a body.
 pub fn content(body: Body) -> (&'static str, Vec<u8>) {
     match body {
         Body::Text(text) => ("text/plain; charset=utf-8", text.into_bytes()),
@@ -131,7 +131,7 @@ pub fn content(body: Body) -> (&'static str, Vec<u8>) {
     }
 }
 
-/// Packs the files of a bundle.
+/// Packs the files of a bundle into a ZIP archive.
 fn pack(entries: &[Entry]) -> zip::result::ZipResult<Vec<u8>> {
     let mut writer = zip::ZipWriter::new(Cursor::new(Vec::new()));
     let options = zip::write::SimpleFileOptions::default()

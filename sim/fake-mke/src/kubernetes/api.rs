@@ -9,7 +9,7 @@ use super::workload::Kind;
 use super::{Kubernetes, version};
 use crate::http::{Answer, Request};
 
-/// The fields that selectors of pods know, as far as they are simulated.
+/// The simulated subset of the field selectors for pods.
 const POD_FIELDS: &[&str] = &[
     "metadata.name",
     "metadata.namespace",
@@ -17,19 +17,19 @@ const POD_FIELDS: &[&str] = &[
     "status.phase",
 ];
 
-/// The fields that selectors of other kinds know.
+/// The field selectors for other kinds.
 const FIELDS: &[&str] = &["metadata.name", "metadata.namespace"];
 
-/// What Kubernetes is asked.
+/// A request to the Kubernetes API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     /// The request.
     pub request: Request,
-    /// The release of MKE that takes it, like `3.8.8`.
+    /// The version of the MKE that received the request, such as `3.8.8`.
     pub release: String,
 }
 
-/// Returns whether a path is one of Kubernetes.
+/// Returns whether a path belongs to the Kubernetes API.
 pub fn is_path(path: &str) -> bool {
     ["/api/v1", "/apis"].iter().any(|root| {
         let rest = path.strip_prefix(root);
@@ -124,7 +124,7 @@ impl Kubernetes {
                 ],
             ) => self.evict(namespace, name, &query, &request.body, minor),
             ("GET", ["apis", "policy", version @ ("v1" | "v1beta1"), rest @ ..]) => {
-                // `policy/v1` came with 1.21, and `policy/v1beta1` went with 1.25.
+                // `policy/v1` was added in 1.21, and `policy/v1beta1` was removed in 1.25.
                 let is_served = if *version == "v1" {
                     minor >= 21
                 } else {
@@ -245,7 +245,7 @@ fn unknown(request: &Request) -> Failure {
     Failure::not_simulated(&format!("{} {}", request.method, request.path))
 }
 
-/// Tells clients what there is. `kubectl drain` reads here in which version evictions are taken.
+/// Returns the discovery document, from which `kubectl drain` reads the API version for evictions.
 fn resources(minor: u32) -> Value {
     let version = if minor >= 22 { "v1" } else { "v1beta1" };
     let resource = |name: &str, kind: &str, is_namespaced: bool, verbs: &[&str]| {

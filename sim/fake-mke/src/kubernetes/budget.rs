@@ -11,7 +11,7 @@ use super::workload::Kind;
 use super::{Kubernetes, key};
 use crate::log::timestamp;
 
-/// How long the controller takes to look at a budget that was created or changed.
+/// The delay until the controller observes a new or changed budget.
 const NOTICED: Duration = Duration::from_secs(1);
 
 /// A disruption budget.
@@ -30,13 +30,13 @@ pub struct Budget {
 /// How many pods have to be healthy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Limit {
-    /// At least so many.
+    /// `minAvailable` as a number of pods.
     MinAvailable(usize),
-    /// At least so many of a hundred.
+    /// `minAvailable` as a percentage.
     MinAvailablePercent(usize),
-    /// All but so many.
+    /// `maxUnavailable` as a number of pods.
     MaxUnavailable(usize),
-    /// All but so many of a hundred.
+    /// `maxUnavailable` as a percentage.
     MaxUnavailablePercent(usize),
 }
 
@@ -63,7 +63,7 @@ impl Budget {
     }
 }
 
-/// A budget, and since when it is there.
+/// A stored budget, with its creation time and resource version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Kept {
     pub(super) budget: Budget,
@@ -80,22 +80,22 @@ impl Kept {
         }
     }
 
-    /// Returns whether the controller has looked at it.
+    /// Returns whether the controller has computed the budget's status yet.
     pub(super) fn is_observed(&self, now: Duration) -> bool {
         now >= self.created + NOTICED
     }
 }
 
-/// What a budget amounts to.
+/// The status of a budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Health {
-    /// How many pods there should be.
+    /// The expected number of pods.
     pub(super) expected: usize,
-    /// How many have to be healthy.
+    /// The minimum number of healthy pods.
     pub(super) desired: usize,
-    /// How many are.
+    /// The current number of healthy pods.
     pub(super) current: usize,
-    /// How many may be evicted.
+    /// The number of pods that may be evicted.
     pub(super) allowed: usize,
 }
 
@@ -111,7 +111,7 @@ impl Kubernetes {
             .collect()
     }
 
-    /// Returns what a budget amounts to now.
+    /// Computes the current status of a budget.
     pub(super) fn health(&self, budget: &Budget) -> Health {
         let workloads = self.workloads.values();
         let ours: BTreeSet<String> = workloads
@@ -149,8 +149,8 @@ impl Kubernetes {
         }
     }
 
-    /// Returns how many pods the owners of some pods are to have. Only those count that can be scaled:
-    /// with a share or `maxUnavailable`, no other pod may ever be evicted.
+    /// Returns the total desired replicas of the workloads. Only scalable kinds count, so a percentage or
+    /// `maxUnavailable` blocks all evictions if the budget covers only other kinds.
     fn scale(&self, workloads: &BTreeSet<String>) -> usize {
         let owners = workloads.iter().filter_map(|key| self.workloads.get(key));
         let scaled = owners.filter(|one| matches!(one.kind, Kind::ReplicaSet | Kind::StatefulSet));

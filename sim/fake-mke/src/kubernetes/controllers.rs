@@ -1,4 +1,4 @@
-//! What happens by itself: kubelets are missed, pods start and end, and others take their places.
+//! The control loops: they mark nodes as not ready, and schedule, start, terminate and replace pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,11 +8,11 @@ use super::pod::{End, Phase, Pod, suffix};
 use super::workload::{Kind, Workload};
 use super::{Kubernetes, key};
 
-/// For how long pods tolerate that their node is unreachable (`DefaultTolerationSeconds`).
+/// How long pods tolerate an unreachable node (`DefaultTolerationSeconds`).
 const TOLERATION: Duration = Duration::from_secs(300);
 
 impl Kubernetes {
-    /// Lets everything happen that is due, in order.
+    /// Advances the clock to `now`, and processes all due events in order.
     pub(super) fn advance(&mut self, now: Duration) {
         while let Some(due) = self.next_due().filter(|due| *due <= now) {
             self.now = due;
@@ -21,7 +21,7 @@ impl Kubernetes {
         self.now = self.now.max(now);
     }
 
-    /// Returns when something happens next.
+    /// Returns the time of the next event.
     fn next_due(&self) -> Option<Duration> {
         let silent = self.nodes.values().filter_map(|node| node.silent_since);
         let missed = silent.flat_map(|since| [since + SILENCE, since + SILENCE + TOLERATION]);
@@ -31,7 +31,7 @@ impl Kubernetes {
         all.filter(|due| *due > self.now).min()
     }
 
-    /// Does what the controllers, the scheduler and the kubelets have to do at this time.
+    /// Runs one pass of the controllers, the scheduler and the kubelets.
     pub(super) fn reconcile(&mut self) {
         self.miss_kubelets();
         self.remove_ended();
@@ -79,13 +79,13 @@ impl Kubernetes {
         }
     }
 
-    /// Returns whether the kubelet of a pod does something.
+    /// Returns whether a pod's kubelet is running, or the pod is unscheduled.
     fn is_cared_for(&self, pod: &Pod) -> bool {
         let node = pod.node.as_ref().map(|name| self.nodes.get(name));
         node.is_none_or(|node| node.is_some_and(|node| node.silent_since.is_none()))
     }
 
-    /// Removes pods that have ended, and those whose node is no more.
+    /// Removes terminated pods, and the pods of deleted nodes.
     fn remove_ended(&mut self) {
         let is_gone = |pod: &Pod| {
             let node = pod.node.as_ref();
@@ -109,7 +109,7 @@ impl Kubernetes {
         }
     }
 
-    /// Creates the pods that workloads miss.
+    /// Creates the missing pods of all workloads.
     fn replace(&mut self) {
         for workload in self.incomplete() {
             let own = workload.key();
@@ -166,7 +166,7 @@ impl Kubernetes {
             .collect()
     }
 
-    /// Shows the pods of files, on the nodes that have them.
+    /// Creates the mirror pods of a static pod on the nodes that have its manifest.
     fn mirror(&mut self, workload: &Workload) {
         for node in &workload.nodes {
             let node = node.to_lowercase();
@@ -178,7 +178,7 @@ impl Kubernetes {
         }
     }
 
-    /// Creates the first pods of a workload, where it says that they are.
+    /// Creates the initial pods of a workload, on the nodes that the workload lists.
     pub(super) fn start(&mut self, workload: &Workload) {
         let count = match workload.kind {
             Kind::DaemonSet | Kind::File => return,
@@ -220,7 +220,7 @@ impl Kubernetes {
         self.pods.insert(pod.key(), pod);
     }
 
-    /// Gives each pod without a node the one that has the fewest.
+    /// Assigns each unscheduled pod to the eligible node with the fewest pods.
     fn schedule(&mut self) {
         let waiting = self
             .pods
@@ -280,7 +280,7 @@ impl Kubernetes {
         workload.is_some_and(|one| one.shares_volume) && self.pods.values().any(holds)
     }
 
-    /// Starts the containers of a node again: they have ended with its engine.
+    /// Restarts the pods of a node, whose containers stopped together with its engine.
     pub(super) fn restart_pods(&mut self, node: &str) {
         let own = self
             .pods
@@ -297,7 +297,7 @@ impl Kubernetes {
         }
     }
 
-    /// Lets a pod end within its own time, or within another.
+    /// Starts terminating a pod. `grace` overrides the pod's grace period.
     pub(super) fn end(&mut self, pod: &str, grace: Option<Duration>) {
         let Some(found) = self.pods.get(pod) else {
             return;
@@ -315,7 +315,7 @@ impl Kubernetes {
             grace,
             over: self.now + ends_in,
         };
-        // A second request can only make it sooner.
+        // A second request can only move the deadline earlier.
         let is_sooner = found.end.is_none_or(|old| end.deadline < old.deadline);
         if is_sooner {
             self.change(pod, |pod| {

@@ -12,17 +12,16 @@ use super::status::{Cause, Failure, success};
 use super::{Kubernetes, key};
 use crate::http::Answer;
 
-/// From which minor version on evictions of `policy/v1` are known.
+/// The first minor version that accepts `policy/v1` evictions.
 const STABLE: u32 = 22;
 
-/// What a client asks for.
 struct DeleteOptions {
     grace: Option<Duration>,
     is_dry_run: bool,
 }
 
 impl DeleteOptions {
-    /// Reads the options of a deletion, and the parameters of its address.
+    /// Reads the options from the request body and the query string.
     fn read(options: &Value, query: &Query) -> Self {
         let seconds = options["gracePeriodSeconds"].as_u64();
         let seconds = seconds.or_else(|| query.value("gracePeriodSeconds")?.parse().ok());
@@ -37,7 +36,7 @@ impl DeleteOptions {
 }
 
 impl Kubernetes {
-    /// Deletes a pod, whatever budgets say.
+    /// Deletes a pod, ignoring disruption budgets.
     pub(super) fn delete(
         &mut self,
         namespace: &str,
@@ -95,7 +94,7 @@ impl Kubernetes {
         Ok(success(201))
     }
 
-    /// Judges whether the budget of a pod allows it to be evicted.
+    /// Checks that the pod's budget allows its eviction.
     fn judge(&self, pod: &Pod) -> Result<(), Failure> {
         let Some(kept) = self.budgets_of(pod).first().copied() else {
             return Ok(());
@@ -116,7 +115,7 @@ impl Kubernetes {
                 format!("The disruption budget {name} is still being processed by the server.");
             return Err(refusal().because(&cause(message)).retry_after(10));
         }
-        // A pod that is not ready is none of those that have to stay.
+        // A pod that is not ready does not count as healthy, so it can be evicted while the budget is met.
         let is_spare = health.current >= health.desired && health.desired > 0;
         if !self.is_ready(pod) && is_spare || health.allowed > 0 {
             return Ok(());
@@ -129,7 +128,7 @@ impl Kubernetes {
     }
 }
 
-/// Reads a body, which may be empty.
+/// Parses a JSON request body, which may be empty.
 fn options(body: &[u8]) -> Result<Value, Failure> {
     if body.is_empty() {
         return Ok(Value::Null);
@@ -138,7 +137,7 @@ fn options(body: &[u8]) -> Result<Value, Failure> {
         .map_err(|error| Failure::bad_request(format!("the body cannot be read: {error}")))
 }
 
-/// Judges whether a body is an eviction of this pod.
+/// Checks that the request body is a valid eviction of this pod.
 fn check(eviction: &Value, namespace: &str, name: &str, minor: u32) -> Result<(), Failure> {
     let version = eviction["apiVersion"].as_str();
     match version {
@@ -173,7 +172,7 @@ fn check(eviction: &Value, namespace: &str, name: &str, minor: u32) -> Result<()
     Ok(())
 }
 
-/// Returns whether a pod disturbs nobody when it goes.
+/// Returns whether a pod can be evicted regardless of budgets.
 fn ignores_budgets(pod: &Pod) -> bool {
     pod.end.is_some() || matches!(pod.phase, Phase::Succeeded | Phase::Pending)
 }

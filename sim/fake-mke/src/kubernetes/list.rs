@@ -1,4 +1,4 @@
-//! Lists: what their addresses ask for, and the chunks in which they are sent.
+//! List requests: query parameters, selectors and pagination.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::status::Failure;
 use crate::http::Answer;
 
-/// The parameters of an address.
+/// The query parameters of a URL.
 #[derive(Debug, Default)]
 pub(super) struct Query(BTreeMap<String, String>);
 
@@ -43,7 +43,7 @@ impl Query {
         })
     }
 
-    /// Returns the key after which the list goes on.
+    /// Returns the last key of the previous page, from the `continue` token.
     pub(super) fn start(&self) -> Result<Option<String>, Failure> {
         let Some(token) = self.value("continue") else {
             return Ok(None);
@@ -57,7 +57,7 @@ impl Query {
     }
 }
 
-/// Undoes the encoding of an address.
+/// Decodes URL-encoded text.
 fn decode(text: &str) -> String {
     let mut bytes = Vec::new();
     let mut rest = text.as_bytes();
@@ -82,28 +82,27 @@ fn decode(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Something that can be in a list.
+/// An object that a list may include.
 pub(super) struct Item<'a> {
-    /// Its place in the list.
+    /// The sort key, which pagination uses.
     pub(super) key: String,
-    /// What field selectors can ask for.
+    /// The values for field selectors.
     pub(super) fields: Vec<(&'static str, String)>,
-    /// Its labels.
     pub(super) labels: BTreeMap<String, String>,
-    /// Returns what the API shows. Only called for the items of the requested chunk.
+    /// Builds the JSON object. Only called for the items of the requested page.
     pub(super) document: Box<dyn FnOnce() -> Value + 'a>,
 }
 
-/// What a list is of.
+/// The resource type of a list.
 pub(super) struct Kind<'a> {
     pub(super) name: &'a str,
     pub(super) version: &'a str,
-    /// The fields that selectors of this kind know.
+    /// The supported field selectors.
     pub(super) fields: &'a [&'a str],
 }
 
-/// Answers with the items that an address asks for. Chunks that follow show the items of their own
-/// time: the real server keeps those of the first for five minutes.
+/// Responds with the items that match the query. Each page reflects the current state, whereas the real
+/// server keeps the snapshot of the first page for five minutes.
 pub(super) fn answer<'a>(
     kind: &Kind<'_>,
     revision: u64,
@@ -145,7 +144,7 @@ pub(super) fn answer<'a>(
         let last = chosen.last().map(|item| item.key.as_str());
         let token = json!({ "v": "meta.k8s.io/v1", "rv": revision, "start": last }).to_string();
         metadata["continue"] = json!(BASE64_URL_SAFE_NO_PAD.encode(token));
-        // Behind a selector, the server does not know how many are left.
+        // With a selector, the real server does not know how many items remain.
         if fields.is_empty() && labels.is_empty() {
             metadata["remainingItemCount"] = json!(1 + left.count());
         }
@@ -160,7 +159,7 @@ pub(super) fn answer<'a>(
     Ok(Answer::json(200, &list))
 }
 
-/// Items of a list do not say what they are: the list does.
+/// Removes `kind` and `apiVersion`, which list items omit.
 fn without_kind(mut document: Value) -> Value {
     if let Some(fields) = document.as_object_mut() {
         fields.remove("kind");

@@ -1,40 +1,40 @@
 //! Kubernetes, as far as draining a node needs it: nodes, pods, evictions, disruption budgets.
 //!
-//! A [`Kubernetes`] is what a cluster keeps in its key-value store, with the controllers that work on
-//! it. All managers serve the same one. Its adapter reports the members of the swarm
-//! ([`Kubernetes::observe`]) and passes requests on ([`Kubernetes::answer`]). Between two calls, time
-//! passes: pods start and end, kubelets are missed, pods are replaced.
+//! [`Kubernetes`] holds the objects in a cluster's key-value store, and runs the controllers. All
+//! managers share one instance. The adapter reports the swarm's members ([`Kubernetes::observe`]) and
+//! forwards requests ([`Kubernetes::answer`]). Time passes between calls: kubelets time out, and pods
+//! start, terminate and are replaced.
 //!
 //! | module | holds |
 //! |---|---|
 //! | `api` | paths and methods |
 //! | `budget` | disruption budgets |
-//! | `controllers` | what happens by itself |
+//! | `controllers` | the control loops |
 //! | `eviction` | evicting and deleting pods |
 //! | `kubelet` | kubelets and their leases |
-//! | `list` | selectors and chunks of lists |
+//! | `list` | selectors and pagination |
 //! | `node` | nodes |
 //! | `patch` | patches of nodes |
 //! | `pod` | pods |
-//! | `status` | what the API server says when it refuses |
-//! | `store` | keeping it in the swarm |
+//! | `status` | `Status` responses |
+//! | `store` | persistence in swarm configs |
 //! | `upstream` | forwarding to a real API server |
-//! | `version` | which Kubernetes a release of MKE has |
-//! | `workload` | what runs pods |
+//! | `version` | the Kubernetes version of each MKE release |
+//! | `workload` | workloads and their pod templates |
 //!
 //! # Sources
 //!
-//! Answers follow the source of the API server, where its documentation is less exact:
+//! Responses follow the API server's source code if its documentation is less exact:
 //!
 //! - An eviction that a budget forbids has no `Retry-After`. Only a budget that was just created or
 //!   changed has one, of 10 s.
 //! - A pod with several budgets is refused with the HTTP status 500 (seen with 1.20 and 1.34).
 //!
-//! MKE's API reference says that its API serves the resources of Kubernetes, too, under the addresses
-//! of the web interface. `ucp-controller` publishes both ports, 443 and 6443 (seen with UCP 3.2.0).
+//! According to MKE's API reference, the address of the web UI also serves the Kubernetes
+//! resources. `ucp-controller` publishes both ports, 443 and 6443 (seen with UCP 3.2.0).
 //! Assumed, because no public source shows it:
 //!
-//! - The paths are those of Kubernetes, and the token of `/auth/login` is good for them.
+//! - The paths are the standard Kubernetes paths, and accept the token from `/auth/login`.
 //! - An installation with `--swarm-only` answers 404. It has none of the images of Kubernetes.
 //! - A node that leaves the swarm is `NotReady` until it is removed from the swarm.
 //! - MKE then deletes the node, unless it is cordoned. This is the worst case for a client: a new
@@ -75,10 +75,10 @@ use node::Node;
 use pod::Pod;
 use upstream::Upstream;
 
-/// What a cluster keeps of Kubernetes.
+/// The Kubernetes state of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kubernetes {
-    /// The time since 1970 up to which everything has happened.
+    /// The Unix time up to which all events are processed.
     now: Duration,
     /// The number of the last change: `resourceVersion`.
     revision: u64,
@@ -89,7 +89,7 @@ pub struct Kubernetes {
     nodes: BTreeMap<String, Node>,
     /// The pods, by namespace and name.
     pods: BTreeMap<String, Pod>,
-    /// What runs pods, by namespace and name.
+    /// The workloads, by namespace and name.
     workloads: BTreeMap<String, Workload>,
     /// Disruption budgets, by namespace and name.
     budgets: BTreeMap<String, Kept>,
@@ -104,7 +104,7 @@ pub struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// Creates the Kubernetes of a new cluster, at a time since 1970.
+    /// Creates the state of a new cluster at the given Unix time.
     pub fn new(now: Duration) -> Self {
         let system = workload::of_mke().into_iter();
         Self {
@@ -122,7 +122,7 @@ impl Kubernetes {
         }
     }
 
-    /// Lets time pass, then takes note of the members of the swarm.
+    /// Advances the clock, then updates the nodes from the swarm's members.
     pub fn observe(&mut self, now: Duration, members: &[Member]) {
         self.advance(now);
         let before = self.nodes.clone();
@@ -207,7 +207,7 @@ impl Kubernetes {
         self.budgets.remove(&key(namespace, name));
     }
 
-    /// Deletes a namespace. It is there until all of its pods have ended.
+    /// Deletes a namespace. It remains until all of its pods have terminated.
     pub fn end_namespace(&mut self, namespace: &str) {
         self.ending.insert(namespace.to_owned());
         let own = self.pods.values().filter(|pod| pod.namespace == namespace);
@@ -223,18 +223,18 @@ impl Kubernetes {
         self.ending.insert(namespace.to_owned());
     }
 
-    /// Returns whether the node of a host has reported already.
+    /// Returns whether a host is registered as a node.
     pub fn knows(&self, host_name: &str) -> bool {
         self.nodes.contains_key(&host_name.to_lowercase())
     }
 
-    /// Returns the names of the nodes that take no new pods because somebody has said so.
+    /// Returns the names of the cordoned nodes.
     pub fn cordoned(&self) -> impl Iterator<Item = &str> {
         let nodes = self.nodes.values().filter(|node| node.is_unschedulable);
         nodes.map(|node| node.name.as_str())
     }
 
-    /// Returns the pods of a node as `namespace/name`, without those that MKE brings.
+    /// Returns the pods of a node as `namespace/name`, except those in `kube-system`.
     pub fn pods_on(&self, node: &str) -> Vec<String> {
         let node = node.to_lowercase();
         let pods = self.pods.values();
@@ -255,10 +255,10 @@ impl Kubernetes {
     }
 }
 
-/// The namespace of what MKE brings.
+/// The namespace of MKE's own workloads.
 const SYSTEM: &str = "kube-system";
 
-/// Returns the name of an object that is unique among those of its kind.
+/// Returns the key that identifies an object within its kind.
 fn key(namespace: &str, name: &str) -> String {
     format!("{namespace}/{name}")
 }

@@ -20,7 +20,7 @@ pub(super) const SILENCE: Duration = Duration::from_secs(40);
 /// (`nodeStatusReportFrequency`).
 const REPORT: Duration = Duration::from_secs(300);
 
-/// A member of the swarm, as far as Kubernetes depends on it.
+/// The properties of a swarm node that matter to Kubernetes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
     /// Its id in the swarm.
@@ -31,13 +31,13 @@ pub struct Member {
     pub address: String,
     /// Whether it is a manager.
     pub is_manager: bool,
-    /// Since when its engine has not been heard of, as a time since 1970.
+    /// The Unix time at which its engine became unreachable.
     pub silent_since: Option<Duration>,
 }
 
 impl Member {
-    /// Returns a node as a manager's engine shows it now. The engine does not say since when a node is
-    /// down: it is long enough for Kubernetes to know, too.
+    /// Converts a node that a manager's engine reports. The engine does not report when a node went down,
+    /// so this assumes that the node monitor's grace period has already elapsed.
     pub fn seen(node: &engine::Node, now: Duration) -> Self {
         let is_up = node.state == "ready";
         Self {
@@ -50,7 +50,6 @@ impl Member {
     }
 }
 
-/// A node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Node {
     pub(super) name: String,
@@ -61,14 +60,14 @@ pub(super) struct Node {
     pub(super) created: Duration,
     pub(super) is_unschedulable: bool,
     pub(super) annotations: BTreeMap<String, String>,
-    /// Labels that somebody has added.
+    /// Labels added through the API.
     pub(super) labels: BTreeMap<String, String>,
-    /// Since when its kubelet has been silent.
+    /// The time at which its kubelet stopped reporting.
     pub(super) silent_since: Option<Duration>,
     pub(super) is_ready: bool,
-    /// When it became ready, or not ready.
+    /// The time of the last change of `is_ready`.
     pub(super) changed: Duration,
-    /// When its kubelet has written its status.
+    /// The time of the kubelet's last status update.
     reported: Duration,
     pub(super) revision: u64,
 }
@@ -96,7 +95,7 @@ impl Node {
         }
     }
 
-    /// Returns whether pods that may run there get started there.
+    /// Returns whether new pods with this placement can be scheduled on the node.
     pub(super) fn takes(&self, place: Place) -> bool {
         self.is_ready && !self.is_unschedulable && self.fits(place)
     }
@@ -109,7 +108,7 @@ impl Node {
         }
     }
 
-    /// Returns all labels: those of the kubelet, those of MKE, and others.
+    /// Returns the labels set by the kubelet, by MKE and through the API.
     pub(super) fn all_labels(&self) -> BTreeMap<String, String> {
         let collection = if self.is_manager { "system" } else { "shared" };
         let mut labels: BTreeMap<String, String> = [
@@ -188,7 +187,7 @@ impl Node {
         conditions.into()
     }
 
-    /// Returns it as the API shows it.
+    /// Returns the node's API object.
     pub(super) fn document(&self, minor: u32) -> Value {
         let mut spec = json!({});
         if self.is_unschedulable {
@@ -222,8 +221,8 @@ impl Node {
 }
 
 impl Kubernetes {
-    /// Takes note of who is a member of the swarm now. A host that has joined again is still one node,
-    /// although the swarm lists its old membership, too.
+    /// Updates the nodes from the swarm's current members. A host that has rejoined remains one node,
+    /// although the swarm also lists its old membership.
     pub(super) fn join(&mut self, members: &[Member]) {
         let mut hosts: BTreeMap<String, &Member> = BTreeMap::new();
         for member in members {
@@ -263,7 +262,7 @@ impl Kubernetes {
         Ok(success(200))
     }
 
-    /// Takes note of how a member is.
+    /// Creates or updates the node of a swarm member.
     fn report(&mut self, name: String, member: &Member) {
         let Some(known) = self.nodes.get(&name).cloned() else {
             let revision = self.next_revision();

@@ -10,7 +10,7 @@ use super::Kubernetes;
 use super::node::Node;
 use super::status::Failure;
 
-/// The types of patches that the API server takes.
+/// The patch media types that the real API server accepts.
 const TYPES: &[&str] = &[
     "application/json-patch+json",
     "application/merge-patch+json",
@@ -25,7 +25,6 @@ const MERGING: &[&str] = &[
 ];
 
 impl Kubernetes {
-    /// Changes a node.
     pub(super) fn patch_node(
         &mut self,
         name: &str,
@@ -100,7 +99,7 @@ fn patch_metadata(node: &mut Node, patch: &Map<String, Value>) -> Result<(), Fai
                     node.name
                 )));
             }
-            // Without it, the server applies the patch to whatever is there.
+            // A patch without `resourceVersion` applies unconditionally.
             "resourceVersion" if value.as_str() == Some(&node.revision.to_string()) => {}
             "resourceVersion" => return Err(Failure::conflict("nodes", &node.name)),
             "annotations" => merge(&mut node.annotations, value, "metadata.annotations")?,
@@ -111,7 +110,7 @@ fn patch_metadata(node: &mut Node, patch: &Map<String, Value>) -> Result<(), Fai
     Ok(())
 }
 
-/// Sets what has a value, and removes what has none.
+/// Merges a patch into a map. A `null` value removes the key.
 fn merge(own: &mut BTreeMap<String, String>, patch: &Value, field: &str) -> Result<(), Failure> {
     for (name, value) in object(patch, field)? {
         match value {

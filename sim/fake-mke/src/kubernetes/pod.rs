@@ -1,4 +1,4 @@
-//! Pods: their states, and how the API shows them.
+//! Pods: their lifecycle and their API objects.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,6 @@ use crate::command::Seed;
 use crate::log::timestamp;
 use crate::{backup, password};
 
-/// A pod.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Pod {
     pub(super) namespace: String,
@@ -22,13 +21,13 @@ pub(super) struct Pod {
     pub(super) created: Duration,
     pub(super) node: Option<String>,
     pub(super) phase: Phase,
-    /// From when on its containers are ready.
+    /// The time at which its containers become ready.
     pub(super) ready_at: Option<Duration>,
     pub(super) end: Option<End>,
     pub(super) revision: u64,
 }
 
-/// How far a pod has come.
+/// The `status.phase` of a pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Phase {
     Pending,
@@ -46,14 +45,14 @@ impl Phase {
     }
 }
 
-/// How a pod ends that was deleted.
+/// The termination of a deleted pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct End {
-    /// When it has to have ended (`deletionTimestamp`).
+    /// The end of the grace period (`deletionTimestamp`).
     pub(super) deadline: Duration,
-    /// How long it was given.
+    /// The length of the grace period.
     pub(super) grace: Duration,
-    /// When its containers have ended.
+    /// The time at which the containers exit.
     pub(super) over: Duration,
 }
 
@@ -76,7 +75,7 @@ impl Pod {
         labels
     }
 
-    /// Returns it as the API shows it.
+    /// Returns the pod's API object.
     pub(super) fn document(&self, workload: &Workload, is_ready: bool) -> Value {
         let mut metadata = json!({
             "name": self.name, "namespace": self.namespace,
@@ -153,12 +152,12 @@ impl Pod {
     }
 }
 
-/// Returns the id of an object.
+/// Derives a deterministic UID for an object.
 pub(super) fn uid(kind: &str, name: &str, created: Duration) -> String {
     backup::id(Seed([0; 32]), &format!("{kind} {name} {created:?}"))
 }
 
-/// Returns the five letters and digits that make the name of a pod its own.
+/// Returns the five-character suffix that makes a pod name unique.
 pub(super) fn suffix(workload: &str, revision: u64) -> String {
     const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
     let bytes = password::derive(Seed([0; 32]), &format!("{workload} {revision}"));

@@ -1,10 +1,10 @@
-//! What the API server says when it refuses, with its own reasons and words.
+//! `Status` responses, with the reasons and messages of the real API server.
 
 use serde_json::{Map, Value, json};
 
 use crate::http::Answer;
 
-/// A refusal.
+/// An error response.
 #[derive(Debug)]
 pub(super) struct Failure {
     code: u16,
@@ -13,7 +13,7 @@ pub(super) struct Failure {
     details: Map<String, Value>,
 }
 
-/// Why something was refused, for programs.
+/// A machine-readable entry of `details.causes`.
 pub(super) struct Cause<'a> {
     pub(super) reason: &'a str,
     pub(super) message: String,
@@ -71,7 +71,7 @@ impl Failure {
         Self::new(429, "TooManyRequests", message)
     }
 
-    /// Something that the real API server has, and this one has not.
+    /// Reports a feature of the real API server that the fake lacks.
     pub(super) fn not_simulated(what: &str) -> Self {
         Self::new(501, "NotSimulated", format!("not simulated: {what}"))
     }
@@ -111,7 +111,7 @@ impl From<Failure> for Answer {
     }
 }
 
-/// Says that something was done.
+/// Returns a `Status` response that reports success.
 pub(super) fn success(code: u16) -> Answer {
     let status = json!({
         "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": code,

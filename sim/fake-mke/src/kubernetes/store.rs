@@ -1,27 +1,27 @@
-//! Keeping Kubernetes in the swarm, for controllers that share nothing else.
+//! Stores the Kubernetes state in swarm configs, for controllers that share no other storage.
 //!
-//! Configs cannot be changed, so each version is a new one with the next number. The engine refuses a
-//! name that is taken: of two managers that answer at the same time, one has to begin again.
+//! Configs are immutable, so each version is a new config with the next number. The engine rejects
+//! duplicate names, so if two managers write concurrently, one of them must retry.
 
 use super::{Call, Kubernetes, Member};
 use crate::engine::{Action, Payload, View};
 use crate::http::Answer;
 
-/// How the names of the configs begin.
+/// The name prefix of the configs.
 pub(crate) const STORE: &str = "ucp-kubernetes-";
 
-/// An answer, and what has to be done before it is sent.
+/// A response, and the actions to run before sending it.
 #[derive(Debug)]
 pub struct Exchange {
-    /// The answer.
+    /// The response.
     pub answer: Answer,
-    /// Stores what has changed. If the name is taken (409), the exchange has to be repeated.
+    /// Stores the changed state. On a name conflict (409), the exchange must be repeated.
     pub store: Option<Action>,
-    /// Removes older versions, once that has worked.
+    /// Removes older versions after `store` has succeeded.
     pub tidy: Vec<Action>,
 }
 
-/// Answers a request from the nodes, configs and the time that an engine shows.
+/// Handles a request. `view` must include the nodes, the configs and the time.
 pub fn exchange(view: &View, call: &Call) -> Exchange {
     let number = |name: &str| name.strip_prefix(STORE)?.parse::<u64>().ok();
     let configs = view.configs.iter();
@@ -46,7 +46,7 @@ pub fn exchange(view: &View, call: &Call) -> Exchange {
         answer,
         store: Some(Action::CreateConfig {
             name: format!("{STORE}{next}"),
-            // Strings, numbers and truths always have a form in JSON.
+            // Serializing strings, numbers and booleans cannot fail.
             data: Payload(serde_json::to_vec(&kubernetes).unwrap_or_default()),
         }),
         tidy: stored

@@ -1,9 +1,9 @@
-//! Which Kubernetes a release of MKE has.
+//! Maps MKE releases to Kubernetes versions.
 
-/// Minor versions of MKE 3 and of Kubernetes 1. Releases between two rows have what the older one has.
+/// Pairs of minor versions of MKE 3 and Kubernetes 1. An unlisted release uses the preceding pair.
 const MINORS: &[(u32, u32)] = &[(3, 18), (5, 21), (6, 24), (7, 27), (8, 31), (9, 34)];
 
-/// Returns the minor version of Kubernetes in a release of MKE; one that cannot be read is the newest.
+/// Returns the Kubernetes minor version of an MKE release, or the newest if `release` cannot be parsed.
 pub(super) fn minor(release: &str) -> u32 {
     let of_mke = release.split('.').nth(1).and_then(|text| text.parse().ok());
     let of_mke: u32 = of_mke.unwrap_or(u32::MAX);

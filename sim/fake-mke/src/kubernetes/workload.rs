@@ -1,4 +1,4 @@
-//! What runs pods, and what its pods are like.
+//! Workloads and their pod templates.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{SYSTEM, key};
 
-/// What a pod belongs to.
+/// The kind of a pod's owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     /// A ReplicaSet: a pod that ends is replaced at once, on any node.
@@ -20,41 +20,41 @@ pub enum Kind {
     Job,
     /// A Job without retries whose pods are still running.
     RunningJob,
-    /// Nothing: a pod that ends is gone.
+    /// A bare pod, which is never replaced.
     Nothing,
-    /// A file of the kubelet. The API shows a mirror of the pod.
+    /// A static pod from a manifest file of the kubelet. The API shows its mirror pod.
     File,
 }
 
-/// Something that runs pods.
+/// A set of identical pods and their owner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Workload {
     /// Its namespace.
     pub namespace: String,
-    /// Its name; those of its pods begin with it.
+    /// Its name, which is also the prefix of the pod names.
     pub name: String,
-    /// What it is.
+    /// The kind of the owner.
     pub kind: Kind,
     /// How many pods there are; a DaemonSet has one per node.
     pub replicas: usize,
     /// The labels of its pods.
     pub labels: BTreeMap<String, String>,
-    /// The nodes of the first pods, in turn; none where the scheduler chooses. Files need one.
+    /// The nodes of the initial pods, used round-robin. If empty, the scheduler chooses. Required for static pods.
     pub nodes: Vec<String>,
-    /// Whether a pod loses data of an `emptyDir` with its node.
+    /// Whether its pods have an `emptyDir` volume, whose data an eviction destroys.
     pub has_empty_dir: bool,
     /// Whether its pods share a `ReadWriteOnce` volume, which only one node can attach at a time.
     #[serde(default)]
     pub shares_volume: bool,
-    /// Whether a pod that has ended stays until somebody removes its finalizer. Nobody does.
+    /// Whether its pods have a finalizer. It is never removed, so terminated pods remain listed.
     pub has_finalizer: bool,
     /// Whether its pods require the first of `nodes`, and tolerate that it is cordoned.
     pub is_pinned: bool,
-    /// How long a pod may take to end (`terminationGracePeriodSeconds`).
+    /// The grace period (`terminationGracePeriodSeconds`).
     pub grace: Duration,
-    /// How long it takes to end, if it may.
+    /// How long a pod takes to exit, unless the grace period expires first.
     pub ends_in: Duration,
-    /// How long it takes from its node to being ready.
+    /// How long a pod takes to become ready after it is scheduled.
     pub starts_in: Duration,
     /// Which nodes its pods may run on.
     pub place: Place,
@@ -97,9 +97,9 @@ impl Workload {
     }
 }
 
-/// Returns what MKE runs in Kubernetes (`kubectl get pods -A` of UCP 3.2, and the components of
-/// manager and worker nodes in the documentation of MKE 3.8). Its other parts are plain containers, so
-/// there are no mirror pods of it.
+/// Returns MKE's own workloads (from `kubectl get pods -A` of UCP 3.2, and the components of manager and
+/// worker nodes in the documentation of MKE 3.8). Its other components are plain containers, so MKE
+/// has no mirror pods.
 pub(super) fn of_mke() -> Vec<Workload> {
     let all = [
         (Kind::DaemonSet, "calico-node", 0, Place::All),

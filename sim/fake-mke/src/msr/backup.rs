@@ -27,7 +27,7 @@ pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
     stage.pass(Point::Checked).await?;
     let entry = Entry {
         path: path(stage),
-        // Strings always have a form in JSON.
+        // Serializing strings cannot fail.
         content: serde_json::to_string(member).unwrap_or_default(),
     };
     let archive = tar(&[entry], Duration::ZERO)

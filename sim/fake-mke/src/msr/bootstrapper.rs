@@ -72,7 +72,7 @@ async fn add(stage: &Stage, task: Task) -> Result<(), Stop> {
         }
     } else if task == Task::Restore {
         change(stage, &mut settings)?;
-        // The real list is in the database, which went with the old replicas.
+        // The real MSR keeps this list in its database, which was lost with the old replicas.
         cluster.members.0.clear();
     } else if let Some(id) = cluster.members.0.keys().next() {
         let text = format!("there is a replica already: {id}. Use join");
@@ -147,7 +147,7 @@ pub(super) fn check_same_version(existing: &Member, stage: &Stage) -> Result<(),
     }
 }
 
-/// Returns the certificate that a registry makes for itself.
+/// Generates the registry's default certificate, signed by a new CA.
 async fn own_certificate(stage: &Stage) -> Result<Identity, Stop> {
     let authority = stage
         .act("make an authority", Action::MakeAuthority)
@@ -160,7 +160,7 @@ async fn own_certificate(stage: &Stage) -> Result<Identity, Stop> {
     identity_of(stage.act("make a certificate", issue).await?)
 }
 
-/// Changes settings as the flags say. What they do not name stays.
+/// Applies the flags to the settings. The server certificate is kept unless the flags supply a new one.
 fn change(stage: &Stage, settings: &mut Settings) -> Result<(), Stop> {
     let given = |flag: &str| {
         let value = stage.flags.value(flag).filter(|value| !value.is_empty());
@@ -189,7 +189,7 @@ fn is_replica_id(text: &str) -> bool {
     text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Has the containers of a replica made anew on its node.
+/// Creates or recreates the containers of a replica on its node.
 async fn set_up(
     cluster: &Cluster<'_>,
     node: &crate::engine::Node,
@@ -222,7 +222,7 @@ async fn reconfigure(stage: &Stage) -> Result<(), Stop> {
     for (id, mut member) in cluster.members.0.clone() {
         stage.say(Level::Info, format!("Restarting replica {id}"));
         member.settings = settings.clone();
-        // Ports are those of a single replica.
+        // The port flags apply only to the replica that `--existing-replica-id` names.
         if id == existing {
             let port = |flag: &str| stage.flags.value(flag).map(str::to_owned);
             member.https_port = port("replica-https-port").unwrap_or(member.https_port);
@@ -278,7 +278,7 @@ async fn upgrade(stage: &Stage) -> Result<(), Stop> {
     Ok(())
 }
 
-/// An upgrade goes to a newer patch, or to the next minor release.
+/// Rejects downgrades, and upgrades beyond the next minor release.
 fn check_hop(old: &str, new: &str) -> Result<(), Stop> {
     let numbers = |version: &str| -> Vec<u32> {
         let parts = version.split(['.', '-']);
@@ -335,7 +335,7 @@ async fn remove(stage: &Stage) -> Result<(), Stop> {
     Ok(())
 }
 
-/// Removes the containers and volumes of a replica, where its node answers.
+/// Removes the containers and volumes of a replica, if its node is ready.
 async fn clear(cluster: &Cluster<'_>, id: &str, member: &Member) -> Result<(), Stop> {
     match cluster.node(&member.node) {
         Some(node) if node.state == "ready" => {
@@ -346,7 +346,7 @@ async fn clear(cluster: &Cluster<'_>, id: &str, member: &Member) -> Result<(), S
     }
 }
 
-/// Deletes a replica. The others go on to count it.
+/// Deletes a replica. The other replicas still count it as a member.
 async fn destroy(stage: &Stage) -> Result<(), Stop> {
     let mut cluster = Cluster::connect(stage).await?;
     let id = needs(stage, "replica-id")?;

@@ -1,4 +1,4 @@
-//! The cluster, as the bootstrapper finds it through the API of MKE.
+//! The bootstrapper's access to the cluster through the MKE API.
 
 use std::time::Duration;
 
@@ -9,26 +9,26 @@ use crate::image::Release;
 use crate::log::Level;
 use crate::stage::{POLL, Stage, Stop};
 
-/// How long phase 2 may take.
+/// The timeout for phase 2.
 const NODE: Duration = Duration::from_secs(900);
 
-/// The status of phase 2 where a port is taken.
+/// The exit status of phase 2 if a port is in use.
 pub(super) const PORT_TAKEN: i64 = 3;
 
-/// What the bootstrapper knows of the cluster.
+/// A connection to the cluster, with its nodes and replicas.
 pub(super) struct Cluster<'s> {
     stage: &'s Stage,
-    /// How the replicas reach it.
+    /// The environment variables that replicas need to connect to the cluster.
     access: Vec<(String, String)>,
     pub(super) nodes: Vec<Node>,
     pub(super) members: Members,
 }
 
-/// Where the vendor publishes images: up to 2.9, and from 2.10 on.
+/// The vendor's image repositories: up to 2.9, and from 2.10 on.
 const PUBLISHED: [&str; 2] = ["mirantis", "registry.mirantis.com/msr"];
 
-/// Returns the images of a release under the names that are compiled into its bootstrapper. A copy in another
-/// repository has the same names in it.
+/// Returns the release with the repository that is compiled into its bootstrapper. A mirrored bootstrapper
+/// still uses the vendor's image names.
 pub(super) fn release(stage: &Stage) -> Release {
     let release = &stage.release;
     if PUBLISHED.contains(&release.repository.as_str()) {
@@ -50,14 +50,14 @@ fn is_older_than_2_10(version: &str) -> bool {
     (numbers.next(), numbers.next()) < (Some(2_u32), Some(10_u32))
 }
 
-/// Returns the value of a flag that there has to be: nobody is there to be asked for it.
+/// Returns the value of a required flag. The fake never prompts for a missing value.
 pub(super) fn needs<'s>(stage: &'s Stage, flag: &str) -> Result<&'s str, Stop> {
     let value = stage.flags.value(flag).filter(|value| !value.is_empty());
     value.ok_or_else(|| Stop::Fatal(format!("--{flag} is required")))
 }
 
 impl<'s> Cluster<'s> {
-    /// Reaches the cluster.
+    /// Logs in to MKE, and reads the nodes and replicas.
     pub(super) async fn connect(stage: &'s Stage) -> Result<Self, Stop> {
         let trouble = |what: &str| {
             Stop::Fatal(format!(
@@ -98,13 +98,13 @@ impl<'s> Cluster<'s> {
         self.nodes.iter().find(|node| node.host_name == name)
     }
 
-    /// Returns whether the node of a replica answers.
+    /// Returns whether the node of a replica is ready.
     pub(super) fn is_alive(&self, member: &Member) -> bool {
         let node = self.node(&member.node);
         node.is_some_and(|node| node.state == "ready")
     }
 
-    /// Returns a replica that has to be there and to be well.
+    /// Returns the replica that `--existing-replica-id` names. Fails if it is unknown or its node is not ready.
     pub(super) fn existing(&self) -> Result<(&str, &Member), Stop> {
         let id = needs(self.stage, "existing-replica-id")?;
         let found = self.members.0.get_key_value(id);
@@ -116,7 +116,7 @@ impl<'s> Cluster<'s> {
         }
     }
 
-    /// Stores the replicas that know each other.
+    /// Stores the member list.
     pub(super) async fn store(&self) -> Result<(), Stop> {
         let view: View = self.stage.look(&[Part::Configs]).await?;
         for action in self.members.store(&view) {
@@ -125,11 +125,11 @@ impl<'s> Cluster<'s> {
         Ok(())
     }
 
-    /// Makes the network of all replicas.
+    /// Creates the replicas' overlay network.
     pub(super) async fn make_network(&self) -> Result<(), Stop> {
         let create = Action::CreateNetwork(NETWORK.to_owned());
         match self.stage.mailbox.act(create).await {
-            // It is there already.
+            // 409 means that the network already exists.
             Err(refusal) if refusal.status != Some(409) => {
                 Err(Stop::cannot("create the network dtr-ol", &refusal))
             }
@@ -137,7 +137,7 @@ impl<'s> Cluster<'s> {
         }
     }
 
-    /// Has phase 2 run on a node to its end.
+    /// Runs phase 2 on a node and waits for it to finish.
     pub(super) async fn work_on(&self, node: &Node, arguments: &[&str]) -> Result<(), Stop> {
         let stage = self.stage;
         let image = release(stage).named("dtr");
@@ -154,7 +154,7 @@ impl<'s> Cluster<'s> {
             restart: Restart::OnFailure,
             constraints: vec![format!("node.id=={}", node.id)],
         };
-        // One that was killed may have left it.
+        // A killed bootstrapper may have left the service behind.
         stage.act("remove phase 2", remove()).await?;
         let create = Action::CreateService(service);
         stage.act("start phase 2", create).await?;

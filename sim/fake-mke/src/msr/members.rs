@@ -1,4 +1,4 @@
-//! The replicas that know each other.
+//! The member list of an MSR cluster.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::{Action, Identity, Payload, View};
 
-/// How the names of the configs begin that hold them. Configs cannot be changed: each version is a new
-/// one with the next number.
+/// The name prefix of the configs that hold the list. Configs are immutable, so each version is a new
+/// config with the next number.
 const STORE: &str = "dtr-members-";
 
 /// The replicas of a registry, by id.
@@ -21,26 +21,26 @@ pub struct Member {
     pub node: String,
     /// Its version.
     pub version: String,
-    /// The port of its node for HTTPS.
+    /// The published HTTPS port.
     pub https_port: String,
-    /// The port of its node for HTTP.
+    /// The published HTTP port.
     pub http_port: String,
-    /// The settings of the registry, as they were when it was started.
+    /// The registry settings that the replica was started with.
     #[serde(default)]
     pub settings: Settings,
 }
 
-/// What all replicas of a registry have in common.
+/// The settings that all replicas share.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// The certificate that they serve, with its key.
+    /// The server certificate and its key.
     pub server: Identity,
-    /// The certificates that they verify MKE with; `None` if they do not verify it.
+    /// The CA certificates for verifying MKE; `None` disables verification.
     pub mke_authority: Option<String>,
 }
 
 impl Members {
-    /// Returns those that an engine shows.
+    /// Reads the newest member list from the swarm's configs.
     pub fn of(view: &View) -> Self {
         let newest = stored(view).max_by_key(|(number, _)| *number);
         let read = newest.and_then(|(_, name)| view.config(name));
@@ -48,12 +48,12 @@ impl Members {
         read.unwrap_or_default()
     }
 
-    /// Returns what puts them in the place of those that an engine shows.
+    /// Returns the actions that replace the stored list with this one.
     pub(super) fn store(&self, view: &View) -> Vec<Action> {
         let newest = stored(view).map(|(number, _)| number).max();
         let create = Action::CreateConfig {
             name: format!("{STORE}{}", newest.unwrap_or(0) + 1),
-            // Strings always have a form in JSON.
+            // Serializing strings cannot fail.
             data: Payload(serde_json::to_vec(self).unwrap_or_default()),
         };
         let old = stored(view).map(|(_, name)| Action::RemoveConfig(name.to_owned()));

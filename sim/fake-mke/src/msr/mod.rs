@@ -1,35 +1,35 @@
-//! MSR, as far as an installer sees it: its bootstrapper, what that leaves on nodes, and what replicas
-//! say of their health. There is no registry behind it.
+//! The parts of MSR that an installer sees: the bootstrapper, the resources that it creates on nodes, and
+//! the health endpoints of replicas. There is no actual registry.
 //!
-//! The bootstrapper has no engine of its own. It reaches the cluster through the API of MKE
-//! ([`Action::Connect`]), and has a container on a node set up the replica there ("phase 2").
+//! The bootstrapper has no access to a local engine. It connects through the MKE API
+//! ([`Action::Connect`]), and starts a container on the target node that sets up the replica ("phase 2").
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`task`] | what can be run, and with which flags |
-//! | [`members`] | the replicas that know each other |
-//! | [`status`] | what a replica answers about its health |
-//! | `cluster` | the cluster, as the bootstrapper finds it |
+//! | [`task`] | the supported commands and their flags |
+//! | [`members`] | the member list |
+//! | [`status`] | the health endpoints of a replica |
+//! | `cluster` | the bootstrapper's access to the cluster |
 //! | `bootstrapper` | `install`, `join`, `upgrade`, `reconfigure`, `remove`, `destroy`, `emergency-repair`, `images` |
 //! | `backup` | the archive with the metadata |
 //! | `node` | phase 2: setting up and removing a replica on its node |
 //!
 //! # Sources
 //!
-//! Flags, variables, and the names of containers, volumes, labels and the network are those of the
-//! documentation of DTR 2.7 and MSR 2.9 and 2.10. The log of `install` is that of published logs of DTR 2.7.6.
-//! `images --list` prints help and ends with status 0 (tests of the Go Launchpad). Assumed, because no public source
+//! Flags, variables, and the names of containers, volumes, labels and the network follow the
+//! documentation of DTR 2.7 and MSR 2.9 and 2.10. The log of `install` follows published logs of DTR 2.7.6.
+//! `images --list` prints help and exits with status 0 (tests of the Go Launchpad). Assumed, because no public source
 //! shows it:
 //!
-//! - exit status 1 behind a fatal line, and the lines of `join`, `upgrade`, `remove` and `destroy`;
-//! - other unknown flags end as that of `images` does;
+//! - exit status 1 after a fatal line, and the log lines of `join`, `upgrade`, `remove` and `destroy`;
+//! - other unknown flags behave like `images --list`;
 //! - the certificate is read from `DTR_CA`, `DTR_CERT` and `DTR_KEY`, as in older references; newer ones say `MSR_*`;
 //! - `install` refuses a cluster that has a replica;
 //! - `reconfigure` restarts one replica after the other, has to have the version of the replicas, and refuses a
 //!   certificate without its key;
 //! - a replica that cannot verify the certificate of MKE rejects every login with status 401.
 //!
-//! In place of a database, the replicas know each other from a config of the swarm.
+//! The member list is stored in a swarm config instead of a database.
 //!
 //! [`Action::Connect`]: crate::engine::Action::Connect
 
@@ -43,10 +43,10 @@ pub mod task;
 
 pub(crate) use bootstrapper::run;
 
-/// What stands before a command line of MSR, where one program is both products.
+/// The first argument that selects MSR, because one program implements both products.
 pub const PROGRAM: &str = "dtr";
 
-/// The containers of a replica, without its id, and their images.
+/// The container names of a replica, without the id suffix, and their images.
 pub const PARTS: &[(&str, &str)] = &[
     ("dtr-rethinkdb", "dtr-rethink"),
     ("dtr-api", "dtr-api"),
@@ -59,7 +59,7 @@ pub const PARTS: &[(&str, &str)] = &[
     ("dtr-nginx", "dtr-nginx"),
 ];
 
-/// The volumes of a replica, without its id.
+/// The volume names of a replica, without the id suffix.
 pub const VOLUMES: &[&str] = &[
     "dtr-ca",
     "dtr-notary",
@@ -77,8 +77,8 @@ pub const VERSION: &str = "com.docker.dtr.version";
 /// The label with the id of a replica.
 pub const REPLICA: &str = "com.docker.dtr.replica";
 
-/// The variables by which a replica knows how it reaches the cluster: addresses of controllers, and a session.
+/// The environment variables that give a replica the controller addresses and a session for the cluster.
 pub const ACCESS: [&str; 2] = ["MSR_SIM_CONTROLLERS", "MSR_SIM_SESSION"];
 
-/// The service, and for a while the container, that works on a node.
+/// The name of the temporary service that runs phase 2 on a node.
 const PHASE_2: &str = "dtr-phase2";

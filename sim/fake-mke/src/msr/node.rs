@@ -1,4 +1,4 @@
-//! Phase 2: sets up or removes a replica on its node, where it has the engine at hand.
+//! Phase 2: sets up or removes a replica, using the local engine of the replica's node.
 
 use std::collections::BTreeMap;
 

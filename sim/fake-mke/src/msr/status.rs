@@ -1,4 +1,4 @@
-//! What a replica answers about its health.
+//! The health endpoints of a replica.
 
 use std::collections::BTreeMap;
 
@@ -6,22 +6,22 @@ use serde_json::{Map, Value, json};
 
 use crate::http::{Answer, Request};
 
-/// The path under which the whole registry is described. It needs the administrator's password.
+/// The endpoint for the status of all replicas. It requires the administrator's password.
 pub const CLUSTER: &str = "/api/v0/meta/cluster_status";
 
-/// How a replica finds its registry.
+/// The state of the registry as one replica sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Status {
-    /// Its own id.
+    /// The id of this replica.
     pub replica: String,
     /// Whether it has just been started.
     pub is_starting: bool,
-    /// The replicas that know each other, and whether each answers.
+    /// Whether each member is reachable, by replica id.
     pub members: BTreeMap<String, bool>,
 }
 
 impl Status {
-    /// Returns what is wrong, if something keeps the replica from serving.
+    /// Returns the HTTP status and error message if the replica cannot serve.
     fn trouble(&self) -> Option<(u16, &'static str)> {
         let alive = self.members.values().filter(|answers| **answers).count();
         if self.is_starting {
@@ -35,7 +35,7 @@ impl Status {
         }
     }
 
-    /// Answers a request. `is_admin`: whether it has the name and the password of the administrator.
+    /// Handles a request. `is_admin` is true if the request has the administrator's credentials.
     pub fn answer(&self, request: &Request, is_admin: bool) -> Answer {
         let trouble = self.trouble();
         match request.path.as_str() {

@@ -1,39 +1,39 @@
-//! What can be run: operations of the bootstrapper, and roles of its own containers.
+//! The supported commands and their flags: bootstrapper operations, and the roles of MSR's containers.
 
 use crate::flags::{FAULTS, Flag};
 
-/// An operation.
+/// A bootstrapper operation, or the role of one of MSR's containers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Task {
-    /// Makes the first replica.
+    /// Creates the first replica.
     Install,
     /// Adds a replica.
     Join,
-    /// Brings all replicas to the version of this image.
+    /// Upgrades all replicas to the version of this image.
     Upgrade,
-    /// Takes replicas out.
+    /// Removes replicas from the cluster.
     Remove,
-    /// Deletes a replica without telling the others.
+    /// Deletes a replica without notifying the others.
     Destroy,
-    /// Makes a cluster of one replica whose others are lost.
+    /// Shrinks the cluster to one replica after the others were lost.
     Repair,
     /// Changes settings, and restarts all replicas with them.
     Reconfigure,
     /// Prints the metadata as a tar archive.
     Backup,
-    /// Makes the first replica from a backup on standard input.
+    /// Creates the first replica from a backup on stdin.
     Restore,
     /// Lists the images.
     Images,
     /// Role: sets up or removes a replica on its node.
     Node,
-    /// Role: answers for a replica.
+    /// Role: serves the health endpoints of a replica.
     Serve,
-    /// Role: is there.
+    /// Role: idles.
     Part,
 }
 
-/// All operations, under their names.
+/// All operations by subcommand.
 pub const TASKS: &[(&str, Task)] = &[
     ("install", Task::Install),
     ("join", Task::Join),
@@ -51,7 +51,7 @@ pub const TASKS: &[(&str, Task)] = &[
 ];
 
 impl Task {
-    /// Returns the word of the command line.
+    /// Returns the subcommand.
     pub fn name(self) -> &'static str {
         let found = TASKS.iter().find(|(_, task)| *task == self);
         found.map_or("", |(name, _)| name)
@@ -86,7 +86,7 @@ const COMMON: &[Flag] = &[
     Flag::switch("nocolor").variable("NOCOLOR"),
 ];
 
-/// How MKE is reached.
+/// Flags for connecting to MKE.
 const MKE: &[Flag] = &[
     Flag::one("ucp-ca").variable("UCP_CA"),
     Flag::switch("ucp-insecure-tls").variable("UCP_INSECURE_TLS"),
@@ -95,7 +95,7 @@ const MKE: &[Flag] = &[
     Flag::one("ucp-username").variable("UCP_USERNAME"),
 ];
 
-/// Where a new replica is to be.
+/// Flags for the id and the node of a new replica.
 const PLACE: &[Flag] = &[
     Flag::one("replica-id").variable("MSR_INSTALL_REPLICA_ID"),
     Flag::one("ucp-node").variable("UCP_NODE"),
@@ -146,22 +146,19 @@ const RECONFIGURE: &[Flag] = &[Flag::switch("storage-migrated").variable("STORAG
 /// Flags of `restore` alone.
 const RESTORE: &[Flag] = &[Flag::switch("dtr-use-default-storage")];
 
-/// Flags of `join`.
 const JOIN: &[Flag] = &[
     Flag::switch("skip-network-test").variable("MSR_SKIP_NETWORK_TEST"),
     Flag::switch("unsafe-join").variable("MSR_UNSAFE_JOIN"),
 ];
 
-/// Flags of `upgrade`.
 const UPGRADE: &[Flag] = &[Flag::one("max-wait").variable("MAX_WAIT")];
 
-/// Flags of `remove`; the first one is an old name of the other.
+/// `--replica-id` is the old name of `--replica-ids`.
 const REMOVE: &[Flag] = &[
     Flag::one("replica-id"),
     Flag::one("replica-ids").variable("MSR_REMOVE_REPLICA_IDS"),
 ];
 
-/// Flags of `destroy`.
 const DESTROY: &[Flag] = &[Flag::one("replica-id").variable("MSR_DESTROY_REPLICA_ID")];
 
 /// Flags of `emergency-repair`.

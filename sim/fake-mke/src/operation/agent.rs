@@ -1,4 +1,4 @@
-//! `agent`: keeps the containers of its node as they should be.
+//! `agent`: reconciles the MKE containers of its node.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::state::{
     SERVER_CERTS_PATH, WORKER_AGENTS,
 };
 
-/// How often an agent looks.
+/// The interval between reconciliations.
 const ROUND: Duration = Duration::from_secs(2);
 
-/// The label of a controller with the id of the state that it was made for.
+/// The controller label that holds the id of the state config that the controller was created for.
 const STATE_LABEL: &str = "com.docker.ucp.state";
 
 pub(super) async fn run(stage: &Stage) -> Result<End, Stop> {
@@ -38,7 +38,7 @@ pub(super) async fn run(stage: &Stage) -> Result<End, Stop> {
     }
 }
 
-/// Looks once. `certified` are the names that the certificate of the controller is known to be for.
+/// Reconciles once. `certified` caches the SANs of the controller's certificate.
 async fn round(stage: &Stage, pause: Duration, certified: &mut Vec<String>) -> Result<(), Stop> {
     let cannot_ask = |refusal| Stop::cannot("ask the engine", &refusal);
     let seen = stage
@@ -67,8 +67,8 @@ async fn round(stage: &Stage, pause: Duration, certified: &mut Vec<String>) -> R
     Ok(())
 }
 
-/// Lets the controller start again where the names of its node have changed: it makes itself another
-/// certificate then, and does not answer for some seconds.
+/// Restarts the controller if the node's SANs have changed. The controller then issues itself a new
+/// certificate, and is unavailable for a few seconds.
 async fn renew_certificate(
     stage: &Stage,
     view: &View,
@@ -82,7 +82,7 @@ async fn renew_certificate(
         return Ok(());
     }
     match serving::kept_by_controller(stage).await {
-        // It is just starting, and looks at the names itself.
+        // The controller is still starting, and will read the SANs itself.
         None => Ok(()),
         Some(kept) if kept.names == wanted => {
             *certified = wanted;
@@ -121,7 +121,7 @@ async fn end_phased_upgrade(stage: &Stage, services: &[Service]) -> Result<(), S
     Ok(())
 }
 
-/// Returns what has to be done on the node.
+/// Returns the actions that bring the node to its desired state.
 fn changes(view: &View, stage: &Stage) -> Vec<Action> {
     let (release, own_image) = (&stage.release, &stage.world.image);
     let has_kubelet = stage.world.environment.value(WITH_KUBELET).is_some();
@@ -136,7 +136,7 @@ fn changes(view: &View, stage: &Stage) -> Vec<Action> {
     };
     let on_windows = release.named("ucp-agent-win");
     if is_same(own_image, &on_windows) {
-        // Nobody but Kubernetes runs containers there.
+        // On Windows, only Kubernetes runs containers.
         let image = on_windows;
         keep(ContainerSpec {
             image,
@@ -147,7 +147,7 @@ fn changes(view: &View, stage: &Stage) -> Vec<Action> {
     if !view.swarm.is_manager {
         keep(proxy(release));
         keep(pod(release));
-        // On a worker with MKE 3.5.5, it was created 56 s after the proxy.
+        // On a real worker with MKE 3.5.5, the kubelet was created 56 s after the proxy.
         if has_kubelet {
             keep(kubelet(release));
         }
@@ -156,7 +156,7 @@ fn changes(view: &View, stage: &Stage) -> Vec<Action> {
         }
         return changes;
     }
-    // Without a state there is no cluster yet, or no more.
+    // The state config is absent before an installation and after an uninstallation.
     if let Some((id, _)) = ClusterState::of(view) {
         if has_kubelet {
             keep(kubelet(release));
@@ -169,7 +169,7 @@ fn changes(view: &View, stage: &Stage) -> Vec<Action> {
     changes
 }
 
-/// MKE adds the name of a manager to the names that its certificate is for (seen with 3.5.5).
+/// MKE adds a manager's host name to its SAN label (seen with 3.5.5).
 fn own_name(view: &View) -> Option<Action> {
     let names = view.labels.get(NAMES_LABEL)?;
     let has_own = names.split(',').any(|name| name == view.host_name);
@@ -202,7 +202,7 @@ fn proxy(release: &Release) -> ContainerSpec {
     }
 }
 
-/// A container of Kubernetes: it outlives the agents, and holds ports of Calico.
+/// Returns a Kubernetes pod container, which outlives the agents and holds Calico's ports.
 fn pod(release: &Release) -> ContainerSpec {
     ContainerSpec {
         name: "k8s_POD_calico-node_kube-system_0".to_owned(),
@@ -239,7 +239,7 @@ fn controller(release: &Release, state: &str) -> ContainerSpec {
     }
 }
 
-/// Does one thing; an image that is not there is pulled first.
+/// Executes an action. If a container's image is missing, pulls it and retries.
 async fn carry_out(stage: &Stage, action: Action) -> Result<(), Stop> {
     let Action::RunContainer(spec) = action else {
         return stage.act("remove a container", action).await.map(drop);

@@ -1,6 +1,6 @@
-//! `backup`: packs what a manager knows of its cluster, and prints it or writes it to a file.
+//! `backup`: archives the cluster state of a manager to stdout or a file.
 //!
-//! The words of the real one are in no public document.
+//! The messages of the real command are not publicly documented.
 
 use super::restore::Origin;
 use super::serving;
@@ -13,10 +13,10 @@ use crate::openpgp::seal;
 use crate::stage::{Stage, Stop};
 use crate::state::ClusterState;
 
-/// Where names of files begin that do not say it.
+/// The base directory for relative file names.
 const DIRECTORY: &str = "/backup";
 
-/// The name of the log beside a file.
+/// The name of the log file.
 const LOG: &str = "backup.log";
 
 pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
@@ -55,7 +55,7 @@ pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
     Ok(())
 }
 
-/// Returns what is known of the backup so far; the API tells its id and where its file is on the host.
+/// Returns the initial record. If the API started the backup, the environment supplies the id and the host path.
 fn begin(stage: &Stage, view: &View) -> Record {
     let (flags, environment) = (&stage.flags, &stage.world.environment);
     let id = environment.value("UCP_BACKUP_ID").map(str::to_owned);
@@ -86,7 +86,7 @@ async fn keep(stage: &Stage, record: &Record) -> Result<(), Stop> {
     kept.map(drop)
 }
 
-/// A log is written unless it is refused, and only beside a file.
+/// Returns whether to write a log: only with `--file`, and not with `--include-logs=false`.
 fn has_log(stage: &Stage) -> bool {
     stage.flags.value("file").is_some() && stage.flags.value("include-logs") != Some("false")
 }

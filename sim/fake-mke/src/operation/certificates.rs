@@ -19,7 +19,7 @@ pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
         stage.data(root.trim_end());
         return Ok(());
     }
-    // What the controller serves with is the user's where there is one, else the cluster's.
+    // The controller serves the user-supplied certificate if there is one, or else one from the cluster CA.
     let own = match stage.has(Quirk::CertificateNotServed) {
         true => None,
         false => read(stage, SERVER_CERTS_PATH, "ca.pem").await,
@@ -38,7 +38,7 @@ pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
     Ok(())
 }
 
-/// Reads a file of this node's controller; one that is not there is nothing.
+/// Reads a file from this node's controller container. Returns `None` if it is missing or unreadable.
 async fn read(stage: &Stage, directory: &str, name: &str) -> Option<String> {
     let read = Action::ReadContainerFile {
         container: "ucp-controller".to_owned(),

@@ -1,4 +1,4 @@
-//! Services, and waiting for what they make; shared by install and upgrade.
+//! Defines the agent services, pulls images and waits for containers. Shared by install and upgrade.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use crate::log::Level;
 use crate::stage::{POLL, Stage, Stop};
 use crate::state::AGENT_SERVICE;
 
-/// How long the containers of this node may take.
+/// The timeout for this node's containers to start.
 const NODE: Duration = Duration::from_secs(120);
 
-/// Returns the service that keeps MKE on every node.
+/// Returns the service that runs an agent on every node.
 pub(super) fn agent_service(release: &Release) -> ServiceSpec {
     agents(AGENT_SERVICE, release, &[])
 }
 
-/// Returns a service that keeps MKE on the nodes that fit.
+/// Returns a service that runs an agent on the nodes that match `constraints`.
 pub(super) fn agents(name: &str, release: &Release, constraints: &[String]) -> ServiceSpec {
     let image = release.image(Component::Agent);
     ServiceSpec {
@@ -29,7 +29,7 @@ pub(super) fn agents(name: &str, release: &Release, constraints: &[String]) -> S
     }
 }
 
-/// Pulls the images of this node that are not there, as `--pull` says.
+/// Pulls MKE's images on this node according to `--pull`.
 pub(super) async fn provide_images(stage: &Stage, view: &View) -> Result<(), Stop> {
     let pull = stage.flags.value("pull").unwrap_or("missing");
     if !["always", "missing", "never"].contains(&pull) {
@@ -55,9 +55,9 @@ pub(super) async fn provide_images(stage: &Stage, view: &View) -> Result<(), Sto
     Ok(())
 }
 
-/// Waits until this node runs proxy and controller of a release.
+/// Waits until this node runs the proxy and the controller of a release.
 ///
-/// The limit is judged after a look: a process that was paused for longer is no failure.
+/// The timeout is checked only after a poll, so a long pause of the process does not cause a failure.
 pub(super) async fn wait_for_node(stage: &Stage, release: &Release) -> Result<(), Stop> {
     stage.say(
         Level::Info,
@@ -78,7 +78,7 @@ pub(super) async fn wait_for_node(stage: &Stage, release: &Release) -> Result<()
     }
 }
 
-/// Returns what a manager does not run yet.
+/// Describes the first manager component that is missing, stopped or from another release.
 fn missing(view: &View, release: &Release) -> Option<String> {
     [Component::Proxy, Component::Controller]
         .into_iter()

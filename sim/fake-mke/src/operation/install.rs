@@ -1,4 +1,4 @@
-//! `install`: makes a cluster of a swarm that has none.
+//! `install`: installs MKE on a swarm.
 
 use super::deploy;
 use super::uninstall::is_state;
@@ -11,10 +11,10 @@ use crate::quirk::Quirk;
 use crate::stage::{Stage, Stop, identity_of};
 use crate::state::{AGENT_SERVICE, ClusterState, SERVER_CERTS, STATE, USER_CONFIG, WORKER_AGENTS};
 
-/// The name of the administrator where none is given.
+/// The default name of the administrator.
 const USERNAME: &str = "admin";
 
-/// The port of the controllers where none is given.
+/// The default port of the controllers.
 const PORT: u16 = 443;
 
 pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
@@ -43,8 +43,8 @@ pub(super) async fn prepare(stage: &Stage) -> Result<View, Stop> {
     stage.pass(Point::Checked).await?;
     deploy::provide_images(stage, &view).await?;
     stage.pass(Point::Pulled).await?;
-    // The real MKE keeps this state in volumes. Its documented removal by hand touches no config
-    // (`ee/ucp/admin/install/uninstall.md` of docker/docs), so none may block the next install.
+    // The real MKE keeps this state in volumes. Its documented manual removal deletes no configs
+    // (`ee/ucp/admin/install/uninstall.md` of docker/docs), so leftover configs must not block an install.
     for config in view.configs.iter().filter(|one| is_state(&one.name)) {
         let remove = Action::RemoveConfig(config.name.clone());
         stage.act("remove the earlier state", remove).await?;
@@ -71,7 +71,7 @@ pub(super) async fn deploy(stage: &Stage, state: &ClusterState) -> Result<(), St
     Ok(())
 }
 
-/// Returns the services that keep MKE on the nodes.
+/// Returns the agent services to create.
 fn agents(stage: &Stage) -> Vec<ServiceSpec> {
     if !stage.has(Quirk::SeparateWorkerAgent) {
         return vec![deploy::agent_service(&stage.release)];

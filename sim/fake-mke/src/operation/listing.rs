@@ -8,7 +8,7 @@ use crate::stage::{Stage, Stop};
 pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
     stage.pass(Point::Checked).await?;
     if stage.flags.has("list") {
-        // Swarm alone needs the same: the fake MKE has no Kubernetes to leave out.
+        // `--swarm-only` lists the same images, because the fake has no Kubernetes images to omit.
         for image in stage.release.images(stage.flags.has("enable-windows")) {
             stage.data(image);
         }

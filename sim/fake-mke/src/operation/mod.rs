@@ -1,17 +1,17 @@
-//! The operations: one file each, written as they happen.
+//! The operations, one per file, each written as sequential code.
 //!
 //! | file | holds |
 //! |---|---|
-//! | `agent` | what keeps the containers of a node as they should be |
+//! | `agent` | the agent, which reconciles the containers of a node |
 //! | `backup` | `backup` |
 //! | `certificates` | `dump-certs` |
-//! | `deploy` | services, and waiting for what they make; shared by install and upgrade |
+//! | `deploy` | agent services, image pulls and waiting; shared by install and upgrade |
 //! | `identity` | `id` |
 //! | `install` | `install` |
 //! | `listing` | `images` |
 //! | `restore` | `restore` |
 //! | `serving` | the start of a controller |
-//! | `uninstall` | `uninstall-ucp`, and what it runs on every node |
+//! | `uninstall` | `uninstall-ucp` and its per-node agent |
 //! | `upgrade` | `upgrade`, `upgrade checks` |
 
 mod agent;
@@ -34,7 +34,7 @@ use crate::mailbox::{End, Mailbox, Next};
 use crate::msr;
 use crate::stage::{Stage, Stop};
 
-/// Runs an operation to its end.
+/// Runs an operation to completion.
 pub(crate) async fn run(mailbox: Mailbox, command: Command, world: World) -> End {
     let faults = match Faults::parse(&command.flags) {
         Ok(faults) => faults,

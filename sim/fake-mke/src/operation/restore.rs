@@ -1,7 +1,7 @@
 //! `restore`: installs MKE with the state of a backup, which it reads from standard input
 //! (<https://docs.mirantis.com/mke/3.8/cli-ref/mke-cli-restore.html>).
 //!
-//! The messages of the real one, and the file in which it records the release and the swarm, are not
+//! The messages of the real command, and the file in which it records the release and the swarm, are not
 //! documented. Kubernetes objects are not restored.
 
 use std::io::Read as _;
@@ -20,7 +20,7 @@ use crate::state::ClusterState;
 const ORIGIN: &str = "./backup.json";
 const STATE: &str = "./ucp-kv/data";
 
-/// Where a backup was made.
+/// The MKE version and the swarm id that a backup came from.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Origin {
     pub(super) release: String,
@@ -31,7 +31,7 @@ impl Origin {
     pub(super) fn entry(&self) -> Entry {
         Entry {
             path: ORIGIN.to_owned(),
-            // Strings always have a form in JSON.
+            // Serializing strings cannot fail.
             content: serde_json::to_string(self).unwrap_or_default(),
         }
     }

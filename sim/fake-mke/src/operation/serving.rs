@@ -1,8 +1,8 @@
-//! The start of a controller: it finds the state of its cluster and a certificate to serve with.
+//! Controller startup: loads the cluster state and a server certificate.
 //!
-//! What it found is kept in a volume of the node, so that a controller comes up again while the
-//! managers have no quorum, and says so. The names of the certificate are those of the label that
-//! administrators change for it; the agent of the node lets the controller start again then.
+//! Both are cached in a volume of the node, so that a controller can start without a quorum and report
+//! its loss. The certificate includes the SANs from a node label. If an administrator changes that
+//! label, the node's agent restarts the controller.
 
 use std::time::Duration;
 
@@ -17,21 +17,21 @@ use crate::quirk::Quirk;
 use crate::stage::{Stage, Stop, identity_of};
 use crate::state::{ClusterState, NAMES_LABEL, NODE_CERTS_PATH, SERVER_CERTS_PATH};
 
-/// How often a controller without a state looks for it.
+/// The polling interval while the cluster state is unavailable.
 const ROUND: Duration = Duration::from_secs(1);
 
-/// The name that every controller's certificate has.
+/// The common name of every controller certificate.
 const COMMON_NAME: &str = "ucp-controller";
 
-/// What a controller keeps on its node.
+/// The data that a controller caches on its node.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Kept {
     /// The id of the state's config.
     id: String,
     state: ClusterState,
-    /// The names that its certificate is for.
+    /// The SANs of the certificate.
     pub(super) names: Vec<String>,
-    /// Its certificate.
+    /// The controller's certificate and key.
     pub(super) identity: Identity,
 }
 
@@ -76,7 +76,7 @@ async fn kept(stage: &Stage) -> Option<Kept> {
     serde_json::from_str(&content).ok()
 }
 
-/// Returns what the controller of this node keeps; nothing where it has no certificate yet.
+/// Reads the cache of this node's controller. Returns `None` if the controller has no certificate yet.
 pub(super) async fn kept_by_controller(stage: &Stage) -> Option<Kept> {
     let read = Action::ReadContainerFile {
         container: Component::Controller.name().to_owned(),
@@ -109,7 +109,7 @@ async fn find_state(stage: &Stage) -> (String, ClusterState) {
     }
 }
 
-/// Returns the names that the certificate of this node has to be for.
+/// Returns the SANs that this node's certificate needs.
 pub(super) fn names(state: &ClusterState, view: &View) -> Vec<String> {
     let labelled = view.labels.get(NAMES_LABEL).map_or("", String::as_str);
     let own = [
@@ -147,7 +147,7 @@ async fn issue(
         names,
         identity: identity.clone(),
     };
-    // Strings, numbers and truths always have a form in JSON.
+    // Serializing strings, numbers and booleans cannot fail.
     let kept = serde_json::to_string(&kept).unwrap_or_default();
     let files = [
         ("controller.json", kept),
@@ -164,7 +164,7 @@ async fn issue(
     Ok(identity)
 }
 
-/// Returns the server certificate of the user and the CA that goes with it. A certificate can also
+/// Returns the user-supplied server certificate and its CA. A certificate can also
 /// be put into the volume after the installation.
 async fn external(stage: &Stage, state: &ClusterState) -> Option<(Identity, String)> {
     if stage.has(Quirk::CertificateNotServed) {

@@ -1,4 +1,4 @@
-//! `uninstall-ucp`: removes MKE from all nodes, and what it runs on each of them.
+//! `uninstall-ucp`, which removes MKE from all nodes, and the agent that it runs on each node.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::state::{
     AGENT_SERVICE, KUBELET, NODE_CERTS, POD, STATE, UNINSTALL_SERVICE, USER_CONFIG, WORKER_AGENTS,
 };
 
-/// How long all nodes may take; the real one has the same limit, and gives up with these words.
+/// The timeout for all nodes. The real uninstaller has the same timeout and error message.
 const ALL_NODES: Duration = Duration::from_secs(120);
 
 pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
@@ -82,7 +82,7 @@ async fn wait_for_nodes(stage: &Stage) -> Result<(), Stop> {
     }
 }
 
-/// Returns how many nodes have not said that they are done; nodes that are down count.
+/// Counts the nodes whose uninstall task has not completed, including nodes that are down.
 fn waiting(view: &View) -> usize {
     let done: BTreeSet<&str> = view
         .tasks
@@ -111,8 +111,8 @@ async fn remove_configs(stage: &Stage, view: &View) -> Result<(), Stop> {
     Ok(())
 }
 
-/// `uninstall-agent`: removes what there is of MKE on this node until nothing of it is left, then
-/// ends, which is how the uninstaller knows.
+/// `uninstall-agent`: removes MKE's containers and its node volume, and exits when none are left. The
+/// uninstaller waits for this exit.
 pub(super) async fn clear_node(stage: &Stage) -> Result<(), Stop> {
     loop {
         let parts = [Part::Containers, Part::Volumes];
@@ -129,7 +129,7 @@ pub(super) async fn clear_node(stage: &Stage) -> Result<(), Stop> {
             .filter(|container| is_ours(container))
             .map(|container| Action::RemoveContainer(container.name.clone()))
             .collect();
-        // The certificates of the user stay, as those of the real one do.
+        // As in the real MKE, user-supplied certificates are kept.
         if view.volumes.iter().any(|name| name == NODE_CERTS) {
             removals.push(Action::RemoveVolume(NODE_CERTS.to_owned()));
         }
@@ -138,7 +138,7 @@ pub(super) async fn clear_node(stage: &Stage) -> Result<(), Stop> {
             return Ok(());
         }
         for action in removals {
-            // An agent that is just being stopped may hold on to it: it is looked for again.
+            // An agent that is still stopping may block the removal. The next iteration retries.
             if let Err(refusal) = stage.mailbox.act(action).await {
                 stage.say(Level::Warning, refusal.to_string());
             }
@@ -146,8 +146,8 @@ pub(super) async fn clear_node(stage: &Stage) -> Result<(), Stop> {
     }
 }
 
-/// Returns whether a container is of MKE: the agent's tasks too, but neither the bootstrapper nor
-/// the tasks of this very service.
+/// Returns whether a container belongs to MKE. This includes the agent's tasks, but not the bootstrapper
+/// or the tasks of the uninstall service.
 fn is_ours(container: &Container) -> bool {
     let prefixes = [POD, KUBELET, WORKER_AGENTS];
     if prefixes.iter().any(|one| container.name.starts_with(one)) {

@@ -1,8 +1,7 @@
-//! `upgrade`: brings a cluster to the version of this image; `upgrade checks` only says whether it
-//! can.
+//! `upgrade`: upgrades a cluster to the version of this image. `upgrade checks` only checks the preconditions.
 //!
-//! What is refused is that of the documentation; the words of the real one are in no public document
-//! but for those about the engine.
+//! The preconditions follow the documentation. The real error messages are not public, except for the
+//! one about the engine version.
 
 use std::time::Duration;
 
@@ -16,11 +15,11 @@ use crate::quirk::Quirk;
 use crate::stage::{POLL, Stage, Stop};
 use crate::state::{AGENT_SERVICE, ClusterState, WORKER_AGENTS};
 
-/// How long an upgrade may take: the real one goes back after 20 minutes without progress.
+/// The upgrade timeout. The real MKE rolls back after 20 minutes without progress.
 const ALL_NODES: Duration = Duration::from_secs(20 * 60);
 
-/// Releases of MKE, the newest first, and the oldest engine for each of them and those behind it: the upgrade
-/// pages of MKE 3.6 to 3.8, the release notes of 3.9.
+/// The minimum engine version from each MKE release onwards, newest first. Sources: the upgrade
+/// pages of MKE 3.6 to 3.8, and the release notes of 3.9.
 const ENGINES: &[(Version, Version)] = &[
     ([3, 9, 0], [25, 0, 12]),
     ([3, 8, 0], [23, 0, 1]),
@@ -63,7 +62,7 @@ pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
     Ok(())
 }
 
-/// Brings the nodes to the new release.
+/// Rolls the new release out to the nodes.
 async fn roll(stage: &Stage, view: &View, installed: &Service) -> Result<(), Stop> {
     let changes = match is_phased(stage) {
         true => managers_first(view, installed, &stage.release),
@@ -73,13 +72,13 @@ async fn roll(stage: &Stage, view: &View, installed: &Service) -> Result<(), Sto
         stage.act("update the agents", change).await?;
     }
     stage.pass(Point::Deployed).await?;
-    // On a large cluster the turn of this node may come long after the first one's.
+    // On a large cluster, this node may be updated long after the first node.
     wait_for_nodes(stage).await?;
     deploy::wait_for_node(stage, &stage.release).await
 }
 
-/// Brings the managers back to the release that they had, as releases from 3.7.0 on do by themselves; returns why the
-/// upgrade has failed. Workers that were held back have never left it.
+/// Rolls back to the previous release, as MKE 3.7.0 and later do automatically, and returns the upgrade's error.
+/// Held workers still run the previous release.
 async fn roll_back(stage: &Stage, installed: &Service, why: &str) -> Stop {
     let old = Release::of(&installed.image);
     stage.say(Level::Error, format!("{why}: rolling back to {}", old.tag));
@@ -121,7 +120,7 @@ async fn look(stage: &Stage) -> Result<View, Stop> {
     stage.look_as_manager(&parts).await
 }
 
-/// Judges whether the cluster can be upgraded; returns the service that keeps it as it is.
+/// Checks that the cluster can be upgraded, and returns the installed agent service.
 fn judge<'a>(stage: &Stage, view: &'a View) -> Result<&'a Service, Stop> {
     let release = &stage.release;
     let installed = view.service(AGENT_SERVICE);
@@ -152,8 +151,8 @@ fn judge<'a>(stage: &Stage, view: &'a View) -> Result<&'a Service, Stop> {
     Ok(installed)
 }
 
-/// Refuses an engine that is too old for the release. The version of an engine that somebody else has built
-/// (`20.10.24+dfsg1`) tells nothing.
+/// Rejects an engine that is too old for the release. The version of a third-party build
+/// (`20.10.24+dfsg1`) is not checked.
 pub(super) fn check_engine(stage: &Stage, view: &View) -> Result<(), Stop> {
     let (release, engine) = (version(&stage.release.tag), version(&view.engine_version));
     let least = ENGINES.iter().find(|(from, _)| release >= Some(*from));
@@ -164,7 +163,7 @@ pub(super) fn check_engine(stage: &Stage, view: &View) -> Result<(), Stop> {
         return Ok(());
     }
     let [major, minor, patch] = least;
-    // Seen of UCP 3.3.0 (Mirantis/launchpad_legacy#21).
+    // Seen with UCP 3.3.0 (Mirantis/launchpad_legacy#21).
     Err(Stop::Fatal(format!(
         "unable to get valid Docker client: unable to verify Docker version: Your engine version {} is too \
          old.  UCP requires at least version {major}.{minor}.{patch}",
@@ -179,7 +178,7 @@ fn worker_agents(view: &View) -> impl Iterator<Item = &Service> {
 
 type Version = [u32; 3];
 
-/// Reads `3.8.11`, `25.0.14-1`; a tag may be anything else.
+/// Parses a version such as `3.8.11` or `25.0.14-1`. Returns `None` for any other tag.
 fn version(text: &str) -> Option<Version> {
     let numbers = text.split('-').next().unwrap_or_default().split('.');
     let numbers: Result<Vec<u32>, _> = numbers.map(str::parse).collect();
@@ -212,15 +211,15 @@ fn problem(old: &str, new: &str, uses_metallb: bool) -> Option<String> {
     })
 }
 
-/// Returns what brings all nodes to a release at the same time.
+/// Returns the actions that upgrade all nodes in one rollout.
 fn all_nodes(view: &View, release: &Release) -> Vec<Action> {
-    // Of an earlier upgrade in phases.
+    // Remove the worker agents left by an earlier phased upgrade.
     let old = worker_agents(view).map(|one| Action::RemoveService(one.name.clone()));
     let update = Action::UpdateService(deploy::agent_service(release));
     old.chain([update]).collect()
 }
 
-/// Returns what brings managers to a release, and each worker when it is let go.
+/// Returns the actions that upgrade the managers now, and each worker when its hold label is removed.
 fn managers_first(view: &View, installed: &Service, release: &Release) -> Vec<Action> {
     let workers = view.nodes.iter().filter(|node| !node.is_manager);
     let hold = workers.map(|node| Action::SetLabel {
@@ -238,7 +237,7 @@ fn managers_first(view: &View, installed: &Service, release: &Release) -> Vec<Ac
         let release = Release::of(&installed.image);
         deploy::agents(name, &release, &[constraint("==")])
     };
-    // The last upgrade in phases has left one of them.
+    // An earlier phased upgrade leaves one of the two services behind.
     let (keep, next) = match worker_agents(view).next() {
         Some(left) if left.name == y => (Action::UpdateService(old(&y)), x),
         Some(_) => (Action::UpdateService(old(&x)), y),
@@ -256,7 +255,7 @@ fn managers_first(view: &View, installed: &Service, release: &Release) -> Vec<Ac
     changes
 }
 
-/// Waits until the agents of all nodes are new.
+/// Waits until the update of the agent service has completed.
 async fn wait_for_nodes(stage: &Stage) -> Result<(), Stop> {
     stage.say(Level::Info, "Waiting for all nodes");
     let start = stage.mailbox.now();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use fake_mke::backup::{Progress, RECENT, Record};
 use fake_mke::log::timestamp;
 
-/// Returns the record of a good backup.
+/// Returns the record of a successful backup.
 pub(crate) fn example(completed: Duration) -> Record {
     Record {
         id: "b1".to_owned(),

@@ -1,4 +1,4 @@
-//! Views of an engine.
+//! The types for engine state and actions.
 
 use fake_mke::engine::{Action, Identity, Login, Payload, View};
 

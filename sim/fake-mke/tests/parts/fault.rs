@@ -1,4 +1,4 @@
-//! Faults that a test can ask for.
+//! Fault injection.
 
 use fake_mke::fault::RELEASE;
 use fake_mke::log::Line;

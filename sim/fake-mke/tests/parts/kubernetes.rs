@@ -1,4 +1,4 @@
-//! Kubernetes over a swarm of one manager and two workers, in times of its own.
+//! Kubernetes on a swarm of one manager and two workers, with a virtual clock.
 
 mod store;
 mod version;
@@ -9,7 +9,7 @@ use fake_mke::http::{Answer, Body, Request};
 use fake_mke::kubernetes::{Budget, Call, Kind, Kubernetes, Limit, Member, Workload};
 use serde_json::{Value, json};
 
-/// A cluster at a time, whose members can fall silent.
+/// A cluster whose clock and node reachability the test controls.
 struct Cluster {
     kubernetes: Kubernetes,
     now: Duration,
@@ -77,7 +77,7 @@ impl Cluster {
         self.ask("POST", &target, &eviction("policy/v1", name))
     }
 
-    /// Places a ReplicaSet `web` and waits until it is ready.
+    /// Creates the ReplicaSet `web`, waits until it is ready, and returns the pod names.
     fn web(&mut self, replicas: usize, nodes: &[&str]) -> Vec<String> {
         self.kubernetes.run(Workload {
             replicas,

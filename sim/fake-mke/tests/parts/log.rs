@@ -1,4 +1,4 @@
-//! Lines of logs.
+//! Log line formats.
 
 use fake_mke::log::{Format, Level, Line, timestamp};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! The machine, step by step.
+//! Stepping the state machine of an operation.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! An engine in memory that operations are tried on, and what they have asked of it.
+//! An in-memory engine that runs operations for tests and records their actions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,34 +16,34 @@ use fake_mke::machine::Machine;
 use fake_mke::mailbox::{Input, Next};
 use fake_mke::state::{AGENT_SERVICE, UNINSTALL_SERVICE};
 
-/// No operation that ends takes more steps.
+/// A step limit that no terminating operation reaches.
 const STEPS: usize = 100_000;
 
 /// One node's engine.
 pub(crate) struct Rehearsal {
     pub(crate) view: View,
-    /// The image of the process that is tried.
+    /// The image of the process under test.
     pub(crate) image: String,
-    /// Whether the agents of services do their work.
+    /// Whether to simulate the work of the agent services.
     pub(crate) has_agents: bool,
     /// Whether a container needs its image on the node.
     pub(crate) needs_images: bool,
-    /// How many looks and actions are refused from now on.
+    /// The number of upcoming reads and actions that fail.
     pub(crate) refuses: usize,
-    /// The state that the update of a service comes to.
+    /// The final state of a service update.
     pub(crate) update_ends: &'static str,
-    /// How long the process is paused when it first looks at containers.
+    /// How long the process is paused when it first lists containers.
     pub(crate) pause_at_look: Option<Duration>,
     pub(crate) files: BTreeMap<String, String>,
     now: Duration,
 }
 
-/// What came of a run.
+/// The result of running an operation.
 #[derive(Debug, Default)]
 pub(crate) struct Run {
     pub(crate) status: u8,
     pub(crate) lines: Vec<Line>,
-    /// What was changed; what was read is not among it.
+    /// The requested changes, without reads.
     pub(crate) actions: Vec<Action>,
     pub(crate) site: Option<Site>,
     pub(crate) took: Duration,
@@ -101,12 +101,12 @@ impl Rehearsal {
         engine
     }
 
-    /// Runs an operation to its end.
+    /// Runs an operation to completion.
     pub(crate) fn run(&mut self, line: &str, environment: &[(&str, &str)]) -> Run {
         self.drive(line, environment, STEPS)
     }
 
-    /// Lets a role look as often.
+    /// Runs a long-lived role until it has polled the engine `looks` times.
     pub(crate) fn rounds(&mut self, line: &str, looks: usize) -> Run {
         self.drive(line, &[], looks)
     }
@@ -307,7 +307,7 @@ impl Run {
         fatal.expect("there is a fatal line").1
     }
 
-    /// Returns the first message that has a text in it.
+    /// Returns the first log message that contains `text`.
     pub(crate) fn line(&self, text: &str) -> &str {
         let mut messages = self.messages();
         let found = messages.find(|(_, message)| message.contains(text));
@@ -318,7 +318,7 @@ impl Run {
         self.messages().any(|(_, message)| message.contains(text))
     }
 
-    /// Returns what was printed as data.
+    /// Returns the lines printed to stdout.
     pub(crate) fn data(&self) -> Vec<&str> {
         let lines = self.lines.iter();
         lines
@@ -329,7 +329,7 @@ impl Run {
             .collect()
     }
 
-    /// Returns all that has left the machine, as text.
+    /// Returns all output and actions as text, including the content of configs and files.
     pub(crate) fn everything(&self) -> String {
         let mut text = String::new();
         for line in &self.lines {

@@ -1,4 +1,4 @@
-//! The state of a cluster, as its swarm keeps it.
+//! Storing the cluster state in a swarm config.
 
 use fake_mke::command::Seed;
 use fake_mke::engine::{Config, Identity, View};

@@ -1,4 +1,4 @@
-//! Answers over HTTP.
+//! HTTP responses.
 
 use fake_mke::http::Answer;
 use fake_mke::wire::response;

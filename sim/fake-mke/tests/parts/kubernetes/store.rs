@@ -1,4 +1,4 @@
-//! Kubernetes in the configs of a swarm.
+//! Storing the Kubernetes state in swarm configs.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ fn call(method: &str, path: &str) -> Call {
     }
 }
 
-/// Carries out what an exchange wants.
+/// Applies the actions of an exchange to the view.
 fn apply(view: &mut View, exchange: Exchange) {
     for action in exchange.store.into_iter().chain(exchange.tidy) {
         match action {

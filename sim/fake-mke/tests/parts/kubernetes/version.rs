@@ -1,4 +1,4 @@
-//! The Kubernetes of each release.
+//! The Kubernetes version of each MKE release.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! `uninstall-ucp`, and what it runs on every node.
+//! `uninstall-ucp` and its per-node agent.
 
 use fake_mke::engine::{Config, Node};
 use fake_mke::state::{NODE_CERTS, STATE, UNINSTALL_SERVICE, USER_CONFIG};

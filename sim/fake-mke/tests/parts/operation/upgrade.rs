@@ -17,7 +17,7 @@ fn installed() -> Rehearsal {
     engine
 }
 
-/// Upgrades one release to another, in a cluster with a configuration.
+/// Installs `old` with the given MKE configuration, then upgrades to `new`.
 fn upgrade(old: &str, new: &str, configuration: &str) -> Run {
     let mut engine = Rehearsal::manager();
     engine.view.configs.push(Config {
