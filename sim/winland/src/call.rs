@@ -1,4 +1,4 @@
-//! One run of a script or a program: its arguments, its streams, and what it reaches.
+//! One invocation of a script or program: its arguments, its streams, and access to the host and the engine.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -17,26 +17,26 @@ use fleet::stream::{Reader, Writer, pipe};
 use fleet::windows::{ENGINE_PROGRAMS, Windows, place_of};
 use fleet::{Fleet, HostId};
 
-/// How long an engine is waited for.
+/// The timeout for engine API requests.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// What comes of a script: its status, or the words of the exception that has ended it.
+/// The result of a script: its exit status, or the message of an uncaught exception.
 pub(crate) type Outcome = Result<u32, String>;
 
-/// One run of a script or a program.
+/// One invocation of a script or program.
 pub(crate) struct Call {
     pub(crate) fleet: Fleet,
     pub(crate) host: HostId,
     pub(crate) pid: Pid,
     pub(crate) arguments: Vec<String>,
-    /// The variables that were given to it, besides those of the machine.
+    /// The environment variables passed to this process, in addition to the machine-wide ones.
     pub(crate) environment: BTreeMap<String, String>,
     pub(crate) stdin: Reader,
     pub(crate) stdout: Writer,
     pub(crate) stderr: Writer,
     /// Whether PowerShell writes its errors and warnings as XML, as it does for an encoded command.
     pub(crate) writes_xml: bool,
-    /// What `start.ps1` writes to standard error after every 16 lines of input.
+    /// The acknowledgement that `start.ps1` writes to stderr after every 16 lines of stdin.
     pub(crate) receipt: Option<String>,
     lines_read: AtomicU32,
     launch: Launch,
@@ -60,29 +60,28 @@ impl Call {
         }
     }
 
-    /// Returns an argument; nothing where there is none, as PowerShell has it.
+    /// Returns an argument. As in PowerShell, a missing argument is empty.
     pub(crate) fn argument(&self, at: usize) -> &str {
         self.arguments.get(at).map_or("", String::as_str)
     }
 
-    /// Returns who runs it.
     pub(crate) fn user(&self) -> &str {
         &self.launch.credentials.user
     }
 
-    /// Prints a line.
+    /// Prints a line to stdout.
     pub(crate) async fn say(&self, text: impl Display) {
-        // Nobody may be listening any more.
+        // The client may be gone.
         let _ = self.stdout.write(format!("{text}\n").as_bytes()).await;
     }
 
-    /// Prints a line on standard error.
+    /// Prints a line to stderr.
     pub(crate) async fn complain(&self, text: impl Display) {
-        // Nobody may be listening any more.
+        // The client may be gone.
         let _ = self.stderr.write(format!("{text}\n").as_bytes()).await;
     }
 
-    /// Writes to a stream of PowerShell: `Error` or `warning`.
+    /// Writes to the PowerShell stream `Error` or `warning`.
     pub(crate) async fn report(&self, stream: &str, text: &str) {
         let is_error = stream == "Error";
         if !self.writes_xml {
@@ -98,7 +97,7 @@ impl Call {
         let _ = self.stderr.write(document.as_bytes()).await;
     }
 
-    /// Takes the next line of the input, decoded; nothing at its end.
+    /// Reads one Base64 line from stdin and decodes it. Returns `None` at EOF or on an error.
     pub(crate) async fn next_piece(&self) -> Option<Vec<u8>> {
         let line = self.stdin.read_line().await.ok()?;
         let is_due = self.lines_read.fetch_add(1, Ordering::Relaxed) % 16 == 15;
@@ -112,7 +111,7 @@ impl Call {
         }
     }
 
-    /// Takes the rest of the input, decoded.
+    /// Reads and decodes the rest of stdin.
     pub(crate) async fn rest(&self) -> Vec<u8> {
         let mut all = Vec::new();
         while let Some(piece) = self.next_piece().await {
@@ -121,17 +120,17 @@ impl Call {
         all
     }
 
-    /// Does something with the host.
+    /// Runs a closure on the host's state.
     pub(crate) fn on_host<T>(&self, work: impl FnOnce(&mut Host) -> T) -> T {
         self.fleet.host(self.host, work)
     }
 
-    /// Does something with what the host has because it has Windows.
+    /// Runs a closure on the host's Windows-specific state.
     pub(crate) fn windows<T>(&self, work: impl FnOnce(&mut Windows) -> T) -> T {
         self.on_host(|host| work(host.windows.get_or_insert_default()))
     }
 
-    /// Returns where the tree has a path. One without a drive is in the home directory.
+    /// Maps a Windows path to the simulated file system. A path without a drive is relative to the home directory.
     pub(crate) fn place(&self, path: &str) -> String {
         let has_drive = path.as_bytes().get(1) == Some(&b':');
         let path = match has_drive {
@@ -147,7 +146,7 @@ impl Call {
         self.on_host(|host| host.files.read(&place, &Credentials::root()).ok())
     }
 
-    /// Writes a file, with the directories above it.
+    /// Writes a file, creating its parent directories.
     pub(crate) fn write(&self, path: &str, content: impl Into<Content>) -> Result<(), String> {
         let place = self.place(path);
         let content = content.into();
@@ -158,7 +157,7 @@ impl Call {
         })
     }
 
-    /// Removes a file or a directory; one that is not there is no error.
+    /// Removes a file or a directory tree, if it exists.
     pub(crate) fn remove(&self, path: &str) -> Result<(), String> {
         let place = self.place(path);
         let exists = self.on_host(|host| host.files.exists(&place));
@@ -170,7 +169,7 @@ impl Call {
         }
     }
 
-    /// Changes files of the host.
+    /// Runs a closure on the host's file system, and converts its error to a message.
     pub(crate) fn change_files(
         &self,
         change: impl FnOnce(&mut Files, Duration) -> Result<(), fleet::files::Errno>,
@@ -183,12 +182,12 @@ impl Call {
         })
     }
 
-    /// Takes the rest of the input as text.
+    /// Reads and decodes the rest of stdin as text.
     pub(crate) async fn text(&self) -> String {
         String::from_utf8_lossy(&self.rest().await).into_owned()
     }
 
-    /// Asks the engine over its pipe: the status and the text of its answer, or what is said where none comes.
+    /// Sends a request to the engine's named pipe. Returns the HTTP status and body, or a timeout message.
     pub(crate) async fn ask(
         &self,
         method: &str,
@@ -203,7 +202,7 @@ impl Call {
         self.ask_within(PATIENCE, &request).await
     }
 
-    /// Asks the engine for something that takes long.
+    /// Like `ask`, with a longer timeout.
     pub(crate) async fn ask_for_long(
         &self,
         method: &str,
@@ -234,7 +233,7 @@ impl Call {
         }
     }
 
-    /// Runs the docker command, and returns its status and the lines that it prints.
+    /// Runs `docker.exe`, and returns its exit status and the combined lines of stdout and stderr.
     pub(crate) async fn docker(&self, words: &[&str], input: &str) -> (u32, Vec<String>) {
         let place = self.place(&format!("{ENGINE_PROGRAMS}\\docker.exe"));
         if !self.on_host(|host| host.files.exists(&place)) {
@@ -255,7 +254,7 @@ impl Call {
         )
     }
 
-    /// Takes note of something that is not simulated, and says so.
+    /// Records an unsimulated operation, reports it on stderr, and returns exit status 1.
     pub(crate) async fn not_simulated(&self, program: &str, what: &str) -> u32 {
         self.fleet.note_not_simulated(self.host, program, what);
         self.complain(format!("{program}: not simulated: {what}"))
@@ -263,7 +262,7 @@ impl Call {
         1
     }
 
-    /// Returns what starts a program of the engine, which does not depend on the system.
+    /// Prepares to start a Docker program, whose simulation is shared with Linux hosts.
     pub(crate) fn launch(&self, place: String, words: Vec<String>) -> Launch {
         let mut environment = Environment::default();
         for (name, value) in &self.environment {

@@ -1,12 +1,12 @@
-//! `engine-control`: lets a test use the engine of a simulated host as that of a host outside the fleet.
+//! `engine-control`: lets a test host outside the fleet use the engine of a simulated host as its own.
 //!
 //! Windows has no such program. `testing/powershell/worker` runs it with `launchpad fleet exec`.
 //!
 //! | arguments | effect |
 //! |---|---|
-//! | `start VERSION` | installs `docker.exe`, and starts an engine of this version; the input is its `daemon.json` |
+//! | `start VERSION` | installs `docker.exe`, and starts an engine of this version; reads `daemon.json` from stdin |
 //! | `stop` | stops the engine |
-//! | `request METHOD TARGET` | sends the input to the engine's API; prints the status on one line, then the body |
+//! | `request METHOD TARGET` | sends stdin to the engine's API; prints the HTTP status on one line, then the body |
 
 use fleet::daemon::seam;
 use fleet::files::{Content, Credentials};
@@ -14,7 +14,7 @@ use fleet::windows::{DAEMON_JSON, ENGINE_PROGRAMS};
 
 use crate::call::Call;
 
-/// Runs the program, and returns its status.
+/// Runs the program, and returns its exit status.
 pub(crate) async fn run(call: &Call, words: &[String]) -> u32 {
     let input = call.stdin.read_to_end().await.unwrap_or_default();
     let input = String::from_utf8_lossy(&input).into_owned();

@@ -1,5 +1,5 @@
-//! What the vendor's installer of the engine does (`install.ps1`), as far as version 1.0.11 shows it. Newer ones choose the
-//! packages from an index, and end with status 3010 if the host needs a reboot.
+//! Simulates the vendor's engine installer (`install.ps1`), based on version 1.0.11. Newer versions choose the
+//! packages from an index, and exit with status 3010 if the host needs a reboot.
 
 use std::time::Duration;
 
@@ -11,29 +11,29 @@ use fleet::windows::{
 use crate::call::{Call, Outcome};
 use crate::{service, web};
 
-/// How long the feature that containers need takes to be switched on.
+/// The time needed to enable the Windows feature `Containers`.
 const FEATURE: Duration = Duration::from_secs(70);
 
-/// How long programs take to be unpacked and registered.
+/// The time needed to unpack and register the programs.
 const UNPACKING: Duration = Duration::from_secs(25);
 
-/// The packages, as the installer names their files.
+/// The package names, as the installer spells them in file names.
 const PACKAGES: [&str; 2] = ["Docker", "Containerd"];
 
-/// What the installer has to do.
+/// The operation that the installer's flags select.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Mode<'a> {
     /// Install the engine of a channel.
     Install,
-    /// `-DownloadOnly`: save the packages in a directory, which has to be there.
+    /// `-DownloadOnly`: save the packages in an existing directory.
     DownloadOnly(&'a str),
-    /// `-Offline`: install the packages of a directory.
+    /// `-Offline`: install the packages from a directory.
     Offline(&'a str),
     /// `-Uninstall`.
     Uninstall,
 }
 
-/// Runs the installer at a path with a repository and a channel. Returns what comes of it, and what it says.
+/// Runs the installer at `path`. `source` is the repository URL and the channel. Returns the result and the output.
 pub(crate) async fn run(
     call: &Call,
     path: &str,
@@ -104,7 +104,7 @@ fn version_of(package: &[u8]) -> Option<String> {
 
 /// Fetches the packages of a channel.
 async fn download(call: &Call, [url, channel]: [&str; 2]) -> Result<Vec<Vec<u8>>, String> {
-    // The vendor's server knows small letters only.
+    // The vendor's server accepts only lowercase paths.
     let directory = format!("{url}/win/static/{}/x86_64", channel.to_lowercase());
     let index = web::page(call, &format!("{directory}/index.json")).await?;
     let index = String::from_utf8_lossy(&index).into_owned();
@@ -116,7 +116,7 @@ async fn download(call: &Call, [url, channel]: [&str; 2]) -> Result<Vec<Vec<u8>>
     Ok(packages)
 }
 
-/// Downloads the packages, and does nothing else.
+/// Downloads the packages into `directory` without installing them.
 async fn save(call: &Call, directory: &str, source: [&str; 2], said: &mut Vec<String>) -> Outcome {
     let packages = download(call, source).await?;
     let place = call.place(directory);

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// Parses a text.
+/// Parses a JSON document.
 ///
 /// # Errors
 ///
-/// Fails as PowerShell does, with what it says: names in an object may not differ only in their case.
+/// Fails with PowerShell's message if the JSON is invalid, or if two keys of an object differ only in case.
 pub(crate) fn parse(text: &str) -> Result<Value, String> {
     let value = serde_json::from_str(text)
         .map_err(|error| format!("ConvertFrom-Json : Invalid JSON primitive: {error}"))?;

@@ -1,20 +1,20 @@
-//! What runs on simulated hosts with Windows.
+//! The programs of simulated Windows hosts.
 //!
-//! PowerShell is not interpreted. The scripts that launchpad sends are known by their text, which one table has
-//! ([`configurer::windows`]); for each, a function here does to the host what its cmdlets would do. Of what people type, a
-//! few programs and cmdlets are understood. Everything else fails as Windows says it, and is listed
-//! (`Fleet::not_simulated`).
+//! PowerShell is not interpreted. Launchpad's scripts are recognised by comparing their text with the table in
+//! [`configurer::windows`], and a Rust function reproduces the effects of each one. A few programs and cmdlets are
+//! supported for user commands. Unknown commands fail with the Windows error message; unsupported scripts and syntax
+//! fail and are recorded (`Fleet::not_simulated`).
 //!
 //! | module | holds |
 //! |---|---|
-//! | `call` | one run of a script or a program: its arguments, streams and host |
-//! | `shell` | what logins start: cmd.exe, and PowerShell with its command line |
-//! | `script` | what each script does |
-//! | `installer` | the vendor's installer of the engine |
-//! | `program` | programs and cmdlets that people type |
-//! | `service` | services: what runs, and what a boot starts |
-//! | `engine_control` | lends the engine to a host outside the fleet |
-//! | `web` | requests of .NET |
+//! | `call` | one invocation of a script or program: its arguments, streams and host |
+//! | `shell` | the login shells: cmd.exe and PowerShell |
+//! | `script` | the Rust equivalents of launchpad's scripts |
+//! | `installer` | the vendor's engine installer |
+//! | `program` | programs and cmdlets for user commands |
+//! | `service` | Windows services |
+//! | `engine_control` | exposes the engine to a host outside the fleet |
+//! | `web` | .NET HTTP requests |
 //! | `json` | JSON, as PowerShell reads it |
 
 mod call;
@@ -34,12 +34,12 @@ use fleet::process::{Ended, Pid};
 
 use call::Call;
 
-/// Returns whether what a file holds is a program of Windows.
+/// Returns whether `image` names a Windows program.
 pub fn is_program(image: &str) -> bool {
     image.ends_with(".exe")
 }
 
-/// Runs what a file of a Windows host holds.
+/// Runs the Windows program `image`.
 pub async fn run(launch: Launch, image: &str, pid: Pid) -> (Ended, Duration) {
     let mut call = Call::new(launch, pid);
     let status = shell::start(&mut call, image).await;

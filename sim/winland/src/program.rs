@@ -1,4 +1,4 @@
-//! Programs and cmdlets that people type: a few of them.
+//! The few programs and cmdlets that are supported in user commands.
 
 use fleet::files::Credentials;
 use fleet::process::Ended;
@@ -7,13 +7,13 @@ use fleet::windows::{ENGINE_PROGRAMS, path_of};
 
 use crate::call::Call;
 
-/// Takes a line apart: words with blanks between them, and quotes of both kinds around some.
+/// Splits a command line at spaces, respecting single and double quotes.
 pub(crate) fn words(line: &str) -> Vec<String> {
     let (mut words, mut word, mut quote, mut has_begun) = (Vec::new(), String::new(), None, false);
     let mut letters = line.chars().peekable();
     while let Some(letter) = letters.next() {
         match (quote, letter) {
-            // Go and C take an escaped quote for a letter.
+            // Go and C programs treat an escaped quote as a literal character.
             (_, '\\') if letters.peek() == Some(&'"') => {
                 word.extend(letters.next());
             }
@@ -40,7 +40,7 @@ pub(crate) fn words(line: &str) -> Vec<String> {
     words
 }
 
-/// Runs text of PowerShell: commands, one after the other.
+/// Runs simple PowerShell commands, separated by newlines or semicolons.
 pub(crate) async fn text(call: &mut Call, text: &str) -> u32 {
     let mut status = 0;
     for line in text.split(['\n', ';']) {
@@ -66,7 +66,7 @@ pub(crate) async fn text(call: &mut Call, text: &str) -> u32 {
     status
 }
 
-/// Says that there is no such command.
+/// Prints PowerShell's error for an unknown command, and returns exit status 1.
 pub(crate) async fn not_recognized(call: &Call, name: &str) -> u32 {
     call.report("Error", &format!(
         "{name} : The term '{name}' is not recognized as the name of a cmdlet, function, script file, or \
@@ -76,7 +76,7 @@ pub(crate) async fn not_recognized(call: &Call, name: &str) -> u32 {
     1
 }
 
-/// Runs a program or a cmdlet by its name in small letters; `None` where there is none.
+/// Runs a program or cmdlet by its lowercase name. Returns `None` if it does not exist.
 pub(crate) async fn run(call: &mut Call, name: &str, words: &[String]) -> Option<u32> {
     let first = words.first().map_or("", String::as_str);
     let first = match first.to_lowercase().as_str() {
@@ -93,7 +93,7 @@ pub(crate) async fn run(call: &mut Call, name: &str, words: &[String]) -> Option
         "echo" | "write-output" => call.say(words.join(" ")).await,
         "write-warning" => call.report("warning", first).await,
         "type" | "cat" | "get-content" => match call.read(first) {
-            // Nobody may be listening any more.
+            // The client may be gone.
             Some(content) => drop(call.stdout.write_content(&content).await),
             None => {
                 let path = path_of(&call.place(first));
@@ -155,7 +155,7 @@ async fn show_service(call: &Call, name: &str) -> u32 {
     0
 }
 
-/// Runs the docker command, which is the same as on other hosts, with the rest of the input.
+/// Runs the same Docker CLI as on Linux hosts, and forwards the rest of stdin to it.
 async fn docker(call: &mut Call, words: &[String]) -> Option<u32> {
     let place = call.place(&format!("{ENGINE_PROGRAMS}\\docker.exe"));
     if !call.on_host(|host| host.files.exists(&place)) {

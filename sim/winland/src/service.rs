@@ -1,4 +1,4 @@
-//! Services of Windows: what runs, and what a boot starts.
+//! Windows services: starting, stopping, and automatic start at boot.
 
 use fleet::daemon::seam;
 use fleet::windows::{ENGINE_SERVICE, Feature};
@@ -8,7 +8,7 @@ use fleet::{Fleet, HostId};
 ///
 /// # Errors
 ///
-/// Fails where it does not run.
+/// Fails if the service does not exist or cannot start.
 pub fn start(fleet: &Fleet, host: HostId, name: &str) -> Result<(), String> {
     let found = fleet.host(host, |host| {
         let windows = host.windows.as_ref()?;
@@ -44,7 +44,7 @@ pub async fn stop(fleet: &Fleet, host: HostId, name: &str) {
     set_running(fleet, host, name, false);
 }
 
-/// Takes note of whether a service runs.
+/// Records whether a service is running.
 pub fn set_running(fleet: &Fleet, host: HostId, name: &str, is_running: bool) {
     fleet.host(host, |host| {
         let services = host.windows.as_mut().map(|windows| &mut windows.services);
@@ -54,7 +54,7 @@ pub fn set_running(fleet: &Fleet, host: HostId, name: &str, is_running: bool) {
     });
 }
 
-/// Starts what runs on a host that has just booted.
+/// Completes a pending installation of the `Containers` feature, and starts the automatic services.
 pub async fn boot(fleet: &Fleet, host: HostId) {
     let names = fleet.host(host, |host| {
         let windows = host.windows.get_or_insert_default();
@@ -71,7 +71,7 @@ pub async fn boot(fleet: &Fleet, host: HostId) {
         names
     });
     for name in names {
-        // One that does not start is seen by whoever asks for it.
+        // A service that fails to start stays stopped, which later queries show.
         let _ = start(fleet, host, &name);
     }
 }

@@ -1,4 +1,4 @@
-//! What logins start: cmd.exe, and PowerShell with its command line.
+//! The login shells, cmd.exe and PowerShell, and their command lines.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use serde_json::Value;
 use crate::call::Call;
 use crate::{json, program, script};
 
-/// What PowerShell takes to start.
+/// PowerShell's startup time.
 const START: Duration = Duration::from_millis(700);
 
-/// Starts a program of Windows, by its name.
+/// Runs a Windows program by name, and returns its exit status.
 pub(crate) async fn start(call: &mut Call, image: &str) -> u32 {
     match image {
         "cmd.exe" => {
@@ -32,7 +32,7 @@ pub(crate) async fn start(call: &mut Call, image: &str) -> u32 {
     }
 }
 
-/// Runs a line of cmd.exe: one program, without operators.
+/// Runs a cmd.exe command line. Only a single program without operators is supported.
 fn cmd<'a>(call: &'a mut Call, line: &'a str) -> BoxFuture<'a, u32> {
     Box::pin(async move {
         let words = program::words(line);
@@ -83,7 +83,7 @@ async fn power_shell(call: &mut Call) -> u32 {
             }
             "-c" | "-command" => {
                 let line = words.collect::<Vec<_>>().join(" ");
-                // A login that has PowerShell as its shell is told to start another one.
+                // If PowerShell is the login shell, launchpad's command starts a nested PowerShell.
                 return match line.strip_prefix("powershell.exe ") {
                     Some(rest) => {
                         let before_exit = rest.strip_suffix("; exit $LASTEXITCODE");
@@ -113,7 +113,7 @@ fn decoded(text: &str) -> String {
     String::from_utf16_lossy(&units.collect::<Vec<u16>>())
 }
 
-/// Does what `start.ps1` does: takes a script from standard input, and runs it.
+/// Simulates `start.ps1`, which reads a script from stdin and runs it.
 async fn take_script(call: &mut Call) -> u32 {
     let mark = call.stdin.read_line().await.unwrap_or_default();
     let mark = String::from_utf8_lossy(&mark).trim().to_owned();

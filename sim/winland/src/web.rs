@@ -1,4 +1,4 @@
-//! Requests of .NET from a host, by the proxies of its environment.
+//! .NET HTTP requests from a host, through the proxies in its environment.
 
 use fleet::environment::Environment;
 use fleet::fetch;
@@ -7,7 +7,7 @@ use fleet::web::{Page, ROUND_TRIP, Request, Unfetched, Url};
 
 use crate::call::Call;
 
-/// Fetches a page, or returns why there is none.
+/// Sends a GET request. Errors are .NET's messages.
 pub(crate) async fn get(call: &Call, address: &str) -> Result<Page, String> {
     let Some(url) = Url::parse(address) else {
         return Err("Invalid URI: The format of the URI could not be determined.".to_owned());
@@ -36,7 +36,7 @@ pub(crate) async fn get(call: &Call, address: &str) -> Result<Page, String> {
     }
 }
 
-/// Returns the content of a page, or why there is none.
+/// Returns the response body for a URL. Fails unless the status is 200.
 pub(crate) async fn page(call: &Call, address: &str) -> Result<Vec<u8>, String> {
     match get(call, address).await? {
         page if page.status == 200 => Ok(page.body),
@@ -61,7 +61,7 @@ fn said(why: Unfetched, url: &Url) -> String {
     }
 }
 
-/// Returns what `Get-Status` does.
+/// Simulates `Get-Status`: returns `0 HTTP_STATUS` or `1 ERROR`.
 pub(crate) async fn status(call: &Call, address: &str) -> String {
     match get(call, address).await {
         Ok(page) => format!("0 {}", page.status),

@@ -1,4 +1,4 @@
-//! Images, registries, and the swarm.
+//! Scripts for images, registries, containers and swarm membership.
 
 use std::time::Duration;
 
@@ -119,7 +119,7 @@ fn join(call: &mut Call) -> BoxFuture<'_, Outcome> {
                 .await;
             return Ok(1);
         }
-        // The engine makes a virtual switch of the interface, and connections do not survive that.
+        // The engine binds the interface to a new virtual switch, which drops open connections.
         call.fleet.cut_connections(call.host);
         Ok(0)
     })

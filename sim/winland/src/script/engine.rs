@@ -1,4 +1,4 @@
-//! The engine: installed and removed by the vendor's installer, started, asked.
+//! Scripts that install, start, query and remove the engine.
 
 use fleet::engine::settings::{Flags, Settings};
 use fleet::files::Credentials;
@@ -50,7 +50,7 @@ pub(super) const SCRIPTS: &[Script] = &[
 /// Where launchpad keeps the installer.
 const KEPT: &str = r"C:\Program Files\launchpad\install.ps1";
 
-/// Runs the installer that the host keeps, a new one, or the one among received packages.
+/// Runs the stored installer, a newly fetched one, or the one that was uploaded with offline packages.
 fn run_installer(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
         let packages = call.argument(5).to_owned();
@@ -92,7 +92,7 @@ async fn install_received(call: &Call, packages: &str) -> Outcome {
     end_installer(call, Mode::Offline(packages)).await
 }
 
-/// Runs the installer that the host keeps, and tells when the host was booted.
+/// Runs the stored installer, then prints the host's boot time.
 async fn end_installer(call: &Call, mode: Mode<'_>) -> Outcome {
     let source = [call.argument(3), call.argument(4)];
     let (outcome, said) = installer::run(call, KEPT, mode, source).await;
@@ -114,7 +114,7 @@ async fn end_installer(call: &Call, mode: Mode<'_>) -> Outcome {
     }
 }
 
-/// Saves the installer from an address, or from the input without one.
+/// Downloads the installer, or reads it from stdin if the URL is empty. Saves it unless its checksum is wrong.
 pub(super) async fn save_installer(call: &Call, path: &str, [url, sum]: [&str; 2]) -> Outcome {
     let content = match url {
         "" => call.rest().await,
@@ -127,7 +127,7 @@ pub(super) async fn save_installer(call: &Call, path: &str, [url, sum]: [&str; 2
     Ok(status)
 }
 
-/// Returns status 46 if the installer is not the one that was expected.
+/// Returns exit status 46 if the installer's SHA-256 differs from a non-empty `wanted`.
 async fn check_installer(call: &Call, content: &[u8], wanted: &str) -> u32 {
     let found = sum(content);
     if wanted.is_empty() || found == wanted {
@@ -209,7 +209,7 @@ fn prune(call: &mut Call) -> BoxFuture<'_, Outcome> {
     })
 }
 
-/// What engines make in the directory of their data.
+/// The entries that the engine creates in its data root.
 const MADE: &[&str] = &[
     "builder",
     "buildkit",

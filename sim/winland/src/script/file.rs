@@ -1,4 +1,4 @@
-//! Files: read, written, received, sent, removed.
+//! Scripts that read, write, transfer and remove files.
 
 use fleet::files::Credentials;
 use futures_util::future::BoxFuture;
@@ -47,7 +47,7 @@ fn read(call: &mut Call) -> BoxFuture<'_, Outcome> {
         let Some(content) = call.read(call.argument(0)) else {
             return Ok(44);
         };
-        // Nobody may be listening any more.
+        // The client may be gone.
         let _ = call.stdout.write_content(&content).await;
         Ok(0)
     })
@@ -87,7 +87,7 @@ fn remove_own(call: &mut Call) -> BoxFuture<'_, Outcome> {
     })
 }
 
-/// Removes a file or a directory, and the one above it if that is empty.
+/// Removes a file or directory, and then its parent if that is empty.
 pub(super) fn remove_own_path(call: &Call, path: &str) -> Result<(), String> {
     call.remove(path)?;
     let (above, _) = path.rsplit_once('\\').unwrap_or_default();
@@ -112,7 +112,7 @@ fn remove_if_empty(call: &Call, directory: &str) -> Result<(), String> {
     }
 }
 
-/// Returns what is at a path, as `Get-PathState` of the discovery script prints it.
+/// Returns the state of a path, as `Get-PathState` in the discovery script prints it.
 pub(super) fn state(call: &Call, path: &str) -> String {
     let exists = |path: &str| {
         let place = call.place(path);
@@ -134,7 +134,7 @@ pub(super) fn state(call: &Call, path: &str) -> String {
     }
 }
 
-/// Returns a path as the scripts take it: `~/` is the home directory, whose files need no directory before them.
+/// Strips a leading `~/` or `~\`, because relative paths already start at the home directory.
 fn from_home(path: &str) -> &str {
     path.strip_prefix("~/")
         .or_else(|| path.strip_prefix("~\\"))
@@ -221,7 +221,7 @@ fn send(call: &mut Call) -> BoxFuture<'_, Outcome> {
             return Ok(44);
         };
         call.say(format!("{} 644", sum(&content.whole()))).await;
-        // Nobody may be listening any more.
+        // The client may be gone.
         let _ = call.stdout.write_content(&content).await;
         Ok(0)
     })

@@ -1,4 +1,4 @@
-//! The host itself: its facts, its environment, its reboots.
+//! Scripts for host facts, diagnostics, environment variables and reboots.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,10 +39,10 @@ pub(super) const SCRIPTS: &[Script] = &[
 /// Where launchpad keeps files.
 const OWN: &str = r"C:\Program Files\launchpad";
 
-/// How long the system lets a reboot wait that was requested.
+/// The delay between a reboot request and the reboot.
 const NOTICE: Duration = Duration::from_secs(5);
 
-/// When the host was booted, in seconds since 1970.
+/// Returns the host's boot time, in Unix seconds.
 fn booted(call: &Call) -> i64 {
     let booted = call.on_host(|host| host.booted + host.clock_skew);
     #[expect(clippy::cast_possible_truncation, reason = "seconds of this century")]
@@ -76,8 +76,8 @@ fn request_reboot(call: &mut Call) -> BoxFuture<'_, Outcome> {
     })
 }
 
-/// Does what `[Environment]::SetEnvironmentVariable` of .NET Framework does with the registry: a variable that is there keeps
-/// the case of its name, and one that is set to nothing is deleted.
+/// Mimics `[Environment]::SetEnvironmentVariable` of .NET Framework: an existing variable in the registry keeps
+/// the case of its name, and an empty value deletes the variable.
 fn set_variable(environment: &mut BTreeMap<String, String>, name: &str, value: &str) {
     let mut known = environment.keys();
     let known = known.find(|known| known.eq_ignore_ascii_case(name));
@@ -123,7 +123,7 @@ fn changed(call: &Call, path: &str) -> Option<f64> {
     stat.ok().map(|stat| stat.modified.as_secs_f64())
 }
 
-/// What the engine says of itself, as lines.
+/// Queries the engine's info and MKE containers. Returns a body and a status line for each response.
 async fn answers(call: &Call) -> Vec<String> {
     let mut lines = Vec::new();
     let filters = "%7B%22name%22:%5B%22%5E/ucp%22,%22%5E/k8s_%22%5D%7D";

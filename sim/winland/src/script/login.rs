@@ -1,4 +1,4 @@
-//! What a login finds, and running what people type.
+//! Scripts that check the login user's access, and that run and kill user commands.
 
 use fleet::process::Signal;
 use futures_util::future::BoxFuture;
@@ -101,7 +101,7 @@ fn run_text(call: &mut Call) -> BoxFuture<'_, Outcome> {
 fn end_process(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
         let id = call.argument(0).parse().unwrap_or_default();
-        // One that has ended already is as good.
+        // The process may have exited already.
         let _ = call.on_host(|host| {
             let leader = fleet::process::Pid(id);
             host.processes.kill_group(leader, Signal::KILL, "root")

@@ -1,4 +1,4 @@
-//! What each script of launchpad does to a host.
+//! The Rust equivalents of launchpad's PowerShell scripts.
 
 mod docker;
 mod engine;
@@ -11,9 +11,9 @@ use futures_util::future::BoxFuture;
 
 use crate::call::{Call, Outcome};
 
-/// What a script does.
+/// The simulation of one script.
 pub(crate) struct Script {
-    /// Its name, that of its file.
+    /// The script's file name, without the extension.
     name: &'static str,
     run: for<'a> fn(&'a mut Call) -> BoxFuture<'a, Outcome>,
 }
@@ -27,7 +27,7 @@ const TABLES: &[&[Script]] = &[
     packages::SCRIPTS,
 ];
 
-/// Runs a script, which is known by its text.
+/// Identifies a script by its text, and runs its simulation.
 pub(crate) async fn run(call: &mut Call, text: &str) -> Outcome {
     let name = configurer::windows::scripts()
         .find(|script| script.text() == text)
@@ -54,7 +54,7 @@ mod tests {
             .flat_map(|table| table.iter().map(|script| script.name))
             .collect();
 
-        // What starts the others is the shell's.
+        // `start` launches the other scripts, and is simulated in `shell`.
         let scripts = configurer::windows::scripts().filter(|script| script.name != "start");
         let missing: Vec<&str> = scripts
             .map(|script| script.name)

@@ -1,4 +1,4 @@
-//! Packages of the engine for hosts without internet, in archives of `tar.exe`.
+//! Scripts that transfer engine packages to air-gapped hosts, as `tar.exe` archives.
 
 use fleet::files::{Archive, Content, Member};
 use futures_util::future::BoxFuture;
