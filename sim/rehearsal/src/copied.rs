@@ -21,7 +21,7 @@ pub const MAX_PROCESSORS: u64 = 1024;
 ///
 /// Fails if the snapshot is malformed, has a newer format, or describes other hosts.
 pub fn read(text: &str, config: &Config) -> Result<Option<Snapshot>, String> {
-    // A configuration can be JSON, too. A damaged snapshot may not be.
+    // Search for keys instead of parsing: a configuration can also be JSON, and a damaged snapshot may not parse.
     let is_json = text.trim_start().starts_with('{');
     if !is_json || !text.contains("\"snapshot\"") || text.contains("\"apiVersion\"") {
         return Ok(None);
@@ -162,7 +162,7 @@ fn host_of(node: &HostSnapshot, config: &Config) -> Option<Host> {
     host.mcr_config.retain(|key, _| withheld.contains(key));
     host.mcr_config.extend(node.settings.clone());
     host.hooks = Hooks::default();
-    // The node gets the labels of the real one afterwards.
+    // `restore_node_settings` applies the real node's labels later.
     host.labels.clear();
     Some(host)
 }

@@ -27,7 +27,7 @@ pub fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
         .build()
 }
 
-/// Removes the settings that simulated hosts cannot follow.
+/// Removes the settings that simulated hosts do not support.
 pub fn adapt(config: &mut config::Config) {
     // Simulated hosts would keep uploaded archives in memory, so pull from a registry instead.
     for host in &mut config.hosts {

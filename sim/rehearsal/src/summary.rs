@@ -49,7 +49,7 @@ pub struct Summary {
     /// All failures, including those of excluded hosts.
     pub failures: Vec<Failure>,
     pub violations: Vec<Violation>,
-    /// The warnings, as failures, so that equal ones are merged in the same way.
+    /// The warnings, stored as failures so that duplicates are grouped in the same way.
     pub warnings: Vec<Failure>,
     /// Number of steps that were started.
     pub steps: usize,
@@ -69,7 +69,7 @@ pub struct Summary {
     pub first_answer: Option<Duration>,
     /// API outages after the first response.
     pub outages: Vec<Outage>,
-    /// The part of the outages that the health checks have seen, and that the report shows.
+    /// The downtime that the health checks observed, which is the figure in the report.
     pub seen_outage_ms: u64,
     /// Quorum statistics of the swarms.
     pub quorum: fleet::Quorum,

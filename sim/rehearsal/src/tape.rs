@@ -72,7 +72,7 @@ impl Sink for Tape {
 }
 
 impl Recorded {
-    /// Returns the phases with steps. Each hop has its own.
+    /// Returns the phases that ran steps, listed separately for each upgrade hop.
     pub(super) fn phases(&self) -> Vec<PhaseTime> {
         let phases = self.run.phases().into_iter().map(|one| {
             let title = self.run.fold.titles.of(one.phase);

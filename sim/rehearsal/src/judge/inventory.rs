@@ -30,8 +30,8 @@ const MKE_STATE: &str = "ucp-cluster-state";
 /// The service that runs MKE on every node.
 const MKE_AGENT: &str = "ucp-agent";
 
-/// The volumes of the fake MKE, and that of etcd, which tests add. The list is independent of the
-/// product's, which it checks.
+/// The volumes of the fake MKE, and the etcd volume that tests add. This list is deliberately separate
+/// from the product's list, so that it can detect errors there.
 const MKE_VOLUMES: [&str; 3] = ["ucp-controller-server-certs", "ucp-node-certs", "ucp-kv"];
 
 /// The services of the fake MKE, except for transient ones.
@@ -145,7 +145,7 @@ impl Inventory {
     }
 
     pub(super) fn check(&self, world: &World, steps: &Steps, violations: &mut Violations) {
-        // A forced swarm leaves a copy with the same id on the other managers.
+        // After `--force-new-cluster`, the other managers keep a copy of the swarm with the same id.
         let (old, new) = world.engines.swarms.split_at(self.swarms);
         let is_copy = |id: &str| old.iter().any(|swarm| swarm.id == id);
         if !self.clusters.is_empty() && new.iter().any(|swarm| !is_copy(&swarm.id)) {

@@ -39,8 +39,8 @@ pub enum Invariant {
     Majority,
     /// Unavailable workers stay within the limit and return to their initial availability.
     Availability,
-    /// A drain stops the last ready replica only of workloads that the plan names, and after a
-    /// successful run, only those are down that the plan names as not returning.
+    /// A drain stops a workload's last ready replica only if the plan announces it. After a successful
+    /// run, every workload has recovered, unless the plan says that it will not.
     Workloads,
     /// An engine that could restart before the run can restart after it.
     Restart,

@@ -24,7 +24,7 @@ pub(super) struct Steps {
     losses: BTreeSet<(LossKind, Target)>,
     /// The hosts on which MKE has been unhealthy since the first plan with a restart.
     without_mke: Option<BTreeSet<HostId>>,
-    /// The resources that these losses name.
+    /// The resources that the declared losses cover.
     covered: BTreeSet<Resource>,
 }
 

@@ -27,9 +27,9 @@ pub(super) struct Workloads {
     /// The workloads that the plans name with an outage, or as not returning.
     announced: BTreeSet<String>,
     not_returning: BTreeSet<String>,
-    /// Whether the run removes a node, or was told to give up what blocks a drain.
+    /// Whether the run removes a node or forces its drains.
     allows_outages: bool,
-    /// Whether the run has an override, only warns, or has warned that it cannot read the workloads.
+    /// Whether replicas may stay down: the run is forced, is not an apply or roll job, or cannot read the workloads.
     allows_losses: bool,
     /// Whether a step of the run has drained a node, or stopped an engine.
     has_interrupted: bool,
@@ -142,7 +142,7 @@ impl Workloads {
     }
 }
 
-/// Counts the tasks whose containers run, whatever the managers believe.
+/// Counts each service's tasks whose containers are running, regardless of the state known to the managers.
 fn services(swarm: &Swarm, now: Duration) -> Replicas {
     let mut all = Replicas::new();
     for (id, tasks) in swarm.tasks_by_service() {
