@@ -1,18 +1,18 @@
-//! The answer of a host, and its form in a file.
+//! The result of a command on a host, and its file format.
 
 /// The exit status and the output of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// The exit status; 255 where a signal has ended the shell.
+    /// The exit status, or 255 if a signal killed the shell.
     pub status: u32,
-    /// What came on standard output.
+    /// The captured stdout.
     pub stdout: String,
-    /// What came on standard error.
+    /// The captured stderr.
     pub stderr: String,
 }
 
 impl Answer {
-    /// Returns the text in which it is recorded.
+    /// Renders the answer in the format of the recorded files.
     pub fn text(&self) -> String {
         format!(
             "status: {}\n--- stdout\n{}--- stderr\n{}",
@@ -23,7 +23,7 @@ impl Answer {
     }
 }
 
-/// Ends the last line, and says so.
+/// Terminates an incomplete last line and marks it, like `diff`.
 fn whole_lines(output: &str) -> String {
     if output.is_empty() || output.ends_with('\n') {
         output.to_owned()

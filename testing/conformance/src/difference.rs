@@ -1,11 +1,11 @@
-//! How an answer differs from a recording.
+//! Line diffs between an answer and a recording.
 
 use std::fmt::Write as _;
 
 use crate::{Answer, Recording, Rules};
 
-/// Returns how an answer differs from the recorded one: missing lines begin with `-`,
-/// lines that are too many with `+`. Nothing where it is the same answer.
+/// Returns the diff between the recorded answer and `answer`, or `None` if they match after normalisation.
+/// Missing lines start with `-`, and unexpected lines with `+`.
 pub fn difference(rules: &Rules, recording: &Recording, answer: &Answer) -> Option<String> {
     let recorded = recording.recorded.as_deref().unwrap_or_default();
     let expected = rules.apply_to(recording, recorded);
@@ -13,7 +13,7 @@ pub fn difference(rules: &Rules, recording: &Recording, answer: &Answer) -> Opti
     (expected != got).then(|| changed_lines(&expected, &got))
 }
 
-/// Returns the lines that stand in only one of two texts.
+/// Returns a diff without context lines.
 fn changed_lines(expected: &str, got: &str) -> String {
     let expected: Vec<&str> = expected.split('\n').collect();
     let got: Vec<&str> = got.split('\n').collect();
@@ -40,7 +40,7 @@ fn changed_lines(expected: &str, got: &str) -> String {
     text
 }
 
-/// Returns, for each pair of places, how many lines after them two texts have in common at most.
+/// Returns the length of the longest common subsequence for each pair of suffixes.
 fn common_lengths(expected: &[&str], got: &[&str]) -> Vec<Vec<usize>> {
     let mut common = vec![vec![0_usize; got.len() + 1]; expected.len() + 1];
     for one in (0..expected.len()).rev() {

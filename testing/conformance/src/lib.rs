@@ -21,7 +21,7 @@ pub mod recording;
 pub mod rules;
 pub mod state;
 
-/// Where recordings and rules are in the repository.
+/// The directory of the recordings and rules, relative to the repository root.
 pub const DATA: &str = "testing/conformance";
 
 pub use answer::Answer;

@@ -1,12 +1,12 @@
-//! The packages of the hosts with rpm: what is installed at first, and what repositories offer. What the
-//! words mean is told at the head of the table, `testing/conformance/packages.txt`.
+//! Parses `testing/conformance/packages.txt`, the table of preinstalled and available packages of RPM-based hosts.
+//! The header of that file describes the format.
 
 use anyhow::{Context, Result, bail};
 
 /// A package of the table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Package {
-    /// Its name.
+    /// The package name.
     pub name: String,
     /// `[EPOCH:]VERSION-RELEASE`.
     pub version: String,
@@ -14,41 +14,41 @@ pub struct Package {
     pub architecture: String,
     /// `installed`, `base`, or a channel of the engine.
     pub place: String,
-    /// What it is, in one line.
+    /// The one-line description.
     pub summary: String,
-    /// Its licence.
+    /// The licence.
     pub license: String,
-    /// What it provides besides its name.
+    /// The capabilities that the package provides, besides its name.
     pub provides: Vec<String>,
-    /// What it needs.
+    /// The dependencies.
     pub requires: Vec<String>,
-    /// What it cannot be beside.
+    /// The conflicting packages.
     pub conflicts: Vec<String>,
-    /// What it takes the place of.
+    /// The packages that this one replaces.
     pub obsoletes: Vec<String>,
-    /// Its files.
+    /// The files that the package installs.
     pub files: Vec<File>,
-    /// `pre`, `post`, `preun` or `postun`, and the text.
+    /// The scriptlets, as pairs of kind (`pre`, `post`, `preun` or `postun`) and script.
     pub scripts: Vec<(String, String)>,
-    /// How large the archive is, and what is in it.
+    /// The download size and the installed size, in bytes.
     pub size: Option<(u64, u64)>,
 }
 
 /// A file of a package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
-    /// Where it is.
+    /// The absolute path.
     pub path: String,
-    /// Whether it is one that users change.
+    /// Whether the file is marked `%config(noreplace)`.
     pub is_configuration: bool,
 }
 
 impl Package {
-    /// Reads the packages that are there for a state.
+    /// Parses the packages in `table` that apply to `state`.
     ///
     /// # Errors
     ///
-    /// Fails where a line has a word that the head of the table does not know.
+    /// Fails if a line is malformed or has an unknown keyword.
     pub fn read_all(table: &str, state: &str) -> Result<Vec<Self>> {
         let table = table.replace("{dist}", state);
         let blocks = table
@@ -71,7 +71,7 @@ impl Package {
         (epoch, version, release)
     }
 
-    /// Returns what is in each of its files.
+    /// Returns the placeholder content of every file in the package.
     #[must_use]
     pub fn content(&self) -> String {
         format!("{}-{}\n", self.name, self.evr().1)
@@ -87,7 +87,7 @@ impl File {
     }
 }
 
-/// Reads a block; there is nothing where it is for another state.
+/// Parses one package. Returns `None` if it is restricted to another state.
 fn parse(block: &str, state: &str) -> Result<Option<Package>> {
     let mut package = Package::default();
     for line in block.lines() {

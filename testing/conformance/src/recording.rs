@@ -1,4 +1,4 @@
-//! Recordings, and the program that is sent for one.
+//! Loads recordings, and builds the shell program that runs each one on a host.
 
 use std::path::{Path, PathBuf};
 
@@ -10,46 +10,46 @@ use crate::state::State;
 /// A command or a script, with the answer of a real host.
 #[derive(Clone, Debug)]
 pub struct Recording {
-    /// What the hosts are.
+    /// The host state in which the command runs.
     pub state: &'static State,
-    /// The name of its file, without the extension.
+    /// The file name, without the extension.
     pub name: String,
-    /// What sends it: a phase and its step, a part of a crate, or a user's hook.
+    /// The origin of the command: a phase and its step, a part of a crate, or a user's hook.
     pub from: String,
-    /// The program that it is about, with its version, where that is not told for its whole state.
+    /// The recorded program and its version, unless these are documented for the whole state.
     pub of: String,
-    /// Whether it is run through sudo.
+    /// Whether the command runs through sudo.
     pub is_root: bool,
-    /// The host.
+    /// The host on which the command runs.
     pub host: String,
-    /// Its arguments, quoted as for a shell.
+    /// The shell-quoted arguments.
     pub arguments: String,
-    /// Its standard input; `/dev/null` where there is none.
+    /// The data for stdin. `None` redirects stdin from `/dev/null`.
     pub stdin: Option<String>,
-    /// The files of the repository that hold its script; none if the command holds it itself.
+    /// The repository files that contain the script. Empty if the script is inline.
     pub files: Vec<String>,
-    /// The text that is run.
+    /// The script to run.
     pub script: String,
-    /// What hosts of the lab have answered, where they were asked already.
+    /// The recorded answer, or `None` if there is none yet.
     pub recorded: Option<String>,
 }
 
-/// A word that stands for what a command cannot know.
+/// A placeholder for a value that is known only at run time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Word {
     /// The password of the user `puller` at `private.lab`.
     PrivatePassword,
-    /// The swarm's token for workers.
+    /// The swarm's join token for workers.
     WorkerToken,
-    /// The id of the host in the swarm.
+    /// The swarm node ID of the host.
     NodeId,
 }
 
 impl Word {
-    /// All of them.
+    /// All placeholders.
     pub const ALL: [Self; 3] = [Self::PrivatePassword, Self::WorkerToken, Self::NodeId];
 
-    /// Returns how it is written in a command.
+    /// Returns the placeholder as it appears in a command.
     pub fn text(self) -> &'static str {
         match self {
             Self::PrivatePassword => "{{private-password}}",
@@ -58,7 +58,7 @@ impl Word {
         }
     }
 
-    /// Returns the host to ask and the command that root runs there; none for what no host knows.
+    /// Returns the host and the root command that prints the value, or `None` if no host has the value.
     pub fn question(self, recording: &Recording) -> Option<(&str, &'static str)> {
         match self {
             Self::PrivatePassword => None,
@@ -69,8 +69,7 @@ impl Word {
 }
 
 impl Recording {
-    /// Reads all recordings of a state, in their order, with their scripts and answers. `root` is that of
-    /// the repository.
+    /// Reads the recordings of `state` with their scripts and answers, sorted by name. `root` is the repository root.
     ///
     /// # Errors
     ///
@@ -89,7 +88,7 @@ impl Recording {
         paths.iter().map(|path| read(root, state, path)).collect()
     }
 
-    /// Reads a recording off its text. A script in other files stays empty.
+    /// Parses a command file. Does not load the files named by `# script:`.
     pub fn parse(state: &'static State, name: &str, text: &str) -> Self {
         let mut recording = Self {
             state,
@@ -129,7 +128,7 @@ impl Recording {
         recording
     }
 
-    /// Returns its state and its name.
+    /// Returns `STATE/NAME`.
     pub fn path(&self) -> String {
         format!("{}/{}", self.state.name, self.name)
     }
@@ -140,7 +139,7 @@ impl Recording {
         directory.join(format!("{}.txt", self.name))
     }
 
-    /// Returns the words that have to be replaced in it.
+    /// Returns the placeholders used in the script, the arguments or stdin.
     pub fn words(&self) -> Vec<Word> {
         let stdin = self.stdin.as_deref().unwrap_or_default();
         let texts = [self.script.as_str(), &self.arguments, stdin];
@@ -148,7 +147,7 @@ impl Recording {
         Word::ALL.into_iter().filter(stands).collect()
     }
 
-    /// Returns the program that is sent, with words replaced.
+    /// Returns the shell program to send to the host, with the placeholders substituted.
     pub fn program(&self, words: &[(Word, String)]) -> String {
         let fill = |text: &str| {
             words.iter().fold(text.to_owned(), |text, (word, value)| {

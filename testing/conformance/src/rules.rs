@@ -1,5 +1,5 @@
-//! What differs from run to run is taken out of both sides before they are compared:
-//! `testing/conformance/normalise.md`.
+//! Normalises output that varies between runs, so that answers can be compared.
+//! The rules are in `testing/conformance/normalise.md`.
 
 use anyhow::{Context, Result, bail};
 use regex::{Captures, Regex};
@@ -9,7 +9,7 @@ use crate::recording::Recording;
 /// Recordings whose lines have no defined order.
 const UNORDERED: &[&str] = &["probe-sources", "pull-unknown"];
 
-/// The rules, in their order.
+/// The normalisation rules, in the order in which they apply.
 #[derive(Debug)]
 pub struct Rules {
     replacements: Vec<(Regex, String)>,
@@ -17,11 +17,11 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Reads them off the document that gives their reasons.
+    /// Parses the `find` and `put` lines of `normalise.md`.
     ///
     /// # Errors
     ///
-    /// Fails where a pattern is none, where it has no replacement, and where there are no rules.
+    /// Fails if a pattern is invalid, if `find` and `put` do not alternate, or if there are no rules.
     pub fn parse(document: &str) -> Result<Self> {
         let mut replacements = Vec::new();
         let mut pattern: Option<Regex> = None;
@@ -47,7 +47,7 @@ impl Rules {
         })
     }
 
-    /// Applies them to an answer to the command of `recording`.
+    /// Normalises an answer to the command of `recording`.
     pub fn apply_to(&self, recording: &Recording, text: &str) -> String {
         if UNORDERED.iter().any(|name| recording.name.contains(name)) {
             self.apply_unordered(text)
@@ -56,7 +56,7 @@ impl Rules {
         }
     }
 
-    /// Applies them where the order of lines matters.
+    /// Normalises text whose line order matters.
     pub fn apply(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for (pattern, put) in &self.replacements {
@@ -65,7 +65,7 @@ impl Rules {
         sort_ports(&self.sort_remote_managers(&text))
     }
 
-    /// Applies them to text whose lines have no defined order.
+    /// Normalises text whose lines have no defined order.
     pub fn apply_unordered(&self, text: &str) -> String {
         let text = self.apply(text);
         let mut lines: Vec<&str> = text.lines().collect();
@@ -88,8 +88,7 @@ impl Rules {
     }
 }
 
-/// The kernel's table of sockets has no order that anybody promises, and so the lines of `ss` have
-/// none.
+/// Sorts consecutive socket lines of `ss`, because the kernel lists sockets in no guaranteed order.
 fn sort_ports(text: &str) -> String {
     let mut lines: Vec<&str> = text.lines().collect();
     let mut from = 0;
@@ -104,7 +103,7 @@ fn sort_ports(text: &str) -> String {
     lines.join("\n")
 }
 
-/// Whether a line is one of `ss -l`, or of `ss state listening`, which names no state.
+/// Returns whether `line` is a row of `ss -l`, or of `ss state listening`, which omits the state column.
 fn is_socket(line: &str) -> bool {
     let words: Vec<&str> = line.split_whitespace().collect();
     let is_number = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());

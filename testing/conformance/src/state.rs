@@ -1,6 +1,6 @@
-//! What hosts are when commands are run on them.
+//! The host states in which recorded commands run.
 
-/// The system of the hosts of a state.
+/// The operating system of a state's hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum System {
     /// Ubuntu 22.04: apt.
@@ -11,7 +11,7 @@ pub enum System {
     Sles,
     /// Ubuntu 22.04 with OpenRC in place of systemd.
     OpenRc,
-    /// Ubuntu 26.04: coreutils of uutils, sudo-rs.
+    /// Ubuntu 26.04: uutils coreutils and sudo-rs.
     Uutils,
 }
 
@@ -20,15 +20,15 @@ pub enum System {
 pub struct State {
     /// The directory of its commands and recorded answers.
     pub name: &'static str,
-    /// Their system.
+    /// The operating system of the hosts.
     pub system: System,
-    /// The hosts; those of states with the same ones follow each other on them.
+    /// The host names. Consecutive states with the same names and system share their hosts.
     pub hosts: &'static [&'static str],
-    /// The host of a command that names none.
+    /// The default host, for commands without `# host:`.
     pub host: &'static str,
-    /// Whether launchpad has made a cluster of the hosts.
+    /// Whether launchpad has installed a cluster on the hosts.
     pub is_installed: bool,
-    /// Whether a command sees what those before it have done.
+    /// Whether commands may depend on the effects of earlier commands.
     pub is_ordered: bool,
 }
 
@@ -101,12 +101,12 @@ pub const STATES: &[State] = &[
 ];
 
 impl State {
-    /// Returns the state with a name.
+    /// Looks up a state by name.
     pub fn named(name: &str) -> Option<&'static Self> {
         STATES.iter().find(|state| state.name == name)
     }
 
-    /// Says whether its commands are run on the hosts of the state before it.
+    /// Returns whether this state reuses the hosts of the preceding state, `before`.
     #[must_use]
     pub fn follows(&self, before: &Self) -> bool {
         (self.hosts, self.system) == (before.hosts, before.system)

@@ -1,1 +1,1 @@
-//! Nothing: see the manifest.
+//! An empty crate that unifies the features of shared dependencies. See its `Cargo.toml`.

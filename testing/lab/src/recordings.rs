@@ -35,7 +35,7 @@ pub(crate) async fn run(
         writes,
         report: Report::new(writes),
     };
-    // Those of the last run.
+    // Remove the answers that the previous run saved.
     crate::cache::remove(&run.answers)?;
     let ended = caught(run.all(launchpad)).await;
     if ended.is_err() {
@@ -56,12 +56,12 @@ struct Run<'a> {
     scene: Scene,
     selection: &'a Selection,
     writes: Writes,
-    /// Where answers that differ are kept, whole.
+    /// The directory in which differing answers are saved in full.
     answers: PathBuf,
     report: Report,
 }
 
-/// Returns what hosts of a system are made of, and the packages that they are offered.
+/// Returns the host image and engine packages for `system`, or `None` if the lab does not support it.
 fn image_of(system: System) -> Option<(Flavour, Engines)> {
     match system {
         System::Ubuntu => Some((Flavour::Bare, Engines::Real)),
@@ -73,7 +73,7 @@ fn image_of(system: System) -> Option<(Flavour, Engines)> {
 
 impl Run<'_> {
     async fn all(&mut self, launchpad: &Path) -> Result<()> {
-        // Before hosts are started: a binary that is missing is known at once.
+        // Fail before starting any host if the binary is missing.
         let mut states = self.selection.states.iter();
         if states.any(|(state, _)| state.is_installed) {
             self.scene.use_launchpad(launchpad)?;
@@ -145,7 +145,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Compares an answer with the recorded one, and replaces that on request.
+    /// Compares an answer with the recorded one, and updates the recording if requested.
     fn compare(&self, recording: &Recording, answer: &Answer) -> Result<End> {
         let difference = conformance::difference(&self.selection.rules, recording, answer);
         if self.writes.wants(difference.is_some()) {

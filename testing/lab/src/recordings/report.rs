@@ -1,4 +1,4 @@
-//! How recordings went, in words.
+//! Reports the results of a conformance run.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -11,16 +11,16 @@ use crate::lab::services::MKE_VERSIONS;
 use crate::recipe::packages::OLD_CHANNEL;
 use crate::talk::{Talk, seconds};
 
-/// How many lines of a difference are shown.
+/// The maximum number of diff lines to print.
 const SHOWN_LINES: usize = 20;
 
-/// How many characters of such a line are shown.
+/// The maximum number of characters to print per diff line.
 const SHOWN_CHARACTERS: usize = 160;
 
-/// How many characters say of which side a line is.
+/// The length of a diff line's prefix: the sign and a space.
 const MARK: usize = 2;
 
-/// How a recording went.
+/// The result of running one recording.
 #[derive(Debug)]
 pub(super) struct Outcome {
     pub(super) path: String,
@@ -28,21 +28,21 @@ pub(super) struct Outcome {
     pub(super) end: End,
 }
 
-/// What became of an answer.
+/// The verdict on an answer.
 #[derive(Debug)]
 pub(super) enum End {
     /// The answer equals the recorded one.
     Equal,
-    /// It is another one; lines that differ.
+    /// The answer differs. Contains the diff.
     Different(String),
     /// The answer was recorded.
     Recorded,
-    /// There is none, and why.
+    /// The command could not be run to completion. Contains the error.
     NoAnswer(String),
 }
 
 impl Outcome {
-    /// Says it.
+    /// Prints the result, with its diff or error.
     pub(super) fn say(&self, talk: Talk) {
         let (word, detail) = match &self.end {
             End::Equal => ("equal    ", String::new()),
@@ -55,7 +55,7 @@ impl Outcome {
     }
 }
 
-/// Returns the beginning of a difference; of long lines, what is around their first difference.
+/// Truncates a diff, and shortens long lines to the part around their first difference.
 fn short(difference: &str) -> String {
     let lines: Vec<&str> = difference.lines().collect();
     let mut shown: Vec<String> = Vec::new();
@@ -71,7 +71,7 @@ fn short(difference: &str) -> String {
     shown.join("\n")
 }
 
-/// Returns how many characters a line that is missing and one that is too many begin with alike.
+/// Returns the length of the common prefix of a `-` line and a `+` line, or 0 if both have the same sign.
 fn common_start(one: &str, other: &str) -> usize {
     if one.starts_with('-') == other.starts_with('-') {
         return 0;
@@ -80,7 +80,7 @@ fn common_start(one: &str, other: &str) -> usize {
     pairs.take_while(|(one, other)| one == other).count()
 }
 
-/// Cuts a long line to what is around a place in it.
+/// Shortens a long line to the part around the character offset `place`.
 fn cut(line: &str, place: usize) -> String {
     if line.chars().count() <= SHOWN_CHARACTERS {
         return line.to_owned();
@@ -93,11 +93,11 @@ fn cut(line: &str, place: usize) -> String {
     format!("{mark}{dots}{shown}…")
 }
 
-/// How all recordings went.
+/// The results of all recordings.
 pub(crate) struct Report {
     writes: Writes,
     outcomes: Vec<Outcome>,
-    /// Of what and when recordings were made, where any was.
+    /// The date and the software versions, if any answer was recorded.
     pub(super) circumstances: Option<String>,
 }
 
@@ -114,12 +114,12 @@ impl Report {
         self.outcomes.push(outcome);
     }
 
-    /// Says whether a recording was written.
+    /// Returns whether any answer was recorded.
     pub(super) fn has_recorded(&self) -> bool {
         self.count(|end| matches!(end, End::Recorded)) > 0
     }
 
-    /// Says it.
+    /// Prints the failures and a summary.
     pub(crate) fn say(&self, talk: Talk) {
         for outcome in &self.outcomes {
             let word = match &outcome.end {
@@ -174,7 +174,7 @@ impl Report {
     }
 }
 
-/// Asks a host for what the README says of recordings.
+/// Reads the date and the software versions from `host`, for the README's `Recorded on …` paragraph.
 pub(super) async fn circumstances(host: &Host) -> Result<String> {
     let script = r#"
         date +%F

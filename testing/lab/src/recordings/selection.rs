@@ -5,19 +5,19 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use conformance::{DATA, Recording, Rules, STATES, State};
 
-/// Recordings, with what they are compared by.
+/// The selected recordings, and the normalisation rules for comparing them.
 pub(crate) struct Selection {
     /// The root of the repository.
     pub(super) root: PathBuf,
     pub(super) rules: Rules,
-    /// The recordings to run, by their states.
+    /// The recordings to run, grouped by state.
     pub(super) states: Vec<(&'static State, Vec<Recording>)>,
-    /// Beginnings of the paths of the recordings that are compared; all of them where there are none.
+    /// The path prefixes of the recordings to compare. Empty selects all.
     words: Vec<String>,
 }
 
 impl Selection {
-    /// Reads the recordings whose path begins with one of the words, and those that have to run before them.
+    /// Reads the recordings whose path starts with one of `words`, and those that must run before them.
     pub(crate) fn read(root: &Path, words: &[String]) -> Result<Self> {
         let document = root.join(DATA).join("normalise.md");
         let text = std::fs::read_to_string(&document)
@@ -51,7 +51,7 @@ impl Selection {
         })
     }
 
-    /// Says whether a recording is compared.
+    /// Returns whether `recording` is selected for comparison.
     pub(super) fn has(&self, recording: &Recording) -> bool {
         is_chosen(recording, &self.words)
     }

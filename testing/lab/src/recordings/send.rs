@@ -8,10 +8,10 @@ use conformance::{Answer, Recording, Word};
 use crate::lab::Lab;
 use crate::lab::services::PRIVATE_PASSWORD_FILE;
 
-/// How long a command may take; the slowest takes a quarter of a minute.
+/// The timeout of a command. The slowest takes about 15 s.
 const DEADLINE: Duration = Duration::from_secs(300);
 
-/// What the ssh client says with status 255 where it was not the shell that ended so.
+/// Prefixes of the errors of `ssh` itself, which distinguish its exit status 255 from the remote shell's.
 const SSH_FAILURES: &[&str] = &[
     "ssh: ",
     "Connection ",
@@ -20,7 +20,7 @@ const SSH_FAILURES: &[&str] = &[
     "client_loop: ",
 ];
 
-/// Runs a command and returns what came.
+/// Runs the command of `recording` over SSH.
 pub(super) async fn send(lab: &Lab, recording: &Recording) -> Result<Answer> {
     let mut words = Vec::new();
     for word in recording.words() {
@@ -44,7 +44,7 @@ pub(super) async fn send(lab: &Lab, recording: &Recording) -> Result<Answer> {
     })
 }
 
-/// Returns what a word stands for at this moment.
+/// Returns the current value of a placeholder.
 async fn value(lab: &Lab, recording: &Recording, word: Word) -> Result<String> {
     let Some((host, command)) = word.question(recording) else {
         let file = lab.dir().join(PRIVATE_PASSWORD_FILE);
@@ -52,11 +52,11 @@ async fn value(lab: &Lab, recording: &Recording, word: Word) -> Result<String> {
             .context("cannot read the password of the private registry");
     };
     let said = lab.host(host)?.exec(["sh", "-c", command]).finish().await?;
-    // A host outside of the swarm has no answer; then the command is about that.
+    // The value is empty on a host outside the swarm, which is then the case that the recording tests.
     Ok(said.text().to_owned())
 }
 
-/// Returns the words of the ssh client where they are its own.
+/// Returns the error message if `ssh` itself failed.
 fn ssh_failure(status: u32, stderr: &str) -> Option<&str> {
     let last = stderr.lines().last()?;
     let is_own = SSH_FAILURES.iter().any(|start| last.starts_with(start));

@@ -11,9 +11,9 @@ use anyhow::{Context, Result};
 pub(crate) enum Writes {
     /// None: answers are compared.
     Nothing,
-    /// Those that differ, so that equal ones make no noise.
+    /// Only answers that differ, to avoid noisy diffs.
     Differing,
-    /// Those of all recordings that were chosen.
+    /// The answers of all selected recordings.
     All,
 }
 
@@ -27,7 +27,7 @@ impl Writes {
         }
     }
 
-    /// Says whether an answer is recorded.
+    /// Returns whether to record an answer.
     pub(super) fn wants(self, is_different: bool) -> bool {
         match self {
             Self::Nothing => false,
