@@ -1,4 +1,4 @@
-//! Test cases: what users do, asserted from the hosts' side, and the faults that must turn each of them red.
+//! Test cases: user workflows that are verified on the hosts, and the injected faults that must make them fail.
 
 mod adopt;
 mod adopted;
@@ -47,15 +47,15 @@ use crate::talk::seconds;
 pub(crate) use fault::Fault;
 pub(crate) use runner::{caught, run_all, run_faults};
 
-/// Something users do, with what must then be true.
+/// A user workflow and its assertions.
 pub(crate) struct Case {
     pub(crate) name: &'static str,
-    /// What is proved, in one line.
+    /// A one-line summary of the behaviour under test.
     pub(crate) about: &'static str,
-    /// The hosts it starts with.
+    /// The hosts to start before the test case runs.
     hosts: &'static [&'static str],
     flavour: Flavour,
-    /// What the hosts are when it starts, and when it has ended well.
+    /// The state of the hosts before the test case, and after it has passed.
     from: State,
     leaves: State,
     run: for<'a> fn(&'a mut Scene) -> BoxFuture<'a, Result<()>>,
@@ -68,14 +68,14 @@ impl Case {
     }
 }
 
-/// What a set of hosts is.
+/// The state of the running hosts, which decides whether the next test case can reuse them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// Fresh.
+    /// Freshly started.
     Bare,
     /// A cluster made by `apply` of the lab's configuration.
     Installed,
-    /// Anything: the next test case gets fresh hosts.
+    /// Arbitrarily modified. The next test case gets fresh hosts.
     Used,
 }
 
@@ -165,7 +165,7 @@ const CASES: &[Case] = &[
     Case {
         name: "hard/mixed",
         about: "Ubuntu, Rocky Linux and SLES in one cluster: an apply, an engine upgrade and a reset, on hosts with a history",
-        // It starts those of the other systems itself.
+        // The test case starts the Rocky Linux and SLES hosts itself.
         hosts: &["m1"],
         flavour: Flavour::Bare,
         from: State::Bare,
@@ -202,7 +202,7 @@ const CASES: &[Case] = &[
     Case {
         name: "hard/outages",
         about: "a dead engine, a frozen host, a new host key, another swarm, a slow way, a reboot",
-        // As `hard/change` leaves them: `lab run hard/change hard/outages` installs only once.
+        // The hosts that `hard/change` leaves, so `lab run hard/change hard/outages` installs only once.
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],
         flavour: Flavour::Bare,
         from: State::Installed,
@@ -257,7 +257,7 @@ const CASES: &[Case] = &[
     Case {
         name: "hard/files",
         about: "new hosts pull from a registry whose CA is in `files`; a reset removes only what was created",
-        // It starts the worker itself.
+        // The test case starts the worker itself.
         hosts: &["m1"],
         flavour: Flavour::Bare,
         from: State::Bare,
@@ -359,7 +359,7 @@ const CASES: &[Case] = &[
     Case {
         name: "hard/air-gap",
         about: "a cluster without internet is installed from a bundle, and upgraded from a second one",
-        // It starts the others itself.
+        // The test case starts the other hosts itself.
         hosts: &["m1", "w1"],
         flavour: Flavour::Bare,
         from: State::Bare,
@@ -387,7 +387,7 @@ const CASES: &[Case] = &[
     Case {
         name: "hard/msr",
         about: "MSR on three systems: installed, upgraded, a lost host replaced, removed",
-        // It starts those of the other systems itself.
+        // The test case starts the Rocky Linux and SLES hosts itself.
         hosts: &["m1", "w1"],
         flavour: Flavour::Bare,
         from: State::Bare,
@@ -403,7 +403,7 @@ const THIRTY: &[&str] = &[
     "w26", "w27",
 ];
 
-/// What a test case works with.
+/// The context of a test case: the lab, the binary under test, the fault to inject, and the failed checks.
 pub(crate) struct Scene {
     pub(crate) lab: Lab,
     launchpad: Option<Launchpad>,
@@ -413,7 +413,7 @@ pub(crate) struct Scene {
 }
 
 impl Scene {
-    /// Starts with a lab that may have hosts of others.
+    /// Creates a context for `lab`, which may already have running hosts.
     pub(crate) fn new(lab: Lab) -> Self {
         Self {
             lab,
@@ -424,7 +424,7 @@ impl Scene {
         }
     }
 
-    /// Puts fresh hosts in the place of those that run.
+    /// Replaces all running hosts with fresh ones.
     pub(crate) async fn start_hosts(&mut self, names: &[&str], flavour: Flavour) -> Result<()> {
         let names = names
             .iter()
@@ -434,45 +434,44 @@ impl Scene {
         self.lab.add_hosts(&names, flavour).await
     }
 
-    /// Names the binary of Launchpad.
+    /// Sets the launchpad binary under test.
     pub(crate) fn use_launchpad(&mut self, binary: &Path) -> Result<()> {
         let output = self.lab.dir().join("output");
         self.launchpad = Some(Launchpad::new(binary, &self.lab.home(), &output)?);
         Ok(())
     }
 
-    /// Makes a cluster of all hosts, and looks whether it is whole.
+    /// Installs a cluster on all hosts, and checks that it has converged.
     pub(crate) async fn install(&mut self) -> Result<()> {
         let config = self.save(&self.lab.config())?;
         self.launchpad()?
             .run(&["apply", "-c", &config])
             .await?
             .expect(0)?;
-        // Agents start what belongs to their nodes by themselves, some of it after the apply.
+        // MKE agents start their containers asynchronously, some of them after `apply` has exited.
         converged::check(self, MKE_VERSIONS[0]).await?;
         Ok(())
     }
 
-    /// Returns the problems that were noted since the last call.
+    /// Returns the problems recorded since the last call.
     pub(crate) fn take_problems(&mut self) -> Vec<String> {
         std::mem::take(&mut self.problems)
     }
 
-    /// Returns Launchpad.
     pub(crate) fn launchpad(&self) -> Result<&Launchpad> {
         self.launchpad
             .as_ref()
             .context("this test case does not run launchpad")
     }
 
-    /// Notes a problem unless something is true; the test case goes on, to show all problems at once.
+    /// Records a problem unless `is_true`. The test case continues, so that one run reports all problems.
     pub(crate) fn check(&mut self, is_true: bool, problem: impl FnOnce() -> String) {
         if !is_true {
             self.problem(problem());
         }
     }
 
-    /// Notes a problem unless two things are equal.
+    /// Records a problem unless `found` equals `wanted`.
     pub(crate) fn check_equal<T: PartialEq + fmt::Debug>(
         &mut self,
         what: &str,
@@ -484,7 +483,7 @@ impl Scene {
         }
     }
 
-    /// Notes a problem.
+    /// Prints and records a problem.
     pub(crate) fn problem(&mut self, problem: String) {
         let mut lines = problem.lines();
         self.lab
@@ -494,7 +493,7 @@ impl Scene {
         self.problems.push(problem);
     }
 
-    /// Says what comes next, and plants the fault that belongs here.
+    /// Marks the injection point `name`, and injects the selected fault if it belongs there.
     pub(crate) async fn moment(&mut self, name: &str) -> Result<()> {
         match self.fault {
             Some(fault) if fault.moment == name => {
@@ -522,7 +521,7 @@ impl Scene {
     }
 }
 
-/// How a test case, or a fault, went.
+/// The result of a test case or a fault injection.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     name: String,
@@ -539,7 +538,7 @@ impl Outcome {
         }
     }
 
-    /// Says whether all was as expected.
+    /// Returns whether there were no problems.
     pub(crate) fn is_green(&self) -> bool {
         self.problems.is_empty()
     }
@@ -563,13 +562,13 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// The beginning of the names of test cases that take long, and run only where they are named.
+/// The name prefix of slow test cases, which run only on request.
 const HARD: &str = "hard/";
 
-/// The beginning of the names of benchmarks. They check nothing, and run only if they are named.
+/// The name prefix of benchmarks. They check nothing, and run only on request.
 const BENCH: &str = "bench/";
 
-/// Returns the test cases with these names, or those of CI if there are none. `hard` selects all hard ones.
+/// Returns the named test cases, or the CI set if `names` is empty. `hard` selects all hard ones.
 pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {
     let checks = CASES.iter().filter(|case| !case.name.starts_with(BENCH));
     let (hard, usual): (Vec<_>, Vec<_>) = checks.partition(|case| case.is_hard());
@@ -598,7 +597,7 @@ fn by_name(name: &str) -> Result<&'static Case> {
     })
 }
 
-/// Returns the faults with these names; all if there are none.
+/// Returns the named faults, or all if `names` is empty.
 pub(crate) fn select_faults(names: &[String]) -> Result<Vec<&'static Fault>> {
     if names.is_empty() {
         return Ok(fault::FAULTS.iter().collect());

@@ -1,9 +1,9 @@
-//! Client tests of the simulated fleet: tools that know nothing of it, run against `launchpad fleet up`.
+//! Tests the simulated fleet by running unmodified third-party tools against `launchpad fleet up`.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `sim` | a fleet that is up, and the ways in which a test looks at it |
-//! | `stock` | the clients of OpenSSH, rsync's and curl's |
+//! | `sim` | a running fleet, and access to its hosts |
+//! | `stock` | the OpenSSH clients, rsync and curl |
 //! | `ansible` | Ansible without Python on the hosts |
 
 mod ansible;
@@ -20,13 +20,12 @@ use anyhow::{Result, anyhow, bail};
 use crate::talk::{Talk, seconds};
 use sim::Sim;
 
-/// What a check does.
 type Check = for<'a> fn(&'a Bench) -> Pin<Box<dyn Future<Output = Result<()>> + 'a>>;
 
 /// How long a check may take.
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// A client and what is tested with it.
+/// A client and its named checks.
 struct Client {
     name: &'static str,
     checks: &'static [(&'static str, Check)],
@@ -43,10 +42,10 @@ const CLIENTS: &[Client] = &[
     },
 ];
 
-/// What checks work with.
+/// The fixture that the checks of one client share.
 pub(crate) struct Bench {
     sim: Sim,
-    /// A directory for files of this machine.
+    /// A temporary directory for local files.
     directory: PathBuf,
 }
 
@@ -56,7 +55,7 @@ impl Bench {
     }
 }
 
-/// Tests with the clients of these names, with all if none is named, each on a fresh fleet.
+/// Runs the checks of the named clients, or of all if `names` is empty. Each client gets a fresh fleet.
 pub(crate) async fn run(talk: Talk, names: &[String], launchpad: &Path) -> Result<ExitCode> {
     let launchpad = std::path::absolute(launchpad)?;
     if let Some(name) = names.iter().find(|name| {
@@ -100,7 +99,7 @@ pub(crate) async fn run(talk: Talk, names: &[String], launchpad: &Path) -> Resul
     })
 }
 
-/// Fails with what was said unless something is so.
+/// Fails unless `is_so` is true, and includes the output `said` in the error.
 fn ensure_so(is_so: bool, what: &str, said: impl std::fmt::Debug) -> Result<()> {
     if !is_so {
         bail!("{what}: {said:#?}");
@@ -108,7 +107,7 @@ fn ensure_so(is_so: bool, what: &str, said: impl std::fmt::Debug) -> Result<()> 
     Ok(())
 }
 
-/// Fails unless what came is what was expected.
+/// Fails unless `came` equals `expected`.
 fn ensure_same<T: PartialEq<U> + std::fmt::Debug, U: std::fmt::Debug>(
     what: &str,
     came: T,

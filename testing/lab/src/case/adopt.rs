@@ -28,7 +28,6 @@ END
     systemctl restart docker
 "#;
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let made = make_cluster(scene).await;
     made.context("cannot install the cluster")?;
@@ -71,7 +70,7 @@ async fn make_cluster(scene: &mut Scene) -> Result<()> {
     cluster::wait_named(&manager).await
 }
 
-/// Writes the configuration to `path`, and checks it and that no host has changed.
+/// Runs `init --from-cluster`, checks the configuration written to `path`, and checks that no host has changed.
 async fn adopt(scene: &mut Scene, path: &str) -> Result<()> {
     let hosts = scene.lab.hosts.clone();
     let before = try_join_all(hosts.iter().map(Host::inventory)).await?;

@@ -1,4 +1,4 @@
-//! A cluster that the Go Launchpad has left: nothing of it is recorded, and launchpad takes it over.
+//! Takes over a cluster installed by the Go Launchpad, which has none of launchpad's recorded state.
 
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
@@ -36,7 +36,6 @@ END
     systemctl enable --now docker
 "#;
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     install(scene).await.context("cannot install the cluster")?;
     converged::check(scene, MKE_VERSIONS[0]).await?;
@@ -55,7 +54,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let path = scene.save(&changed)?;
     let run = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
     run.expect(0)?;
-    // The first change records the name.
+    // The first change records the cluster name.
     converged::check_name(scene, Some(NAME)).await?;
     let settings = worker.sh("cat /etc/docker/daemon.json").await?.stdout;
     for key in ["max-size", "debug"] {
@@ -84,7 +83,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     converged::check(scene, MKE_VERSIONS[0]).await.map(drop)
 }
 
-/// Makes the cluster with the commands of the Go Launchpad, one manager after the other.
+/// Installs the cluster with the commands of the Go Launchpad, joining one host at a time.
 pub(super) async fn install(scene: &Scene) -> Result<()> {
     let hosts = scene.lab.hosts.clone();
     let engine = ENGINE.replace("CHANNEL", OLD_CHANNEL);

@@ -1,4 +1,4 @@
-//! An apply with nothing to do does nothing, and asks each host once.
+//! An `apply` on a converged cluster changes nothing, and queries each host once.
 
 use std::time::Instant;
 
@@ -10,13 +10,12 @@ use crate::lab::cluster;
 use crate::lab::inventory::{BY_ITSELF, Compare, listed};
 use crate::talk::seconds;
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let config = scene.save(&scene.lab.config())?;
     check(scene, &config).await
 }
 
-/// Applies a configuration to a cluster that is like it, and looks whether anything happened.
+/// Applies `config` to a cluster that already matches it, and checks that nothing changes.
 pub(super) async fn check(scene: &mut Scene, config: &str) -> Result<()> {
     let hosts = scene.lab.hosts.clone();
     if let Some(manager) = hosts.first() {
@@ -51,7 +50,7 @@ pub(super) async fn check(scene: &mut Scene, config: &str) -> Result<()> {
         seconds(took),
         shown.join(" ")
     ));
-    // One script per host; one manager may be asked for the cluster's CA, too.
+    // One script per host, plus at most one command to read the cluster's CA from a manager.
     let total: usize = commands.iter().sum();
     let most = commands.iter().copied().max().unwrap_or_default();
     scene.check(most <= 2 && total <= hosts.len() + 1, || {

@@ -1,5 +1,4 @@
-//! A site without internet: a bundle is made on hosts that have it, and a cluster is installed and upgraded from
-//! nothing else.
+//! Installs and upgrades an air-gapped cluster, using only bundles built on hosts with internet access.
 
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
@@ -19,7 +18,7 @@ const ROCKY: &str = "w2";
 /// The hosts with internet access, for Ubuntu and for Rocky Linux; they are not part of the cluster.
 const CONNECTED: [(&str, Flavour); 2] = [("w9", Flavour::Engine), ("w8", Flavour::Rocky)];
 
-/// The services that stand for the internet.
+/// The subnet of the services that stand in for the internet.
 const OUTSIDE: &str = "10.77.255.0/24";
 
 /// Installs a cluster, then upgrades its engines and MKE.
@@ -35,7 +34,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     check(scene, &cluster, MKE_VERSIONS[1]).await
 }
 
-/// Closes the network of the cluster, and installs it; returns its hosts and its configuration.
+/// Blocks the cluster's internet access and installs the cluster. Returns its hosts and its configuration.
 async fn install(scene: &mut Scene) -> Result<(Vec<Host>, Config)> {
     let rocky = [ROCKY.parse()?];
     scene.lab.add_hosts(&rocky, Flavour::Rocky).await?;
@@ -46,8 +45,8 @@ async fn install(scene: &mut Scene) -> Result<(Vec<Host>, Config)> {
     let key = scene.lab.key();
     let ssh_config = format!("Host *\n  IdentityFile {}\n", key.display());
     write(&scene.lab.home().join(".ssh/config"), ssh_config)?;
-    // Nobody answers, as in most closed networks: a run that asks has to wait. The first rule counts what asks for
-    // packages. Engines ask registries by themselves: a swarm looks there for newer images of its services.
+    // Drop packets, as most air-gapped networks do, so requests time out. The first rule counts packets to package
+    // repositories. Registry traffic is expected: a swarm checks for newer images of its services on its own.
     let close = format!(
         "iptables -A OUTPUT -d {REPOSITORIES} -j DROP && iptables -A OUTPUT -d {OUTSIDE} -j DROP"
     );
@@ -57,7 +56,7 @@ async fn install(scene: &mut Scene) -> Result<(Vec<Host>, Config)> {
     Ok((cluster, config))
 }
 
-/// Writes a bundle for a configuration on the connected hosts, and applies both.
+/// Builds a bundle for `config` on the connected hosts, and runs `apply --bundle`.
 async fn apply(scene: &mut Scene, config: &Config, done: &str) -> Result<()> {
     let path = scene.save(config)?;
     let bundle = scene.lab.dir().join("bundle.tar");
@@ -83,7 +82,7 @@ async fn apply(scene: &mut Scene, config: &Config, done: &str) -> Result<()> {
     Ok(())
 }
 
-/// Checks the cluster, and that no host has a package repository of the product or has asked for one.
+/// Checks the cluster, and that no host has a Mirantis repository configured or has contacted a package repository.
 async fn check(scene: &mut Scene, cluster: &[Host], version: &str) -> Result<()> {
     converged::check_hosts(scene, cluster, "", version).await?;
     converged::check_repositories(scene, cluster, 0).await?;

@@ -1,4 +1,4 @@
-//! A changed configuration touches the hosts it is about, and no others.
+//! A configuration change touches only the affected hosts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,11 +20,11 @@ const WORKER: &str = "w1";
 /// The host that joins.
 const NEW: &str = "w3";
 
-/// A variable that the engine needs in its own environment, and one that is only the host's.
+/// A variable that must also reach the engine's environment, and one that only login sessions need.
 const PROXY: (&str, &str) = ("NO_PROXY", "10.77.0.0/16,*.lab");
 const NOTE: (&str, &str) = ("LAB_NOTE", "two words * and $HOME");
 
-/// What a manager sees of other hosts.
+/// Inventory entries that change when other nodes do.
 const OF_OTHERS: &[Ignored] = &[
     ignored("node", "*", "managers see every node of the cluster"),
     ignored(
@@ -34,7 +34,6 @@ const OF_OTHERS: &[Ignored] = &[
     ),
 ];
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let plain = scene.lab.config();
     let manager = quiet_manager(scene).await?;
@@ -85,7 +84,7 @@ async fn quiet_manager(scene: &Scene) -> Result<Host> {
     Ok(quiet.context("every manager leads the swarm")?.clone())
 }
 
-/// Applies a configuration and checks who was disturbed.
+/// Applies `config`, and checks that the engines of `touched` restart once and the other hosts are unaffected.
 async fn apply(scene: &mut Scene, config: &Config, touched: &[Host], ca: &Trust) -> Result<()> {
     let is_touched = |host: &Host| touched.iter().any(|one| one.name == host.name);
     let hosts: Vec<Host> = scene
@@ -226,7 +225,7 @@ async fn check_taken_back(scene: &mut Scene, manager: &Host, worker: &Host) -> R
     Ok(())
 }
 
-/// Returns the environment that the running engine really has.
+/// Returns the environment of the running `dockerd` process.
 async fn engine_environment(host: &Host) -> Result<String> {
     let script =
         r#"tr '\0' '\n' <"/proc/$(systemctl show docker.service --value -p MainPID)/environ""#;

@@ -1,4 +1,4 @@
-//! What is true of a cluster that Launchpad has made, looked at from its hosts.
+//! The postconditions of a successful `apply`, checked on the hosts.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -16,10 +16,10 @@ const MANAGED: &str = "com.mirantis.launchpad.managed";
 /// The label of managers that holds the name of the cluster.
 const CLUSTER: &str = "com.mirantis.launchpad.cluster";
 
-/// How long the API may take after the last change of its nodes.
+/// Timeout for the API to become healthy after the last node change.
 const HEALTHY: Duration = Duration::from_secs(60);
 
-/// How long workers may take until they have reported to a leader that is new.
+/// Timeout for workers to report to a newly elected leader.
 const KNOWN: Duration = Duration::from_secs(30);
 
 /// Checks nodes, roles, labels, certificates, health, and the engines of all hosts.
@@ -40,14 +40,14 @@ pub(crate) async fn check_name(scene: &mut Scene, name: Option<&str>) -> Result<
     Ok(())
 }
 
-/// Checks how many repositories of the product each host has.
+/// Checks that each host has `wanted` Mirantis repository files.
 pub(crate) async fn check_repositories(
     scene: &mut Scene,
     hosts: &[Host],
     wanted: usize,
 ) -> Result<()> {
     let places = "/etc/apt/sources.list.d /etc/yum.repos.d /etc/zypp/repos.d";
-    // No package manager reads a file that was renamed as launchpad's hint says.
+    // Launchpad's hint renames files to `*.disabled`, which package managers ignore.
     let script = format!("grep -rlsF --exclude='*.disabled' repos.mirantis.com {places} | wc -l");
     for host in hosts {
         let found = host.sh(&script).await?;
@@ -57,7 +57,7 @@ pub(crate) async fn check_repositories(
     Ok(())
 }
 
-/// Checks the same of some hosts, whose names end with a domain.
+/// Checks the nodes, the API and the engines of `hosts`. `domain` is the suffix of their host names.
 pub(crate) async fn check_hosts(
     scene: &mut Scene,
     hosts: &[Host],
@@ -67,7 +67,7 @@ pub(crate) async fn check_hosts(
     let managers: Vec<&Host> = hosts.iter().filter(|host| host.name.is_manager()).collect();
     check_nodes(scene, hosts, domain, managers[0]).await?;
     let ca = cluster::ca(managers[0], version).await?;
-    // Under each manager's own address: its certificate has that name, signed by the cluster's CA.
+    // Connecting by IP address also verifies that each certificate covers it and is signed by the cluster's CA.
     cluster::wait_healthy(&managers, &ca, HEALTHY).await?;
     for host in hosts {
         check_engine(scene, host, version).await?;
@@ -119,11 +119,11 @@ async fn check_nodes(scene: &mut Scene, hosts: &[Host], domain: &str, leader: &H
             managed,
             Some("true"),
         );
-        // MKE adds the name of the host.
+        // MKE adds the host name to the SANs.
         let mut sans = node.labels.get(SANS).map(|sans| names(sans));
         if let Some(sans) = &mut sans {
             sans.remove(&node.hostname);
-            // Certificates keep the names that they have.
+            // Existing SANs are kept, including the addresses of lost managers.
             for lost in &scene.lab.lost {
                 sans.remove(&lost.ip.to_string());
             }
@@ -138,7 +138,7 @@ fn names(list: &str) -> BTreeSet<String> {
     list.split(',').map(str::to_owned).collect()
 }
 
-/// Checks that the engine comes from the product's repository and starts with the host, and that MKE runs in it.
+/// Checks that the MCR packages are installed, that the engine is enabled and active, and that MKE's proxy runs.
 async fn check_engine(scene: &mut Scene, host: &Host, version: &str) -> Result<()> {
     let script = r#"
         if command -v dpkg-query >/dev/null; then
@@ -170,7 +170,7 @@ async fn check_engine(scene: &mut Scene, host: &Host, version: &str) -> Result<(
     Ok(())
 }
 
-/// Waits for MKE's proxy: the agent of a node that has just joined starts it by itself.
+/// Waits for `ucp-proxy`, which the agent starts asynchronously after a node joins.
 async fn wait_proxy(host: &Host, wanted: &str) -> Result<String> {
     let started = Instant::now();
     loop {
@@ -184,7 +184,7 @@ async fn wait_proxy(host: &Host, wanted: &str) -> Result<String> {
             .arg("ucp-proxy")
             .finish()
             .await?;
-        // Whatever registry it came from.
+        // Ignore the registry part of the image name.
         let found = proxy.text();
         let found = found
             .find("mirantis/")
@@ -196,7 +196,7 @@ async fn wait_proxy(host: &Host, wanted: &str) -> Result<String> {
     }
 }
 
-/// Checks that a run left nothing half done: no temporary file, no lock, no process, no bootstrap container.
+/// Checks that a run left no temporary file, lock, package manager process or half-installed package.
 pub(crate) async fn check_clean(scene: &mut Scene, when: &str) -> Result<()> {
     for host in scene.lab.hosts.clone() {
         let left = leftovers(&host).await?;
@@ -207,9 +207,9 @@ pub(crate) async fn check_clean(scene: &mut Scene, when: &str) -> Result<()> {
     Ok(())
 }
 
-/// Returns what a stopped run may not leave on a host.
+/// Lists the leftovers of a run on `host`. Empty if the host is clean.
 pub(crate) async fn leftovers(host: &Host) -> Result<String> {
-    // The names of editors' and downloaders' temporary files, and anything of launchpad's in volatile places.
+    // Finds temporary files of editors and downloads, and launchpad's files in volatile directories.
     let script = r#"
         find /etc /root /home /usr/local /usr/share/keyrings -xdev \
             \( -name '*.tmp' -o -name '*.part' -o -name '*.launchpad-*' -o -name '.launchpad*' \

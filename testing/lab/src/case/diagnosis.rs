@@ -1,4 +1,4 @@
-//! Damage that looks like something else: a closed port before a promotion, a partitioned manager,
+//! Diagnosis of faults with misleading symptoms: a closed port before a promotion, a partitioned manager,
 //! and hosts with new addresses.
 
 use anyhow::{Context, Result};
@@ -114,7 +114,7 @@ async fn readdress_a_needed_manager(scene: &mut Scene, config: Config) -> Result
     Ok(())
 }
 
-/// Gives a host another address in the network of the lab. `index` is its place in the configuration.
+/// Changes the IP address of `host`. `index` is its position in `spec.hosts`.
 async fn readdress(host: &Host, config: Config, index: usize) -> Result<Config> {
     let (old, [a, b, c, d]) = (host.ip, host.ip.octets());
     let new = format!("{a}.{b}.{c}.{}", d + 200);

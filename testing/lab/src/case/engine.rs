@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use crate::lab::Host;
 use crate::recipe::packages::OLD_CHANNEL;
 
-/// Installs the engine from the product's repository as an administrator would.
+/// Installs the engine from the Mirantis repository, as an administrator would.
 const INSTALL: &str = r#"
 set -eu
 sudo apt-get update -q

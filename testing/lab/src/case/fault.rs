@@ -1,4 +1,4 @@
-//! Faults planted on purpose: a test case that does not see its fault proves nothing.
+//! Injected faults, which prove that each test case can fail.
 
 use std::time::Duration;
 
@@ -8,22 +8,21 @@ use futures_util::future::BoxFuture;
 use super::secrets::ADMIN_PASSWORD;
 use crate::lab::Lab;
 
-/// A fault and the moment of the test case at which it is planted.
+/// A fault, and the point in a test case at which it is injected.
 pub(crate) struct Fault {
     pub(crate) name: &'static str,
     pub(crate) case: &'static str,
-    /// The moment, as the test case names it.
+    /// The injection point, as passed to `Scene::moment`.
     pub(crate) moment: &'static str,
-    /// What it does.
+    /// A one-line description.
     pub(crate) about: &'static str,
-    /// What the test case must say about it.
+    /// Text that one of the test case's failure messages must contain.
     pub(crate) sign: &'static str,
     pub(crate) plant: for<'a> fn(&'a mut Lab) -> BoxFuture<'a, Result<()>>,
 }
 
 const REPLACE_REPLICAS: &str = "docker service update --detach --force --update-parallelism 0 web";
 
-/// All faults.
 pub(crate) const FAULTS: &[Fault] = &[
     Fault {
         name: "plan-changes-a-host",
@@ -86,7 +85,7 @@ pub(crate) const FAULTS: &[Fault] = &[
         case: "hard/change",
         moment: "before-change",
         about: "systemd on w1 does not read changed units again",
-        // Launchpad notices by itself, and does not call it done.
+        // Launchpad itself detects this fault, and does not report success.
         sign: "engine.needs_restart",
         plant: |lab| {
             let script = r#"

@@ -18,7 +18,6 @@ const EXISTING: &str = "/etc/site.conf";
 /// The host that joins the installed cluster.
 const NEW: &str = "w1";
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let dir = scene.lab.dir().join("files");
     keys::make_certificates(&dir, "Private CA")?;

@@ -1,4 +1,4 @@
-//! A host that freezes in the middle of an apply, and an engine that hangs: only by name, for the waiting takes long.
+//! A host that freezes during an `apply`, and a hung engine. Runs only on request, because the timeouts are long.
 
 use std::time::Duration;
 
@@ -9,13 +9,12 @@ use super::{Scene, converged};
 use crate::lab::cluster;
 use crate::lab::services::MKE_VERSIONS;
 
-/// A minute of unanswered keepalives, and a minute of attempts to reconnect, of which the last takes 30 s.
+/// Timeout for the run to fail: a minute of missed keepalives, then a minute of reconnects (the last takes 30 s).
 const NOTICED: Duration = Duration::from_secs(180);
 
 /// How long a host may take to come back.
 const BACK: Duration = Duration::from_secs(60);
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let path = scene.save(&scene.lab.config())?;
     freeze(scene, &path).await?;
@@ -52,7 +51,7 @@ async fn freeze(scene: &mut Scene, path: &str) -> Result<()> {
             format!("{when}, launchpad does not say `{words}`:\n{text}")
         });
     }
-    // The others have not waited for it.
+    // The other hosts have formed a swarm without the frozen one.
     let manager = scene.lab.host("m1")?.clone();
     let nodes = cluster::nodes(&manager)
         .await
@@ -66,7 +65,7 @@ async fn freeze(scene: &mut Scene, path: &str) -> Result<()> {
     host.wait_ssh(BACK).await
 }
 
-/// An engine takes connections and never answers.
+/// An engine accepts connections but never responds, so `apply` must restart it.
 async fn hang(scene: &mut Scene, path: &str) -> Result<()> {
     let worker = scene.lab.host("w1")?.clone();
     let before = worker.engine_starts().await?;

@@ -1,4 +1,4 @@
-//! Images of an archive leave this machine once, hosts copy them from each other, and nothing of it stays.
+//! An image archive is uploaded once. Hosts copy the images from each other, and leave no temporary files.
 
 use anyhow::{Context, Result};
 use serde_json::Value;
@@ -6,18 +6,17 @@ use serde_json::Value;
 use super::Scene;
 use crate::lab::PREFIX;
 
-/// How many megabytes the archive has.
+/// The size of the archive in MB.
 const SIZE: u64 = 100;
 
-/// Makes an archive that cannot be compressed, and forgets its image.
+/// Creates an incompressible image archive, and removes the image from the engine.
 const SAVE: &str = "cd /var/tmp && head -c 100000000 /dev/urandom >blob && tar c blob | docker import - lab/big:1 \
                     && docker save -o all.tar lab/big:1 && chmod 644 all.tar && docker rmi lab/big:1 && rm blob";
 
-/// Prints what is left of a copy.
+/// Prints the files and processes that an image transfer left behind.
 const LEFT: &str =
     "ls -d /run/launchpad-ima* 2>/dev/null; pgrep -f '[l]aunchpad-images|[d]ocker save'; :";
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let images = scene.lab.dir().join("images");
     std::fs::create_dir_all(&images).context("cannot create a directory for images")?;
@@ -55,7 +54,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     Ok(())
 }
 
-/// Returns how many bytes this machine has sent to hosts; what they send to each other does not count.
+/// Returns the number of bytes that this machine has sent to hosts, excluding traffic between hosts.
 fn sent() -> Result<u64> {
     let path = format!("/sys/class/net/{PREFIX}/statistics/tx_bytes");
     let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read `{path}`"))?;

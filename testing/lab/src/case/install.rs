@@ -1,4 +1,4 @@
-//! A plan changes nothing; an apply makes a cluster of bare hosts.
+//! `plan` changes nothing, and `apply` installs a cluster on bare hosts.
 
 use std::time::Instant;
 
@@ -11,7 +11,6 @@ use crate::lab::inventory::{BY_ITSELF, Compare, listed};
 use crate::lab::services::MKE_VERSIONS;
 use crate::talk::seconds;
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let config = scene.save(&scene.lab.config())?;
     plan(scene, &config).await?;
@@ -28,7 +27,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     converged::check_clean(scene, "after an apply").await
 }
 
-/// Looks at every host before and after a plan.
+/// Compares the inventory of every host before and after a `plan`.
 async fn plan(scene: &mut Scene, config: &str) -> Result<()> {
     let hosts = scene.lab.hosts.clone();
     let before = try_join_all(hosts.iter().map(|host| host.inventory())).await?;

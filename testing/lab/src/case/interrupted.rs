@@ -1,4 +1,4 @@
-//! Runs that end before their time: interrupted, killed, cut off, doubled. The next apply takes up where they stopped.
+//! Runs that are interrupted, killed, disconnected or concurrent. The next `apply` resumes their work.
 
 use std::time::Duration;
 
@@ -11,19 +11,19 @@ use crate::lab::Host;
 use crate::lab::launchpad::{Run, Running};
 use crate::lab::services::MKE_VERSIONS;
 
-/// How long launchpad may take to reach a point.
+/// Timeout for launchpad to reach an interruption point.
 const REACH: Duration = Duration::from_secs(180);
 
-/// How long it may take to end after a signal: a package that is being installed is waited for.
+/// Timeout for launchpad to exit after a signal. It first waits for a running package installation.
 const END: Duration = Duration::from_secs(120);
 
-/// The status of a run that Ctrl-C has ended.
+/// The exit status after Ctrl-C.
 const INTERRUPTED: i32 = 130;
 
-/// The container of a long step of the vendor.
+/// The container name of the MKE bootstrapper.
 const BOOTSTRAPPER: &str = "ucp";
 
-/// Moments of an apply on bare hosts, in their order, each seen on a host.
+/// The points at which a fresh `apply` is interrupted, in order.
 const POINTS: &[Point] = &[
     Point {
         name: "while it connects",
@@ -43,19 +43,18 @@ const POINTS: &[Point] = &[
     Point {
         name: "while MKE is installed",
         host: "m1",
-        // Held from here on, so that what follows finds the installer at work.
+        // Pause the installer, so that later runs find it still in progress.
         seen: "[ \"$(docker inspect -f '{{.State.Running}}' ucp)\" = true ] && docker pause ucp",
     },
 ];
 
-/// A moment and how a host shows it.
+/// An interruption point. It is reached when the command `seen` succeeds on `host`.
 struct Point {
     name: &'static str,
     host: &'static str,
     seen: &'static str,
 }
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let path = scene.save(&scene.lab.config())?;
     for point in POINTS {
@@ -69,7 +68,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     two_at_once(scene).await
 }
 
-/// Presses Ctrl-C at a point, and looks for what is left.
+/// Sends SIGINT at `point`, and checks for leftovers.
 async fn interrupt(scene: &mut Scene, path: &str, point: &Point) -> Result<()> {
     let host = scene.lab.host(point.host)?.clone();
     let mut running = scene.launchpad()?.start(&["apply", "-c", path])?;
@@ -92,7 +91,7 @@ pub(super) async fn wait_for(host: &Host, seen: &str) -> Result<()> {
     Ok(())
 }
 
-/// With the installer held: a killed run, a cut connection, and then the run that finds its end.
+/// Kills one run and disconnects another while the installer is paused. A third run must then succeed.
 async fn take_up(scene: &mut Scene, path: &str) -> Result<()> {
     let leader = scene.lab.host("m1")?.clone();
     let held = installer(&leader).await?;
@@ -102,7 +101,7 @@ async fn take_up(scene: &mut Scene, path: &str) -> Result<()> {
     let mut running = follow(scene, &leader, path).await?;
     running.signal(Signal::KILL)?;
     running.finish(END).await?;
-    // The host notices by itself; what runs there then belongs to the next run.
+    // Wait for sshd to close the killed run's session, so that any later session belongs to the next run.
     let quiet = wait_for(&leader, "! pgrep -f '^sshd: lab@'").await;
     quiet.context("the session of a killed run goes on")?;
     running = follow(scene, &leader, path).await?;
@@ -133,7 +132,7 @@ async fn take_up(scene: &mut Scene, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// Starts an apply and waits until it follows the installer that is at work already.
+/// Starts an `apply`, and waits until it follows the existing installer.
 async fn follow(scene: &Scene, leader: &Host, path: &str) -> Result<Running> {
     let mut running = scene.launchpad()?.start(&["apply", "-c", path])?;
     let seen =
@@ -153,7 +152,7 @@ async fn installer(leader: &Host) -> Result<String> {
     Ok(id.text().to_owned())
 }
 
-/// Checks that the held installer ended well and that no other was started beside it.
+/// Checks that the paused installer `held` exited with 0, and that no second installer was created before that.
 fn one_installer(events: &str, held: &str) -> Result<(), String> {
     for line in events.lines() {
         let mut words = line.split_whitespace();
@@ -176,7 +175,7 @@ fn one_installer(events: &str, held: &str) -> Result<(), String> {
     Err("the held installer has not ended".to_owned())
 }
 
-/// Starts two applies of the same change: the work is done once, and the one that comes second says why it waits.
+/// Starts two identical runs at once. The change is applied once, and a run that fails names the lock holder.
 async fn two_at_once(scene: &mut Scene) -> Result<()> {
     let worker = scene.lab.host("w1")?.clone();
     let environment = json!({ "NO_PROXY": "10.77.0.0/16" });
@@ -198,7 +197,7 @@ async fn two_at_once(scene: &mut Scene) -> Result<()> {
     converged::check_clean(scene, "after two applies at once").await
 }
 
-/// Checks how two runs at once have ended: at least one well, the other well or with the holder's name.
+/// Checks that at least one run succeeded, and that the other succeeded or named the lock holder.
 fn one_waits(one: &Run, two: &Run, machine: &str) -> Result<(), String> {
     let failed: Vec<&Run> = [one, two].into_iter().filter(|run| run.code != 0).collect();
     match failed.as_slice() {

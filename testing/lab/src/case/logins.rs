@@ -1,5 +1,5 @@
-//! What a login finds on strange hosts: shells that are not Bourne's and that chat, few sessions, a home that
-//! cannot be written to, a /tmp that runs nothing, sudo that wants a password or a terminal, doas in its place.
+//! Unusual login environments: non-Bourne shells that print banners, a low `MaxSessions`, a read-only home,
+//! a `noexec` `/tmp`, sudo that requires a password or a terminal, and doas instead of sudo.
 
 use std::time::Duration;
 
@@ -11,20 +11,20 @@ use super::{Scene, converged};
 use crate::lab::Host;
 use crate::lab::services::MKE_VERSIONS;
 
-/// A host and what is strange about it.
+/// The login environment of one host.
 struct Login {
     host: &'static str,
     /// The login shell.
     shell: &'static str,
-    /// Packages that it needs.
+    /// The packages to install first.
     packages: &'static str,
-    /// What makes it strange, as root.
+    /// The setup script, run as root.
     set_up: &'static str,
-    /// How many sessions sshd allows on a connection.
+    /// The `MaxSessions` setting of sshd.
     sessions: u8,
 }
 
-/// All of them greet: a shell that is started by sshd reads these files, also where no terminal is.
+/// Every shell prints a banner from a startup file that it reads even in SSH sessions without a terminal.
 const LOGINS: &[Login] = &[
     Login {
         host: "m1",
@@ -51,7 +51,7 @@ const LOGINS: &[Login] = &[
         host: "w2",
         shell: "/usr/bin/tcsh",
         packages: "tcsh",
-        // A home that nobody can write to.
+        // A read-only home directory.
         set_up: r#"
             echo 'echo tcsh greets' >/home/lab/.cshrc
             mount --bind /home/lab /home/lab
@@ -71,13 +71,12 @@ const LOGINS: &[Login] = &[
     },
 ];
 
-/// How long a run may take to say what it saw at its first look.
+/// Timeout for a run to report a problem that it finds on first contact with the hosts.
 const FIRST_LOOK: Duration = Duration::from_secs(20);
 
 /// How long an sshd may take to listen again.
 const BACK: Duration = Duration::from_secs(30);
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     set_up(scene).await?;
     let path = scene.save(&scene.lab.config())?;
@@ -100,7 +99,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     Ok(())
 }
 
-/// Makes the hosts strange, and makes sure that they are.
+/// Configures the login environments, and verifies them.
 async fn set_up(scene: &mut Scene) -> Result<()> {
     let lab = &scene.lab;
     let found = try_join_all(LOGINS.iter().map(|login| async move {
@@ -126,7 +125,7 @@ async fn set_up(scene: &mut Scene) -> Result<()> {
         );
         host.sh(&script).await?;
         let limit = host.sh("sshd -T | grep -x 'maxsessions .*'").await?;
-        // An sshd that reads its configuration again does not listen meanwhile.
+        // sshd does not listen while it reloads its configuration.
         host.wait_ssh(BACK).await?;
         let greeting = host.ssh(&["true"]).run().await?;
         Ok::<_, anyhow::Error>((limit.text().to_owned(), greeting.stdout))
@@ -143,7 +142,7 @@ async fn set_up(scene: &mut Scene) -> Result<()> {
     Ok(())
 }
 
-/// A user who may not log in.
+/// Checks the error for a user whose shell is `nologin`.
 async fn no_shell(scene: &mut Scene, path: &str) -> Result<()> {
     let host = scene.lab.host("w2")?.clone();
     host.sh("usermod -s /usr/sbin/nologin lab").await?;
@@ -163,7 +162,7 @@ async fn no_shell(scene: &mut Scene, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// sudo that wants a terminal, sudo that wants a password, doas that wants one: all are told at once.
+/// Checks that one run reports all three: sudo requires a terminal, sudo requires a password, doas requires a password.
 async fn no_privilege(scene: &mut Scene, path: &str) -> Result<()> {
     let host = |name: &str| scene.lab.host(name).cloned();
     let (tty, password, doas) = (host("w1")?, host("w2")?, host("w3")?);
@@ -197,7 +196,7 @@ async fn no_privilege(scene: &mut Scene, path: &str) -> Result<()> {
     before
         .check_unchanged(scene, "without a way to become root")
         .await?;
-    // What the messages say is done, letter for letter.
+    // Follow the hints verbatim.
     tty.sh("echo 'Defaults:lab !requiretty' >/etc/sudoers.d/zz-tty")
         .await?;
     password.sh(&rule("NOPASSWD: ALL")).await?;
@@ -205,7 +204,7 @@ async fn no_privilege(scene: &mut Scene, path: &str) -> Result<()> {
     check_modes(scene, &[tty, password]).await
 }
 
-/// A file that sudo does not take would prove nothing.
+/// Checks that sudo accepts the new sudoers files. Otherwise the test would prove nothing.
 async fn check_modes(scene: &mut Scene, hosts: &[Host]) -> Result<()> {
     for host in hosts {
         let id = host.ssh(&["sudo", "-n", "id", "-u"]).run().await?;

@@ -1,4 +1,4 @@
-//! A cluster of Ubuntu, Rocky Linux and SLES: installed, left alone, upgraded, and reset.
+//! A cluster of Ubuntu, Rocky Linux and SLES: install, no-op `apply`, engine upgrade and reset.
 
 mod history;
 
@@ -15,11 +15,11 @@ use crate::lab::{Flavour, Name, cluster};
 use crate::recipe::packages::{NEW_CHANNEL, OLD_CHANNEL};
 use crate::talk::seconds;
 
-/// The hosts beside the Ubuntu one that the test case starts with.
+/// The hosts added to the initial Ubuntu host.
 const ROCKY: &[&str] = &["m2", "w2"];
 const SLES: &[&str] = &["m3", "w1"];
 
-/// What an apply followed by a reset may leave on a host with rpm.
+/// Differences allowed on an RPM-based host after `apply` and `reset`.
 const AFTER_RESET_RPM: &[Ignored] = &[
     ignored(
         "file",
@@ -45,7 +45,6 @@ const AFTER_RESET_RPM: &[Ignored] = &[
     ),
 ];
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     for (names, flavour) in [(ROCKY, Flavour::Rocky), (SLES, Flavour::Sles)] {
         let names: Vec<Name> = names
@@ -98,7 +97,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     converged::check_clean(scene, "after a reset").await
 }
 
-/// Asks every engine for its version: that of the channel, whatever the system.
+/// Checks that every engine and client has the version of `channel`.
 async fn check_engines(scene: &mut Scene, channel: &str) -> Result<()> {
     for host in scene.lab.hosts.clone() {
         let version = host

@@ -10,13 +10,12 @@ use crate::lab::services::MSR_VERSIONS;
 use crate::lab::{Config, Flavour, Host};
 use crate::talk::seconds;
 
-/// The hosts of MSR beside the Ubuntu one that the test case starts with.
+/// The MSR hosts added to the initial Ubuntu worker.
 const OTHERS: [(&str, Flavour); 2] = [("w2", Flavour::Rocky), ("w3", Flavour::Sles)];
 
-/// The host that takes the place of a lost one.
+/// The host that replaces the lost one.
 const NEW: &str = "w4";
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     for (name, flavour) in OTHERS {
         scene.lab.add_hosts(&[name.parse()?], flavour).await?;
@@ -26,7 +25,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     check(scene, MSR_VERSIONS[0]).await?;
     let config = config(scene, MSR_VERSIONS[0]);
     let path = scene.save(&config)?;
-    // Status 3 says that something would change.
+    // A plan with pending changes would exit with 3.
     let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
     plan.expect(0)?;
 
@@ -65,7 +64,7 @@ fn registries(scene: &Scene) -> Vec<Host> {
         .collect()
 }
 
-/// Returns the configuration of the hosts that there are, all workers being for MSR.
+/// Returns a configuration for the running hosts, in which every worker has the role `msr`.
 fn config(scene: &Scene, version: &str) -> Config {
     let config = scene.lab.config();
     let config = registries(scene).iter().fold(config, |config, host| {
@@ -85,7 +84,7 @@ async fn apply(scene: &mut Scene, version: &str, what: &str) -> Result<()> {
     Ok(())
 }
 
-/// Asks every replica how it is, and which others it knows.
+/// Checks that every replica runs `version`, and reports all replicas as healthy.
 async fn check(scene: &mut Scene, version: &str) -> Result<()> {
     let hosts = registries(scene);
     for host in &hosts {

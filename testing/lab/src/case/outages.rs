@@ -1,5 +1,5 @@
-//! What breaks under a healthy cluster: engines, keys, hosts, the network. Launchpad mends what it may, refuses where
-//! it must, and the same command works once the world is well again.
+//! Failures of engines, host keys, hosts and the network in an installed cluster. Launchpad either repairs the
+//! failure or refuses to run, and the same command succeeds once the cause is fixed.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::paths::write;
 /// A host with an engine and a swarm of its own.
 const STRANGER: &str = "w4";
 
-/// How long a run may take to say what it saw at its first look: docker is given 20 s to answer.
+/// Timeout for a run to report a problem found while gathering facts, which allows docker 20 s to respond.
 const FIRST_LOOK: Duration = Duration::from_secs(40);
 
 /// How long a run may try to connect to a host that does not answer.
@@ -28,13 +28,13 @@ const CONNECTING: Duration = Duration::from_secs(75);
 /// How long a host may take to come back.
 const BACK: Duration = Duration::from_secs(90);
 
-/// How long a run may take that is disturbed on its way.
+/// Timeout for a run during which a failure is injected.
 const DISTURBED: Duration = Duration::from_secs(180);
 
-/// The link that is slow: the time each way, and the loss in per cent.
+/// The one-way delay of the slow link, and its packet loss in per cent.
 const SLOW: (Duration, u8) = (Duration::from_millis(25), 2);
 
-/// What the swarm does where a node was frozen.
+/// Changes that the swarm itself makes after a node was frozen.
 const OF_A_FROZEN_HOST: &[Ignored] = &[
     ignored(
         "container",
@@ -48,7 +48,6 @@ const OF_A_FROZEN_HOST: &[Ignored] = &[
     ),
 ];
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let path = scene.save(&scene.lab.config())?;
     leader_without_engine(scene, &path).await?;
@@ -68,7 +67,7 @@ async fn leader(scene: &Scene) -> Result<Host> {
     Ok(scene.lab.host(&leads.hostname)?.clone())
 }
 
-/// The engine of the raft leader is dead: it is started again, and no other is touched.
+/// Stops the raft leader's engine. `apply` must start it, and restart no other engine.
 async fn leader_without_engine(scene: &mut Scene, path: &str) -> Result<()> {
     let leader = leader(scene).await?;
     let others: Vec<Host> = scene
@@ -85,7 +84,7 @@ async fn leader_without_engine(scene: &mut Scene, path: &str) -> Result<()> {
     leader
         .sh("systemctl stop docker.socket docker.service")
         .await?;
-    // The cluster is well again, but for that host, once the others have elected one of themselves.
+    // Wait until the remaining managers have elected a new leader.
     let other = others.iter().find(|host| host.name.is_manager());
     let other = other.context("there is one manager only")?;
     let elected = "docker node ls --format '{{.ManagerStatus}}' | grep -qx Leader";
@@ -147,7 +146,7 @@ async fn frozen_and_exchanged(scene: &mut Scene, path: &str) -> Result<()> {
     frozen.wait_ssh(BACK).await?;
     cluster::wait_ready(scene.lab.managers()[0], scene.lab.hosts.len()).await?;
     before.check_unchanged(scene, when).await?;
-    // As the message says.
+    // Follow the hint.
     Cmd::new("ssh-keygen")
         .args(["-q", "-R", &addresses[0], "-f"])
         .arg(scene.lab.home().join(".ssh/known_hosts"))
@@ -162,7 +161,7 @@ async fn frozen_and_exchanged(scene: &mut Scene, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// A host that shall join manages a swarm of its own.
+/// A host that is to join is already the manager of another swarm.
 async fn stranger(scene: &mut Scene) -> Result<()> {
     scene
         .lab
@@ -174,7 +173,7 @@ async fn stranger(scene: &mut Scene) -> Result<()> {
     host.exec(["docker", "swarm", "init", "--advertise-addr", &address])
         .run()
         .await?;
-    // A new swarm makes its network by itself, some time after the command has ended.
+    // A new swarm creates its ingress network asynchronously, after `swarm init` has returned.
     let settled = "docker network inspect ingress | grep -q ingress-sbox && \
                    docker node ls --format '{{.Status}} {{.ManagerStatus}}' | grep -qx 'Ready Leader'";
     wait_for(&host, settled).await?;
@@ -199,7 +198,7 @@ async fn stranger(scene: &mut Scene) -> Result<()> {
     Ok(())
 }
 
-/// The stranger joins, over a slow way, while every sshd is restarted.
+/// Joins the host that left the other swarm, over a slow link, while every sshd is restarted.
 async fn slow_way(scene: &mut Scene) -> Result<()> {
     let hosts = scene.lab.hosts.clone();
     let worker = scene.lab.host("w3")?.clone();
@@ -221,7 +220,7 @@ async fn slow_way(scene: &mut Scene) -> Result<()> {
     scene.check(carried > 10_000 && lost > 0, || {
         format!("only {carried} bytes took the slow way, and {lost} packets were lost")
     });
-    // As the slow way has left it.
+    // The run over the slow link must have left nothing to do.
     let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
     scene.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
     converged::check(scene, MKE_VERSIONS[0]).await?;
@@ -249,7 +248,7 @@ async fn over(scene: &mut Scene, path: &str, worker: &Host) -> Result<()> {
     Ok(())
 }
 
-/// A manager reboots while its engine is restarted: the run says so, or outwaits it; the same command converges.
+/// Reboots a manager during its engine restart. The run waits for it or fails with a hint, and a rerun converges.
 async fn reboot(scene: &mut Scene) -> Result<()> {
     let leader = leader(scene).await?;
     let managers = scene.lab.managers();

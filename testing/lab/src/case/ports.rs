@@ -1,4 +1,4 @@
-//! Firewalls between hosts: `check ports` and the first apply name what they close, and leave no port open.
+//! Firewalls between hosts: `check ports` and the first `apply` report the blocked ports, and leave no listener.
 
 use std::time::Duration;
 
@@ -8,19 +8,18 @@ use super::refusal::{Before, Refusal, refused};
 use super::{Scene, converged};
 use crate::lab::services::MKE_VERSIONS;
 
-/// How long a test may take where packets are dropped: each host is given 4 s.
+/// Timeout for `check ports` if packets are dropped. It waits 4 s for each host.
 const TESTED: Duration = Duration::from_secs(30);
 
-/// How long an apply may take: it tests closed ports again for 30 s.
+/// Timeout for `apply`, which retries closed ports for 30 s.
 const APPLIED: Duration = Duration::from_secs(120);
 
-/// What the firewalls of the workers do.
+/// The iptables rule of each worker.
 const CLOSE: &[(&str, &str)] = &[
     ("w1", "-p udp --dport 4789 -j DROP"),
     ("w2", "-p tcp --dport 7946 -j REJECT"),
 ];
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let path = scene.save(&scene.lab.config())?;
     let check = ["check", "ports", "-c", &path];

@@ -1,4 +1,4 @@
-//! `./dev qualify` passes on bare hosts, leaves them without an engine, and refuses the data of one.
+//! `./dev qualify` passes on bare hosts, leaves them without an engine, and refuses hosts with engine data.
 
 use std::time::Duration;
 
@@ -16,10 +16,9 @@ use crate::recipe::packages::NEW_CHANNEL;
 
 const DEADLINE: Duration = Duration::from_secs(25 * 60);
 
-/// The steps of a qualification with an upgrade.
+/// The number of steps in a qualification that includes an upgrade.
 const STEPS: usize = 10;
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let hosts = scene.lab.hosts.clone();
     let worker = scene.lab.host("w1")?.clone();

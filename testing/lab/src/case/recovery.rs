@@ -31,7 +31,6 @@ const SETTINGS: &str = "docker info --format '{{with .Swarm.Cluster}}{{.DefaultA
 /// The engine's record of the addresses of its node.
 const NODE_STATE: &str = "/var/lib/docker/swarm/docker-state.json";
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let config = save_config(scene)?;
     launchpad(scene, &["apply", "-c", &config]).await?;

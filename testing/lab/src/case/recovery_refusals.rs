@@ -14,7 +14,6 @@ const WITHIN: Duration = Duration::from_secs(120);
 
 const KEYS: &str = "/run/lab/authorized_keys";
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     scene.install().await?;
     let config = scene.save(&scene.lab.config())?;

@@ -1,4 +1,4 @@
-//! Runs that have to refuse: they say why, in time, and the hosts are what they were.
+//! Assertions for runs that must refuse: they fail in time, explain why, and leave the hosts unchanged.
 
 use std::time::Duration;
 
@@ -10,19 +10,19 @@ use crate::lab::Host;
 use crate::lab::inventory::{BY_ITSELF, Compare, Ignored, Inventory, listed};
 use crate::lab::launchpad::Run;
 
-/// What a run must say when it refuses.
+/// The expectations for a run that must refuse.
 pub(crate) struct Refusal<'a> {
-    /// The situation, for whoever reads the problem.
+    /// Describes the situation in failure messages.
     pub(crate) when: &'a str,
-    /// How long it may take until it has ended.
+    /// The maximum duration of the run.
     pub(crate) within: Duration,
-    /// Words of the message: the host, what the other side said, the next move.
+    /// Text that the output must contain, such as the host, the remote error and the hint.
     pub(crate) says: &'a [&'a str],
-    /// What would send the reader the wrong way.
+    /// Misleading text that the output must not contain.
     pub(crate) never_says: &'a [&'a str],
 }
 
-/// Runs launchpad, and notes where it does not refuse as it must.
+/// Runs launchpad, and records a problem for each unmet expectation.
 pub(crate) async fn refused(
     scene: &mut Scene,
     command: &[&str],
@@ -56,7 +56,7 @@ pub(crate) async fn refused(
     Ok(run)
 }
 
-/// What hosts were before launchpad came.
+/// The inventories of hosts before a run.
 pub(crate) struct Before {
     hosts: Vec<Host>,
     inventories: Vec<Inventory>,
@@ -64,7 +64,7 @@ pub(crate) struct Before {
 }
 
 impl Before {
-    /// Looks at hosts.
+    /// Takes the inventory of each host.
     pub(crate) async fn of(hosts: &[Host]) -> Result<Self> {
         let inventories = try_join_all(hosts.iter().map(Host::inventory)).await?;
         Ok(Self {
@@ -74,13 +74,13 @@ impl Before {
         })
     }
 
-    /// Leaves out what the situation itself changes on hosts, whoever comes.
+    /// Ignores changes that the test situation causes independently of launchpad.
     pub(crate) fn but(mut self, allowed: &'static [Ignored]) -> Self {
         self.allowed = allowed;
         self
     }
 
-    /// Notes every host that has been changed since.
+    /// Records a problem for each host that has changed.
     pub(crate) async fn check_unchanged(&self, scene: &mut Scene, when: &str) -> Result<()> {
         let after = try_join_all(self.hosts.iter().map(Host::inventory)).await?;
         for (index, host) in self.hosts.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! A reset takes back what an apply has done, twice without complaint, and leaves hosts that can be used again.
+//! `reset` undoes an `apply`, is idempotent, and leaves hosts on which a cluster can be installed again.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::lab::{Config, cluster};
 /// How long a reset may take to refuse.
 const REFUSING: Duration = Duration::from_secs(40);
 
-/// What stays without `prune`: the engine's data and settings.
+/// The engine's data and settings, which are kept without `prune`.
 const DATA: &[Ignored] = &[
     ignored(
         "file",
@@ -35,7 +35,6 @@ const DATA: &[Ignored] = &[
     ),
 ];
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let before = inventories(scene).await?;
     for prune in [false, true] {
@@ -45,7 +44,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     wrong_files(scene).await
 }
 
-/// Resets with the name of another cluster, and without a running manager: both are refused.
+/// Checks that `reset` refuses a configuration that has another cluster name, or omits a running manager.
 async fn wrong_files(scene: &mut Scene) -> Result<()> {
     let renamed = scene.lab.config().with("/metadata/name", json!("other"));
     let mut hosts = scene.lab.hosts.clone();

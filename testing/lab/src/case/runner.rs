@@ -1,4 +1,4 @@
-//! Running test cases: fresh hosts where needed, logs when one fails, and faults that must be seen.
+//! Runs test cases: starts fresh hosts if needed, collects logs on failure, and checks that faults are detected.
 
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use super::{Case, Fault, Outcome, Scene, State, by_name};
 use crate::lab::{Lab, logs};
 
-/// Runs test cases one after the other, all of them, also when one has failed.
+/// Runs the test cases in order, continuing after failures.
 pub(crate) async fn run_all(
     lab: Lab,
     cases: &[&'static Case],
@@ -29,7 +29,7 @@ pub(crate) async fn run_all(
     Ok(outcomes)
 }
 
-/// Runs the test case of each fault with the fault planted; each must fail.
+/// Injects each fault into its test case, which must then fail.
 pub(crate) async fn run_faults(
     lab: Lab,
     faults: &[&'static Fault],
@@ -71,7 +71,7 @@ pub(crate) async fn run_faults(
     Ok(outcomes)
 }
 
-/// Runs one test case on hosts in the state it needs, and says what state they are in afterwards.
+/// Prepares the hosts and runs one test case. Returns the outcome and the new state of the hosts.
 async fn run(
     scene: &mut Scene,
     case: &'static Case,
@@ -105,7 +105,7 @@ async fn run(
     ))
 }
 
-/// Makes an error of a panic, so that the lab is removed all the same.
+/// Converts a panic into an error, so that the lab is still cleaned up.
 pub(crate) async fn caught<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
     AssertUnwindSafe(work)
         .catch_unwind()

@@ -1,4 +1,4 @@
-//! Secrets reach those who need them and are seen by nobody else.
+//! Passwords reach MKE, the registry and sudo, and do not leak into processes, files or output.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::lab::services::{MKE_VERSIONS, PRIVATE_PASSWORD_FILE, PRIVATE_USER};
 use crate::lab::watch::{Place, Secret, Seen, Watch};
 use crate::lab::{Host, cluster};
 
-/// A password that every careless way of quoting breaks.
+/// A password with special characters, to expose quoting bugs.
 pub(crate) const ADMIN_PASSWORD: &str = r#"orca'9 "$x\`pw&*"#;
 
 /// The password of the login user, which sudo asks for.
@@ -29,12 +29,11 @@ const HARDEN: &str = "printf '%s\\n' 'Defaults use_pty, umask=0077, umask_overri
 /// enabled only after the install.
 const LOG_INPUT: &str = "echo 'Defaults log_input, log_output, !compress_io' >>/etc/sudoers.d/lab";
 
-/// Where on a host a file may not hold a secret. Left out is the engine's store of layers, which are
-/// public, and the swarm's own encrypted store, where MKE keeps what it was given.
+/// The directories to search for secrets. Excludes the engine's image layers, which are public, and the
+/// swarm's encrypted store, in which MKE keeps its settings.
 const PLACES: &str = "/etc /root /home /tmp /var/tmp /var/log /var/cache /var/spool /opt /usr/local \
     /run /dev/shm /var/lib/docker/containers";
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let registry = std::fs::read_to_string(scene.lab.dir().join(PRIVATE_PASSWORD_FILE))
         .context("cannot read the password of the private registry")?;
@@ -101,7 +100,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     Ok(())
 }
 
-/// Accounts lock, so a wrong password must reach sudo once on one host.
+/// Checks that a wrong password is tried only once, on one host, because repeated failures lock accounts.
 async fn check_wrong_password(scene: &mut Scene, launchpad: &Launchpad, path: &str) -> Result<()> {
     let launchpad = launchpad.clone().env("SUDO_PASSWORD", "not-the-password");
     let run = launchpad.run(&["apply", "-c", path]).await?.expect(1)?;
@@ -167,7 +166,7 @@ async fn use_cluster(scene: &mut Scene, launchpad: &Launchpad, path: &str) -> Re
     Ok(printed)
 }
 
-/// Checks that the watch and the search of a host find the planted secret, and removes its sightings.
+/// Checks that the process scan and the file search find the planted secret, and removes it from `seen`.
 async fn check_searches(scene: &mut Scene, seen: &mut Seen, planted: &Secret) -> Result<()> {
     let mut sightings = seen.sightings.iter();
     let is_seen = sightings.any(|one| {
@@ -185,12 +184,12 @@ async fn check_searches(scene: &mut Scene, seen: &mut Seen, planted: &Secret) ->
     Ok(())
 }
 
-/// Arguments are public; the environment of the bootstrap container is the one place for the password.
+/// Checks that no secret was in process arguments, or in an environment other than launchpad's or a container's.
 fn check_processes(scene: &mut Scene, seen: &Seen) {
     scene.say(format!("all processes were looked at {} times", seen.looks));
     scene.check(seen.looks > 0, || "no process was inspected".to_owned());
     for sighting in &seen.sightings {
-        // A host is one container; a container in it is a second one in the path.
+        // Each host is a container, so a container on a host is the second one in the cgroup path.
         let depth = sighting.group.matches("docker").count();
         let is_launchpad = Path::new(&sighting.program).ends_with("launchpad");
         let is_in_installer = depth >= 2 && sighting.secret != "sudo password";
@@ -204,7 +203,7 @@ fn check_processes(scene: &mut Scene, seen: &Seen) {
     }
 }
 
-/// Nobody can keep a secret by not using it: the passwords have done their work.
+/// Checks that the passwords were actually used. Otherwise the absence of leaks would prove nothing.
 async fn check_arrived(scene: &mut Scene) -> Result<()> {
     let manager = scene.lab.host("m1")?.clone();
     let ca = cluster::ca(&manager, MKE_VERSIONS[0]).await?;
@@ -227,7 +226,7 @@ async fn check_arrived(scene: &mut Scene) -> Result<()> {
 
 /// Describes each place on a host that has the secret.
 async fn search_host(host: &Host, secret: &Secret) -> Result<Vec<String>> {
-    // Patterns and script come on standard input: the search shows no secret, either.
+    // Pass the patterns on stdin, so that the search itself does not leak the secret.
     let patterns: String = secret
         .forms()
         .iter()
@@ -263,7 +262,7 @@ async fn search_host(host: &Host, secret: &Secret) -> Result<Vec<String>> {
     Ok(places)
 }
 
-/// Counts the lines of some output that hold a pattern of the standard input; prints nothing if there are none.
+/// Returns a script that counts the output lines of `commands` that match a pattern on stdin. It omits a count of 0.
 fn with_patterns(commands: &str) -> String {
     format!(
         "umask 077; patterns=$(mktemp /dev/shm/patterns.XXXXXX); cat >\"$patterns\"; \

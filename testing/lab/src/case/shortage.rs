@@ -1,5 +1,5 @@
-//! What an apply needs from elsewhere and does not get: packages, room, a registry that lets it in, a
-//! certificate that somebody trusts.
+//! `apply` with missing prerequisites: an unreachable package repository, too little disk space, a wrong registry
+//! password, and an untrusted registry certificate.
 
 use std::time::Duration;
 
@@ -14,22 +14,21 @@ use crate::lab::services::{self, MKE_VERSIONS, PRIVATE_USER};
 use crate::lab::{Flavour, Host, PREFIX};
 use crate::recipe::keys;
 
-/// A password that every careless way of quoting breaks.
+/// A password with special characters, to expose quoting bugs.
 const PASSWORD: &str = r#"pa$s "wo'rd" \ ! & 100% `x`"#;
 
-/// How long a run may take to find a source that does not answer: each is given 20 s.
+/// Timeout for a run to detect an unreachable source. Each probe may take 20 s.
 const PROBED: Duration = Duration::from_secs(40);
 
 /// How long a run may take to get to a step that fails.
 const MIDWAY: Duration = Duration::from_secs(120);
 
-/// The host that joins when the registry has a certificate of its own CA.
+/// The host that joins after the registry has switched to a private CA.
 const NEW: &str = "w2";
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let done = shortages(scene).await;
-    // Other test cases find the services as they expect them, whatever came of this one.
+    // Restore the services for later test cases, even after a failure.
     let repositories = Cmd::new("docker").args(["start", &service("repositories")]);
     repositories.run().await?;
     services::renew_private(&scene.lab.images, scene.lab.dir()).await?;
@@ -59,7 +58,7 @@ fn service(name: &str) -> String {
     format!("{PREFIX}-{name}")
 }
 
-/// The package repository is away: it is seen before any host is changed.
+/// An unreachable package repository is detected before any host is changed.
 async fn no_repository(scene: &mut Scene, path: &str) -> Result<()> {
     let when = "without its package repository";
     let before = Before::of(&scene.lab.hosts).await?;
@@ -88,7 +87,7 @@ async fn no_repository(scene: &mut Scene, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// A disk that is too small is seen before any change; one that is full where nobody looks fails the step, by name.
+/// A small data disk is detected before any change. A full disk that is not checked fails the step with a clear error.
 async fn no_room(scene: &mut Scene, path: &str) -> Result<()> {
     let host = scene.lab.host("w1")?.clone();
     let address = host.ip.to_string();
@@ -143,7 +142,7 @@ async fn no_room(scene: &mut Scene, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// A password that the registry does not take; returns launchpad with the right one.
+/// Checks the error for a wrong registry password. Returns a `Launchpad` with the correct password.
 async fn wrong_password(scene: &mut Scene, path: &str) -> Result<Launchpad> {
     let authority = (scene.lab.images.keys.ca(), scene.lab.images.keys.tls());
     let authority = (authority.0.as_path(), authority.1.as_path());
@@ -152,7 +151,7 @@ async fn wrong_password(scene: &mut Scene, path: &str) -> Result<Launchpad> {
         .launchpad()?
         .clone()
         .env("REGISTRY_USERNAME", PRIVATE_USER);
-    // One character less, as a shell would leave it.
+    // Drop the backslash, as a shell would.
     let wrong = right
         .clone()
         .env("REGISTRY_PASSWORD", &PASSWORD.replace('\\', ""));
@@ -181,7 +180,7 @@ async fn wrong_password(scene: &mut Scene, path: &str) -> Result<Launchpad> {
     Ok(right)
 }
 
-/// The registry has a certificate of its own CA; a host that joins has to trust it.
+/// Switches the registry to a private CA. A new host can join only once it trusts that CA.
 async fn own_authority(scene: &mut Scene, launchpad: &Launchpad) -> Result<()> {
     let dir = scene.lab.dir().join("own-authority");
     keys::make_certificates(&dir, "Another CA")?;

@@ -1,5 +1,5 @@
-//! What runs cost on real hosts, beside another launchpad if `OTHER_LAUNCHPAD` names one: the figures
-//! of `contributing/benchmarks.md`. It judges none of them: machines differ.
+//! Measures the figures in `contributing/benchmarks.md` on real hosts, optionally also for the binary in
+//! `OTHER_LAUNCHPAD`. There are no thresholds, because machines differ.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -13,16 +13,16 @@ use crate::lab::config::Config;
 use crate::lab::launchpad::Launchpad;
 use crate::recipe::host::USER;
 
-/// What asks a host for its facts.
+/// The script that gathers the facts of a host.
 const DISCOVER: &str = include_str!("../../../../crates/product/src/facts/discover.sh");
 
-/// How often each thing is measured; the median counts.
+/// The number of samples per measurement. The median is reported.
 const TIMES: usize = 5;
 
-/// How often four bare hosts get a cluster.
+/// The number of samples of a fresh install.
 const INSTALLS: usize = 3;
 
-/// Takes the label away by which launchpad knows its nodes.
+/// The flag that removes launchpad's label from a node.
 const UNLABEL: &str = "--label-rm com.mirantis.launchpad.managed";
 
 /// Measures thirty hosts.
@@ -51,7 +51,7 @@ pub(crate) async fn thirty(scene: &mut Scene) -> Result<()> {
     let other = std::env::var_os("OTHER_LAUNCHPAD").map(PathBuf::from);
     let other = other.map(|path| beside(scene, &path)).transpose()?;
     if other.is_some() {
-        // The Go Launchpad takes an engine that its user may not ask for none, and MKE, too.
+        // The Go Launchpad treats the engine and MKE as absent if the login user has no access to the engine.
         let joins = format!("usermod -aG docker {USER}");
         try_join_all(scene.lab.hosts.iter().map(|host| host.sh(&joins))).await?;
     }
@@ -71,8 +71,7 @@ pub(crate) async fn thirty(scene: &mut Scene) -> Result<()> {
     Ok(())
 }
 
-/// Measures a fresh install of four hosts against what nobody can save: installing the packages of the
-/// engine.
+/// Compares a fresh install on four hosts with its lower bound, the time to install the engine packages.
 pub(crate) async fn four(scene: &mut Scene) -> Result<()> {
     let names = ["m1", "m2", "m3", "w1"];
     let (mut engines, mut clusters) = (Vec::new(), Vec::new());
@@ -113,7 +112,7 @@ async fn time(launchpad: &Launchpad, words: &[&str], config: &str) -> Result<Dur
     Ok(launchpad.run(&args).await?.expect(0)?.took)
 }
 
-/// Returns the processor time that the facts of a host cost it, without that of its engine.
+/// Returns the CPU time of gathering facts on `host`, excluding the time spent in the engine.
 async fn discover(host: &Host) -> Result<Duration> {
     let script = format!(
         "cat >/tmp/discover <<'END OF SCRIPT'\n{DISCOVER}\nEND OF SCRIPT\n\

@@ -1,5 +1,4 @@
-//! The life of a larger cluster: installed at the first try, nothing to do, one setting changed on
-//! every host, reset.
+//! The lifecycle of a 30-host cluster: install without retries, no-op `apply`, a new setting on every host, reset.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,6 @@ use super::{Scene, again, converged};
 use crate::lab::services::MKE_VERSIONS;
 use crate::talk::seconds;
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let config = scene.lab.config().with("/spec/mcr/prune", json!(true));
     let path = scene.save(&config)?;

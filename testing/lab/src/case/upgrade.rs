@@ -1,5 +1,5 @@
-//! Upgrades of engines and MKE while clients ask: of a healthy cluster, a damaged one, and one whose leader loses its
-//! power.
+//! Engine and MKE upgrades while clients poll the cluster. The cluster is healthy, is degraded, or has a leader that
+//! loses power.
 
 mod canary;
 mod clients;
@@ -24,7 +24,7 @@ use crate::lab::{Config, Flavour, Host, cluster};
 use crate::recipe::packages::NEW_CHANNEL;
 use crate::talk::seconds;
 
-/// The host that takes the place of a lost manager.
+/// The host that replaces a lost manager.
 const REPLACEMENT: &str = "m4";
 
 /// How long a run may take in which a host loses its power.
@@ -90,7 +90,7 @@ pub(crate) async fn window(scene: &mut Scene) -> Result<()> {
     engines(scene, &config, workers / 4).await
 }
 
-/// Runs a command on every host and reboots it, while clients ask every manager and every worker.
+/// Runs a command on every host and reboots it, while clients poll all hosts.
 pub(crate) async fn roll(scene: &mut Scene) -> Result<()> {
     install(scene).await?;
     let canaries = Canaries::plant(scene).await?;
@@ -207,7 +207,7 @@ async fn run_to_end(scene: &Scene, config: &Config, what: &str) -> Result<Durati
     Ok(run.expect(0).with_context(|| what.to_owned())?.took)
 }
 
-/// Upgrades all engines while clients ask every manager and every worker.
+/// Upgrades all engines while clients poll all hosts.
 async fn engines(scene: &mut Scene, config: &Config, most: usize) -> Result<()> {
     let took = watched(scene, config, most, "the upgrade of all engines").await?;
     scene.say(format!("all engines were upgraded in {}", seconds(took)));
@@ -217,7 +217,7 @@ async fn engines(scene: &mut Scene, config: &Config, most: usize) -> Result<()> 
     again::check(scene, &path).await
 }
 
-/// Checks that the cluster is whole, and that every engine is new.
+/// Checks that the cluster has converged, and that every engine is upgraded.
 async fn check_upgraded(scene: &mut Scene) -> Result<()> {
     converged::check(scene, MKE_VERSIONS[0]).await?;
     check_engines(scene, &scene.lab.hosts.clone()).await
@@ -235,7 +235,7 @@ async fn check_engines(scene: &mut Scene, hosts: &[Host]) -> Result<()> {
     Ok(())
 }
 
-/// Upgrades MKE. Services of the swarm do not notice.
+/// Upgrades MKE, which must not interrupt swarm services.
 async fn mke(scene: &mut Scene, config: &Config) -> Result<()> {
     let took = watched(scene, config, 0, "the upgrade of MKE").await?;
     scene.say(format!("MKE was upgraded in {}", seconds(took)));
@@ -244,7 +244,7 @@ async fn mke(scene: &mut Scene, config: &Config) -> Result<()> {
     again::check(scene, &path).await
 }
 
-/// Applies a configuration while clients ask; at most so many workers may be silent at the same time.
+/// Applies `config` while clients poll all hosts. Up to `most` workers may be unresponsive at once.
 async fn watched(scene: &mut Scene, config: &Config, most: usize, what: &str) -> Result<Duration> {
     let clients = Clients::start(scene, scene.lab.managers()[0]).await?;
     let took = run_to_end(scene, config, what).await;

@@ -1,5 +1,5 @@
-//! Ways to hosts: behind a bastion and not otherwise, under names that only it resolves, over IPv6; and a second
-//! interface for what the nodes say to each other.
+//! Network paths to hosts: a bastion, names that only the bastion resolves, IPv6, and a second interface for
+//! traffic between nodes.
 
 use std::path::Path;
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::recipe::host::USER;
 /// The domain of the hosts.
 const DOMAIN: &str = ".lab.example";
 
-/// The way to the others; it is no host of the cluster.
+/// The bastion, which is not part of the cluster.
 const BASTION: &str = "w9";
 
-/// The hosts that are reached only through it: by `bastion`, and by `ProxyJump`.
+/// The hosts that are reachable only through the bastion: one by `ssh.bastion`, and one by `ProxyJump`.
 const BEHIND: [&str; 2] = ["m1", "w1"];
 
 /// The address of this machine in the lab's network.
@@ -32,7 +32,6 @@ const MACHINE: &str = "10.77.0.1";
 const INTERFACE: &str = "lab1";
 const PRIVATE: &str = "10.77.9";
 
-/// Runs the test case.
 pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let bastion = scene.lab.host(BASTION)?.clone();
     let hosts: Vec<Host> = scene
@@ -83,7 +82,7 @@ fn is_behind(host: &Host) -> bool {
     BEHIND.contains(&host.name.to_string().as_str())
 }
 
-/// Gives the hosts names, interfaces and addresses, and closes the direct ways.
+/// Sets up host names, interfaces and addresses, and blocks direct access to the hosts behind the bastion.
 async fn set_up(hosts: &[Host], bastion: &Host) -> Result<()> {
     Cmd::new("ip")
         .args([
@@ -108,7 +107,7 @@ async fn set_up(hosts: &[Host], bastion: &Host) -> Result<()> {
         .await?;
     try_join_all(hosts.iter().map(|host| async move {
         let (name, number) = (full_name(host), last_octet(host));
-        // A process of this machine would come from its own address in the network, and not get in.
+        // Direct connections have this machine's source address, and are dropped.
         let close = if is_behind(host) {
             format!("iptables -I INPUT -s {MACHINE} -p tcp -j DROP")
         } else {
@@ -133,7 +132,7 @@ async fn set_up(hosts: &[Host], bastion: &Host) -> Result<()> {
     Ok(())
 }
 
-/// Describes the cluster as somebody would who knows the ways, partly in `launchpad.yaml` and partly in ssh_config.
+/// Configures the path to each host, partly in `launchpad.yaml` and partly in `~/.ssh/config`.
 fn config(scene: &Scene, hosts: &[Host], bastion: &Host) -> Result<Config> {
     let key = scene.lab.key();
     let mut config = scene.lab.signed(Config::of(hosts, &key));
@@ -149,7 +148,7 @@ fn config(scene: &Scene, hosts: &[Host], bastion: &Host) -> Result<Config> {
         } else {
             six(host)
         };
-        // Last: by its address the host is found.
+        // Set the address last, because `with_host` finds the host by its IP address.
         config = config.with_host(host, "ssh/address", json!(address));
     }
     let ssh_config = ssh_config(bastion, &key);
@@ -166,7 +165,7 @@ fn ssh_config(bastion: &Host, key: &Path) -> String {
     )
 }
 
-/// A bastion that does not forward leads nowhere, and says so.
+/// Checks the error for a bastion that disables TCP forwarding.
 async fn closed_bastion(
     scene: &mut Scene,
     path: &str,
@@ -201,8 +200,8 @@ async fn closed_bastion(
     Ok(())
 }
 
-/// Nothing came to the hosts by a way that is closed, and the nodes talk over the second interface. Then the ways
-/// are opened for whoever looks at the hosts.
+/// Checks that no connection tried to bypass the bastion, and that the nodes use the second interface.
+/// Then removes the firewall rules, so that later checks can reach the hosts.
 async fn check_ways(scene: &mut Scene, hosts: &[Host]) -> Result<()> {
     for host in hosts {
         let address = host

@@ -1,5 +1,5 @@
-//! Ansible, with the inventory of the fleet: what it does without Python on the hosts, and how it says
-//! that the rest needs Python.
+//! Runs Ansible with the fleet's inventory. Checks the modules that work without Python on the hosts, and the errors
+//! of those that require it.
 
 use anyhow::{Context, Result};
 use serde_json::Value;
@@ -25,7 +25,7 @@ pub(super) const CHECKS: &[(&str, Check)] = &[
     }),
 ];
 
-/// `raw` is a line of the user's shell on a terminal.
+/// Each host and its login user. The `raw` module runs commands in that user's shell, on a terminal.
 const HOSTS: &[(&str, &str)] = &[
     ("bastion1", "ubuntu"),
     ("m1", "ubuntu"),
@@ -48,7 +48,7 @@ fn ansible(bench: &Bench, words: &[&str]) -> Cmd {
         .env("LC_ALL", "C.UTF-8")
 }
 
-/// Runs an action on hosts; returns the result of each as Ansible has kept it.
+/// Runs an ad hoc command, and returns the result that `--tree` has saved for each host.
 async fn results(bench: &Bench, words: &[&str]) -> Result<(Finished, Vec<(String, Value)>)> {
     let tree = tempfile::tempdir_in(&bench.directory)?;
     let finished = ansible(bench, words)
@@ -129,7 +129,7 @@ async fn script(bench: &Bench) -> Result<()> {
     let text = "#!/bin/sh\necho \"$1 on $(hostname)\"; stat -c %a \"$0\" > /tmp/mode; exit 4\n";
     write_mode(&path, text, 0o755)?;
     let words = format!("{} hello", path.display());
-    // What is piped has no mode of its own.
+    // The `piped` method does not preserve the file mode.
     for (method, mode) in [("sftp", "755"), ("scp", "755"), ("piped", "744")] {
         let method = format!("ansible_ssh_transfer_method={method}");
         let words = ["w1:w4", "-m", "script", "-a", &words, "-e", &method];
@@ -152,7 +152,7 @@ async fn script(bench: &Bench) -> Result<()> {
     Ok(())
 }
 
-/// The plugin of connections alone puts and fetches files, as its actions do.
+/// Uploads and downloads files by calling the connection plugin directly, as Ansible's actions do.
 async fn transfers(bench: &Bench) -> Result<()> {
     let sent = bench.path("transfer");
     let text: String = (0..40_000).map(|number| format!("{number}\n")).collect();

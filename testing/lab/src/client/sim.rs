@@ -1,5 +1,4 @@
-//! A fleet that is up, and the ways in which a test looks at it: SSH, and `launchpad fleet exec`
-//! behind the back of SSH.
+//! A running fleet, and access to its hosts through SSH or, bypassing SSH, through `launchpad fleet exec`.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -18,12 +17,12 @@ const COME_UP: Duration = Duration::from_secs(60);
 /// How long a tool may take.
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// A fleet of an installed cluster: `m1` and `w1` have Ubuntu, `w2` Rocky Linux, `w3` SLES, and the
-/// way to `w4`, of arm64 and with OpenRC, goes through `bastion1`.
+/// A fleet with an installed cluster. `m1` and `w1` run Ubuntu, `w2` Rocky Linux, and `w3` SLES.
+/// `w4` is an arm64 host with OpenRC behind `bastion1`.
 pub(super) struct Sim {
     launchpad: PathBuf,
     directory: PathBuf,
-    /// It goes with this.
+    /// The `fleet up` process, which is killed on drop.
     _child: Child,
 }
 
@@ -74,7 +73,7 @@ impl Sim {
         self.directory.join(name)
     }
 
-    /// A client of SSH with the configuration of the fleet.
+    /// Returns a command for an OpenSSH client that uses the fleet's `ssh_config`.
     pub(super) fn client(&self, program: &str) -> Cmd {
         Cmd::new(program)
             .arg("-F")
@@ -121,7 +120,7 @@ impl Sim {
         found.with_context(|| format!("`{host}` has no address"))
     }
 
-    /// Closes the listeners. Returns whether all that was asked for is simulated.
+    /// Stops the fleet. Returns `false` if a check used a feature that is not simulated.
     pub(super) async fn stop(self, talk: Talk) -> Result<bool> {
         let told = self
             .fleet("inspect")

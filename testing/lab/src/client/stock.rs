@@ -1,4 +1,4 @@
-//! The clients of OpenSSH, rsync's and curl's, as Debian has them.
+//! Checks that use Debian's OpenSSH clients, rsync and curl.
 
 mod forward;
 mod system;
@@ -132,13 +132,13 @@ async fn signals(bench: &Bench) -> Result<()> {
     ensure_same("as a shell on the host sees it", inner.text(), "137")
 }
 
-/// `script` gives `ssh` a terminal of this machine.
+/// Uses `script` to give `ssh` a local pseudo-terminal.
 async fn terminal(bench: &Bench) -> Result<()> {
     let line = format!(
         "stty rows 37 cols 123; {} -tt m1 'stty size; test -t 0 && echo $TERM; exit 5'",
         bench.sim.ssh_line()
     );
-    // At the end of its input `script` would type something: its input is a pipe that has no end.
+    // At EOF, `script` would send input to the terminal, so its stdin is a FIFO that stays open.
     let script = "mkfifo \"$1\"; script --quiet --return --command \"$2\" /dev/null <>\"$1\"";
     let shown = Cmd::new("sh")
         .args(["-c", script, "sh"])
@@ -217,7 +217,7 @@ async fn control_master(bench: &Bench) -> Result<()> {
         socket.display()
     );
     Cmd::new("sh").args(["-c", &line]).run().await?;
-    // `w1` allows three sessions on a connection; the one of `-N` is none.
+    // `w1` allows three sessions per connection. The master, started with `-N`, uses none.
     let one = || master(&[]).arg("echo begun; cat");
     let (mut waiting, mut outs) = (Vec::new(), Vec::new());
     for _ in 0..3 {
@@ -260,7 +260,7 @@ async fn control_master(bench: &Bench) -> Result<()> {
     Ok(())
 }
 
-/// What one host is told, another one knows.
+/// Changes to a node and a container made over SSH are visible through `fleet exec`.
 async fn engine(bench: &Bench) -> Result<()> {
     let told = "sudo docker node update --label-add tier=front --availability pause w2";
     let told = bench.sim.ssh("m1", told).await?;
@@ -289,7 +289,7 @@ async fn engine(bench: &Bench) -> Result<()> {
     ensure_same("what is left", left.code(), 1)
 }
 
-/// `w1` takes passwords, too.
+/// Runs `ssh-copy-id` against `w1`, which also accepts passwords.
 async fn copy_id(bench: &Bench) -> Result<()> {
     let key = bench.path("another");
     Cmd::new("ssh-keygen")
@@ -361,7 +361,7 @@ async fn copy_id(bench: &Bench) -> Result<()> {
     ensure_same("on the host", kept.as_str(), "700 ubuntu\n600 ubuntu\n1\n")
 }
 
-/// `w3` asks for passwords by keyboard-interactive: as often as OpenSSH's client wants to be asked.
+/// `w3` uses keyboard-interactive authentication, and allows retries up to the client's `NumberOfPasswordPrompts`.
 async fn asked_again(bench: &Bench) -> Result<()> {
     let (answers, asked) = (bench.path("second"), bench.path("asked"));
     let script = "#!/bin/sh\necho \"$1\" >> \"$ASKED\"\n\

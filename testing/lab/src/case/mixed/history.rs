@@ -19,7 +19,7 @@ struct Obstacle {
     host: &'static str,
     /// The script that creates it.
     cause: &'static str,
-    /// Words of the refusal.
+    /// Text that the error must contain.
     says: &'static str,
     /// The script that follows the hint. `None` pastes `says`, which is then the command in the hint.
     remedy: Option<&'static str>,
@@ -72,7 +72,7 @@ const INSTALL: &[Obstacle] = &[
     },
 ];
 
-/// What the package managers tolerate. It stays until the reset has finished.
+/// Settings that the package managers tolerate. They stay until the reset has finished.
 const HARMLESS: &[(&str, &str)] = &[
     (
         "w2",

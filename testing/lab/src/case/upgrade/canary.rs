@@ -1,4 +1,4 @@
-//! What a cluster loses if it is replaced by a new one, which would look healthy, too.
+//! Canary objects that reveal whether a cluster was recreated, which a health check would not detect.
 
 use anyhow::Result;
 
@@ -14,7 +14,7 @@ const PLANT: &str = r#"set -e
 const OF_HOST: &str = r#"docker info --format '{{.Swarm.NodeID}}'
     cat "$(docker volume inspect --format '{{.Mountpoint}}' canary)/name" || true"#;
 
-/// Prints the id of the swarm, and that of the config.
+/// Prints the IDs of the swarm and the config.
 const OF_SWARM: &str = "docker info --format '{{.Swarm.Cluster.ID}}'
     docker config inspect --format '{{.ID}}' canary || true";
 
@@ -39,7 +39,7 @@ impl Canaries {
         Ok(Self { swarm, hosts })
     }
 
-    /// Notes what is gone from the hosts that the lab still has.
+    /// Records a problem for each canary that is missing or has changed on the remaining hosts.
     pub(super) async fn check(&self, scene: &mut Scene, when: &str) -> Result<()> {
         for host in scene.lab.hosts.clone() {
             let name = host.name;

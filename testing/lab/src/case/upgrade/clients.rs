@@ -1,4 +1,4 @@
-//! Clients that ask managers and workers while a run changes them.
+//! Clients that poll managers and workers to measure their availability during a run.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -26,7 +26,7 @@ const START: Duration = Duration::from_secs(90);
 /// The port that each worker serves on.
 const PORT: u16 = 8099;
 
-/// Creates the service that the clients ask.
+/// Creates the service that the clients poll.
 const CREATE: &str = "docker service create --detach --name web --constraint node.role==worker";
 
 /// The flags that run the host's own perl: the registry of the lab has images of MKE only.
@@ -54,7 +54,7 @@ const SLOW: &str = r#"--replicas 2 --mount type=bind,src=/usr/bin,dst=/bin,ro \
      $s = IO::Socket::INET->new(LocalPort => 8099, Listen => 64, ReuseAddr => 1, ReusePort => 1) or die;
      open(F, ">/ready") or die; while ($c = $s->accept) { print $c "here\n"; close $c }'"#;
 
-/// For how long no manager may answer: an election, and one more where its first candidate fails.
+/// The longest allowed outage of all managers: one election, plus another if the first candidate fails.
 const ELECTION: Duration = Duration::from_secs(20);
 
 /// Starts a service, and waits until it answers on every worker.
@@ -89,7 +89,7 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    /// Starts asking all hosts; the CA of the cluster comes from a manager that runs.
+    /// Starts polling all hosts. Reads the cluster's CA from `manager`, which must be running.
     pub(super) async fn start(scene: &Scene, manager: &Host) -> Result<Self> {
         let ca = cluster::ca(manager, MKE_VERSIONS[0]).await?;
         let managers: Vec<Host> = scene.lab.managers().into_iter().cloned().collect();
@@ -100,7 +100,7 @@ impl Clients {
         })
     }
 
-    /// Stops asking. Notes a problem if the majority was lost, or if more than `most` workers were silent at once.
+    /// Stops polling. Records a problem if the quorum was lost, or if more than `most` workers were down at once.
     pub(super) async fn check(self, scene: &mut Scene, most: usize, what: &str) -> Result<()> {
         let health = self.api.stop().await?;
         let (down, silent) = (self.managers.stop().await?, self.workers.stop().await?);
@@ -125,9 +125,9 @@ impl Clients {
     }
 }
 
-/// Returns the longest time in which every manager has failed to answer, as far as it was asked.
+/// Returns the longest period in which the probes of all managers failed.
 fn all_away(health: &[Health]) -> Duration {
-    /// Questions that are closer than this belong to one outage.
+    /// Failed probes that are closer together than this belong to one outage.
     const APART: Duration = Duration::from_secs(2);
     let [first, others @ ..] = health else {
         return Duration::ZERO;
@@ -155,7 +155,7 @@ fn all_away(health: &[Health]) -> Duration {
     longest
 }
 
-/// Hosts that are asked the same question.
+/// Hosts that get the same probe.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Group {
     Managers,
@@ -187,7 +187,7 @@ impl Group {
     }
 }
 
-/// Asks a group again and again.
+/// Polls a group of hosts in the background.
 struct SilenceWatch {
     stop: watch::Sender<bool>,
     task: JoinHandle<usize>,
@@ -210,7 +210,7 @@ impl SilenceWatch {
         Self { stop, task }
     }
 
-    /// Returns how many hosts were silent at the same time.
+    /// Stops polling, and returns the peak number of unresponsive hosts.
     async fn stop(self) -> Result<usize> {
         self.stop.send_replace(true);
         self.task.await.context("a watch of hosts has panicked")

@@ -100,7 +100,7 @@ async fn keep_a_replica(
     Ok(())
 }
 
-/// Leaves the service two workers. Both replicas would gather on one, which the plan must say.
+/// Restricts the service to two workers. Both replicas would end up on one, so the plan must announce an outage.
 async fn announce_on_two_workers(scene: &mut Scene, config: &Config) -> Result<()> {
     let manager = scene.lab.managers()[0].clone();
     let exclude = "docker service update --quiet --constraint-add node.hostname!=w3 web";

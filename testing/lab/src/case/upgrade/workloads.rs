@@ -63,11 +63,11 @@ const CONTAINERS: &[(&str, &str)] = &[
     ("attached", "--restart always --network mesh"),
 ];
 
-/// A run that stops does not wait for the tasks that are still starting.
+/// Succeeds once no task is starting. A run that fails does not wait for such tasks.
 const NO_TASK_STARTS: &str = "sleep 1; ! docker service ps --format '{{.Name}} {{.DesiredState}} {{.CurrentState}}' \
     $(docker service ls --quiet) | grep -Ev '^(crashing|paused|ucp-)| Shutdown | Running Running '";
 
-/// Longer than the slow service takes. The broken update uses all of it.
+/// Exceeds the startup time of the slow service. The broken update runs into this timeout.
 const TIMEOUT: &str = "--drain-timeout=90s";
 
 /// Replaces the workloads, and waits until they run.
@@ -159,7 +159,7 @@ fn check_says(scene: &mut Scene, text: &str, parts: &[&str]) {
 }
 
 /// Runs a command until it has restarted the engines of these hosts. After each run, a workload is
-/// back, was announced as lost, or has stopped the run. The printed cures must bring it back.
+/// back, was announced as lost, or has stopped the run. The commands in the hints must restore it.
 pub(super) async fn change(scene: &mut Scene, command: &[&str], hosts: &[&str]) -> Result<()> {
     let mut left = hosts.to_vec();
     while !left.is_empty() {

@@ -10,14 +10,14 @@ use super::super::{Bench, ensure_same, ensure_so};
 use crate::command::Cmd;
 use crate::paths::write_mode;
 
-/// What an administrator logs in with.
+/// The body of the administrator's login request.
 const LOGIN: &str = r#"{"username":"admin","password":"a-rehearsal-needs-no-secret"}"#;
 
-/// A port of this machine that leads to where `m1` can go.
+/// A local port that `ssh -L` forwards through `m1`.
 struct Forwarded {
-    /// The name in the certificate there.
+    /// The name in the server's certificate.
     name: &'static str,
-    /// Who has signed it.
+    /// The CA file that verifies the server's certificate.
     authority: PathBuf,
     port: u16,
     socket: PathBuf,
@@ -51,7 +51,7 @@ impl Forwarded {
         })
     }
 
-    /// The way to the API on `m1`.
+    /// Forwards a port to the MKE API on `m1`.
     async fn api(bench: &Bench) -> Result<Self> {
         let script = "cat /var/lib/docker/volumes/ucp-node-certs/_data/ca.pem";
         let authority = bench.path("ca.pem");
@@ -76,7 +76,7 @@ impl Forwarded {
     }
 }
 
-/// The certificate of MKE is that of the cluster, and names what the configuration asks for.
+/// MKE's certificate is signed by the cluster's CA and covers the configured SAN, and the API requires a valid token.
 pub(super) async fn forward(bench: &Bench) -> Result<()> {
     let api = Forwarded::api(bench).await?;
     let ping = api.curl("/_ping").run().await?;
@@ -110,11 +110,11 @@ pub(super) async fn forward(bench: &Bench) -> Result<()> {
     ensure_same("to somebody who trusts others", stranger.code(), 60)
 }
 
-/// Answers come whole: many on one connection, and one to somebody who says no more.
+/// Responses are not truncated, either with many requests on one connection or after the client's half-close.
 async fn whole(api: &Forwarded, bearer: &str) -> Result<()> {
     let many = api.curl("/nodes?[1-40]").args(["--header", bearer]);
     let many = many.run().await?.stdout;
-    // Their lengths differ: MKE adds to the labels of managers for a while.
+    // The responses vary in length, because MKE keeps adding to the managers' labels for a while.
     let answers = serde_json::Deserializer::from_str(&many).into_iter();
     let answers = answers.collect::<Result<Vec<Vec<serde_json::Value>>, _>>()?;
     let counts: Vec<usize> = answers.iter().map(Vec::len).collect();
@@ -132,7 +132,7 @@ async fn whole(api: &Forwarded, bearer: &str) -> Result<()> {
     )
 }
 
-/// A registry has what a host pulls from it, and everything is what its digest says.
+/// The registry serves a manifest and a config whose digests match the image that a host pulls.
 pub(super) async fn registry(bench: &Bench) -> Result<()> {
     let authority = bench.sim.file("registries.pem");
     let name = "registry-1.docker.io";

@@ -1,11 +1,11 @@
-//! What hosts are: their clock, their boots, their `/tmp`, SELinux, OpenRC, another processor.
+//! Checks of the simulated operating system: clock, reboots, `/tmp`, SELinux, OpenRC and arm64.
 
 use anyhow::Result;
 
 use super::super::{Bench, ensure_same, ensure_so};
 use crate::command::Cmd;
 
-/// `/tmp` of `w4` is mounted `noexec`: what is read by a shell runs, what the kernel starts does not.
+/// `/tmp` on `w4` is mounted `noexec`, so a script there runs with `sh FILE` but cannot be executed directly.
 pub(super) async fn noexec(bench: &Bench) -> Result<()> {
     let line = "printf '#!/bin/sh\\necho ran\\n' > /tmp/own; chmod 755 /tmp/own; /tmp/own; \
                 echo $?; sh /tmp/own; cp /tmp/own ~/own; ~/own";
@@ -18,7 +18,7 @@ pub(super) async fn noexec(bench: &Bench) -> Result<()> {
     )
 }
 
-/// What is on the disk stays; the boot has another id, and services are there again.
+/// A reboot keeps files on disk, clears `/run`, changes the boot ID, and starts the services again.
 pub(super) async fn reboot(bench: &Bench) -> Result<()> {
     let id = "cat /proc/sys/kernel/random/boot_id";
     let before = bench.sim.ssh("w1", id).await?;
@@ -28,7 +28,7 @@ pub(super) async fn reboot(bench: &Bench) -> Result<()> {
         .ssh("w1", &format!("sudo sh -c '{script}'"))
         .await?;
     ensure_so(matches!(told.code(), 0 | 255), "the reboot", &told)?;
-    // While somebody waits on another host, the time of all goes on.
+    // All hosts share a clock, so sleeping on another host lets the reboot finish.
     bench.sim.root("m1", "sleep 120").await?;
     let line = format!("{id}; ls -d /run/volatile /etc/durable; systemctl is-active docker");
     let after = bench.sim.ssh("w1", &line).await?;
@@ -46,7 +46,7 @@ pub(super) async fn clock(bench: &Bench) -> Result<()> {
     Ok(())
 }
 
-/// `w2` has SELinux; what commands say is what the kernel says.
+/// On `w2`, `setenforce` and `getenforce` agree with `/sys/fs/selinux/enforce`.
 pub(super) async fn selinux(bench: &Bench) -> Result<()> {
     for (value, mode) in [("1", "Enforcing"), ("0", "Permissive"), ("1", "Enforcing")] {
         let line = format!("sudo setenforce {value} && sudo getenforce");
@@ -58,9 +58,9 @@ pub(super) async fn selinux(bench: &Bench) -> Result<()> {
     Ok(())
 }
 
-/// `w4` has OpenRC, and the `shutdown` of the init of System V.
+/// `w4` has OpenRC, and sysvinit's `shutdown`.
 pub(super) async fn openrc(bench: &Bench) -> Result<()> {
-    // It never ends: time jumps to whatever else is waited for.
+    // Sleep forever, because simulated time would jump to the end of a finite sleep.
     let (script, own) = (
         "#!/sbin/openrc-run\ncommand=/usr/bin/sleep\ncommand_args=infinity\n\
          command_background=yes\npidfile=/run/judged.pid\n",
@@ -87,7 +87,7 @@ pub(super) async fn openrc(bench: &Bench) -> Result<()> {
     ensure_so(refused.code() == 1 && is_said, "a long option", &refused)
 }
 
-/// `w4` has processors of arm64.
+/// `w4` is an arm64 host, so apt finds packages only in sources for that architecture.
 pub(super) async fn processor(bench: &Bench) -> Result<()> {
     let source = |architectures: &str| {
         format!(

@@ -1,4 +1,4 @@
-//! Files by scp, sftp, tar and rsync.
+//! File transfers with scp, sftp, tar and rsync.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -8,10 +8,10 @@ use super::super::{Bench, ensure_same, ensure_so};
 use crate::command::Cmd;
 use crate::paths::write_mode;
 
-/// When the files that are sent were changed, as `touch` and `stat` have it.
+/// The modification time of the test files, in the formats of `touch -d` and `stat -c %Y`.
 const CHANGED: (&str, &str) = ("2020-01-02T03:04:05Z", "1577934245");
 
-/// Makes a tree with modes, times and a link.
+/// Creates a directory tree with various modes, fixed modification times and a symlink.
 async fn make_tree(bench: &Bench, name: &str) -> Result<()> {
     let script = "umask 022; mkdir -p \"$1/inner\" && cd \"$1\" && echo one > a && \
                   head -c 300000 /dev/zero | tr '\\0' x > inner/large && \
@@ -27,7 +27,7 @@ async fn make_tree(bench: &Bench, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Describes a tree: kinds, modes, times, sums.
+/// Prints the mode, modification time and checksum of each regular file in a tree.
 const DESCRIBE: &str = "cd \"$1\" && find . -type f -exec stat -c '%n %a %Y' {} + | sort && \
                         find . -type f -exec sha256sum {} + | sort -k2";
 
@@ -45,7 +45,7 @@ pub(super) async fn scp(bench: &Bench) -> Result<()> {
             .run()
             .await?;
         let describe = DESCRIBE.replace("\"$1\"", &there);
-        // A link is followed, as `scp` does.
+        // `scp` follows symlinks, so `link` has arrived as an extra regular file.
         let kept = bench
             .sim
             .root("m1", &format!("rm {there}/link; {describe}"))
@@ -120,7 +120,7 @@ pub(super) async fn sftp(bench: &Bench) -> Result<()> {
         "what is missing",
         &came.stderr,
     )?;
-    // Only the extension of OpenSSH replaces what is there.
+    // Only OpenSSH's `posix-rename` extension overwrites an existing file. `rename -l` does not use it.
     let refused = "remote rename \"/tmp/batch/late\" to \"/tmp/batch/two\": Failure";
     let refusals = came.stderr.matches(refused).count();
     ensure_same("a name that is taken", refusals, 1)?;
@@ -207,7 +207,7 @@ pub(super) async fn tar(bench: &Bench) -> Result<()> {
     )
 }
 
-/// The fleet has no rsync to install; a real host without it says the same.
+/// Simulated hosts have no rsync, and must fail like a real host without it.
 pub(super) async fn rsync(bench: &Bench) -> Result<()> {
     let line = bench.sim.ssh_line();
     let refused = Cmd::new("rsync")
@@ -227,6 +227,6 @@ pub(super) async fn rsync(bench: &Bench) -> Result<()> {
         "what it says",
         &refused.stderr,
     )?;
-    // Releases differ in what they call it.
+    // The exit status depends on the rsync version.
     ensure_so(matches!(refused.code(), 12 | 127), "its status", &refused)
 }
