@@ -1,4 +1,4 @@
-//! Artefacts kept between runs, named by a hash of their recipe: what a recipe says is what is in the cache.
+//! A cache of build artefacts, keyed by a hash of their inputs.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,6 @@ pub(crate) struct Recipe {
 }
 
 impl Recipe {
-    /// Starts a recipe.
     pub(crate) fn new(name: &'static str) -> Self {
         Self {
             name,
@@ -20,7 +19,7 @@ impl Recipe {
         }
     }
 
-    /// Adds an input; a length before each keeps neighbours apart.
+    /// Adds an input. The length prefix makes the boundaries between inputs part of the hash.
     pub(crate) fn with(mut self, input: impl AsRef<[u8]>) -> Self {
         let input = input.as_ref();
         self.digest.update((input.len() as u64).to_be_bytes());
@@ -62,7 +61,7 @@ impl Id {
         format!("{}-{}", self.name, self.hash)
     }
 
-    /// Returns the name of an image of the machine's engine.
+    /// Returns the Docker image name of the artefact.
     pub(crate) fn image(&self) -> String {
         format!("launchpad-lab/{}:{}", self.name, self.hash)
     }
@@ -75,24 +74,23 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    /// Uses a directory.
     pub(crate) fn new(dir: PathBuf) -> Self {
         Self { dir }
     }
 
-    /// Returns where an artefact is, if it is complete.
+    /// Returns the path of an artefact, if it is complete.
     pub(crate) fn ready(&self, id: &Id) -> Option<PathBuf> {
         Some(self.dir.join(id.file_name())).filter(|path| path.exists())
     }
 
-    /// Returns a fresh path for an artefact that is being made.
+    /// Returns a temporary path in which to build an artefact.
     pub(crate) fn start(&self, id: &Id) -> Result<PathBuf> {
         let part = self.dir.join(format!("{}.part", id.file_name()));
         remove(&part)?;
         Ok(part)
     }
 
-    /// Gives a finished artefact its name.
+    /// Moves a finished artefact to its final path.
     pub(crate) fn finish(&self, id: &Id, part: &Path) -> Result<PathBuf> {
         let path = self.dir.join(id.file_name());
         std::fs::rename(part, &path)
@@ -101,7 +99,7 @@ impl Cache {
     }
 }
 
-/// Removes a file or a tree, if it is there.
+/// Removes a file or a directory tree, if it exists.
 pub(crate) fn remove(path: &Path) -> Result<()> {
     let removed = match std::fs::symlink_metadata(path) {
         Ok(found) if found.is_dir() => std::fs::remove_dir_all(path),

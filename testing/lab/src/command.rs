@@ -1,4 +1,4 @@
-//! Running the machine's programs: an argument list, a deadline, and all of what they printed.
+//! Runs local programs with a timeout, and captures their output.
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -9,13 +9,13 @@ use anyhow::{Context, Result, bail};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-/// How long a command may take unless it says otherwise.
+/// The default timeout of a command.
 const DEADLINE: Duration = Duration::from_secs(120);
 
 /// How many of the last lines of a failed command are shown.
 const SHOWN_LINES: usize = 20;
 
-/// A program with its arguments, not run yet.
+/// A builder for a local command.
 #[derive(Debug)]
 pub(crate) struct Cmd {
     program: OsString,
@@ -26,7 +26,7 @@ pub(crate) struct Cmd {
     deadline: Duration,
 }
 
-/// A program that has ended.
+/// The exit status and output of a command.
 #[derive(Debug)]
 pub(crate) struct Finished {
     pub(crate) status: ExitStatus,
@@ -40,13 +40,13 @@ impl Finished {
         exit_code(self.status)
     }
 
-    /// Returns the output without the white space around it.
+    /// Returns stdout, trimmed.
     pub(crate) fn text(&self) -> &str {
         self.stdout.trim()
     }
 }
 
-/// Returns an exit status as a number, with 128 added to the number of a signal.
+/// Returns the exit code, or 128 plus the signal number if the process was killed.
 pub(crate) fn exit_code(status: ExitStatus) -> i32 {
     use std::os::unix::process::ExitStatusExt;
     status
@@ -56,7 +56,6 @@ pub(crate) fn exit_code(status: ExitStatus) -> i32 {
 }
 
 impl Cmd {
-    /// Names the program.
     pub(crate) fn new(program: impl AsRef<OsStr>) -> Self {
         Self {
             program: program.as_ref().to_owned(),
@@ -68,13 +67,11 @@ impl Cmd {
         }
     }
 
-    /// Adds an argument.
     pub(crate) fn arg(mut self, arg: impl AsRef<OsStr>) -> Self {
         self.args.push(arg.as_ref().to_owned());
         self
     }
 
-    /// Adds arguments.
     pub(crate) fn args<I>(mut self, args: I) -> Self
     where
         I: IntoIterator,
@@ -98,19 +95,19 @@ impl Cmd {
         self
     }
 
-    /// Gives the program its standard input.
+    /// Sets the data for stdin.
     pub(crate) fn input(mut self, input: impl Into<Vec<u8>>) -> Self {
         self.input = Some(input.into());
         self
     }
 
-    /// Limits the time the program may take.
+    /// Sets the timeout.
     pub(crate) fn within(mut self, deadline: Duration) -> Self {
         self.deadline = deadline;
         self
     }
 
-    /// Starts the program with pipes for its streams; it is killed where nobody waits for it.
+    /// Spawns the program with piped stdin and stdout. Dropping the child kills it.
     pub(crate) fn spawn(self) -> Result<tokio::process::Child> {
         let shown = self.shown();
         self.command()
@@ -121,7 +118,7 @@ impl Cmd {
             .with_context(|| format!("cannot start `{shown}`"))
     }
 
-    /// Runs the program to its end, whatever its exit status is.
+    /// Runs the program to completion. A non-zero exit status is not an error.
     pub(crate) async fn finish(self) -> Result<Finished> {
         let shown = self.shown();
         let mut child = self
@@ -138,7 +135,7 @@ impl Cmd {
         let stdin = child.stdin.take();
         let feed = async {
             if let (Some(mut stdin), Some(input)) = (stdin, &self.input) {
-                // A program may end without having read all: its status tells how it went.
+                // The program may exit without reading all input. Only its exit status matters.
                 let _ = stdin.write_all(input).await;
             }
         };
@@ -171,7 +168,7 @@ impl Cmd {
         Ok(finished)
     }
 
-    /// Says whether the program runs and ends with status 0.
+    /// Returns whether the program starts and exits with 0.
     pub(crate) async fn succeeds(self) -> bool {
         self.finish()
             .await
@@ -244,7 +241,6 @@ impl Cmd {
     }
 }
 
-/// Returns the last lines of a text.
 pub(crate) fn last_lines(text: &str, count: usize) -> String {
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(count)..].join("\n")

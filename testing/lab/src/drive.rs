@@ -1,4 +1,4 @@
-//! The commands of the driver.
+//! The subcommands of the `lab` binary.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -66,14 +66,14 @@ enum Command {
         /// Replace the recorded answers that differ
         #[arg(long)]
         refresh: bool,
-        /// Write equal ones anew, too
+        /// Also rewrite the recorded answers that match
         #[arg(long, requires = "refresh")]
         all: bool,
         /// The binary that makes the cluster instead of the one cargo has built
         #[arg(long)]
         launchpad: Option<PathBuf>,
     },
-    /// Run clients that know nothing of it against the simulated fleet
+    /// Run third-party clients against the simulated fleet
     Clients {
         /// Clients (stock, ansible); all if none is named
         clients: Vec<String>,
@@ -185,12 +185,12 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
     }
 }
 
-/// The directory of a lab that stays up.
+/// Returns the directory of a lab that outlives this process (`up` and `run --keep`).
 fn standing(paths: &Paths) -> PathBuf {
     paths.lab.join("up")
 }
 
-/// Makes this driver the only one on the machine: the lab has fixed names and addresses.
+/// Takes a machine-wide lock, because the lab uses fixed container names and addresses.
 fn lock() -> Result<File> {
     let path = std::env::temp_dir().join(format!("{PREFIX}.lock"));
     let file = File::options()
@@ -262,7 +262,7 @@ fn private_directory(dir: &Path) -> Result<()> {
         .with_context(|| format!("cannot create `{}`", dir.display()))
 }
 
-/// What becomes of the lab when some work is over.
+/// Whether to remove the lab after a subcommand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum After {
     Remove,
@@ -270,7 +270,7 @@ enum After {
     Keep,
 }
 
-/// Does some work until it ends or a signal comes, and removes the lab where wanted, whatever happened.
+/// Runs `work` until it finishes or a signal arrives, and then cleans up according to `after`.
 async fn until_signal<T>(
     paths: &Paths,
     talk: Talk,
@@ -292,8 +292,8 @@ async fn until_signal<T>(
     ended
 }
 
-/// Removes the lab. An engine that kills many containers at the same time may lose count of the ends
-/// of their network, and knows better once it was restarted.
+/// Removes the lab. An engine that kills many containers at once may keep a stale count of their network's
+/// endpoints, which a restart corrects.
 async fn tear_down(paths: &Paths, talk: Talk) -> Result<()> {
     match lab::down().await {
         Err(error) if format!("{error:#}").contains("active endpoints") => {

@@ -1,4 +1,4 @@
-//! HTTPS to one address with one root of trust, for the registry and the managers' API.
+//! An HTTPS client that trusts a single CA, for the registries and the MKE API.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,15 +16,15 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use tokio_rustls::TlsConnector;
 
-/// How long connecting, and one answer, may take.
+/// Timeout for connecting, and for each response.
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Whose certificates are believed.
+/// A TLS client configuration with a single root CA.
 #[derive(Clone)]
 pub(crate) struct Trust(Arc<ClientConfig>);
 
 impl Trust {
-    /// Believes only what the first certificate of a PEM text has signed.
+    /// Trusts only the first certificate in `pem`.
     pub(crate) fn only(pem: &str) -> Result<Self> {
         let ca = CertificateDer::from_pem_slice(pem.as_bytes())
             .context("the text holds no certificate")?;
@@ -41,7 +41,6 @@ impl Trust {
     }
 }
 
-/// A connection.
 pub(crate) struct Connection {
     sender: SendRequest<Full<Bytes>>,
 }
@@ -61,7 +60,7 @@ impl Connection {
             let (sender, connection) = handshake(TokioIo::new(stream))
                 .await
                 .with_context(|| format!("{address} speaks no HTTP"))?;
-            // Ends with its sender; what went wrong in it shows in the answers.
+            // The task ends when `sender` is dropped. Connection errors surface as failed requests.
             tokio::spawn(connection);
             Ok(Self { sender })
         };
@@ -70,7 +69,7 @@ impl Connection {
             .with_context(|| format!("{address} does not finish a TLS handshake"))?
     }
 
-    /// Sends a request and reads the whole answer.
+    /// Sends a request and reads the whole response.
     pub(crate) async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<Response<Bytes>> {
         let path = request.uri().path().to_owned();
         let answering = async {

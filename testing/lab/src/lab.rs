@@ -1,4 +1,4 @@
-//! A running lab: services, hosts, and what test cases ask of them.
+//! A running lab: its services and hosts, and the operations that test cases use.
 
 pub(crate) mod cluster;
 pub(crate) mod config;
@@ -25,25 +25,25 @@ use crate::paths::Paths;
 use crate::recipe::Images;
 use crate::talk::{Talk, seconds};
 
-/// What every container, network and volume of the lab is called and labelled.
+/// The name prefix and label of the lab's containers, networks and volumes.
 pub(crate) const PREFIX: &str = "launchpad-lab";
 
 /// The lab's network: `m1` is .1.1, `w1` is .1.11, the services are in .255.
 pub(crate) const SUBNET: &str = "10.77.0.0/16";
 
-/// How long a started host may take until it lets its user in.
+/// Timeout for a new host to accept an SSH login.
 const BOOT: Duration = Duration::from_secs(120);
 
 /// Which image hosts start from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Flavour {
-    /// As the distribution leaves it.
+    /// A fresh installation of Ubuntu.
     Bare,
-    /// With the engine of the older channel installed.
+    /// Ubuntu with the engine of the older channel installed.
     Engine,
-    /// Rocky Linux as the distribution leaves it.
+    /// A fresh installation of Rocky Linux.
     Rocky,
-    /// SLES as the distribution leaves it.
+    /// A fresh installation of SLES.
     Sles,
 }
 
@@ -56,7 +56,7 @@ pub(crate) struct Lab {
     pub(crate) hosts: Vec<Host>,
     /// The hosts that a test case has destroyed.
     pub(crate) lost: Vec<Host>,
-    /// Keys, known hosts, home directory of this run.
+    /// Contains this run's SSH keys, `known_hosts` and home directory.
     dir: PathBuf,
     /// The fingerprint of the key that signs the lab's packages in the vendor's place.
     signer: String,
@@ -99,7 +99,7 @@ impl Lab {
         services::start(&self.images, &self.dir).await
     }
 
-    /// Opens a lab that another run of the driver has started.
+    /// Attaches to a lab that an earlier `lab` process has started.
     pub(crate) async fn attach(
         talk: Talk,
         paths: &Paths,
@@ -134,7 +134,7 @@ impl Lab {
         })
     }
 
-    /// Starts fresh hosts at the same time and waits until each lets its user in.
+    /// Starts fresh hosts in parallel, and waits until each accepts an SSH login.
     pub(crate) async fn add_hosts(&mut self, names: &[Name], flavour: Flavour) -> Result<()> {
         let started = Instant::now();
         let rpm = self.images.rpm.as_ref();
@@ -151,7 +151,7 @@ impl Lab {
             .map(|name| Host::new(*name, &self.dir))
             .collect();
         self.lost.retain(|old| !names.contains(&old.name));
-        // Known before they run: a host that fails to start is removed and its logs are kept, too.
+        // Register the hosts first, so that cleanup and log collection include any that fail to start.
         self.hosts.extend(hosts.iter().cloned());
         try_join_all(hosts.iter().map(|host| async {
             host.start(image, &key).await?;
@@ -167,7 +167,7 @@ impl Lab {
         Ok(())
     }
 
-    /// Destroys a host without telling its cluster.
+    /// Destroys a host without removing it from the swarm.
     pub(crate) async fn lose(&mut self, host: &Host) -> Result<()> {
         host.remove().await?;
         self.hosts.retain(|other| other.name != host.name);
@@ -194,13 +194,11 @@ impl Lab {
         removed.into_iter().collect()
     }
 
-    /// Returns the host with a name.
     pub(crate) fn host(&self, name: &str) -> Result<&Host> {
         let found = self.hosts.iter().find(|host| host.name.to_string() == name);
         found.with_context(|| format!("the lab has no host {name}"))
     }
 
-    /// Returns the managers.
     pub(crate) fn managers(&self) -> Vec<&Host> {
         self.hosts
             .iter()
@@ -232,7 +230,7 @@ impl Lab {
         self.signed(Config::of(&self.hosts, &self.key()))
     }
 
-    /// Names the key of the lab's packages in a configuration.
+    /// Adds the signing key of the lab's packages to `config`.
     pub(crate) fn signed(&self, config: Config) -> Config {
         config.with("/spec/mcr/repoKeys", json!([self.signer]))
     }
@@ -250,8 +248,8 @@ impl Lab {
     }
 }
 
-/// Thaws containers that a test case has paused inside of a host: what is frozen cannot be killed, and a
-/// host that holds it could not be removed. Best effort: where nothing is frozen there is nothing to do.
+/// Thaws containers that a test case has paused inside a host. Frozen processes cannot be killed, and would
+/// prevent the removal of the host. Errors are ignored.
 async fn thaw() {
     let script = r#"
         find /sys/fs/cgroup -path '*docker*' -name freezer.state 2>/dev/null |
@@ -263,7 +261,7 @@ async fn thaw() {
     let _ = Cmd::new("sh").args(["-c", script]).finish().await;
 }
 
-/// Removes a network, with the ends that containers have left in it when they were killed.
+/// Removes a network, including the stale endpoints of killed containers.
 async fn remove_network(network: &str) -> Result<()> {
     let ends = Cmd::new("docker")
         .args(["network", "inspect", "--format"])
@@ -299,7 +297,7 @@ pub(crate) async fn down() -> Result<()> {
             .finish()
     });
     let mut removed = join_all(removals).await;
-    // An engine that is busy gives up on some; once more, one after the other.
+    // A busy engine fails some removals. Retry them one at a time.
     for id in list(&["ps", "-aq"]).run().await?.stdout.lines() {
         let again = Cmd::new("docker")
             .args(["rm", "--force", "--volumes", id])

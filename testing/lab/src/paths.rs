@@ -1,23 +1,22 @@
-//! Where the driver keeps things: all under one directory that git ignores.
+//! The paths that the lab uses. Its cache, build files and logs are in one directory that git ignores.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 
-/// The environment variable that moves the lab's directory.
+/// The environment variable that overrides the lab's directory.
 const LAB_DIR: &str = "LAUNCHPAD_LAB_DIR";
 
-/// The directories of the driver.
 #[derive(Clone, Debug)]
 pub(crate) struct Paths {
-    /// The repository.
+    /// The repository root.
     pub(crate) root: PathBuf,
-    /// What the lab keeps between runs.
+    /// The lab's directory, which persists between runs.
     pub(crate) lab: PathBuf,
 }
 
 impl Paths {
-    /// Finds the repository above the current directory and the lab's directory.
+    /// Finds the repository that contains the current directory, and creates the lab's directories.
     pub(crate) fn find() -> Result<Self> {
         let here = std::env::current_dir().context("cannot read the current directory")?;
         let Some(root) = here
@@ -46,7 +45,7 @@ impl Paths {
         self.lab.join("cache")
     }
 
-    /// Returns the directory for files that are needed only while something is built.
+    /// Returns the directory for temporary build files.
     pub(crate) fn work(&self) -> PathBuf {
         self.lab.join("work")
     }
@@ -75,7 +74,7 @@ fn target(root: &Path) -> PathBuf {
     }
 }
 
-/// Writes a file, with the path in the error.
+/// Writes a file, creating its parent directories. Errors include the path.
 pub(crate) fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     if let Some(dir) = path.parent() {
         std::fs::create_dir_all(dir)

@@ -1,4 +1,4 @@
-//! What the lab is made of, each made once and kept by a hash of its recipe.
+//! Builds the lab's images, packages and keys. Each is cached under a hash of its inputs (its recipe).
 
 pub(crate) mod archive;
 pub(crate) mod base;

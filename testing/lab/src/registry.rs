@@ -1,4 +1,4 @@
-//! Putting images into the lab's registry over its HTTP API, without an engine.
+//! Pushes images to the lab's registry through its HTTP API, without an engine.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -17,18 +17,18 @@ const MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
 const CONFIG: &str = "application/vnd.docker.container.image.v1+json";
 const LAYER: &str = "application/vnd.docker.image.rootfs.diff.tar.gzip";
 
-/// An image of one layer.
+/// A single-layer image.
 pub(crate) struct Image {
     tar: Vec<u8>,
     entrypoint: Vec<String>,
-    /// Whether its containers know their image from their environment: they have no engine to ask.
+    /// Whether `UCP_IMAGE` is set to the image reference, for containers that cannot query an engine.
     is_told_its_name: bool,
 }
 
 impl Image {
-    /// Makes an image of files: where each comes from, and its path in the image.
+    /// Builds an image from `files`, given as pairs of local path and path in the image.
     ///
-    /// Links are given as pairs of path and target. The same input is the same image.
+    /// `links` are pairs of path and target. The result is reproducible.
     pub(crate) fn of(
         files: &[(PathBuf, String)],
         links: &[(String, &str)],
@@ -58,7 +58,7 @@ impl Image {
         })
     }
 
-    /// Lets its containers know their image from their environment.
+    /// Sets `UCP_IMAGE` to the image reference in the image's environment.
     pub(crate) fn told_its_name(self) -> Self {
         Self {
             is_told_its_name: true,
@@ -121,14 +121,14 @@ impl Registry {
         })
     }
 
-    /// Names itself to a registry that asks for a password.
+    /// Sets the basic authentication credentials for later requests.
     pub(crate) fn log_in(&mut self, user: &str, password: &str) {
         use base64::prelude::{BASE64_STANDARD, Engine};
         let pair = BASE64_STANDARD.encode(format!("{user}:{password}"));
         self.authorization = Some(format!("Basic {pair}"));
     }
 
-    /// Asks whether the registry answers.
+    /// Returns the status of the API version check, `GET /v2/`.
     pub(crate) async fn version(&mut self) -> Result<StatusCode> {
         Ok(self
             .send(Method::GET, "/v2/", None, Bytes::new())

@@ -1,8 +1,8 @@
-//! The driver's own output: one time-stamped line per step.
+//! Progress output: one timestamped line per step.
 
 use std::time::{Duration, Instant};
 
-/// Prints what the driver is doing, with the time since it started.
+/// Prints progress messages with the elapsed time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Talk {
     started: Instant,
@@ -25,7 +25,7 @@ impl Talk {
         );
     }
 
-    /// Prints lines that belong to the one before, without a time of their own.
+    /// Prints indented continuation lines, without a timestamp.
     pub(crate) fn detail(self, text: impl AsRef<str>) {
         for line in text.as_ref().lines() {
             println!("            {line}");
@@ -33,7 +33,7 @@ impl Talk {
     }
 }
 
-/// Writes a duration the way the driver reports times.
+/// Formats a duration, for example as `1.5 s`.
 pub(crate) fn seconds(duration: Duration) -> String {
     format!("{:.1} s", duration.as_secs_f64())
 }

@@ -1,4 +1,4 @@
-//! The cluster as its nodes see it.
+//! Queries and polls the cluster through the Docker CLI and the MKE API.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use super::Host;
 use crate::https::{Connection, Trust};
 
-/// The label with the names of a manager's certificate.
+/// The node label that lists the SANs of a manager's certificate.
 pub(crate) const SANS: &str = "com.docker.ucp.SANs";
 
 /// A node of the swarm.
@@ -29,7 +29,7 @@ pub(crate) struct Node {
     pub(crate) labels: BTreeMap<String, String>,
 }
 
-/// Returns the nodes as a manager sees them, by host name.
+/// Returns the nodes that `manager` reports, sorted by host name.
 pub(crate) async fn nodes(manager: &Host) -> Result<Vec<Node>> {
     let ids = manager.exec(["docker", "node", "ls", "-q"]).run().await?;
     let inspected = manager
@@ -67,8 +67,7 @@ fn node(value: &Value) -> Node {
     }
 }
 
-/// Waits until MKE has put the name of each manager among those of its certificate, which it does some
-/// time after the manager has joined.
+/// Waits up to 60 s for MKE to add each manager's host name to its SANs, which happens some time after the join.
 pub(crate) async fn wait_named(manager: &Host) -> Result<()> {
     let started = Instant::now();
     while started.elapsed() < Duration::from_secs(60) {
@@ -84,7 +83,7 @@ pub(crate) async fn wait_named(manager: &Host) -> Result<()> {
     Ok(())
 }
 
-/// Waits until so many nodes are ready.
+/// Waits until `count` nodes are ready.
 pub(crate) async fn wait_ready(leader: &Host, count: usize) -> Result<()> {
     let started = Instant::now();
     loop {
@@ -140,14 +139,14 @@ pub(crate) async fn ca(manager: &Host, version: &str) -> Result<Trust> {
     Trust::only(&printed.stdout[start..])
 }
 
-/// Asks a manager's API for its health, under the manager's address and with the cluster's CA only.
+/// Requests `/_ping` at a manager's IP address, trusting only the cluster's CA.
 pub(crate) async fn ping(host: &Host, ca: &Trust) -> Result<StatusCode> {
     let mut connection = open(host, ca).await?;
     let request = request(host, Method::GET, "/_ping")?.body(Full::new(Bytes::new()))?;
     Ok(connection.send(request).await?.status())
 }
 
-/// Logs in at a manager's API and says whether a token was given.
+/// Logs in to a manager's API, and returns whether it issued a token.
 pub(crate) async fn log_in(host: &Host, ca: &Trust, user: &str, password: &str) -> Result<bool> {
     let mut connection = open(host, ca).await?;
     let body = serde_json::json!({ "username": user, "password": password }).to_string();
@@ -194,23 +193,22 @@ pub(crate) async fn wait_healthy(managers: &[&Host], ca: &Trust, deadline: Durat
     Ok(())
 }
 
-/// Asks managers for their health again and again, and remembers when they did not answer well.
+/// Polls the health of managers in the background, and records the failures.
 pub(crate) struct HealthWatch {
     stop: watch::Sender<bool>,
     tasks: Vec<JoinHandle<Health>>,
 }
 
-/// What a watch has found on one manager.
+/// The probe results of one manager.
 #[derive(Clone, Debug)]
 pub(crate) struct Health {
     pub(crate) host: String,
     pub(crate) good: usize,
-    /// When, after the start, and what.
+    /// The failed probes: the time since polling started, and the error.
     pub(crate) bad: Vec<(Duration, String)>,
 }
 
 impl HealthWatch {
-    /// Starts asking.
     pub(crate) fn start(managers: &[Host], ca: &Trust) -> Self {
         let (stop, stopped) = watch::channel(false);
         let tasks = managers
@@ -220,7 +218,6 @@ impl HealthWatch {
         Self { stop, tasks }
     }
 
-    /// Stops asking.
     pub(crate) async fn stop(self) -> Result<Vec<Health>> {
         self.stop.send_replace(true);
         let mut found = Vec::new();

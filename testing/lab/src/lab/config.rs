@@ -1,4 +1,4 @@
-//! The `launchpad.yaml` of the lab, as a tree that test cases change, and as text.
+//! Builds, edits and writes the lab's `launchpad.yaml`.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -17,24 +17,24 @@ pub(crate) const NAME: &str = "lab";
 /// The administrator of the lab's MKE.
 pub(crate) const ADMIN: &str = "admin";
 
-/// The password of that administrator, where a test case does not plant one of its own.
+/// The administrator's password, unless a test case sets its own.
 pub(crate) const ADMIN_PASSWORD: &str = "orcaorcaorca";
 
-/// Returns a text as a configuration has to write it: `$` stands for variables of the environment.
+/// Escapes `$`, which would otherwise expand an environment variable in the configuration.
 pub(crate) fn literal(text: &str) -> String {
     text.replace('$', "$$")
 }
 
-/// A configuration.
+/// A `launchpad.yaml` as a JSON tree.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Config(Value);
 
 impl Config {
-    /// Describes a cluster of hosts.
+    /// Returns the default configuration for `hosts`.
     pub(crate) fn of(hosts: &[Host], key: &Path) -> Self {
         let managers = hosts.iter().filter(|host| host.name.is_manager());
         let sans = managers.map(|host| format!("--san={}", host.ip));
-        // The engines of the lab are older than those that MKE takes.
+        // The lab's engines are older than MKE's minimum version.
         let flags: Vec<String> = sans.chain(["--force-minimums".to_owned()]).collect();
         let hosts: Vec<Value> = hosts
             .iter()
@@ -66,7 +66,7 @@ impl Config {
         }))
     }
 
-    /// Sets the value at a path like `/spec/mcr/prune`, adding mappings on the way.
+    /// Sets the value at a path like `/spec/mcr/prune`, creating missing mappings.
     pub(crate) fn with(mut self, path: &str, value: Value) -> Self {
         let mut place = &mut self.0;
         for key in path.split('/').skip(1) {
@@ -79,7 +79,7 @@ impl Config {
         self
     }
 
-    /// Sets a field of the host with an address.
+    /// Sets a field of the entry whose SSH address is the IP address of `host`, if there is one.
     pub(crate) fn with_host(self, host: &Host, field: &str, value: Value) -> Self {
         let hosts = self.0["spec"]["hosts"]
             .as_array()
@@ -124,7 +124,7 @@ fn block(value: &Value, indent: usize, text: &mut String) {
                 if item.is_object() {
                     let mut entry = String::new();
                     block(item, indent + 2, &mut entry);
-                    // The first field stands behind the dash.
+                    // The first field shares the line of the dash.
                     let _ = write!(text, "{pad}- {}", entry.trim_start());
                 } else {
                     let _ = writeln!(text, "{pad}- {item}");

@@ -30,7 +30,7 @@ enum Role {
 }
 
 impl Name {
-    /// Says whether the host is meant to be a manager.
+    /// Returns whether this is the name of a manager.
     pub(crate) fn is_manager(self) -> bool {
         self.role == Role::Manager
     }
@@ -71,12 +71,12 @@ impl fmt::Display for Name {
     }
 }
 
-/// What sshd has logged since the host's last boot.
+/// The numbers of sessions and logins that sshd has logged since the host's last boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SshCount {
     /// Commands, shells and file transfers started.
     pub(crate) commands: usize,
-    /// Logins.
+    /// Successful public key logins.
     pub(crate) logins: usize,
 }
 
@@ -95,12 +95,12 @@ impl SshCount {
 pub(crate) struct Host {
     pub(crate) name: Name,
     pub(crate) ip: Ipv4Addr,
-    /// The keys of the run.
+    /// The directory with this run's SSH key and `known_hosts`.
     dir: PathBuf,
 }
 
 impl Host {
-    /// Names a host; it may not run yet.
+    /// Creates a handle without starting the container.
     pub(crate) fn new(name: Name, dir: &Path) -> Self {
         Self {
             name,
@@ -133,7 +133,7 @@ impl Host {
                 &format!("{PREFIX}.host={name}"),
             ])
             .args(["--network", PREFIX, "--ip", &self.ip.to_string()])
-            // All that systemd and a nested engine need, but not the machine's clock, limits and modules.
+            // Grant the capabilities that systemd and a nested engine need, but protect the clock, limits and modules.
             .args([
                 "--cap-add",
                 "ALL",
@@ -159,7 +159,7 @@ impl Host {
                 "--stop-signal",
                 "SIGRTMIN+3",
             ])
-            // A reboot ends PID 1; the engine starts it anew.
+            // A reboot ends PID 1, and the restart policy starts the container again.
             .args([
                 "--restart",
                 "unless-stopped",
@@ -167,7 +167,7 @@ impl Host {
                 "/run:exec,mode=755",
             ])
             .args(["--tmpfs", "/run/lock", "--tmpfs", "/tmp:exec"])
-            // The nested engine cannot stack its file systems on an overlay.
+            // Use a volume, because the nested engine cannot run overlayfs on top of overlayfs.
             .args([
                 "--volume",
                 "/var/lib",
@@ -189,11 +189,11 @@ impl Host {
         Ok(())
     }
 
-    /// Waits until the login user gets in over ssh.
+    /// Waits until an SSH login succeeds.
     pub(crate) async fn wait_ssh(&self, deadline: Duration) -> Result<()> {
         let started = Instant::now();
         loop {
-            // A plain connection first: a login costs the host a hundred times as much.
+            // Try a plain TCP connection first: a login costs the host a hundred times as much.
             let port = (self.ip, 22);
             let connecting = tokio::net::TcpStream::connect(port);
             let opened = tokio::time::timeout(Duration::from_secs(2), connecting).await;
@@ -245,7 +245,7 @@ impl Host {
             .args(command)
     }
 
-    /// Returns a command that runs as root inside, without ssh.
+    /// Returns a command that runs as root through `docker exec`.
     pub(crate) fn exec<I>(&self, command: I) -> Cmd
     where
         I: IntoIterator,
@@ -256,7 +256,7 @@ impl Host {
             .args(command)
     }
 
-    /// Runs a shell script as root inside; any exit status but 0 is an error.
+    /// Runs a shell script as root on the host. A non-zero exit status is an error.
     pub(crate) async fn sh(&self, script: &str) -> Result<Finished> {
         let run = self.exec(["sh", "-s"]).input(script).run().await;
         run.with_context(|| format!("a script failed on {}", self.name))
@@ -269,7 +269,7 @@ impl Host {
         Ok(())
     }
 
-    /// Counts what sshd has logged since the host's boot.
+    /// Counts the SSH sessions and logins since the host's boot.
     pub(crate) async fn ssh_count(&self) -> Result<SshCount> {
         let log = self
             .exec(["journalctl", "-o", "cat", "--no-pager", "_COMM=sshd"])
@@ -297,7 +297,6 @@ impl Host {
         Ok(log.stdout.lines().filter(is_start).count())
     }
 
-    /// Returns the id of the host's boot.
     pub(crate) async fn boot_id(&self) -> Result<String> {
         let id = self
             .exec(["cat", "/proc/sys/kernel/random/boot_id"])
@@ -306,7 +305,7 @@ impl Host {
         Ok(id.text().to_owned())
     }
 
-    /// Waits until the host has booted again and lets its user in.
+    /// Waits until the boot ID differs from `before` and an SSH login succeeds.
     pub(crate) async fn wait_reboot(&self, before: &str, deadline: Duration) -> Result<()> {
         let started = Instant::now();
         loop {
@@ -328,7 +327,7 @@ impl Host {
         }
     }
 
-    /// Returns what is on the host.
+    /// Takes a snapshot of the host's files, packages, units and other state.
     pub(crate) async fn inventory(&self) -> Result<Inventory> {
         let taken = self.exec(["sh", "-s"]).input(inventory::SCRIPT).run().await;
         let taken = taken.with_context(|| format!("cannot take the inventory of {}", self.name))?;
@@ -336,7 +335,7 @@ impl Host {
             .with_context(|| format!("cannot read the inventory of {}", self.name))
     }
 
-    /// Takes the power away: nothing is written to its end.
+    /// Simulates a power failure by killing the container.
     pub(crate) async fn cut_power(&self) -> Result<()> {
         let mut kill = Cmd::new("docker");
         kill = kill.args(["kill", &self.container()]);
@@ -344,7 +343,7 @@ impl Host {
         Ok(())
     }
 
-    /// Gives the power back.
+    /// Starts the container again.
     pub(crate) async fn restore_power(&self) -> Result<()> {
         let mut start = Cmd::new("docker");
         start = start.args(["start", &self.container()]);
@@ -352,7 +351,7 @@ impl Host {
         Ok(())
     }
 
-    /// Freezes every process: connections open, nothing answers.
+    /// Freezes every process. The kernel still accepts connections, but they get no response.
     pub(crate) async fn pause(&self) -> Result<()> {
         Cmd::new("docker")
             .args(["pause", &self.container()])

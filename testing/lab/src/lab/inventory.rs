@@ -1,4 +1,4 @@
-//! What is on a host, and how two inventories of it differ.
+//! Snapshots of a host's state (inventories), and the differences between them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,13 +8,13 @@ use anyhow::{Context, Result, bail};
 /// The script that prints an inventory.
 pub(crate) const SCRIPT: &str = include_str!("../../files/inventory.sh");
 
-/// What is on a host at one moment.
+/// A snapshot of a host's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Inventory {
     entries: BTreeMap<Key, Entry>,
 }
 
-/// A kind of thing (`file`, `package`, `unit`, `container`, …) and its name.
+/// The kind of an entry (`file`, `package`, `unit`, `container`, …) and its name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     kind: String,
@@ -24,36 +24,35 @@ struct Key {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Entry {
     what: String,
-    /// The time of the last write and the inode of a regular file.
+    /// The modification time and inode of a regular file.
     written: Option<String>,
 }
 
-/// Whether a file that was written with the content it had counts as changed.
+/// Whether a file that was rewritten with the same content counts as changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Compare {
-    /// Only what things are.
+    /// Ignores modification times and inodes.
     Content,
     /// A rewritten or replaced file is a difference, too.
     Writes,
 }
 
-/// Something that may differ, and why.
+/// A rule that excludes entries from a comparison.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ignored {
     kind: &'static str,
-    /// The name; a `*` at the end stands for any rest.
+    /// The entry name. A trailing `*` matches any suffix.
     name: &'static str,
-    /// Told to whoever reads the list.
+    /// Documents why the difference is harmless.
     #[expect(dead_code, reason = "the reason is for readers of the table")]
     why: &'static str,
 }
 
-/// Names a difference that is no problem.
 pub(crate) const fn ignored(kind: &'static str, name: &'static str, why: &'static str) -> Ignored {
     Ignored { kind, name, why }
 }
 
-/// What changes on a host by itself, also when nobody comes.
+/// Entries that change without any action by launchpad.
 pub(crate) const BY_ITSELF: &[Ignored] = &[
     ignored(
         "active",
@@ -94,7 +93,7 @@ pub(crate) const BY_ITSELF: &[Ignored] = &[
     ),
 ];
 
-/// What an apply followed by a reset may leave on a host.
+/// Differences allowed after `apply` and `reset`.
 pub(crate) const AFTER_RESET: &[Ignored] = &[
     ignored(
         "file",
@@ -152,7 +151,7 @@ pub(crate) const AFTER_RESET: &[Ignored] = &[
 ];
 
 impl Inventory {
-    /// Reads what the script has printed.
+    /// Parses the output of `SCRIPT`.
     pub(crate) fn parse(text: &str) -> Result<Self> {
         let mut inventory = Self::default();
         let mut hashes = Vec::new();
@@ -184,7 +183,7 @@ impl Inventory {
                 kind: "file".to_owned(),
                 name: path.to_owned(),
             };
-            // A file that was made between listing and hashing is a change of the next inventory.
+            // Skip files created between listing and hashing. The next inventory includes them.
             if let Some(entry) = inventory.entries.get_mut(&key) {
                 entry.what = format!("{} {hash}", entry.what);
             }
@@ -197,13 +196,13 @@ impl Inventory {
         Ok(inventory)
     }
 
-    /// Returns the names of all things of a kind.
+    /// Returns the names of all entries of a kind.
     pub(crate) fn names<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a str> {
         let entries = self.entries.keys().filter(move |key| key.kind == kind);
         entries.map(|key| key.name.as_str())
     }
 
-    /// Returns how a later inventory differs, without what may differ.
+    /// Returns the differences from `later`, except those that `allowed` matches.
     pub(crate) fn differences(
         &self,
         later: &Self,
@@ -245,7 +244,7 @@ impl Ignored {
     }
 }
 
-/// One thing that is not as it was.
+/// An entry that was added, removed or changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Difference {
     /// `file`, `package`, `unit`, …
@@ -275,7 +274,7 @@ fn change(before: Option<&Entry>, after: Option<&Entry>, compare: Compare) -> Op
     }
 }
 
-/// Joins differences for a message, one per line, no more than a screen.
+/// Formats up to 40 differences, one per line.
 pub(crate) fn listed(differences: &[Difference]) -> Result<String> {
     use std::fmt::Write;
     let mut text = String::new();

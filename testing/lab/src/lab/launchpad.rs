@@ -1,4 +1,4 @@
-//! Running the binary of Launchpad as its users do, and keeping what it printed with the time of each line.
+//! Runs the launchpad binary as a user would, and captures its output with a timestamp per line.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -14,21 +14,21 @@ use tokio::task::JoinHandle;
 use crate::command::{exit_code, last_lines};
 use crate::paths::write;
 
-/// How long a run may take unless a test case says otherwise.
+/// The default timeout of a run.
 const DEADLINE: Duration = Duration::from_secs(600);
 
-/// The binary and the world it runs in.
+/// The binary under test, and its environment.
 #[derive(Clone, Debug)]
 pub(crate) struct Launchpad {
     binary: PathBuf,
     home: PathBuf,
-    /// Where what it prints is kept for whoever looks for the cause of a failure.
+    /// The directory in which the output of each run is saved for debugging.
     logs: PathBuf,
     environment: Vec<(String, String)>,
 }
 
 impl Launchpad {
-    /// Names the binary, the home directory and a directory for output.
+    /// Fails if `binary` does not exist.
     pub(crate) fn new(binary: &Path, home: &Path, logs: &Path) -> Result<Self> {
         if !binary.is_file() {
             bail!(
@@ -40,7 +40,7 @@ impl Launchpad {
             binary: binary.to_owned(),
             home: home.to_owned(),
             logs: logs.to_owned(),
-            // What the product no longer asks for, and the one before it did.
+            // Only the Go Launchpad needs these variables.
             environment: [
                 "ACCEPT_LICENSE",
                 "DISABLE_TELEMETRY",
@@ -51,7 +51,6 @@ impl Launchpad {
         })
     }
 
-    /// Returns the path of the binary.
     pub(crate) fn binary(&self) -> &Path {
         &self.binary
     }
@@ -62,12 +61,12 @@ impl Launchpad {
         self
     }
 
-    /// Runs it to its end, whatever the exit status is.
+    /// Runs launchpad to completion. A non-zero exit status is not an error.
     pub(crate) async fn run(&self, args: &[&str]) -> Result<Run> {
         self.start(args)?.finish(DEADLINE).await
     }
 
-    /// Starts it and lets it run.
+    /// Starts launchpad in the background.
     pub(crate) fn start(&self, args: &[&str]) -> Result<Running> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let mut child = Command::new(&self.binary)
@@ -103,16 +102,13 @@ impl Launchpad {
     }
 }
 
-/// Where a line was printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stream {
-    /// Data.
     Stdout,
-    /// Talk.
     Stderr,
 }
 
-/// A line and when it came, counted from the start.
+/// A line of output, with the time since the start of the run.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     pub(crate) at: Duration,
@@ -120,7 +116,7 @@ pub(crate) struct Line {
     pub(crate) text: String,
 }
 
-/// The lines of a run, growing.
+/// The output captured so far.
 #[derive(Clone)]
 struct Output {
     started: Instant,
@@ -145,7 +141,7 @@ impl Output {
     async fn read(self, stream: Stream, from: impl AsyncRead + Unpin) {
         let mut from = BufReader::new(from);
         let mut bytes = Vec::new();
-        // An unreadable pipe is a closed one: the exit status tells the rest.
+        // Treat a read error as EOF. The exit status shows whether the run failed.
         while matches!(from.read_until(b'\n', &mut bytes).await, Ok(1..)) {
             let text = String::from_utf8_lossy(&bytes).trim_end().to_owned();
             bytes.clear();
@@ -162,7 +158,7 @@ impl Output {
     }
 }
 
-/// A run that has not ended.
+/// A running launchpad process.
 pub(crate) struct Running {
     args: String,
     child: Child,
@@ -172,7 +168,6 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Returns the id of the process.
     pub(crate) fn pid(&self) -> Result<u32> {
         self.child.id().context("launchpad has ended already")
     }
@@ -184,7 +179,7 @@ impl Running {
             .with_context(|| format!("cannot send {signal:?} to launchpad"))
     }
 
-    /// Waits for something else; an end of the run before it is an error.
+    /// Awaits `other`, and fails if launchpad exits first.
     pub(crate) async fn until(&mut self, other: impl Future<Output = Result<()>>) -> Result<()> {
         tokio::select! {
             other = other => other,
@@ -200,7 +195,7 @@ impl Running {
         }
     }
 
-    /// Waits for the end.
+    /// Waits for launchpad to exit, and saves its output. Kills it after `deadline`.
     pub(crate) async fn finish(mut self, deadline: Duration) -> Result<Run> {
         let ended = tokio::time::timeout(deadline, self.child.wait()).await;
         let took = self.output.started.elapsed();
@@ -212,7 +207,7 @@ impl Running {
             }
         };
         for reader in &mut self.readers {
-            // A process it left behind may hold the pipe: what came so far is what there is.
+            // An orphaned child process may keep the pipe open, so limit the wait for EOF.
             let _ = tokio::time::timeout(Duration::from_secs(2), reader).await;
         }
         let run = Run {
@@ -257,7 +252,7 @@ impl Run {
         Ok(self)
     }
 
-    /// Returns all that was printed.
+    /// Returns stdout and stderr, interleaved.
     pub(crate) fn text(&self) -> String {
         shown(&self.lines)
     }

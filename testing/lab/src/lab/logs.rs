@@ -1,4 +1,4 @@
-//! What is kept when something went wrong: journals, container logs, and what Launchpad wrote.
+//! Collects journals, container logs and launchpad's output after a failure.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,7 @@ use super::{Host, Lab, PREFIX};
 use crate::command::Cmd;
 use crate::paths::write;
 
-/// What is asked on every host: the file it goes to and the script.
+/// The diagnostics to collect from every host, as pairs of file name and script.
 const QUESTIONS: &[(&str, &str)] = &[
     ("journal.log", "journalctl --no-pager -o short-iso-precise"),
     (
@@ -61,7 +61,7 @@ async fn of_host(host: &Host, dir: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Copies what Launchpad printed and wrote; keys stay behind.
+/// Copies launchpad's output, home directory and configuration, but not the lab's SSH keys.
 async fn copy_run(from: &Path, to: &Path) -> Result<()> {
     for part in ["output", "home", "launchpad.yaml"] {
         let part = from.join(part);

@@ -1,4 +1,4 @@
-//! The network and the services that stand for the world outside: package repositories and registries.
+//! The lab's network, and the package repositories and registries that stand in for the internet.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -16,26 +16,26 @@ use crate::recipe::rpms::Engines;
 use crate::recipe::services::{REGISTRY_CONFIG, REGISTRY_PRIVATE_CONFIG};
 use crate::registry::{Image, Registry};
 
-/// Where the package repositories are.
+/// The address of the package repositories.
 pub(crate) const REPOSITORIES: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 2);
-/// Where the registry is.
+/// The address of the public registry.
 const REGISTRY: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 3);
-/// Where the same images are behind a password.
+/// The address of the private registry, which serves the same images but requires a password.
 const PRIVATE: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 4);
 
-/// Who may read the private registry.
+/// The user name for the private registry.
 pub(crate) const PRIVATE_USER: &str = "puller";
 
 /// The versions of MKE that the registry has.
 pub(crate) const MKE_VERSIONS: [&str; 2] = ["3.8.8", "3.8.9"];
 
-/// The images of MKE; all hold the fake one, which looks at its name.
+/// The MKE images. All contain the same fake MKE binary.
 const MKE_IMAGES: [&str; 4] = ["ucp", "ucp-agent", "ucp-controller", "ucp-proxy"];
 
 /// The versions of MSR that the registry has.
 pub(crate) const MSR_VERSIONS: [&str; 2] = ["2.9.28", "2.9.29"];
 
-/// The images of MSR; they hold the same program.
+/// The MSR images, which also contain the fake MKE binary.
 const MSR_IMAGES: [&str; 10] = [
     "dtr",
     "dtr-api",
@@ -84,7 +84,7 @@ pub(crate) async fn start(images: &Images, dir: &Path) -> Result<()> {
         "registry-1.docker.io",
         "registry.mirantis.com",
         "registry.lab",
-        // Nothing listens there for packages.
+        // A host name for testing package repositories that refuse connections.
         "refused.lab",
     ];
     let registry = service("registry", REGISTRY, &names)
@@ -96,7 +96,7 @@ pub(crate) async fn start(images: &Images, dir: &Path) -> Result<()> {
     wait_repository().await
 }
 
-/// Starts the package repositories anew, with other packages of the product for hosts with rpm.
+/// Recreates the repository server, with the engine RPMs that `engines` selects.
 pub(crate) async fn renew_repositories(images: &Images, engines: Engines) -> Result<()> {
     Cmd::new("docker")
         .args(["rm", "--force", &format!("{PREFIX}-repositories")])
@@ -121,7 +121,7 @@ fn repositories(images: &Images, engines: Engines) -> Cmd {
     run.args([images.services.as_str(), "nginx"])
 }
 
-/// Starts the private registry anew, with the lab's certificate and a password that was never used.
+/// Recreates the private registry, with the lab's certificate and a new random password.
 pub(crate) async fn renew_private(images: &Images, dir: &Path) -> Result<()> {
     use rand::distr::{Alphanumeric, SampleString};
     let password = Alphanumeric.sample_string(&mut rand::rng(), 24);
@@ -129,7 +129,7 @@ pub(crate) async fn renew_private(images: &Images, dir: &Path) -> Result<()> {
     start_private(images, dir, &password, (&authority.0, &authority.1)).await
 }
 
-/// Starts the private registry anew, with a password and a certificate: the file of its CA, and the
+/// Recreates the private registry with the given password and certificate. `ca` is the CA file, and `tls` is the
 /// directory of the certificate and its key.
 pub(crate) async fn start_private(
     images: &Images,
@@ -176,9 +176,9 @@ fn mount(path: &Path, inside: &str) -> String {
     format!("{}:{inside}:ro", path.display())
 }
 
-/// Writes the password of the private registry down and returns its htpasswd file.
+/// Saves the password of the private registry, and returns the path of its htpasswd file.
 fn write_password(dir: &Path, password: &str) -> Result<std::path::PathBuf> {
-    // The lowest cost: the password lives as long as the lab.
+    // The minimum bcrypt cost is enough for a throwaway password.
     let hash = bcrypt::hash(password, 4).context("cannot hash a password")?;
     write_mode(&dir.join(PRIVATE_PASSWORD_FILE), password, 0o600)?;
     let file = dir.join("htpasswd");
@@ -186,7 +186,7 @@ fn write_password(dir: &Path, password: &str) -> Result<std::path::PathBuf> {
     Ok(file)
 }
 
-/// Puts the images into the registry.
+/// Pushes the MKE, MSR and busybox images.
 async fn fill(images: &Images) -> Result<()> {
     let mut registry = connect(&images.keys.ca(), REGISTRY, "registry.lab").await?;
     let ucp = Image::of(&images.ucp, &[], &["tmp"], &["/ucp"])?;
@@ -238,7 +238,7 @@ async fn connect(ca: &Path, address: Ipv4Addr, host: &str) -> Result<Registry> {
     }
 }
 
-/// Makes sure that the private registry really wants its password.
+/// Checks that the private registry requires the password, and accepts it.
 async fn check_private(ca: &Path, password: &str) -> Result<()> {
     let mut registry = connect(ca, PRIVATE, "private.lab").await?;
     let anonymous = registry.version().await?;
@@ -262,7 +262,7 @@ async fn wait_repository() -> Result<()> {
     Ok(())
 }
 
-/// Keeps hosts from the metadata service of the cloud that this machine may run in.
+/// Blocks the hosts' access to the metadata service, in case this machine runs in a cloud.
 async fn block_metadata() -> Result<()> {
     if is_root() {
         metadata_rule("-I").run().await?;
@@ -270,7 +270,7 @@ async fn block_metadata() -> Result<()> {
     Ok(())
 }
 
-/// Takes the rule back, as often as it is there.
+/// Removes every copy of the rule that blocks the metadata service.
 pub(crate) async fn unblock_metadata() -> Result<()> {
     if is_root() {
         while metadata_rule("-C").succeeds().await {

@@ -1,6 +1,6 @@
-//! A slow and lossy way from this machine to hosts.
+//! A network link with latency and packet loss between this machine and the hosts.
 //!
-//! The delay is that of relays, and the loss that of the packet filter: not every kernel has netem.
+//! TCP relays add the latency and iptables drops the packets, because not every kernel has netem.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,13 +17,13 @@ use tokio::time::Instant;
 use super::Host;
 use crate::command::Cmd;
 
-/// The chain of the packet filter that loses packets.
+/// The iptables chain that drops packets.
 const CHAIN: &str = "LAUNCHPAD-LAB-LOSS";
 
-/// How much may be on its way at the same time, in pieces of up to 16 KiB.
+/// The maximum number of chunks in flight, each of up to 16 KiB.
 const ON_THE_WAY: usize = 64;
 
-/// Relays to hosts, until it is dropped; the loss until [`SlowLink::close`].
+/// Relays SSH connections to hosts until it is dropped. The packet loss lasts until [`SlowLink::close`].
 pub(crate) struct SlowLink {
     relays: Vec<Relay>,
     carried: Arc<AtomicU64>,
@@ -36,8 +36,7 @@ struct Relay {
 }
 
 impl SlowLink {
-    /// Lays a way to each host: every byte takes `delay`, in both directions, and of all packets some per cent are
-    /// lost.
+    /// Starts a relay to each host that adds `delay` in each direction, and enables the packet loss.
     pub(crate) async fn lay(hosts: &[Host], delay: Duration, loss_per_cent: u8) -> Result<Self> {
         let carried = Arc::new(AtomicU64::new(0));
         let mut relays = Vec::new();
@@ -69,7 +68,7 @@ impl SlowLink {
         Ok(way)
     }
 
-    /// Returns what ssh_config has to say, so that the hosts are reached by it under their own names.
+    /// Returns the `ssh_config` entries that route the hosts' usual addresses through the relays.
     pub(crate) fn ssh_config(&self) -> String {
         let entry = |relay: &Relay| {
             format!(
@@ -81,7 +80,7 @@ impl SlowLink {
         self.relays.iter().map(entry).collect()
     }
 
-    /// Takes the loss back; returns how many bytes were carried and how many packets were lost.
+    /// Ends the packet loss. Returns the numbers of relayed bytes and dropped packets.
     pub(crate) async fn close(self) -> Result<(u64, u64)> {
         let listed = iptables(&["-nvxL", CHAIN]).run().await;
         restore().await;
@@ -131,13 +130,13 @@ impl Drop for SlowLink {
     }
 }
 
-/// Takes the loss back, where there is any.
+/// Removes the packet loss rules, if any.
 pub(crate) async fn restore() {
     for hook in ["INPUT", "OUTPUT"] {
         while iptables(&["-D", hook, "-j", CHAIN]).succeeds().await {}
     }
     for action in ["-F", "-X"] {
-        // Where there is no such chain, there is nothing to take back.
+        // The chain may not exist.
         let _ = iptables(&[action, CHAIN]).finish().await;
     }
 }
@@ -146,7 +145,7 @@ fn iptables(args: &[&str]) -> Cmd {
     Cmd::new("iptables").arg("--wait").args(args)
 }
 
-/// Reads the first column of a rule of `iptables -nvxL`.
+/// Parses the packet counter of a `DROP` rule in the output of `iptables -nvxL`.
 fn lost_packets(line: &str) -> Option<u64> {
     let (count, rest) = line.trim_start().split_once(' ')?;
     rest.contains("DROP").then(|| count.parse().ok())?
@@ -156,7 +155,7 @@ async fn serve(listener: TcpListener, to: SocketAddr, delay: Duration, carried: 
     while let Ok((near, _)) = listener.accept().await {
         let carried = carried.clone();
         tokio::spawn(async move {
-            // The round trip of the connection itself; what goes wrong ends it, as a network would.
+            // Simulate the round trip of the TCP handshake. Any error closes the connection.
             tokio::time::sleep(2 * delay).await;
             let Ok(far) = TcpStream::connect(to).await else {
                 return;
@@ -172,7 +171,7 @@ async fn serve(listener: TcpListener, to: SocketAddr, delay: Duration, carried: 
     }
 }
 
-/// Carries bytes, each for as long as the others.
+/// Copies a stream with a constant delay.
 async fn carry(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
@@ -200,7 +199,7 @@ async fn carry(
                 return;
             }
         }
-        // The other side sees the end; one that is gone needs not.
+        // Propagate EOF. The peer may already be gone.
         let _ = to.shutdown().await;
     };
     tokio::join!(read, write);

@@ -1,4 +1,4 @@
-//! Looking for secrets where every user of a machine can see them: in the arguments and environments of processes.
+//! Scans the arguments and environments of all processes for leaked secrets.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,10 +11,10 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 
 use crate::machine::tools::is_root;
 
-/// The time between two looks at all processes.
+/// The pause between scans.
 const INTERVAL: Duration = Duration::from_millis(4);
 
-/// A secret under a name that may be shown.
+/// A secret, with a name that is safe to print.
 #[derive(Clone, Debug)]
 pub(crate) struct Secret {
     pub(crate) name: &'static str,
@@ -42,7 +42,7 @@ impl Secret {
         &self.forms
     }
 
-    /// Says whether the secret is in some bytes.
+    /// Returns whether `bytes` contains any form of the secret.
     pub(crate) fn is_in(&self, bytes: &[u8]) -> bool {
         self.forms
             .iter()
@@ -50,11 +50,11 @@ impl Secret {
     }
 }
 
-/// Returns the base64 digits that stand for a text which begins at an offset inside a longer one.
+/// Returns the base64 digits that encode `value` if it starts at `offset` within a longer text.
 fn base64_inside(value: &str, offset: usize) -> String {
     let mut bytes = vec![0; offset];
     bytes.extend_from_slice(value.as_bytes());
-    // A digit is certain if all of its six bits are of the text.
+    // Keep only the digits whose six bits all come from `value`.
     let first = (offset * 8).div_ceil(6);
     let last = bytes.len() * 8 / 6;
     BASE64_STANDARD.encode(&bytes)[first..last].to_owned()
@@ -64,7 +64,7 @@ fn contains(bytes: &[u8], wanted: &[u8]) -> bool {
     !wanted.is_empty() && bytes.windows(wanted.len()).any(|window| window == wanted)
 }
 
-/// Where a process showed a secret.
+/// The part of a process that exposed a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Place {
     /// Its arguments, which every user can read.
@@ -73,7 +73,7 @@ pub(crate) enum Place {
     Environment,
 }
 
-/// A process that showed a secret.
+/// A secret found in a process.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Sighting {
     pub(crate) place: Place,
@@ -84,15 +84,15 @@ pub(crate) struct Sighting {
     pub(crate) group: String,
 }
 
-/// What a watch has seen.
+/// The results of all scans.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
     pub(crate) sightings: BTreeSet<Sighting>,
-    /// How often all processes were looked at.
+    /// The number of completed scans.
     pub(crate) looks: u64,
 }
 
-/// A thread that looks at all processes of the machine, those inside the hosts included.
+/// A thread that repeatedly scans all processes on this machine, including those inside the hosts.
 pub(crate) struct Watch {
     stop: Arc<AtomicBool>,
     looks: Arc<AtomicU64>,
@@ -100,7 +100,7 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Starts looking.
+    /// Starts scanning. Requires root.
     pub(crate) fn start(secrets: Vec<Secret>) -> Result<Self> {
         if !is_root() {
             bail!("only root sees the processes of the hosts");
@@ -127,7 +127,6 @@ impl Watch {
         })
     }
 
-    /// Stops looking.
     pub(crate) fn stop(self) -> Result<Seen> {
         self.stop.store(true, Ordering::Relaxed);
         let Ok(sightings) = self.thread.join() else {
@@ -156,7 +155,7 @@ fn look(secrets: &[Secret], sightings: &mut BTreeSet<Sighting>) {
     }
 }
 
-/// Looks at one process; one that is gone meanwhile has empty files.
+/// Scans one process, unless it has already exited.
 fn look_at(process: &Path, secrets: &[Secret], sightings: &mut BTreeSet<Sighting>) {
     let read = |file: &str| std::fs::read(process.join(file)).unwrap_or_default();
     let arguments = read("cmdline");
@@ -183,7 +182,7 @@ fn look_at(process: &Path, secrets: &[Secret], sightings: &mut BTreeSet<Sighting
     }
 }
 
-/// Returns the path of the control group that says most.
+/// Returns the most specific path in the contents of `/proc/PID/cgroup`.
 fn longest_path(groups: &str) -> String {
     let paths = groups.lines().filter_map(|line| line.splitn(3, ':').nth(2));
     paths

@@ -1,4 +1,4 @@
-//! The machine's container engine: started when it is installed but not running.
+//! Starts the local container engine if it is not running.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -13,14 +13,14 @@ use crate::talk::Talk;
 /// How long a starting engine may take to answer.
 const START: Duration = Duration::from_secs(90);
 
-/// Kernel limits that many hosts on one machine use up, and what they need.
+/// Kernel limits that many hosts on one machine exhaust, and the required values.
 const LIMITS: &[(&str, u64)] = &[
     ("/proc/sys/fs/inotify/max_user_instances", 8192),
     ("/proc/sys/fs/inotify/max_user_watches", 1_048_576),
     ("/proc/sys/kernel/keys/maxkeys", 20_000),
 ];
 
-/// Makes sure that the engine answers.
+/// Starts the engine if necessary, and raises the kernel limits.
 pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<()> {
     if !answers().await {
         start(paths, talk).await?;
@@ -29,7 +29,7 @@ pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<()> {
     Ok(())
 }
 
-/// Restarts an engine that has lost count of a network's ends, if nothing runs in it.
+/// Restarts the engine to clear stale network endpoints. Fails if it has any containers.
 pub(crate) async fn restart_idle(paths: &Paths, talk: Talk) -> Result<()> {
     let running = Cmd::new("docker").args(["ps", "-aq"]).run().await?;
     if !running.text().is_empty() {
@@ -76,7 +76,7 @@ async fn start(paths: &Paths, talk: Talk) -> Result<()> {
             "starting the container engine, its log is `{}`",
             log.display()
         ));
-        // Detached: it outlives this driver, whose Ctrl-C must not reach it.
+        // Detach dockerd, so that it outlives this process and does not receive its Ctrl-C.
         let script = r#"exec setsid --fork dockerd >"$1" 2>&1 </dev/null"#;
         Cmd::new("sh")
             .args(["-c", script, "sh"])
@@ -100,7 +100,7 @@ async fn start(paths: &Paths, talk: Talk) -> Result<()> {
     Ok(())
 }
 
-/// Raises the limits that are too low; where that is not allowed, a few hosts work all the same.
+/// Raises limits that are too low. Failures are only reported, because a small lab works with the defaults.
 fn raise_limits(talk: Talk) {
     for (path, wanted) in LIMITS {
         if let Err(error) = raise(path, *wanted) {

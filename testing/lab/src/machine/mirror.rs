@@ -1,13 +1,13 @@
-//! The machine's own apt mirror and settings, so that the lab asks no other source for packages.
+//! Finds this machine's apt mirror and settings, so that the lab uses no other package source.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 
-/// The environment variable that names another archive of Debian.
+/// The environment variable that overrides the Debian mirror.
 const MIRROR: &str = "LAUNCHPAD_LAB_MIRROR";
 
-/// Returns the archive of Debian that this machine uses.
+/// Returns the URL of this machine's Debian mirror.
 pub(crate) fn find() -> Result<String> {
     if let Some(mirror) = std::env::var(MIRROR)
         .ok()
@@ -51,7 +51,7 @@ fn in_files(codename: &str) -> Result<Option<String>> {
     Ok(None)
 }
 
-/// Returns the machine's settings of how apt downloads: proxies, retries, checks.
+/// Returns this machine's apt download settings: proxies, retries and checks.
 pub(crate) fn settings() -> Result<String> {
     let mut files = vec![PathBuf::from("/etc/apt/apt.conf")];
     files.extend(files_of(Path::new("/etc/apt/apt.conf.d"))?);
@@ -91,7 +91,7 @@ fn files_of(dir: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Finds the archive in the one-line format.
+/// Finds the mirror in a `.list` file (one-line format).
 fn in_list(text: &str, codename: &str) -> Option<String> {
     text.lines().find_map(|line| {
         let line = line.trim();
@@ -110,7 +110,7 @@ fn in_list(text: &str, codename: &str) -> Option<String> {
     })
 }
 
-/// Finds the archive in the format of stanzas.
+/// Finds the mirror in a `.sources` file (deb822 format).
 fn in_sources(text: &str, codename: &str) -> Option<String> {
     text.split("\n\n").find_map(|stanza| {
         let field = |name: &str| {

@@ -1,4 +1,4 @@
-//! Programs the driver runs: installed when it may, else named together with their packages.
+//! Checks for the programs that the lab requires, and installs missing ones if possible.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -8,13 +8,13 @@ use anyhow::{Result, bail};
 use crate::command::Cmd;
 use crate::talk::Talk;
 
-/// A program, or a file, and the package of Debian and Ubuntu that has it.
+/// A program or file, and the Debian or Ubuntu package that provides it.
 struct Tool {
     path: &'static str,
     package: &'static str,
 }
 
-/// All that the driver needs beyond a minimal system.
+/// The lab's requirements beyond a minimal system.
 const TOOLS: &[Tool] = &[
     Tool {
         path: "apt-ftparchive",
@@ -74,12 +74,11 @@ const TOOLS: &[Tool] = &[
     },
 ];
 
-/// Says whether this process is root.
 pub(crate) fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 
-/// Installs what is missing, or says what to install.
+/// Installs missing packages. Without root or `apt-get`, fails with the command to run.
 pub(crate) async fn ensure(talk: Talk) -> Result<()> {
     let missing = missing_packages(&search_path());
     if missing.is_empty() {
@@ -126,7 +125,7 @@ fn found(program: &str, search_path: &[PathBuf]) -> bool {
     search_path.iter().any(|dir| dir.join(program).exists())
 }
 
-/// Returns the directories of programs, with those of an administrator.
+/// Returns the directories in `PATH`, followed by the `sbin` directories.
 fn search_path() -> Vec<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let mut dirs: Vec<PathBuf> = std::env::split_paths(&path).collect();

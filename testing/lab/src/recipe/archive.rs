@@ -1,4 +1,4 @@
-//! The hosts' distribution archive: only what a host may be asked to install, signed by the lab.
+//! A stand-in for the Ubuntu archive, signed by the lab, with only the packages that hosts may need to install.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,7 @@ use crate::cache::{Cache, Recipe};
 use crate::paths::Paths;
 use crate::talk::Talk;
 
-/// Packages that no host has.
+/// Packages that are not preinstalled on hosts.
 const ABSENT: &[&str] = &[
     "apt-utils",
     "fish",
@@ -25,7 +25,7 @@ const ABSENT: &[&str] = &[
     "zsh",
 ];
 
-/// Packages that every host has, and libraries of the engines: a distribution offers them all the same.
+/// Preinstalled packages and engine libraries, which a real archive also offers.
 const PRESENT: &[&str] = &[
     "ca-certificates",
     "curl",
@@ -40,14 +40,13 @@ const PRESENT: &[&str] = &[
     "openssh-server",
 ];
 
-/// The archive.
 #[derive(Clone, Debug)]
 pub(crate) struct Archive {
-    /// What the web server shows as `http://archive.lab/ubuntu`.
+    /// The directory served as `http://archive.lab/ubuntu`.
     pub(crate) dir: PathBuf,
 }
 
-/// Makes the archive once.
+/// Builds the archive unless it is cached.
 pub(crate) async fn ensure(
     cache: &Cache,
     paths: &Paths,
@@ -78,7 +77,7 @@ pub(crate) async fn ensure(
 async fn make(part: &Path, paths: &Paths, keys: &Keys, base: &Base) -> Result<()> {
     let root = base.unpack(paths, "archive").await?;
     root.open_apt().await?;
-    // As if nothing was installed: so all that they need comes, too.
+    // An empty dpkg status makes apt download all dependencies, too.
     let nothing = "Dir::State::status=/dev/null";
     root.chroot("apt-get")
         .args(["install", "-y", "-qq", "--no-install-recommends"])

@@ -12,26 +12,26 @@ use crate::machine::tools::is_root;
 use crate::paths::{Paths, write};
 use crate::talk::Talk;
 
-/// The release every root file system is made of: its systemd runs on cgroup v1 and v2.
+/// The Debian release of every root file system. Its systemd supports cgroup v1 and v2.
 const SUITE: &str = "bookworm";
 
-/// What a host has before Launchpad comes, beyond the essential packages.
+/// The packages preinstalled on hosts, in addition to the essential ones.
 const PACKAGES: &str = "systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,curl,ca-certificates,\
     gnupg,iptables,kmod,procps,hostname,less,iputils-ping,netbase,libseccomp2,libdevmapper1.02.1,\
     libnftables1";
 
-/// The file of apt settings taken over from the machine; only for building, never in a host.
+/// A copy of this machine's apt settings, which exists only during the build.
 const SETTINGS: &str = "etc/apt/apt.conf.d/99machine";
 
-/// The packed root file system and the mirror it came from.
+/// The tarball of the base root file system.
 #[derive(Clone, Debug)]
 pub(crate) struct Base {
     archive: PathBuf,
-    /// What other recipes depend on.
+    /// The cache key, which dependent recipes use as an input.
     pub(crate) id: String,
 }
 
-/// Makes the base once.
+/// Builds the base unless it is cached.
 pub(crate) async fn ensure(cache: &Cache, paths: &Paths, talk: Talk) -> Result<Base> {
     let id = Recipe::new("base")
         .with(SUITE)
@@ -113,18 +113,18 @@ impl Base {
     }
 }
 
-/// A root file system that is being dressed.
+/// An unpacked root file system that is being customised.
 pub(crate) struct Root {
     pub(crate) dir: PathBuf,
 }
 
 impl Root {
-    /// Returns a path in it.
+    /// Resolves a path relative to this root.
     pub(crate) fn path(&self, path: &str) -> PathBuf {
         self.dir.join(path)
     }
 
-    /// Returns a command that runs in it.
+    /// Returns a command that runs in the chroot.
     pub(crate) fn chroot(&self, program: &str) -> Cmd {
         Cmd::new("chroot")
             .arg(&self.dir)
@@ -134,7 +134,7 @@ impl Root {
             .within(Duration::from_secs(600))
     }
 
-    /// Installs packages of the machine's mirror in it; apt stays open.
+    /// Installs packages from this machine's mirror. The setup of `open_apt` stays in place.
     pub(crate) async fn install(&self, packages: &[&str]) -> Result<()> {
         self.open_apt().await?;
         self.chroot("apt-get")
@@ -145,7 +145,7 @@ impl Root {
         Ok(())
     }
 
-    /// Lets apt in it reach the machine's mirror, and no service start.
+    /// Gives apt in the chroot access to this machine's mirror, and prevents packages from starting services.
     pub(crate) async fn open_apt(&self) -> Result<()> {
         write(&self.path(SETTINGS), mirror::settings()?)?;
         crate::paths::write_mode(
@@ -160,7 +160,7 @@ impl Root {
         Ok(())
     }
 
-    /// Takes back what building needed.
+    /// Undoes `open_apt`, and clears apt's caches.
     pub(crate) async fn close_apt(&self) -> Result<()> {
         self.chroot("apt-get").arg("clean").run().await?;
         for path in [
@@ -182,7 +182,7 @@ impl Root {
             .context("cannot create apt's list directory")
     }
 
-    /// Removes documentation, which nobody reads in a container.
+    /// Removes documentation and locales to shrink the image.
     pub(crate) fn slim(&self) -> Result<()> {
         for path in [
             "usr/share/doc",
@@ -197,7 +197,7 @@ impl Root {
         Ok(())
     }
 
-    /// Imports it as an image of the machine's engine.
+    /// Imports the file system as a Docker image.
     pub(crate) async fn import(&self, image: &str, changes: &[&str]) -> Result<()> {
         let tar = Cmd::new("tar")
             .arg("-C")
@@ -213,7 +213,6 @@ impl Root {
         Ok(())
     }
 
-    /// Removes it.
     pub(crate) fn discard(self) -> Result<()> {
         remove(&self.dir)
     }

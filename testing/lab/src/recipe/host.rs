@@ -1,4 +1,4 @@
-//! The images of hosts: the base dressed as Ubuntu, and the same with the engine already installed.
+//! Builds the Ubuntu host images: the Debian base made to look like Ubuntu, with and without an engine.
 
 use std::path::Path;
 
@@ -18,13 +18,13 @@ const OS_RELEASE: &str = include_str!("../../files/os-release-ubuntu");
 const SSHD: &str = include_str!("../../files/sshd.conf");
 const JOURNALD: &str = include_str!("../../files/journald.conf");
 
-/// Where the distribution's packages are.
+/// The URL of the distribution's package archive.
 const ARCHIVE: &str = "http://archive.lab/ubuntu";
 
 /// The login user of the hosts.
 pub(crate) const USER: &str = "lab";
 
-/// How an image starts.
+/// The Dockerfile instructions for `docker import --change`.
 pub(super) const CHANGES: &[&str] = &["CMD [\"/usr/local/sbin/lab-init\"]", "ENV container=docker"];
 
 /// Units that make no sense in a container, or would change the machine around it.
@@ -60,13 +60,13 @@ const MASKED: &[&str] = &[
 
 /// The names of the two images.
 pub(crate) struct HostImages {
-    /// A host as it comes from the distribution.
+    /// A fresh installation, without an engine.
     pub(crate) bare: Id,
     /// A host with the engine of the older channel.
     pub(crate) engine: Id,
 }
 
-/// Adds what every image of a host depends on.
+/// Adds the inputs that all host images share.
 pub(super) fn common(recipe: Recipe, base: &str, keys: &Keys) -> Recipe {
     recipe
         .with(base)
@@ -77,7 +77,7 @@ pub(super) fn common(recipe: Recipe, base: &str, keys: &Keys) -> Recipe {
         .with("3")
 }
 
-/// Returns the names of the images, without making them.
+/// Returns the image names without building the images.
 pub(crate) fn ids(base: &str, keys: &Keys, packages: &Packages) -> HostImages {
     let recipe = |name| {
         common(Recipe::new(name), base, keys)
@@ -90,7 +90,7 @@ pub(crate) fn ids(base: &str, keys: &Keys, packages: &Packages) -> HostImages {
     }
 }
 
-/// Makes both images.
+/// Builds both images.
 pub(crate) async fn make(
     images: &HostImages,
     paths: &Paths,
@@ -110,7 +110,7 @@ pub(crate) async fn make(
     root.discard()
 }
 
-/// Makes a host of a root file system, of whatever system it says it is.
+/// Turns a root file system into a bootable host that identifies itself with `os_release`.
 pub(super) async fn dress(root: &Root, keys: &Keys, os_release: &str) -> Result<()> {
     write_mode(&root.path("usr/local/sbin/lab-init"), INIT, 0o755)?;
     write(
@@ -142,7 +142,7 @@ pub(super) async fn dress(root: &Root, keys: &Keys, os_release: &str) -> Result<
     root.slim()
 }
 
-/// Removes what must differ between hosts.
+/// Removes the SSH host keys and the machine ID, which must be unique to each host.
 fn forget_identity(root: &Root) -> Result<()> {
     let ssh = root.path("etc/ssh");
     for entry in std::fs::read_dir(&ssh).context("cannot read the configuration of sshd")? {
@@ -173,7 +173,7 @@ async fn trust(root: &Root, keys: &Keys) -> Result<()> {
     Ok(())
 }
 
-/// Makes the hosts take packages from the lab's archive.
+/// Configures the lab's archive and its signing key as the apt source.
 async fn trust_archive(root: &Root, keys: &Keys) -> Result<()> {
     let signer = keys.signer().await?;
     signer

@@ -1,4 +1,4 @@
-//! All that a lab is started from, in the order it can be made: what does not depend on each other at the same time.
+//! Builds all artefacts that a lab needs, in dependency order, and independent ones in parallel.
 
 use std::path::PathBuf;
 
@@ -18,13 +18,13 @@ use crate::command::Cmd;
 use crate::paths::Paths;
 use crate::talk::Talk;
 
-/// What a lab is started from.
+/// The images, repositories and keys that a lab needs.
 #[derive(Clone, Debug)]
 pub(crate) struct Images {
     pub(crate) keys: Keys,
     pub(crate) packages: Packages,
     pub(crate) archive: Archive,
-    /// The image of a host as it comes from the distribution.
+    /// The image of an Ubuntu host without an engine.
     pub(crate) bare: String,
     /// The image of a host with the engine of the older channel.
     pub(crate) engine: String,
@@ -36,13 +36,13 @@ pub(crate) struct Images {
     pub(crate) ucp: Vec<(PathBuf, String)>,
 }
 
-/// The repositories and hosts of the systems with rpm.
+/// The repositories and host images of the RPM-based systems.
 #[derive(Clone, Debug)]
 pub(crate) struct RpmImages {
     pub(crate) repositories: Rpms,
-    /// The image of a host that is Rocky Linux.
+    /// The image of a Rocky Linux host.
     pub(crate) rocky: String,
-    /// The image of a host that is SLES.
+    /// The image of a SLES host.
     pub(crate) sles: String,
 }
 
@@ -53,7 +53,7 @@ pub(crate) enum Systems {
     All,
 }
 
-/// Makes what is missing.
+/// Builds the artefacts that are not cached.
 pub(crate) async fn ensure(paths: &Paths, systems: Systems, talk: Talk) -> Result<Images> {
     let cache = Cache::new(paths.cache());
     let keys = keys::ensure(&cache).await?;

@@ -12,7 +12,7 @@ use crate::cache::{Cache, Recipe};
 use crate::command::Cmd;
 use crate::paths::{write, write_mode};
 
-/// The names under which the lab's services answer: those of the product's real sources, and the lab's own.
+/// The SANs of the services' certificate: the real Mirantis and Docker host names, and the lab's own.
 const NAMES: &[&str] = &[
     "repos.mirantis.com",
     "registry-1.docker.io",
@@ -25,14 +25,14 @@ const NAMES: &[&str] = &[
     "archive.lab",
 ];
 
-/// Whom the signing key belongs to.
+/// The user ID of the signing key.
 pub(super) const SIGNER: &str = "Launchpad lab <lab@example.invalid>";
 
 /// The files of the lab's keys.
 #[derive(Clone, Debug)]
 pub(crate) struct Keys {
     dir: PathBuf,
-    /// What other recipes depend on.
+    /// A hash of the public keys, which dependent recipes use as an input.
     pub(crate) id: String,
 }
 
@@ -47,7 +47,7 @@ impl Keys {
         self.dir.join("tls")
     }
 
-    /// Returns the file of the public signing key, in armour.
+    /// Returns the path of the ASCII-armoured public signing key.
     pub(crate) fn repository_public(&self) -> PathBuf {
         self.dir.join("repository.asc")
     }
@@ -67,12 +67,12 @@ impl Keys {
             .context("the signing key has no fingerprint")
     }
 
-    /// Returns the file of the secret signing key, in armour.
+    /// Returns the path of the ASCII-armoured secret signing key.
     pub(super) fn repository_secret(&self) -> PathBuf {
         self.dir.join("repository.secret.asc")
     }
 
-    /// Opens the signing key in a home of its own.
+    /// Imports the signing key into a temporary GnuPG home directory.
     pub(crate) async fn signer(&self) -> Result<Signer> {
         let signer = Signer::new()?;
         signer
@@ -84,9 +84,9 @@ impl Keys {
     }
 }
 
-/// A home of gpg with the signing key, gone when it is closed.
+/// A temporary GnuPG home directory with the signing key.
 pub(crate) struct Signer {
-    // A short path: gpg's agent listens on a socket in it.
+    // The path must be short, because it contains the Unix socket of gpg-agent.
     home: tempfile::TempDir,
 }
 
@@ -108,7 +108,7 @@ impl Signer {
             .args(args)
     }
 
-    /// Signs a file into another: `--clearsign`, or `--armor --detach-sign`.
+    /// Signs `from`, and writes the result to `to`. `how` is `--clearsign` or `--armor --detach-sign`.
     pub(crate) async fn sign(&self, how: &[&str], from: &Path, to: &Path) -> Result<()> {
         self.gpg(&["--output"])
             .arg(to)
@@ -119,7 +119,7 @@ impl Signer {
         Ok(())
     }
 
-    /// Writes the public key without armour, as apt's trusted directory wants it.
+    /// Exports the public key in binary format, for apt's `trusted.gpg.d`.
     pub(crate) async fn export(&self, to: &Path) -> Result<()> {
         self.gpg(&["--output"])
             .arg(to)
@@ -129,7 +129,7 @@ impl Signer {
         Ok(())
     }
 
-    /// Ends gpg's agent and removes the home.
+    /// Stops gpg-agent and removes the directory.
     pub(crate) async fn close(self) -> Result<()> {
         Cmd::new("gpgconf")
             .arg("--homedir")
@@ -141,7 +141,7 @@ impl Signer {
     }
 }
 
-/// Makes the keys once.
+/// Generates the keys unless they are cached.
 pub(crate) async fn ensure(cache: &Cache) -> Result<Keys> {
     let id = Recipe::new("keys")
         .with_all(NAMES)
@@ -160,7 +160,7 @@ pub(crate) async fn ensure(cache: &Cache) -> Result<Keys> {
             cache.finish(&id, &part)?
         }
     };
-    // The same recipe makes other keys on another machine: what is built with them depends on them.
+    // The keys are random, so dependent artefacts must be keyed by their content and not by their recipe.
     let ca = dir.join("ca.crt");
     let signing = dir.join("repository.asc");
     let inputs = [&ca, &signing].map(|path| {
@@ -194,8 +194,8 @@ async fn make(keys: &Keys) -> Result<()> {
     signer.close().await
 }
 
-/// Makes a CA with a name, and a certificate of it for the services, in a directory: `ca.crt`, `tls/services.crt` and
-/// `tls/services.key`.
+/// Creates a CA called `name`, and issues the services' certificate. Writes `ca.crt`, `tls/services.crt` and
+/// `tls/services.key` in `dir`.
 pub(crate) fn make_certificates(dir: &Path, name: &str) -> Result<()> {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);

@@ -1,4 +1,4 @@
-//! The product's apt repository: real engines of Debian, packed under the names and versions of MCR's packages.
+//! A stand-in for the Mirantis apt repository: Debian's real engines, repackaged with MCR's names and version format.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -25,12 +25,12 @@ const CONTAINERD_POSTINST: &str =
 const CONTAINERD_PRERM: &str =
     include_str!("../../../../sim/fleet/data/engine/containerd.io.prerm");
 
-/// The channel with the older engine, and the one with the newer.
+/// The channel with the older engine.
 pub(crate) const OLD_CHANNEL: &str = "stable-20.10";
 /// The channel with the newer engine.
 pub(crate) const NEW_CHANNEL: &str = "stable-26.1";
 
-/// One engine: which packages of Debian it is taken from.
+/// An engine version, and the Debian packages that it is built from.
 struct Engine {
     channel: &'static str,
     /// Suite and package.
@@ -39,7 +39,7 @@ struct Engine {
     library: &'static str,
 }
 
-/// The engines; newer releases' runc needs a newer libc than the hosts have.
+/// Both engines use bookworm's runc, because later versions need a newer libc than the hosts have.
 const ENGINES: &[Engine] = &[
     Engine {
         channel: OLD_CHANNEL,
@@ -64,24 +64,24 @@ const ENGINES: &[Engine] = &[
     },
 ];
 
-/// Packages that are not of an engine, taken along: a static shell for images.
+/// Additional downloads: a static shell for container images.
 const EXTRA: &[(&str, &str)] = &[("bookworm", "busybox-static")];
 
-/// The repository.
+/// The built apt repository, and the busybox binary.
 #[derive(Clone, Debug)]
 pub(crate) struct Packages {
     dir: PathBuf,
-    /// What other recipes depend on.
+    /// The cache key, which dependent recipes use as an input.
     pub(crate) id: String,
 }
 
 impl Packages {
-    /// Returns what the web server shows as `/ubuntu`.
+    /// Returns the directory served as `/ubuntu`.
     pub(crate) fn repository(&self) -> PathBuf {
         self.dir.join("ubuntu")
     }
 
-    /// Returns the packages of a channel.
+    /// Returns the directory with the packages of `channel`.
     pub(crate) fn of_channel(&self, channel: &str) -> PathBuf {
         self.repository().join(pool(channel))
     }
@@ -92,7 +92,7 @@ impl Packages {
     }
 }
 
-/// Makes the repository once.
+/// Builds the repository unless it is cached.
 pub(crate) async fn ensure(
     cache: &Cache,
     paths: &Paths,
@@ -197,7 +197,7 @@ async fn make(packages: &Packages, paths: &Paths, keys: &Keys) -> Result<()> {
     remove(&work)
 }
 
-/// Downloads packages with an apt that knows nothing of this machine but its mirror and settings.
+/// Downloads packages with an isolated apt that shares only this machine's mirror and settings.
 async fn download(root: &Path, suite: &str, packages: &[&str]) -> Result<PathBuf> {
     for dir in [
         "etc/apt/apt.conf.d",
@@ -271,7 +271,7 @@ pub(super) async fn unpack(deb: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The versions that the packages get: those of the programs, without Debian's suffixes.
+/// The upstream versions, without Debian's suffixes.
 struct Versions {
     engine: String,
     containerd: String,
@@ -288,7 +288,7 @@ pub(super) async fn version_of(deb: &Path) -> Result<String> {
     Ok(field.text().to_owned())
 }
 
-/// Returns the version of the program out of that of a package.
+/// Strips the epoch and the distribution's suffixes from a package version.
 pub(super) fn upstream_version(version: &str) -> &str {
     let version = version.split_once(':').map_or(version, |(_, rest)| rest);
     version.split(['+', '~', '-']).next().unwrap_or(version)
@@ -362,7 +362,7 @@ async fn pack(engine: &Engine, tree: &Path, versions: &Versions, pool: &Path) ->
         },
         Deb {
             name: "docker-ee",
-            // The newer engine refuses the older client: they go together.
+            // Pin the client version, because the newer engine rejects the older client.
             depends: format!(
                 "containerd.io (>= 1.6.4), docker-ee-cli (= {version}), iptables, \
                  libc6 (>= 2.34), libsystemd0, {library}"

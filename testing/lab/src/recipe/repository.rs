@@ -9,10 +9,10 @@ use super::keys::Signer;
 use crate::command::Cmd;
 use crate::paths::write;
 
-/// The suite of every repository of the lab: the hosts say they are this release of Ubuntu.
+/// The suite of the lab's apt repositories: the Ubuntu release that the hosts report.
 pub(crate) const SUITE: &str = "jammy";
 
-/// Returns where the packages of a component are, below a repository.
+/// Returns the package directory of `component`, relative to the repository root.
 pub(crate) fn pool(component: &str) -> String {
     format!("dists/{SUITE}/pool/{component}/amd64")
 }
@@ -70,7 +70,6 @@ fn ftparchive(root: &Path) -> Cmd {
         .within(Duration::from_secs(120))
 }
 
-/// Compresses bytes.
 pub(crate) fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
     use std::io::Write;
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());

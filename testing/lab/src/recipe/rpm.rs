@@ -1,4 +1,4 @@
-//! Building, signing and indexing packages of rpm, in a root file system that has the tools.
+//! Builds, signs and indexes RPM packages in a chroot.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -11,11 +11,11 @@ use super::keys::{Keys, SIGNER};
 use super::packages;
 use crate::paths::{Paths, write};
 
-/// What builds and indexes.
+/// The Debian packages of the build tools.
 pub(super) const TOOLS: &[&str] = &["createrepo-c", "rpm"];
 
-/// Builds all specifications below `/build/specs`. Times and the name of the machine are constants, so that
-/// what `rpm -qi` says is the same everywhere.
+/// Builds all spec files below `/build/specs`. The timestamps and the build host are fixed, so that the output of
+/// `rpm -qi` is reproducible.
 pub(super) const BUILD: &str = r#"
 set -eu
 export SOURCE_DATE_EPOCH=1700000000
@@ -48,26 +48,26 @@ gpg --batch --armor --export "$2" >"$1/repodata/repomd.xml.key"
 gpgconf --kill gpg-agent
 "#;
 
-/// A root file system with the tools; packages are built in its directory `build`.
+/// A chroot with the RPM tools. Packages are built in its `/build`.
 pub(super) struct Workshop {
     root: Root,
 }
 
 impl Workshop {
-    /// Furnishes one.
+    /// Unpacks the base and installs the tools.
     pub(super) async fn open(base: &Base, paths: &Paths) -> Result<Self> {
         let root = base.unpack(paths, "rpms").await?;
         root.install(TOOLS).await?;
         Ok(Self { root })
     }
 
-    /// Takes a specification; what is built of it comes to a place of that name.
+    /// Adds a spec file, whose package is built into the output directory `place`.
     pub(super) fn add(&self, place: &str, name: &str, specification: &str) -> Result<()> {
         let dir = self.root.path("build/specs").join(place);
         write(&dir.join(format!("{name}.spec")), specification)
     }
 
-    /// Unpacks a package of Debian, for a specification that takes its files, and says where they are.
+    /// Unpacks a `.deb` for use by a spec file, and returns the path of its files inside the chroot.
     pub(super) async fn unpack(&self, deb: &Path, name: &str) -> Result<String> {
         let inside = format!("build/payload/{name}");
         let to = self.root.path(&inside);
@@ -75,7 +75,7 @@ impl Workshop {
         Ok(format!("/{inside}"))
     }
 
-    /// Builds and signs all that was taken.
+    /// Builds and signs the packages of all added spec files.
     pub(super) async fn build(&self, keys: &Keys) -> Result<()> {
         self.sh(BUILD, &[]).await?;
         let secret = self.root.path("build/secret.asc");
@@ -83,13 +83,13 @@ impl Workshop {
         self.sh(SIGN, &[SIGNER]).await
     }
 
-    /// Makes a repository of what was built for a place.
+    /// Creates signed repository metadata in the output directory `place`.
     pub(super) async fn index(&self, place: &str) -> Result<()> {
         self.sh(INDEX, &[&format!("/build/out/{place}"), SIGNER])
             .await
     }
 
-    /// Returns what was built for a place.
+    /// Returns the path of the output directory `place`.
     pub(super) fn built(&self, place: &str) -> PathBuf {
         self.root.path("build/out").join(place)
     }
@@ -104,13 +104,13 @@ impl Workshop {
         Ok(())
     }
 
-    /// Removes it.
+    /// Removes the chroot.
     pub(super) fn close(self) -> Result<()> {
         self.root.discard()
     }
 }
 
-/// Returns the specification of a package of the table. Its description is its summary.
+/// Returns the spec file for an entry of `packages.txt`. The summary also serves as the description.
 pub(super) fn specification(package: &Package) -> String {
     let (epoch, version, release) = package.evr();
     let mut text = format!(

@@ -1,4 +1,4 @@
-//! The images of hosts with rpm: the base with Debian's dnf or zypper, dressed as Rocky Linux and as SLES.
+//! Builds the RPM-based host images: the Debian base with dnf or zypper, made to look like Rocky Linux or SLES.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::cache::{Id, Recipe, remove};
 use crate::paths::{Paths, write, write_mode};
 use crate::talk::Talk;
 
-/// What every host with rpm has: where its database is, and what its engine does when it is installed.
+/// Files on every RPM-based host: the location of the RPM database, and the systemd preset for the engine.
 const COMMON: &[(&str, &str)] = &[
     ("etc/rpm/macros", "%_dbpath /var/lib/rpm\n"),
     (
@@ -21,28 +21,27 @@ const COMMON: &[(&str, &str)] = &[
     ),
 ];
 
-/// Takes the place of Debian's rpm, and calls it.
+/// A wrapper script around Debian's `rpm`.
 const RPM: &str = include_str!("../../files/rpm");
 
-/// Plugins of dnf that come with Debian's and not with Rocky Linux's.
+/// The dnf plugins that Debian ships and Rocky Linux does not.
 const PLUGINS: &[&str] = &["leaves", "local", "post-transaction-actions", "show_leaves"];
 
-/// Where they are.
 const PLUGIN_DIRECTORY: &str = "usr/lib/python3/dist-packages/dnf-plugins";
 
-/// The programs of another distribution.
+/// The name prefixes of the Debian-specific programs to remove.
 const FOREIGN: &[&str] = &["apt", "dpkg"];
 
-/// A system of hosts with rpm.
+/// The definition of an RPM-based host image.
 pub(crate) struct System {
     distribution: Distribution,
     os_release: &'static str,
-    /// Packages of Debian.
+    /// The Debian packages to install.
     tools: &'static [&'static str],
     files: &'static [(&'static str, &'static str)],
-    /// Links, and what they lead to.
+    /// Symlinks, as pairs of path and target.
     links: &'static [(&'static str, &'static str)],
-    /// Whether it trusts the key of its repositories before anybody says so.
+    /// Whether the repositories' signing key is already imported in the image.
     trusts_key: bool,
 }
 
@@ -89,7 +88,7 @@ pub(crate) const SLES: System = System {
 };
 
 impl System {
-    /// Returns the name of its image, without making it.
+    /// Returns the image name without building the image.
     pub(crate) fn id(&self, base: &str, keys: &Keys, rpms: &Rpms) -> Id {
         let files = COMMON.iter().chain(self.files).chain(self.links);
         host::common(Recipe::new(self.distribution.mark), base, keys)
@@ -104,7 +103,7 @@ impl System {
             .id()
     }
 
-    /// Makes its image.
+    /// Builds the image.
     pub(crate) async fn make(
         &self,
         id: &Id,
@@ -134,7 +133,7 @@ impl System {
         root.discard()
     }
 
-    /// Fills the database of packages: what is there came with the base; here only its names are told.
+    /// Registers the preinstalled packages in the RPM database only. The actual files come from the Debian base.
     async fn move_in(&self, root: &Root, keys: &Keys, rpms: &Rpms) -> Result<()> {
         let inside = root.path("tmp/installed");
         std::fs::create_dir_all(&inside).context("cannot create a directory for packages")?;
@@ -174,7 +173,7 @@ fn copy_into(file: &Path, directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Takes away what only Debian has, its package manager first: nobody may find it by accident.
+/// Removes apt, dpkg and other Debian-specific files, so that scripts cannot use them by accident.
 fn forget_debian(root: &Root) -> Result<()> {
     let programs = root.path("usr/bin");
     for entry in std::fs::read_dir(&programs).context("cannot read `/usr/bin`")? {

@@ -1,5 +1,5 @@
-//! The repositories of the hosts with rpm: those of the distributions, and the product's. The product's are
-//! there twice: with the real engines, and with the packages that the recordings of `testing/conformance` use.
+//! Stand-ins for the RPM repositories of the distributions and of Mirantis. The latter have two variants: one with
+//! real engines, and one with the stub packages that the recordings in `testing/conformance` use.
 
 use std::path::{Path, PathBuf};
 
@@ -15,18 +15,18 @@ use crate::command::Cmd;
 use crate::paths::{Paths, write};
 use crate::talk::Talk;
 
-/// The packages of distributions, and small ones in the place of the product's.
+/// The distributions' packages, and stubs of the MCR packages.
 const TABLE: &str = include_str!("../../../conformance/packages.txt");
 
-/// The channels of the product.
+/// The MCR channels.
 const CHANNELS: [&str; 2] = [OLD_CHANNEL, NEW_CHANNEL];
 
-/// A distribution with rpm.
+/// An RPM-based distribution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Distribution {
-    /// What its packages are marked with, and what the state of its recordings is called.
+    /// The dist tag of its packages, which is also the name of its conformance state.
     pub(crate) mark: &'static str,
-    /// Its name in the addresses of the product's repositories, and what follows it.
+    /// `vendor/release` is its path in the URLs of the Mirantis repositories.
     vendor: &'static str,
     release: &'static str,
 }
@@ -47,12 +47,12 @@ pub(crate) const SLES: Distribution = Distribution {
 
 const DISTRIBUTIONS: [Distribution; 2] = [ROCKY, SLES];
 
-/// Which packages the product's repositories have.
+/// Selects the packages that the Mirantis repositories serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Engines {
-    /// Those that run.
+    /// Working engines.
     Real,
-    /// Those of the table: a few bytes each.
+    /// The stubs from `packages.txt`, whose files have a few bytes each.
     Small,
 }
 
@@ -65,7 +65,7 @@ impl Engines {
     }
 }
 
-/// A package of the product, made of what is in that of Debian's hosts.
+/// An MCR package, built from the files of the corresponding `.deb`.
 struct Engine {
     name: &'static str,
     epoch: Option<&'static str>,
@@ -114,34 +114,34 @@ const ENGINES: &[Engine] = &[
     },
 ];
 
-/// The repositories.
+/// The built RPM repositories.
 #[derive(Clone, Debug)]
 pub(crate) struct Rpms {
     dir: PathBuf,
-    /// What other recipes depend on.
+    /// The cache key, which dependent recipes use as an input.
     pub(crate) id: String,
 }
 
 impl Rpms {
-    /// Returns what the web server shows as `http://archive.lab/el9` and its like: directories of distributions.
+    /// Returns the parent directory of the distribution repositories, such as `http://archive.lab/el9`.
     pub(crate) fn archive(&self) -> PathBuf {
         self.dir.join("archive")
     }
 
-    /// Returns what the web server shows of the product's: where, below its root, and the directory.
+    /// Returns the Mirantis repositories, as pairs of URL path and local directory.
     pub(crate) fn products(&self, engines: Engines) -> Vec<(&'static str, PathBuf)> {
         let from = self.dir.join(engines.directory());
         let vendors = DISTRIBUTIONS.iter().map(|one| one.vendor);
         vendors.map(|vendor| (vendor, from.join(vendor))).collect()
     }
 
-    /// Returns the packages that a host has before anybody comes.
+    /// Returns the directory with the preinstalled packages of `distribution`.
     pub(crate) fn installed(&self, distribution: Distribution) -> PathBuf {
         self.dir.join("installed").join(distribution.mark)
     }
 }
 
-/// Makes the repositories once.
+/// Builds the repositories unless they are cached.
 pub(crate) async fn ensure(
     cache: &Cache,
     paths: &Paths,
@@ -226,18 +226,18 @@ async fn make(
     workshop.close()
 }
 
-/// Takes all packages of the table for a distribution.
+/// Adds a spec file for each package of `distribution` in `packages.txt`.
 fn add_table(workshop: &Workshop, distribution: Distribution) -> Result<()> {
     let mark = distribution.mark;
     for package in Package::read_all(TABLE, mark)? {
         let base = format!("archive/{mark}/base");
         let places = match package.place.as_str() {
-            // A distribution offers what its hosts have.
+            // Preinstalled packages are also available from the base repository.
             "installed" => vec![format!("installed/{mark}"), base],
             "base" => vec![base],
             channel => vec![product(Engines::Small, distribution, channel)],
         };
-        // There may be several versions of one.
+        // A package may have several versions.
         let name = format!("{}-{}", package.name, package.version);
         for place in places {
             workshop.add(&place, &name, &specification(&package))?;
@@ -246,7 +246,7 @@ fn add_table(workshop: &Workshop, distribution: Distribution) -> Result<()> {
     Ok(())
 }
 
-/// Returns where a channel is, below all that is built.
+/// Returns the directory of a channel, relative to the build output.
 fn product(engines: Engines, distribution: Distribution, channel: &str) -> String {
     let Distribution {
         vendor, release, ..
@@ -268,7 +268,7 @@ impl Engine {
             .iter()
             .map(|(script, text)| format!("%{script}\n{text}\n"))
             .collect();
-        // Fast to build and to unpack; rpm would take a quarter of a minute for each.
+        // zstd is fast to pack and unpack. With rpm's default compression, each package takes about 15 s.
         format!(
             "%define _binary_payload w3.zstdio\n\
              Name: {name}\nVersion: {version}\nRelease: 1.{mark}\nVendor: Lab\nLicense: ASL 2.0\n\

@@ -11,15 +11,14 @@ const NGINX: &str = include_str!("../../files/nginx.conf");
 const REGISTRY: &str = include_str!("../../files/registry.yml");
 const REGISTRY_PRIVATE: &str = include_str!("../../files/registry-private.yml");
 
-/// What the services are.
 const PACKAGES: &[&str] = &["docker-registry", "nginx-light"];
 
-/// Where the configurations are in the image.
+/// The path of the public registry's configuration in the image.
 pub(crate) const REGISTRY_CONFIG: &str = "/etc/registry.yml";
-/// The configuration of the registry that asks for a password.
+/// The path of the private registry's configuration in the image.
 pub(crate) const REGISTRY_PRIVATE_CONFIG: &str = "/etc/registry-private.yml";
 
-/// Returns the name of the image, without making it.
+/// Returns the image name without building the image.
 pub(crate) fn id(base: &str) -> Id {
     Recipe::new("services")
         .with(base)
@@ -29,7 +28,7 @@ pub(crate) fn id(base: &str) -> Id {
         .id()
 }
 
-/// Makes the image.
+/// Builds the image.
 pub(crate) async fn make(id: &Id, paths: &Paths, base: &Base, talk: Talk) -> Result<()> {
     let root = base.unpack(paths, "services").await?;
     root.install(PACKAGES).await?;
