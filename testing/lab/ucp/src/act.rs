@@ -1,4 +1,4 @@
-//! What is done to the engine, and to the process's own files.
+//! Executes the state machine's actions on the engine and on local files.
 
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -15,17 +15,17 @@ use crate::engine::{Engine, encode};
 use crate::tarball::first_file;
 use crate::view::own_node;
 
-/// Where containers find the engine.
+/// The engine socket, which is bind-mounted into containers.
 const SOCKET: &str = "/var/run/docker.sock";
 
 /// How long a pull may take.
 const PULL: Duration = Duration::from_secs(600);
 
-/// Carries something out.
+/// Executes `action`.
 ///
 /// # Errors
 ///
-/// Fails where the engine refuses it; removing what is not there is done already.
+/// Fails if an engine, file or certificate operation fails. Removing a missing object succeeds.
 pub(crate) async fn carry_out(engine: &Engine, action: Action) -> Result<Reply, Refusal> {
     match action {
         Action::MakeAuthority => return certificate::authority().map(Reply::Identity),
@@ -140,7 +140,7 @@ fn variables(environment: &[(String, String)]) -> Vec<String> {
         .collect()
 }
 
-/// Returns a service as the engine takes it.
+/// Returns the engine API's JSON for a service.
 fn service(spec: &ServiceSpec) -> Value {
     let second = 1_000_000_000_u64;
     let mut constraints = vec!["node.platform.os==linux"];
@@ -171,7 +171,7 @@ fn service(spec: &ServiceSpec) -> Value {
     })
 }
 
-/// Returns a container as the engine takes it.
+/// Returns the engine API's JSON for a container.
 fn container(spec: &ContainerSpec) -> Value {
     let mut binds = vec![format!("{SOCKET}:{SOCKET}")];
     let volumes = spec.volumes.iter();

@@ -1,24 +1,24 @@
-//! Authorities and certificates, with keys from the chance of this machine.
+//! Creates CAs and certificates with random keys.
 
 use fake_mke::certificate::{self, AUTHORITY};
 use fake_mke::engine::{Identity, Refusal};
 use rcgen::KeyPair;
 
-/// Makes an authority.
+/// Creates a CA.
 ///
 /// # Errors
 ///
-/// Fails where the crypto library does.
+/// Fails if key generation or signing fails.
 pub(crate) fn authority() -> Result<Identity, Refusal> {
     let made = KeyPair::generate().and_then(|key| certificate::authority(AUTHORITY, &key));
     made.map_err(|error| Refusal::unanswered(format!("no authority can be made: {error}")))
 }
 
-/// Makes a certificate for names, addresses and a common name, good for servers and clients.
+/// Issues a server and client certificate. `names` are the DNS names and IP addresses for its SANs.
 ///
 /// # Errors
 ///
-/// Fails where a name cannot be in a certificate, or the authority has no key.
+/// Fails if a name is not a valid SAN, or if the CA has no key.
 pub(crate) fn issue(
     authority: &Identity,
     common_name: &str,

@@ -1,4 +1,4 @@
-//! The loop between a machine and the engine.
+//! The loop that connects the fake MKE's state machine to the engine.
 
 use std::time::Instant;
 
@@ -10,7 +10,7 @@ use crate::engine::Engine;
 use crate::mke::Mke;
 use crate::{act, print, replica, serve, view, world};
 
-/// Runs a command line to its end and returns the exit status.
+/// Runs a command to completion, and returns the exit status.
 pub(crate) async fn to_the_end(
     mut engine: Engine,
     command: Command,
@@ -46,7 +46,7 @@ pub(crate) async fn to_the_end(
     }
 }
 
-/// Gives a machine what it asks for until it asks for nothing more.
+/// Steps the state machine and performs its I/O, until it exits, idles or starts a server.
 async fn until_end(
     engine: &mut Engine,
     machine: &mut Machine,
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
     use crate::fake::{Fake, Seen};
 
-    /// An engine that remembers its configs, and whose containers come with the service.
+    /// A mock engine that stores configs, and lists MKE's containers once a service has been created.
     #[derive(Default)]
     struct Memory {
         configs: Vec<Value>,

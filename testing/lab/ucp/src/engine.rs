@@ -1,6 +1,6 @@
 //! A client of the engine's API over its socket.
 //!
-//! Paths have no version: every engine from 20.10 to 29 takes them as its own newest.
+//! Paths have no version prefix, so every engine from 20.10 to 29 uses its newest API version.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,14 +18,14 @@ use tokio::net::UnixStream;
 use crate::http::{Answer, exchange, request};
 use crate::mke::Mke;
 
-/// How long an answer may take: managers without a quorum need 20 s to say so.
+/// The default request timeout. A manager without a quorum takes 20 s to return its error.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// How long an answer is waited for behind its limit: a process that was paused, and held with it,
-/// wakes up behind every limit with the answer already waiting.
+/// An extra wait after the timeout. If this process was paused, it resumes with the timeout expired, although the
+/// response is ready to be read.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// The engine of this node, or that of a manager behind the API of MKE.
+/// A client for the local engine, or for a manager's engine through the MKE API.
 #[derive(Debug, Clone)]
 pub(crate) struct Engine {
     route: Route,
@@ -39,7 +39,7 @@ enum Route {
 }
 
 impl Engine {
-    /// Names the socket of an engine.
+    /// Creates a client for a Unix socket.
     pub(crate) fn at(socket: impl AsRef<Path>) -> Self {
         Self {
             route: Route::Socket(socket.as_ref().to_owned()),
@@ -47,7 +47,7 @@ impl Engine {
         }
     }
 
-    /// Names the engine of the manager that a session is with.
+    /// Creates a client that sends its requests through an MKE session.
     pub(crate) fn behind(mke: Mke) -> Self {
         Self {
             route: Route::Mke(Arc::new(mke)),
@@ -55,7 +55,7 @@ impl Engine {
         }
     }
 
-    /// Sets how long an answer may take.
+    /// Returns a copy with another timeout.
     pub(crate) fn within(&self, limit: Duration) -> Self {
         Self {
             limit,
@@ -63,11 +63,11 @@ impl Engine {
         }
     }
 
-    /// Sends a request and returns the answer, whatever its status.
+    /// Sends a request and returns the response, regardless of its status.
     ///
     /// # Errors
     ///
-    /// Fails where no answer comes.
+    /// Fails on a connection error or a timeout.
     pub(crate) async fn send(&self, request: Request<Full<Bytes>>) -> Result<Answer, Refusal> {
         let what = request.uri().path().to_owned();
         let mut exchange = std::pin::pin!(self.exchange(request));
@@ -95,11 +95,11 @@ impl Engine {
         }
     }
 
-    /// Asks for a value.
+    /// Sends a GET request and parses the JSON response.
     ///
     /// # Errors
     ///
-    /// Fails where the engine refuses, or answers with something else.
+    /// Fails if the request fails, or if the response is not JSON.
     pub(crate) async fn json(&self, path: &str) -> Result<Value, Refusal> {
         let answer = self.send(request(Method::GET, path, None)?).await?.good()?;
         serde_json::from_slice(&answer.body).map_err(|error| {
@@ -107,11 +107,11 @@ impl Engine {
         })
     }
 
-    /// Has something done.
+    /// Sends a request with an optional JSON body.
     ///
     /// # Errors
     ///
-    /// Fails where the engine refuses.
+    /// Fails if there is no response, or if it has an error status.
     pub(crate) async fn call(
         &self,
         method: Method,
@@ -125,7 +125,7 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// Fails where the registry refuses, which the engine tells in the middle of a good answer.
+    /// Fails if the pull fails. The engine may report a registry error in the body of a successful response.
     pub(crate) async fn pull(&self, image: &str, login: Option<&Login>) -> Result<(), Refusal> {
         let (name, tag) = match image.rsplit_once(':') {
             Some((name, tag)) if !tag.contains('/') => (name, tag),
@@ -154,7 +154,7 @@ impl Engine {
     }
 }
 
-/// Makes a text fit for a query.
+/// Percent-encodes `text` for a query string.
 pub(crate) fn encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -209,7 +209,7 @@ mod tests {
         let engine = fake.engine().within(limit);
         let pause = async {
             tokio::time::advance(limit * 3).await;
-            // The clock stands still while a task is ready.
+            // Tokio's paused clock does not auto-advance while a task is ready.
             loop {
                 tokio::task::yield_now().await;
             }

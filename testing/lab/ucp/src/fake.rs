@@ -1,4 +1,4 @@
-//! An engine for tests: a socket in a temporary directory, answered by a function.
+//! A mock engine for tests: a Unix socket in a temporary directory, served by a closure.
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
@@ -15,7 +15,7 @@ use tokio::net::UnixListener;
 
 use crate::engine::Engine;
 
-/// A request that came.
+/// A received request.
 #[derive(Debug, Clone)]
 pub(crate) struct Seen {
     pub(crate) method: String,
@@ -26,14 +26,14 @@ pub(crate) struct Seen {
     pub(crate) has_login: bool,
 }
 
-/// A fake engine; it ends with the runtime of its test.
+/// A mock engine, which runs until the test's runtime shuts down.
 pub(crate) struct Fake {
     directory: TempDir,
     seen: Arc<Mutex<Vec<Seen>>>,
 }
 
 impl Fake {
-    /// Starts one.
+    /// Starts the server. `answer` returns the status and body for each request.
     pub(crate) fn start(answer: impl Fn(&Seen) -> (u16, String) + Send + Sync + 'static) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let listener = UnixListener::bind(directory.path().join("docker.sock")).unwrap();
@@ -61,12 +61,12 @@ impl Fake {
         Self { directory, seen }
     }
 
-    /// Returns a client of it.
+    /// Returns a client for this engine.
     pub(crate) fn engine(&self) -> Engine {
         Engine::at(self.directory.path().join("docker.sock"))
     }
 
-    /// Returns what came so far.
+    /// Returns the requests received so far.
     pub(crate) fn requests(&self) -> Vec<Seen> {
         self.seen.lock().unwrap().clone()
     }

@@ -1,4 +1,4 @@
-//! One HTTP request to an engine, and its answer.
+//! Sends single HTTP requests to an engine.
 
 use bytes::Bytes;
 use fake_mke::engine::Refusal;
@@ -9,7 +9,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// An answer, whatever its status.
+/// An HTTP response with any status.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -17,7 +17,7 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// Returns the answer unless it is a refusal.
+    /// Converts a status of 400 or above into an error with the engine's message.
     pub(crate) fn good(self) -> Result<Self, Refusal> {
         if self.status < 400 {
             return Ok(self);
@@ -48,7 +48,7 @@ pub(crate) fn request(
         .map_err(|error| Refusal::unanswered(format!("the request for {path} is odd: {error}")))
 }
 
-/// Sends a request over a stream of its own.
+/// Sends one request on `stream`, and reads the whole response.
 pub(crate) async fn exchange(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     request: Request<Full<Bytes>>,
@@ -56,7 +56,7 @@ pub(crate) async fn exchange(
     let broken =
         |error: hyper::Error| Refusal::unanswered(format!("the engine's answer broke: {error}"));
     let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(broken)?;
-    // It ends with its sender; what goes wrong in it shows in the answer.
+    // The task ends when `sender` is dropped. Connection errors surface as a failed request.
     let connection = tokio::spawn(connection);
     let answer = sender.send_request(request).await.map_err(broken)?;
     let status = answer.status().as_u16();

@@ -43,7 +43,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::engine::Engine;
 
-/// Where the engine is.
+/// The engine socket.
 const SOCKET: &str = "/var/run/docker.sock";
 
 fn main() -> ExitCode {
@@ -68,8 +68,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs until the end, or until a signal: the first process of a container has no other default
-/// than to ignore them.
+/// Runs the command until it finishes or a signal arrives. As PID 1 of a container, the process would ignore
+/// SIGTERM and SIGINT without handlers.
 async fn run(command: Command, environment: fake_mke::Environment) -> u8 {
     let signals = (
         signal(SignalKind::terminate()),
@@ -95,9 +95,9 @@ async fn run(command: Command, environment: fake_mke::Environment) -> u8 {
     }
 }
 
-/// Returns whether an operation goes on until it is told to end, which is no failure then.
+/// Returns whether `operation` is a daemon, which exits with 0 when a signal stops it.
 ///
-/// Whoever removes MKE from a node is none: its good end says that nothing is left.
+/// The uninstall agent is excluded, because its exit status 0 means that MKE was completely removed from the node.
 fn is_role(operation: Operation) -> bool {
     match operation {
         Operation::Agent | Operation::Controller | Operation::Proxy => true,

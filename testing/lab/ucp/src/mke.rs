@@ -1,4 +1,4 @@
-//! A session with a controller: how a process without an engine of its own reaches the cluster.
+//! A session with an MKE controller, for processes without access to an engine socket.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,10 +22,10 @@ use tokio_rustls::client::TlsStream;
 
 use crate::http::{exchange, request};
 
-/// The version of the engine's API that is spoken by default.
+/// The default version of the engine API.
 const API: &str = "1.41";
 
-/// A session.
+/// An authenticated session with an MKE controller.
 #[derive(Clone)]
 pub(crate) struct Mke {
     host: String,
@@ -46,7 +46,7 @@ impl Mke {
     ///
     /// # Errors
     ///
-    /// Fails where nobody answers, the certificate is not trusted, or the administrator is not known.
+    /// Fails if the controller is unreachable or untrusted, or if the credentials or the API version are rejected.
     pub(crate) async fn log_in(to: &Connect) -> Result<Self, Refusal> {
         let place = to.url.strip_prefix("https://").unwrap_or(&to.url);
         let place = place.split('/').next().unwrap_or_default();
@@ -64,7 +64,7 @@ impl Mke {
         let unknown = "Authentication failed: invalid username or password";
         let session = session.ok_or_else(|| Refusal::unanswered(unknown))?;
         mke.session = session.to_owned();
-        // An engine that does not speak this version refuses here.
+        // This request fails if the engine does not support the API version.
         let ping = mke.sign(request(Method::GET, "/info", None)?)?;
         let answer = exchange(mke.dial().await?, ping).await?;
         match answer.status {
@@ -83,7 +83,7 @@ impl Mke {
         exchange(self.dial().await?, asked).await.map(drop)
     }
 
-    /// Goes on with the session of another process.
+    /// Resumes the session of another process.
     pub(crate) fn resume(place: &str, session: &str) -> Result<Self, Refusal> {
         let mut mke = Self::at(place, trusting_all()?);
         session.clone_into(&mut mke.session);
@@ -104,7 +104,7 @@ impl Mke {
         }
     }
 
-    /// Returns what another process needs to go on with the session.
+    /// Returns the environment variables that another process needs to resume the session.
     pub(crate) fn access(&self) -> Vec<(String, String)> {
         let [controllers, session] = ACCESS;
         let place = format!("{}:{}", self.host, self.port);
@@ -114,11 +114,11 @@ impl Mke {
         ]
     }
 
-    /// Connects.
+    /// Opens a TLS connection to the controller.
     ///
     /// # Errors
     ///
-    /// Fails where nobody listens, or its certificate is not trusted.
+    /// Fails if the controller is unreachable, or if its certificate is not trusted.
     pub(crate) async fn dial(&self) -> Result<TlsStream<TcpStream>, Refusal> {
         let Self { host, port, .. } = self;
         let broken =
@@ -131,11 +131,11 @@ impl Mke {
         connected.await.map_err(broken)
     }
 
-    /// Makes a request for an engine one that a controller passes on.
+    /// Adds the API version and the session token to an engine request, so that the controller forwards it.
     ///
     /// # Errors
     ///
-    /// Fails where the path of the request or the session is odd.
+    /// Fails if the path is not a valid URI, or if the token is not a valid header value.
     pub(crate) fn sign(
         &self,
         mut request: Request<Full<Bytes>>,
@@ -186,7 +186,7 @@ fn trusting_all() -> Result<Arc<ClientConfig>, Refusal> {
     })
 }
 
-/// `--ucp-insecure-tls`: takes every certificate.
+/// Accepts any certificate, for `--ucp-insecure-tls`.
 #[derive(Debug)]
 struct Unverified(CryptoProvider);
 

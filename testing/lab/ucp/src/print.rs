@@ -1,11 +1,11 @@
-//! Lines: data on the standard output, talk on the standard error.
+//! Prints data to stdout, and log messages to stderr.
 
 use std::io::Write;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use fake_mke::log::{Format, Level, Line};
 
-/// Prints a line in its form.
+/// Renders a line in `format`, and prints it.
 pub(crate) fn line(line: &Line, format: Format) {
     let text = line.render(format, now());
     match line {
@@ -18,17 +18,17 @@ pub(crate) fn line(line: &Line, format: Format) {
     }
 }
 
-/// Prints data.
+/// Prints a line to stdout.
 pub(crate) fn plain(text: &str) {
     put(std::io::stdout().lock(), text);
 }
 
-/// Prints what ends the process before there is anything else to say it.
+/// Logs a fatal error that occurs before the state machine exists.
 pub(crate) fn fatal(message: &str) {
     line(&Line::log(Level::Fatal, message), Format::Text);
 }
 
-/// A reader that is gone is no reason to stop: the work counts, and the exit status.
+/// Writes a line and ignores errors, because a closed pipe must not abort the operation.
 fn put(mut to: impl Write, text: &str) {
     let _ = writeln!(to, "{text}").and_then(|()| to.flush());
 }

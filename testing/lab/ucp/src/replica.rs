@@ -1,4 +1,4 @@
-//! What answers for a replica of MSR: an HTTPS server that looks at the cluster through the API of MKE.
+//! The HTTPS server of an MSR replica, which polls the cluster state through the MKE API.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -27,17 +27,16 @@ use crate::engine::Engine;
 use crate::mke::Mke;
 use crate::{certificate, view};
 
-/// How often the cluster is looked at.
+/// The polling interval, and the timeout of each request.
 const ROUND: Duration = Duration::from_secs(2);
 
-/// A replica.
 struct Replica {
     id: String,
     session: String,
-    /// The controllers that are known, the last one that has answered first.
+    /// The known controllers, starting with the one that responded last.
     controllers: Mutex<Vec<String>>,
     status: Mutex<Status>,
-    /// The certificate that it serves, and TLS with it.
+    /// The server certificate, and the TLS configuration that uses it.
     server: Mutex<(Identity, Arc<ServerConfig>)>,
 }
 
@@ -45,7 +44,7 @@ struct Replica {
 ///
 /// # Errors
 ///
-/// Fails where the port is taken.
+/// Fails if the port is in use.
 pub(crate) async fn forever(environment: &Environment) -> Result<Infallible, String> {
     let text = |name: &str| environment.value(name).unwrap_or_default().to_owned();
     let [controllers, session] = ACCESS.map(text);
@@ -65,14 +64,14 @@ pub(crate) async fn forever(environment: &Environment) -> Result<Infallible, Str
     let listener = listener.await.map_err(|error| error.to_string())?;
     tokio::spawn(Arc::clone(&replica).look());
     loop {
-        // A client that is gone already is no trouble.
+        // Ignore clients that have already disconnected.
         if let Ok((stream, _)) = listener.accept().await {
             tokio::spawn(serve(Arc::clone(&replica), stream));
         }
     }
 }
 
-/// Returns what a replica serves with until it has found its registry.
+/// Creates a temporary certificate, which the replica serves until it has read the MSR settings.
 fn own_server() -> Result<(Identity, Arc<ServerConfig>), String> {
     let authority = certificate::authority().map_err(|refusal| refusal.to_string())?;
     let own = certificate::issue(&authority, "dtr", &["localhost".to_owned()]);
@@ -90,7 +89,7 @@ async fn serve(replica: Arc<Replica>, stream: TcpStream) {
         let replica = Arc::clone(&replica);
         async move { Ok::<_, Infallible>(replica.answer(request).await) }
     });
-    // How it ends is the client's affair.
+    // Connection errors affect only this client.
     let _ = hyper::server::conn::http1::Builder::new()
         .serve_connection(TokioIo::new(stream), service)
         .await;
@@ -102,13 +101,13 @@ impl Replica {
         TlsAcceptor::from(Arc::clone(&server.1))
     }
 
-    /// Serves with the certificate of the registry from now on.
+    /// Switches to the certificate from the MSR settings.
     fn serve_with(&self, identity: &Identity) {
         let mut server = self.server.lock().unwrap_or_else(PoisonError::into_inner);
         if server.0 == *identity {
             return;
         }
-        // The bootstrapper has used it before.
+        // The bootstrapper has already loaded this certificate, so no error is expected.
         if let Ok(tls) = wire::tls_of(identity) {
             *server = (identity.clone(), Arc::new(tls));
         }
@@ -124,7 +123,7 @@ impl Replica {
         wire::response(status.answer(&request, is_admin))
     }
 
-    /// Looks at the cluster again and again. Without an answer, all is as it was.
+    /// Polls the cluster. Keeps the last known state if no controller responds.
     async fn look(self: Arc<Self>) -> Infallible {
         loop {
             for controller in self.known() {
@@ -177,7 +176,7 @@ impl Replica {
         };
     }
 
-    /// Returns whether a request has the name and the password of the administrator: MKE knows them.
+    /// Checks the request's basic authentication credentials by logging in to MKE.
     async fn is_admin(&self, request: &Request) -> bool {
         let Some((username, password)) = request.basic_login() else {
             return false;
@@ -194,7 +193,7 @@ impl Replica {
                 api: None,
             };
             if let Ok(mke) = Mke::log_in(&connect).await {
-                // MKE limits the sessions of a user, and would end those with which the replicas watch it.
+                // MKE limits the sessions per user, and would otherwise evict those that the replicas poll with.
                 drop(mke.log_out().await);
                 return true;
             }

@@ -1,4 +1,4 @@
-//! The HTTPS API of a controller: `fake-mke` says what is answered.
+//! The HTTPS server of an MKE controller. `fake-mke` computes the responses.
 
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -26,29 +26,29 @@ use crate::{act, view};
 /// How long a client may take for its handshake, and between requests.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// How long the engine may take to say that it is well; probes give up after 5 s.
+/// Timeout for the engine's health check. Clients' probes give up after 5 s.
 const HEALTH: Duration = Duration::from_secs(4);
 
-/// How often another manager may be faster.
+/// The maximum number of attempts if a write conflicts with another manager's.
 const RACES: usize = 10;
 
-/// What all connections share.
+/// The state that all connections share.
 struct Server {
     engine: Engine,
     controller: Mutex<Controller>,
     acceptor: TlsAcceptor,
 }
 
-/// Serves a site on its port.
+/// Serves the controller's API on the configured port.
 ///
 /// # Errors
 ///
-/// Fails where the port is taken or the certificate is no good.
+/// Fails if the port is in use, or if the certificate is invalid.
 pub(crate) async fn forever(engine: Engine, site: Site, seed: Seed) -> Result<Infallible, String> {
     let port = site.state.port;
     let listener = match TcpListener::bind(SocketAddr::from((Ipv6Addr::UNSPECIFIED, port))).await {
         Ok(listener) => listener,
-        // A host without IPv6.
+        // Fall back to IPv4 on hosts without IPv6.
         Err(_) => TcpListener::bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)))
             .await
             .map_err(|error| format!("unable to listen on port {port}: {error}"))?,
@@ -73,13 +73,13 @@ async fn serve_on(
             Ok((stream, _)) => {
                 tokio::spawn(connection(Arc::clone(&server), stream));
             }
-            // The client is gone already, or there are too many: neither is for long.
+            // Accept errors are transient: the client has disconnected, or there are too many connections.
             Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
         }
     }
 }
 
-/// Serves one connection; how it ends is the client's affair.
+/// Serves one connection, and ignores its errors.
 async fn connection(server: Arc<Server>, stream: TcpStream) {
     let handshake = tokio::time::timeout(PATIENCE, server.acceptor.accept(stream));
     let Ok(Ok(stream)) = handshake.await else {
@@ -166,7 +166,7 @@ impl Server {
 }
 
 impl Server {
-    /// Hands a request to the engine as it is.
+    /// Forwards the method, path, query and body of a request to the engine.
     async fn forward(&self, request: &fake_mke::http::Request) -> Result<Told, Refusal> {
         let query = request.query.iter().map(|query| format!("?{query}"));
         let path: String = std::iter::once(request.path.clone()).chain(query).collect();

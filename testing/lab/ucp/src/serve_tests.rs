@@ -1,4 +1,4 @@
-//! The API over loopback, verified with the CA of the cluster.
+//! Tests the controller's API over loopback, with a client that trusts only the cluster's CA.
 
 use std::io::Cursor;
 
@@ -18,7 +18,7 @@ use crate::fake::Fake;
 
 const PASSWORD: &str = "orca'9 \"$x";
 
-/// A controller on a port of its own.
+/// A controller on an ephemeral port.
 struct Api {
     address: SocketAddr,
     authority: Identity,
@@ -209,7 +209,7 @@ async fn a_certificate_of_another_authority_is_refused() {
     assert!(refused.is_err());
 }
 
-/// An engine with a worker and configs. The first config that is created is refused: its name is taken.
+/// A mock engine with one worker. It stores configs, but rejects the first with a name conflict.
 fn engine_with_configs() -> Fake {
     let configs = Mutex::new(Vec::new());
     let is_first = std::sync::atomic::AtomicBool::new(true);

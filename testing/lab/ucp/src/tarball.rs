@@ -1,6 +1,6 @@
-//! The one file of an archive, as the engine gives a file out of a container.
+//! Extracts the file from the tar archive that the engine returns for a path in a container.
 
-/// The size of a header, and of what contents are padded to.
+/// The tar block size. A header is one block, and contents are padded to whole blocks.
 const BLOCK: usize = 512;
 
 /// Returns the content of the first regular file.
@@ -17,7 +17,7 @@ pub(crate) fn first_file(archive: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Reads the size of a file: octal digits.
+/// Parses the octal size field of a header.
 fn size(header: &[u8]) -> Option<usize> {
     let text = std::str::from_utf8(header.get(124..136)?).ok()?;
     usize::from_str_radix(text.trim_matches(['\0', ' ']), 8).ok()

@@ -1,4 +1,4 @@
-//! Looking at the engine: only at what is asked for.
+//! Reads the parts of the engine's state that the state machine requests.
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -15,11 +15,11 @@ use serde_json::{Value, json};
 
 use crate::engine::{Engine, encode};
 
-/// Looks at some parts of the engine.
+/// Reads the given parts of the engine's state.
 ///
 /// # Errors
 ///
-/// Fails where the engine refuses one of them.
+/// Fails if any request fails.
 pub(crate) async fn look(engine: &Engine, parts: &[Part]) -> Result<View, Refusal> {
     let mut view = View::default();
     for part in parts {
@@ -69,21 +69,21 @@ pub(crate) async fn look(engine: &Engine, parts: &[Part]) -> Result<View, Refusa
     Ok(view)
 }
 
-/// Returns the id of the node itself.
+/// Returns the swarm node ID of the engine.
 ///
 /// # Errors
 ///
-/// Fails where the engine does not answer.
+/// Fails if the request to the engine fails.
 pub(crate) async fn own_node(engine: &Engine) -> Result<String, Refusal> {
     let info: ApiInfo = read(engine, "/info").await?;
     Ok(info.swarm.node_id)
 }
 
-/// Reads the node's membership alone.
+/// Reads only the node's swarm membership.
 ///
 /// # Errors
 ///
-/// Fails where the engine does not answer.
+/// Fails if the request to the engine fails.
 pub(crate) async fn membership(engine: &Engine) -> Result<Swarm, Refusal> {
     look(engine, &[Part::Swarm]).await.map(|view| view.swarm)
 }
@@ -303,7 +303,7 @@ impl From<ApiConfig> for Config {
         Self {
             id: config.id,
             name: config.spec.name,
-            // Data that cannot be read is no state of ours.
+            // The fake MKE never writes invalid base64, so treat such data as empty.
             data: Payload(BASE64_STANDARD.decode(data).unwrap_or_default()),
         }
     }

@@ -1,4 +1,4 @@
-//! What the process finds around it: environment, the image it runs from, unpredictable bytes.
+//! The context of the process: its environment variables, its image, and a random seed.
 
 use fake_mke::command::Seed;
 use fake_mke::engine::Refusal;
@@ -7,13 +7,13 @@ use serde_json::Value;
 
 use crate::engine::Engine;
 
-/// The file in which the engine writes the id of a container, unless its name was chosen.
+/// Contains the container ID, unless the container was given a host name.
 const HOST_NAME: &str = "/etc/hostname";
 
-/// The name that the bootstrapper's container is asked to have.
+/// The conventional name of the bootstrapper's container.
 const BOOTSTRAPPER: &str = "ucp";
 
-/// Returns the environment; what is no text is left out.
+/// Returns the environment variables, skipping those that are not UTF-8.
 pub(crate) fn environment() -> Environment {
     variables().collect()
 }
@@ -33,11 +33,11 @@ fn variables() -> impl Iterator<Item = (String, String)> {
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
 }
 
-/// Looks around.
+/// Determines the image of this container, and generates a seed.
 ///
 /// # Errors
 ///
-/// Fails where the engine does not know the container that the process runs in.
+/// Fails if `UCP_IMAGE` is unset and the engine cannot find this container.
 pub(crate) async fn look(engine: &Engine, environment: Environment) -> Result<World, Refusal> {
     let image = match environment.value("UCP_IMAGE") {
         Some(image) => image.to_owned(),
@@ -71,7 +71,7 @@ async fn own_image(engine: &Engine) -> Result<String, Refusal> {
     }))
 }
 
-/// Returns bytes that nobody can guess.
+/// Returns a cryptographically random seed.
 pub(crate) fn seed() -> Result<Seed, Refusal> {
     let mut seed = [0; 32];
     let random = rustls::crypto::aws_lc_rs::default_provider().secure_random;
