@@ -1,4 +1,4 @@
-//! What lets somebody in from outside: keys and passwords of the users who log in.
+//! Installs the keys and passwords with which external clients log in.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::handle::Fleet;
 use crate::host::Host;
 use crate::ids::HostId;
 
-/// Why somebody cannot be let in.
+/// An error from installing a key or password.
 #[derive(Debug, thiserror::Error)]
 pub enum AccountError {
     /// There is no such user.
@@ -19,7 +19,7 @@ pub enum AccountError {
     User {
         /// The host.
         host: String,
-        /// Who.
+        /// The user name.
         user: String,
     },
     /// A file cannot be written.
@@ -29,29 +29,29 @@ pub enum AccountError {
         host: String,
         /// The file.
         path: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: Errno,
     },
-    /// A password cannot be kept.
+    /// A password cannot be hashed.
     #[error("cannot keep the password of {user} on {host}")]
     Password {
         /// The host.
         host: String,
-        /// Whose.
+        /// The user name.
         user: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: sha_crypt::password_hash::Error,
     },
 }
 
 impl Fleet {
-    /// Lets the user who logs in to a host do so with a key.
+    /// Adds a key to the `authorized_keys` of each of a host's login users.
     ///
     /// # Errors
     ///
-    /// Fails where the host refuses the file.
+    /// Fails if a user does not exist or the file cannot be written.
     pub fn authorize(&self, host: HostId, key: &PublicKey) -> Result<(), AccountError> {
         let now = self.epoch();
         let line = format!("{}\n", key.to_openssh().unwrap_or_default());
@@ -66,11 +66,11 @@ impl Fleet {
         })
     }
 
-    /// Gives the user who logs in to a host a password.
+    /// Sets the password of a host's login user.
     ///
     /// # Errors
     ///
-    /// Fails where the host refuses the file.
+    /// Fails if the password cannot be hashed or `/etc/shadow` cannot be written.
     pub fn set_password(&self, host: HostId, password: &str) -> Result<(), AccountError> {
         let now = self.epoch();
         self.host(host, |host| match host.windows {

@@ -1,8 +1,8 @@
-//! Lines of `authorized_keys`, as sshd(8) reads them: options, and a key.
+//! Parses `authorized_keys` as sshd(8) does: each line holds options and a key.
 
 use russh::keys::PublicKey;
 
-/// A key that may log in.
+/// An authorized key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// The names of its options, in lower case, with their values.
@@ -12,7 +12,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Reads all lines that are keys; the others are skipped.
+    /// Parses a file, skipping lines without a valid key.
     pub fn read_all(text: &str) -> Vec<Self> {
         text.lines().filter_map(Self::parse).collect()
     }
@@ -41,7 +41,7 @@ impl Entry {
     }
 }
 
-/// Returns where the first blank is that is not quoted.
+/// Returns the offset of the first unquoted space or tab.
 fn end_of_options(line: &str) -> Option<usize> {
     let mut is_quoted = false;
     let mut before = ' ';

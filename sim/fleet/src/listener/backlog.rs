@@ -1,8 +1,8 @@
-//! What clients have sent and no command has read yet.
+//! Backpressure for client input that no command has read yet.
 //!
-//! The library grants a client more as soon as it has sent something, and blocks a whole connection
-//! where one channel waits. So nothing waits here: what comes is kept, whoever sends much is read
-//! more slowly, and whoever sends too much is thrown out.
+//! russh reopens the channel window as soon as data arrives, and blocks the whole connection if one
+//! channel blocks. So input is always buffered. As the buffer grows, the client is first throttled and
+//! finally disconnected.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,21 +10,21 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-/// From how many bytes on a client is read slowly.
+/// The backlog size at which reads are throttled.
 const MANY: usize = 4 << 20;
 
-/// From how many bytes on it is read very slowly.
+/// The backlog size at which reads are throttled heavily.
 const VERY_MANY: usize = 64 << 20;
 
-/// How many bytes are too many.
+/// The backlog size at which further input is rejected.
 const TOO_MANY: usize = 256 << 20;
 
-/// How much waits on a connection.
+/// The number of buffered input bytes of a connection.
 #[derive(Debug, Clone, Default)]
 pub struct Backlog(Arc<AtomicUsize>);
 
 impl Backlog {
-    /// Keeps a piece; none where it is too much.
+    /// Buffers a chunk. Returns `None` if the backlog is full.
     pub fn keep(&self, data: &[u8]) -> Option<Piece> {
         let before = self.0.fetch_add(data.len(), Ordering::Relaxed);
         let piece = Piece {
@@ -34,7 +34,7 @@ impl Backlog {
         (before < TOO_MANY).then_some(piece)
     }
 
-    /// Returns how long a client is not read from.
+    /// Returns the delay before the next read from the client.
     pub fn pause(&self) -> Option<Duration> {
         match self.0.load(Ordering::Relaxed) {
             0..MANY => None,
@@ -44,10 +44,10 @@ impl Backlog {
     }
 }
 
-/// A piece that waits; it counts as long as it is there.
+/// A buffered chunk of input. It counts towards the backlog until it is dropped.
 #[derive(Debug)]
 pub struct Piece {
-    /// What it is.
+    /// The data.
     pub bytes: Bytes,
     backlog: Backlog,
 }

@@ -1,4 +1,4 @@
-//! One command or shell of a connection: its streams, its terminal, its end.
+//! An SSH session channel: the streams, terminal and exit status of one command or shell.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,14 +23,13 @@ use crate::terminal::{Modes, Size, Terminal};
 /// How much output is sent at a time.
 const PIECE: usize = 32 << 10;
 
-/// A terminal that was asked for.
 struct PtyRequest {
     kind: String,
     size: Size,
     modes: Modes,
 }
 
-/// A channel.
+/// The state of a session channel.
 pub(super) struct Seat {
     pub(crate) writer: Option<ChannelWriteHalf<Msg>>,
     handle: Handle,
@@ -38,15 +37,15 @@ pub(super) struct Seat {
     pub(super) environment: Environment,
     input: Option<mpsc::UnboundedSender<Piece>>,
     backlog: Backlog,
-    /// What takes its input, as long as the channel is open.
+    /// The task that forwards input while the channel is open.
     taking: Option<JoinHandle<()>>,
-    /// What gives its answer.
+    /// The task that sends the output and the exit status.
     giving: Option<JoinHandle<()>>,
-    /// Which command it is.
+    /// The command's sequence number on its host.
     pub(crate) number: Option<u64>,
     pty_request: Option<PtyRequest>,
     terminal: Option<Arc<Terminal>>,
-    /// Whether its end was told.
+    /// Whether the server has begun to close the channel.
     is_over: Arc<AtomicBool>,
 }
 
@@ -55,7 +54,7 @@ impl Drop for Seat {
         if let Some(taking) = &self.taking {
             taking.abort();
         }
-        // An end that is about to be told is told: without it, the client waits forever.
+        // Let a pending close message go out, or the client would wait forever.
         if let Some(giving) = &self.giving
             && !self.is_over()
         {
@@ -68,7 +67,7 @@ impl Drop for Seat {
 }
 
 impl Seat {
-    /// Makes one on which nothing runs.
+    /// Creates a channel with no command running.
     pub(super) fn new(writer: ChannelWriteHalf<Msg>, handle: Handle, backlog: Backlog) -> Self {
         Self {
             writer: Some(writer),
@@ -85,7 +84,7 @@ impl Seat {
         }
     }
 
-    /// Takes what the client has sent; returns whether it is not too much.
+    /// Queues input from the client. Returns `false` if the backlog is full.
     pub(super) fn input(&mut self, data: &[u8]) -> bool {
         let Some(input) = &self.input else {
             return true;
@@ -94,23 +93,23 @@ impl Seat {
             return false;
         };
         if input.send(piece).is_err() {
-            // Nobody reads any more: what comes is thrown away.
+            // The command has closed stdin, so discard further input.
             self.input = None;
         }
         true
     }
 
-    /// Returns whether its end was told. The library does not say when the client has heard it.
+    /// Returns whether the server has begun to close the channel. russh does not report the client's acknowledgement.
     pub(super) fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Relaxed)
     }
 
-    /// The client sends nothing more.
+    /// Handles EOF from the client.
     pub(super) fn end_input(&mut self) {
         self.input = None;
     }
 
-    /// Takes note of a terminal that it is to have.
+    /// Records a PTY request, which takes effect when the command starts.
     pub(super) fn request_terminal(&mut self, kind: &str, size: Size, modes: &[(Pty, u32)]) {
         let mut wanted = Modes::default();
         for (name, value) in modes {
@@ -133,7 +132,7 @@ impl Seat {
         }
     }
 
-    /// Makes the terminal that was asked for.
+    /// Allocates a terminal if the client requested one.
     pub(crate) fn make_terminal(
         &mut self,
         server: &Server,
@@ -207,7 +206,7 @@ impl Seat {
         simulation.spawn(async move {
             let status = session.run(streams).await;
             drop(waiting);
-            // Nobody may be waiting any more.
+            // The receiver may have been dropped.
             let _ = ended.send(status);
         });
         let answer = Answer {
@@ -221,7 +220,7 @@ impl Seat {
     }
 }
 
-/// Hands what a client sends to a command.
+/// Forwards client input to the command's stdin.
 async fn feed(mut pieces: mpsc::UnboundedReceiver<Piece>, stdin: Writer, meter: Arc<Meter>) {
     while let Some(piece) = pieces.recv().await {
         meter.sent(&piece.bytes);
@@ -231,7 +230,7 @@ async fn feed(mut pieces: mpsc::UnboundedReceiver<Piece>, stdin: Writer, meter: 
     }
 }
 
-/// Types what a client sends.
+/// Forwards client input to the terminal.
 async fn type_in(
     mut pieces: mpsc::UnboundedReceiver<Piece>,
     terminal: Arc<Terminal>,
@@ -249,7 +248,7 @@ enum Outputs {
     Terminal(Arc<Terminal>),
 }
 
-/// What a command answers.
+/// The sending side of a channel.
 struct Answer {
     writer: ChannelWriteHalf<Msg>,
     handle: Handle,
@@ -259,7 +258,7 @@ struct Answer {
 }
 
 impl Answer {
-    /// Sends everything that a command says, and how it has ended.
+    /// Sends the command's output and exit status, then closes the channel.
     async fn give(self, outputs: Outputs, end: oneshot::Receiver<Option<Ended>>) {
         let is_told = match outputs {
             Outputs::Pipes(stdout, stderr) => {
@@ -274,14 +273,14 @@ impl Answer {
             return;
         }
         let id = self.writer.id();
-        // A connection that is gone hears nothing.
+        // Sending fails only if the connection is closed.
         let _ = self.handle.eof(id).await;
-        // Before the client hears it: he may ask for the next one at once.
+        // Free the session slot first: the client may open another channel as soon as this one closes.
         self.is_over.store(true, Ordering::Relaxed);
         let _ = self.handle.close(id).await;
     }
 
-    /// Tells how a command has ended, once it has; returns whether that is known.
+    /// Waits for the command and sends its exit status. Returns `false` if there is none.
     async fn tell_end(&self, end: oneshot::Receiver<Option<Ended>>) -> bool {
         let Ok(Some(status)) = end.await else {
             return false;
@@ -290,7 +289,7 @@ impl Answer {
         true
     }
 
-    /// Sends what a terminal shows until what runs in it has ended.
+    /// Sends terminal output until the command exits.
     async fn show(&self, terminal: &Terminal, mut end: oneshot::Receiver<Option<Ended>>) -> bool {
         let status = loop {
             tokio::select! {
@@ -306,7 +305,7 @@ impl Answer {
                 status = &mut end => break status.ok().flatten(),
             }
         };
-        // A connection that is gone hears nothing.
+        // Sending fails only if the connection is closed.
         let _ = self.send_piece(terminal.rest(), None).await;
         terminal.hang_up();
         match status {
@@ -316,7 +315,7 @@ impl Answer {
         true
     }
 
-    /// Sends a piece of output; returns whether it went.
+    /// Sends a chunk of output. Returns `false` if the connection is lost.
     async fn send_piece(&self, piece: Bytes, kind: Option<u32>) -> bool {
         if self.meter.received(piece.len()) {
             self.cut.cut();
@@ -329,7 +328,7 @@ impl Answer {
         sent.is_ok()
     }
 
-    /// Sends an output to its end.
+    /// Forwards an output stream until EOF.
     async fn send(&self, output: Reader, kind: Option<u32>) {
         loop {
             let piece = tokio::select! {
@@ -345,7 +344,7 @@ impl Answer {
 
     async fn tell(&self, ended: Ended) {
         let id = self.writer.id();
-        // A connection that is gone hears nothing.
+        // Sending fails only if the connection is closed.
         let _ = match ended {
             Ended::Code(code) => self.handle.exit_status_request(id, code.into()).await,
             Ended::Long(code) => self.handle.exit_status_request(id, code).await,
@@ -361,11 +360,11 @@ impl Answer {
     }
 }
 
-/// Sets a mode of a terminal as the protocol names it; those that change nothing here are left.
+/// Applies an SSH terminal mode. Modes that are not simulated are ignored.
 fn set_mode(modes: &mut Modes, name: Pty, value: u32) {
     let is_on = value != 0;
     let key = |at: usize, modes: &mut Modes| {
-        // 255 is none.
+        // 255 disables the control character.
         modes.keys[at] = u8::try_from(value)
             .ok()
             .filter(|key| *key != 255)
@@ -392,7 +391,7 @@ fn set_mode(modes: &mut Modes, name: Pty, value: u32) {
     }
 }
 
-/// Returns a signal as the protocol names it.
+/// Converts a signal name to its SSH representation.
 fn protocol_signal(name: &str) -> Sig {
     match name {
         "ABRT" => Sig::ABRT,
@@ -408,7 +407,7 @@ fn protocol_signal(name: &str) -> Sig {
         "TERM" => Sig::TERM,
         "USR1" => Sig::USR1,
         "USR2" => Sig::Custom("USR2".to_owned()),
-        // Those that the protocol does not know are named as OpenSSH names them.
+        // Use OpenSSH's naming for signals that the protocol does not define.
         other => Sig::Custom(format!("SIG{other}@openssh.com")),
     }
 }

@@ -1,4 +1,4 @@
-//! One connection to the server of a host, from its first byte to its last.
+//! Handles one SSH connection to a host: authentication, channels and requests.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -36,22 +36,21 @@ use crate::reach::Behaviour;
 use crate::stream::ByteStream;
 use crate::terminal::Size;
 
-/// A client that has connected to a host.
+/// An accepted connection, before the SSH handshake.
 pub(super) struct Arrival {
-    /// The server.
     pub(super) server: Arc<Server>,
-    /// The server, as it was started.
+    /// The configuration that the server read at startup.
     pub(super) served: Arc<Served>,
-    /// How it behaves.
+    /// Whether the server behaves normally or simulates a fault.
     pub(super) behaviour: Behaviour,
-    /// Where he comes from.
+    /// The address of the client.
     pub(super) peer: SocketAddr,
-    /// His place.
+    /// Counts this connection towards the connection limits.
     pub(super) place: Place,
 }
 
 impl Arrival {
-    /// Talks to him until he or the server leaves.
+    /// Serves the connection until either side closes it.
     pub(super) async fn receive(self, stream: Box<dyn ByteStream>) {
         let server = Arc::clone(&self.server);
         let shared = &server.shared;
@@ -104,13 +103,13 @@ impl Arrival {
             () = cut.happens() => {}
         }
         stranger.leave();
-        // Whatever hangs on it ends.
+        // Stop all tasks that depend on this connection.
         cut.cut();
         drop((connection, self.place));
     }
 }
 
-/// Returns whether an error is how connections end.
+/// Returns whether an error is an ordinary disconnect.
 fn is_usual(error: &russh::Error) -> bool {
     use std::io::ErrorKind;
     match error {
@@ -123,7 +122,7 @@ fn is_usual(error: &russh::Error) -> bool {
     }
 }
 
-/// A connection that the fleet knows, and can cut.
+/// Registers a connection with the fleet until dropped, so that faults can break it.
 struct Registered {
     fleet: Fleet,
     cut: Cut,
@@ -149,7 +148,7 @@ impl Drop for Registered {
     }
 }
 
-/// Somebody who has not logged in yet.
+/// Counts an unauthenticated connection towards `MaxStartups`.
 pub(super) struct Stranger {
     server: Arc<Server>,
     is_counted: AtomicBool,
@@ -166,7 +165,7 @@ impl Stranger {
         })
     }
 
-    /// He is none any more.
+    /// Stops counting the connection. Further calls have no effect.
     fn leave(&self) {
         if self.is_counted.swap(false, Ordering::Relaxed) {
             self.server.strangers.fetch_sub(1, Ordering::Relaxed);
@@ -174,20 +173,20 @@ impl Stranger {
     }
 }
 
-/// Somebody who has logged in.
+/// An authenticated user.
 pub(super) struct Known {
-    /// What his processes run with.
+    /// The credentials of the user's processes.
     pub(super) credentials: Credentials,
-    /// The names of his groups.
+    /// The names of the user's groups.
     groups: Vec<String>,
-    /// What he may do.
+    /// The options of the key or certificate used to log in.
     pub(super) grant: Grant,
-    /// What PAM has given him.
+    /// The variables that PAM set at login.
     pub(super) given: Given,
 }
 
 impl Known {
-    /// Returns him as the configuration asks for him.
+    /// Returns the user and groups for evaluating `Match` blocks.
     pub(super) fn who(&self) -> Option<Who<'_>> {
         Some(Who {
             user: &self.credentials.user,
@@ -196,7 +195,7 @@ impl Known {
     }
 }
 
-/// What is known of a connection.
+/// The state of one SSH connection.
 pub(super) struct Client {
     pub(super) server: Arc<Server>,
     pub(super) served: Arc<Served>,
@@ -210,7 +209,7 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Asks the files of the host what somebody may do.
+    /// Runs an authentication check for `user` against the host's current files.
     fn ask<T>(&self, user: &str, question: impl FnOnce(&Guest<'_>) -> Option<T>) -> Option<T> {
         if self.behaviour == Behaviour::KnowsNobody {
             return None;
@@ -228,7 +227,7 @@ impl Client {
         })
     }
 
-    /// Lets somebody in, or not.
+    /// Accepts the login if there is a `grant`, and rejects it otherwise.
     fn answer(&mut self, user: &str, grant: Option<Grant>) -> Auth {
         let known = grant.and_then(|grant| {
             let groups = self.ask(user, |guest| guest.account().map(|(_, groups)| groups))?;
@@ -260,7 +259,7 @@ impl Client {
         self.seats.retain(|_, seat| !seat.is_over());
         let who = self.known.as_ref().and_then(Known::who);
         let most = self.served.settings.number("maxsessions", who, 10);
-        // A trouble of the host is stronger.
+        // An injected fault can lower the configured limit.
         let fleet = &self.server.shared.fleet;
         let of_host = fleet.host(self.server.host, |host| host.max_sessions);
         let most = if of_host < 10 {
@@ -287,7 +286,7 @@ impl Handler for Client {
     ) -> Result<Auth, russh::Error> {
         let is_good = self.ask(user, |guest| {
             let is_his = guest.with_key(offer.public_key).is_some();
-            // Nobody says here whether it has a certificate.
+            // The offer does not indicate whether the key has a certificate.
             (is_his || guest.trusts_authorities()).then_some(())
         });
         Ok(match is_good {
@@ -362,7 +361,7 @@ impl Handler for Client {
             return Ok(());
         }
         let id = channel.id();
-        // What comes is told to this handler; the other half is of no use.
+        // Incoming data is delivered to this handler, so the read half is not needed.
         let (_, writer) = channel.split();
         self.seats.insert(
             id,
@@ -390,7 +389,7 @@ impl Handler for Client {
         let fleet = &self.server.shared.fleet;
         let may = fleet.host(self.server.host, |host| host.forwards);
         if forwards_nothing || !allowed || !may {
-            // Administratively prohibited, in the words of OpenSSH.
+            // `SSH_OPEN_ADMINISTRATIVELY_PROHIBITED`, with OpenSSH's message.
             let (code, reason) = (1, "open failed".to_owned());
             reply
                 .reject(ChannelOpenFailure::Other { code, reason })
@@ -515,7 +514,7 @@ impl Handler for Client {
         let found = lines.filter_map(|line| line.split_once(char::is_whitespace));
         let mut found = found.filter(|(known, _)| *known == name);
         let command = found.next().map(|(_, command)| match command.trim() {
-            // The server has a copy of the program within itself.
+            // `internal-sftp` is sshd's built-in copy of `sftp-server`.
             "internal-sftp" => {
                 let fleet = &self.server.shared.fleet;
                 let server = fleet.host(self.server.host, |host| host.family.sftp_server());
@@ -557,7 +556,7 @@ impl Handler for Client {
 }
 
 impl Client {
-    /// Starts what a client asks for: a command line, or his shell.
+    /// Starts a command line, or the user's shell if `line` is `None`.
     pub(super) fn start(
         &mut self,
         channel: ChannelId,
@@ -568,7 +567,7 @@ impl Client {
             return protocol.channel_failure(channel);
         };
         let Some(writer) = seat.writer.take() else {
-            // One command a channel.
+            // A channel runs only one command.
             return protocol.channel_failure(channel);
         };
         let shared = &self.server.shared;
@@ -618,8 +617,7 @@ impl Client {
         Ok(())
     }
 
-    /// Delivers a signal to a command. The real server does so for nobody whose processes it has
-    /// started as root.
+    /// Delivers a signal to a command. Like the real sshd, it ignores the request in sessions of root.
     pub(super) fn deliver(&self, channel: ChannelId, signal: &Sig) {
         let number = self.seats.get(&channel).and_then(|seat| seat.number);
         let (Some(number), Some(known)) = (number, &self.known) else {
@@ -639,7 +637,7 @@ impl Client {
     }
 }
 
-/// Tells a command where it is called from.
+/// Sets `SSH_CLIENT` and `SSH_CONNECTION`.
 fn add_places(environment: &mut Environment, peer: std::net::SocketAddr, server: &Server) {
     let address = server.shared.fleet.host(server.host, |host| host.address());
     let address = address.unwrap_or_else(|| server.address.ip());
@@ -648,7 +646,7 @@ fn add_places(environment: &mut Environment, peer: std::net::SocketAddr, server:
     environment.insert("SSH_CONNECTION", format!("{from} {port} {address} 22"));
 }
 
-/// Returns a signal of the protocol.
+/// Converts an SSH signal to a simulated one.
 fn signal_of(signal: &Sig) -> Option<Signal> {
     let name = match signal {
         Sig::ABRT => "ABRT",
@@ -665,7 +663,7 @@ fn signal_of(signal: &Sig) -> Option<Signal> {
         Sig::USR1 => "USR1",
         Sig::Custom(name) => name.as_str(),
     };
-    // The protocol has names, no numbers.
+    // SSH identifies signals by name, not by number.
     let is_name = name.chars().all(|one| one.is_ascii_alphanumeric());
     is_name.then(|| Signal::parse(name)).flatten()
 }

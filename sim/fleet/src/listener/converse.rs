@@ -1,4 +1,4 @@
-//! A stream between a client and what answers him on a host.
+//! Relays a byte stream between an external client and a simulated service.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -10,7 +10,7 @@ use super::pace::Simulation;
 /// How many bytes are read at a time.
 const PIECE: usize = 16 << 10;
 
-/// Leads the socket of a client to what answers him; it is reset where nothing does.
+/// Relays a client's socket to a service, or sends a TCP reset if `far` is `None`.
 pub(super) async fn connect(
     simulation: &Simulation,
     near: TcpStream,
@@ -23,8 +23,8 @@ pub(super) async fn connect(
     }
 }
 
-/// Leads a stream both ways until both sides have ended, or one breaks. The client waits for the host
-/// from what he says until it answers: a stream that lies idle hurries no clock.
+/// Copies in both directions until both reach EOF or one fails. The client counts as waiting for the host
+/// only between a request and its response, so an idle stream does not fast-forward the clock.
 pub(super) async fn converse(
     simulation: &Simulation,
     near: impl AsyncRead + AsyncWrite,
@@ -43,11 +43,11 @@ pub(super) async fn converse(
     let (far_reader, far_writer) = tokio::io::split(far);
     let asked = pump(near_reader, far_writer, || wait(true));
     let answered = pump(far_reader, near_writer, || wait(false));
-    // However it ended, it is over.
+    // An error ends the relay just as EOF does.
     let _ = tokio::try_join!(asked, answered);
 }
 
-/// Copies until the end; `hear` is told of each piece before it goes on.
+/// Copies until EOF, calling `hear` before each chunk is written.
 async fn pump(
     reader: impl AsyncRead,
     writer: impl AsyncWrite,

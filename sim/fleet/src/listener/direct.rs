@@ -1,4 +1,4 @@
-//! Sockets for clients that do not go through SSH: the API of MKE, and Windows Remote Management.
+//! Sockets for clients that do not use SSH: the MKE API and WinRM.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,23 +14,23 @@ use super::server::{ListenError, Server, listen_at};
 use crate::connection::winrm::{Listening, Remote};
 use crate::reach::Reception;
 
-/// How long is waited after a socket was refused, before the next try.
+/// The delay before retrying a failed `accept`.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The port of Windows Remote Management.
 const WINRM: u16 = 5985;
 
-/// What answers at a socket.
+/// The simulated service behind a socket.
 #[derive(Clone)]
 pub(super) enum Inside {
-    /// What listens at a port of the host.
+    /// The service that listens on this port of the host.
     Port(u16),
-    /// Its Windows Remote Management.
+    /// The host's WinRM service.
     WinRm(Arc<Listening>),
 }
 
 impl Inside {
-    /// Returns the Windows Remote Management of a host.
+    /// Creates the WinRM service of a host.
     pub(super) fn win_rm(server: &Server) -> Self {
         let mut remote = Remote::new(&server.shared.fleet, server.host);
         remote.watch = server.shared.simulation.input();
@@ -38,11 +38,11 @@ impl Inside {
     }
 }
 
-/// Opens a socket of a host: at the port that is used among the hosts, if that is free and allowed, else at another.
+/// Opens a real socket for a service, on the same port as in the simulation if possible.
 ///
 /// # Errors
 ///
-/// Fails where the host gets no socket.
+/// Fails if no port can be bound.
 pub(super) fn open(
     server: &Arc<Server>,
     inside: Inside,
@@ -65,7 +65,7 @@ pub(super) fn open(
     Ok(address)
 }
 
-/// Listens at a port where that is free and allowed, else at another.
+/// Listens on `wanted`, or on an ephemeral port if that port is in use or privileged.
 pub(super) fn listen_near(wanted: SocketAddr) -> io::Result<TcpListener> {
     listen_at(wanted).or_else(|error| match error.kind() {
         io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied => {
@@ -91,7 +91,7 @@ async fn keep(server: Arc<Server>, listener: TcpListener, inside: Inside) {
     }
 }
 
-/// Leads a stream to what answers on the host; it is reset if nothing listens there.
+/// Relays a connection to the host's service, or resets it if the service is unavailable.
 async fn lead(server: Arc<Server>, stream: TcpStream, inside: Inside, place: Place) {
     let shared = &server.shared;
     let (fleet, host, simulation) = (&shared.fleet, server.host, &shared.simulation);

@@ -1,4 +1,4 @@
-//! Streams through a host to others: a host is a bastion to the hosts that it reaches.
+//! TCP forwarding (`direct-tcpip`), which lets a host act as a bastion.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,20 +22,20 @@ use crate::stream::ByteStream;
 /// The port of SSH.
 const SSH: u16 = 22;
 
-/// The code of the protocol for a connection that failed.
+/// `SSH_OPEN_CONNECT_FAILED`.
 const CONNECT_FAILED: u32 = 2;
 
 const REFUSED: &str = "Connection refused";
 
 const TIMED_OUT: &str = "Connection timed out";
 
-/// How many bytes are on their way between two hosts.
+/// The buffer size of a stream between two hosts.
 const MIDDLE: usize = 64 << 10;
 
-/// How long the kernel of a host tries to connect where nobody answers.
+/// The kernel's TCP connect timeout.
 const CONNECT: Duration = Duration::from_secs(130);
 
-/// A request for a stream through a host.
+/// A request to forward a TCP connection through a host.
 pub(super) struct ForwardRequest {
     /// The server that the client is connected to.
     pub(super) server: Arc<Server>,
@@ -43,16 +43,16 @@ pub(super) struct ForwardRequest {
     pub(super) peer: SocketAddr,
     /// The SSH session of the client.
     pub(super) session: Handle,
-    /// What breaks his connection.
+    /// Fires when the client's connection breaks.
     pub(super) cut: Cut,
-    /// Where it leads to: a name or an address.
+    /// The destination host name or IP address.
     pub(super) target: String,
-    /// The port.
+    /// The destination port.
     pub(super) port: u16,
 }
 
 impl ForwardRequest {
-    /// Leads it there.
+    /// Connects to the destination and relays the channel to it.
     pub(super) async fn lead(self, channel: Channel<Msg>, reply: ChannelOpenHandle) {
         let shared = &self.server.shared;
         shared
@@ -80,11 +80,11 @@ impl ForwardRequest {
             return;
         }
         let mut near = channel.into_stream();
-        // Whoever logs in there is waited for by himself.
+        // A nested SSH connection tracks its own waits for the simulated clock.
         let is_listener = matches!(self.server_there(), Ok(Some(_)));
         let copied = async {
             match is_listener {
-                // However it ended, it is over.
+                // An error ends the relay just as EOF does.
                 true => drop(copy_bidirectional(&mut near, &mut far).await),
                 false => converse(&shared.simulation, near, far).await,
             }
@@ -95,7 +95,7 @@ impl ForwardRequest {
         }
     }
 
-    /// Connects; where nothing listens, or nobody answers, it fails with the words of the kernel.
+    /// Connects to the destination. An error is the operating system's message.
     async fn find(&self) -> Result<Box<dyn ByteStream>, &'static str> {
         let shared = &self.server.shared;
         if let Some(other) = self.server_there()? {
@@ -112,7 +112,7 @@ impl ForwardRequest {
         }
     }
 
-    /// Returns the server that it leads to, if it leads to one.
+    /// Returns the destination's SSH server, or `None` if the destination is another service.
     fn server_there(&self) -> Result<Option<Arc<Server>>, &'static str> {
         let shared = &self.server.shared;
         let servers = shared.servers.get().ok_or(REFUSED)?;
@@ -121,7 +121,7 @@ impl ForwardRequest {
             servers.values().find(|server| server.address == wanted)
         });
         let name = match outside {
-            // Clients outside name hosts by the addresses of their listeners.
+            // External clients identify hosts by the addresses of their listeners.
             Some(server) => {
                 let address = shared.fleet.host(server.host, |host| host.address());
                 address.map(|one| one.to_string()).unwrap_or_default()
@@ -154,7 +154,7 @@ impl ForwardRequest {
         let place = Place::take(&server).ok_or(REFUSED)?;
         let (near, far) = tokio::io::duplex(MIDDLE);
         let Some(behaviour) = behaviour_of(reception) else {
-            // It is taken, and closed, or held by somebody who says nothing.
+            // Accept the connection, then close it or hold it open without sending anything.
             if reception == Reception::Silence {
                 tokio::spawn(async move {
                     tokio::time::sleep(CONNECT).await;

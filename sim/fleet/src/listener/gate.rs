@@ -1,4 +1,4 @@
-//! Whether a host answers, and how its server meets who comes.
+//! Stalls the connections of a host while it is unresponsive.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -6,7 +6,7 @@ use std::task::Context;
 
 use crate::wakers::Wakers;
 
-/// Lets bytes through, or not; shared by all connections of a host.
+/// Passes or stalls traffic. Shared by all connections of a host.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Gate(Arc<State>);
 
@@ -17,7 +17,6 @@ struct State {
 }
 
 impl Gate {
-    /// Opens or shuts it.
     pub(super) fn set(&self, is_open: bool) {
         self.0.is_shut.store(!is_open, Ordering::Release);
         if is_open {
@@ -26,14 +25,14 @@ impl Gate {
         }
     }
 
-    /// Returns whether it is open; else the task is woken when it is.
+    /// Returns whether the gate is open. If not, the task is woken when it opens.
     pub(super) fn poll_open(&self, context: &Context<'_>) -> bool {
         if !self.0.is_shut.load(Ordering::Acquire) {
             return true;
         }
         let mut wakers = self.0.wakers.lock().unwrap_or_else(PoisonError::into_inner);
         wakers.wait(context);
-        // It may have been opened in between.
+        // The gate may have opened before the waker was registered.
         !self.0.is_shut.load(Ordering::Acquire)
     }
 }

@@ -1,4 +1,4 @@
-//! The keys of hosts: made from the seed, and kept where a host keeps them, below `/etc/ssh`.
+//! SSH host keys, derived from the fleet's seed and stored in each host's `/etc/ssh`.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -14,14 +14,14 @@ use crate::files::{Credentials, Files};
 use crate::handle::Fleet;
 use crate::ids::HostId;
 
-/// Where keys of hosts are where the configuration says nothing.
+/// The default host key paths.
 const PLACES: [&str; 3] = [
     "/etc/ssh/ssh_host_rsa_key",
     "/etc/ssh/ssh_host_ecdsa_key",
     "/etc/ssh/ssh_host_ed25519_key",
 ];
 
-/// How long certificates of hosts are valid.
+/// The validity of host certificates, in seconds.
 const YEAR: u64 = 365 * 86_400;
 
 /// A kind of key.
@@ -32,7 +32,7 @@ pub enum KeyKind {
     Ed25519,
     /// ECDSA on the curve P-256.
     Ecdsa,
-    /// RSA with 2048 bits; it takes a while to make.
+    /// RSA with 2048 bits, which is slow to generate.
     Rsa,
 }
 
@@ -56,7 +56,7 @@ impl KeyKind {
     }
 }
 
-/// Numbers that nobody guesses who does not know where they come from.
+/// A deterministic random number generator: SHA-256 of a seed and a counter.
 struct Numbers {
     seed: [u8; 32],
     count: u64,
@@ -106,11 +106,11 @@ impl TryRng for Numbers {
 
 impl TryCryptoRng for Numbers {}
 
-/// Makes a key from a seed: the same for the same words.
+/// Derives a key deterministically from `seed`, `kind` and the labels in `what`.
 ///
 /// # Errors
 ///
-/// Fails where the library does.
+/// Fails if key generation fails.
 pub fn key_of(seed: u64, kind: KeyKind, what: &[&str]) -> Result<PrivateKey, ssh_key::Error> {
     let mut words = vec![kind.name()];
     words.extend_from_slice(what);
@@ -118,17 +118,17 @@ pub fn key_of(seed: u64, kind: KeyKind, what: &[&str]) -> Result<PrivateKey, ssh
     PrivateKey::random(&mut numbers, kind.algorithm())
 }
 
-/// Returns a key as clients keep it: its public half, and the text of the private one.
+/// Returns the public key, and the private key in OpenSSH format.
 ///
 /// # Errors
 ///
-/// Fails where the library does.
+/// Fails if the key cannot be encoded.
 pub fn halves_of(key: &PrivateKey) -> Result<(PublicKey, String), ssh_key::Error> {
     let private = key.to_openssh(LineEnding::LF)?;
     Ok((key.public_key().clone(), private.to_string()))
 }
 
-/// Returns the public half of a private key in the format of OpenSSH, as one line; none for other texts.
+/// Returns the public key line for a private key in OpenSSH format, or `None` if `text` is not one.
 pub fn public_half(text: &str) -> Option<String> {
     let key = PrivateKey::from_openssh(text).ok()?;
     Some(text_of(key.public_key()))
@@ -141,29 +141,28 @@ pub fn text_of(key: &PublicKey) -> String {
     key.to_openssh().unwrap_or_default()
 }
 
-/// The authority that signs the keys of the hosts of a fleet.
+/// Returns the CA key that signs a fleet's host keys.
 ///
 /// # Errors
 ///
-/// Fails where the library does.
+/// Fails if key generation fails.
 pub fn authority_of(seed: u64) -> Result<PrivateKey, ssh_key::Error> {
     key_of(seed, KeyKind::Ed25519, &["authority"])
 }
 
-/// How the keys of a host are made.
+/// Options for generating host keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct HostKeys {
-    /// Their kinds.
     pub(super) kinds: Vec<KeyKind>,
-    /// Whether an authority signs them.
+    /// Whether a CA signs the keys.
     pub(super) has_certificates: bool,
 }
 
-/// Writes the keys of a host where it keeps them; keys of other kinds go.
+/// Generates a host's keys in `/etc/ssh`, and removes keys of other types.
 ///
 /// # Errors
 ///
-/// Fails where the library does.
+/// Fails if a key cannot be generated, signed or encoded.
 pub(super) fn write_host_keys(
     fleet: &Fleet,
     host: HostId,
@@ -195,7 +194,7 @@ pub(super) fn write_host_keys(
         for path in PLACES {
             for path in [path.to_owned(), format!("{path}.pub")] {
                 if host.files.exists(&path) {
-                    // It was there a moment ago.
+                    // The file exists, as checked above.
                     let _ = host.files.remove_file(&path, &root, now);
                 }
             }
@@ -208,7 +207,7 @@ pub(super) fn write_host_keys(
     Ok(())
 }
 
-/// Signs the key of a host, for its names and addresses.
+/// Issues a host certificate for the host's name and addresses.
 fn certify(
     seed: u64,
     key: &PrivateKey,
@@ -231,18 +230,16 @@ fn certify(
     builder.sign(&authority_of(seed)?)
 }
 
-/// The keys that a server shows.
+/// The host keys and certificates that a server presents.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Shown {
-    /// The keys.
     pub(super) keys: Vec<PrivateKey>,
-    /// Their certificates.
     pub(super) certificates: Vec<Certificate>,
-    /// What cannot be read, and why.
+    /// Error messages for files that could not be loaded.
     pub(super) wrong: Vec<String>,
 }
 
-/// Reads the keys that the configuration of a host names.
+/// Loads the host keys and certificates configured in `sshd_config`.
 pub(super) fn read_host_keys(files: &Files, settings: &Settings) -> Shown {
     let named: Vec<&str> = settings.values("hostkey", None).collect();
     let (paths, are_named) = match named.is_empty() {

@@ -1,4 +1,4 @@
-//! The listener of a host: it is there as long as its server is, and turns away who is too many.
+//! The accept loop of a host. The socket follows the state of the simulated sshd, and enforces connection limits.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,23 +17,22 @@ use super::serve::Served;
 use super::server::{Server, listen_at};
 use crate::reach::Reception;
 
-/// How long is waited after a socket was refused, before the next try.
+/// The delay before retrying a failed `bind` or `accept`.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// How long somebody is held whom nobody talks to.
+/// How long a silent server keeps a connection open.
 const SILENCE: Duration = Duration::from_secs(300);
 
-/// How long a connection to an own socket takes at most.
+/// The connect timeout after which the accept queue is considered full.
 const FILL: Duration = Duration::from_millis(200);
 
 /// The socket of a host.
 enum Socket {
-    /// It takes connections.
+    /// Accepts connections.
     Open(TcpListener),
-    /// There is none.
+    /// Not bound, so connections are refused.
     Closed,
-    /// Its queue is full and nobody empties it, so that the packets of new clients vanish. The
-    /// streams fill it.
+    /// The accept queue is filled with dummy connections, so the kernel drops the packets of new clients.
     Stuffed(Stuffed),
 }
 
@@ -42,7 +41,7 @@ struct Stuffed {
     _fillers: Vec<TcpStream>,
 }
 
-/// Keeps the listener of a host as its server is.
+/// Accepts connections, and keeps the socket in sync with the state of the host's sshd.
 pub(super) async fn keep(server: Arc<Server>, first: TcpListener) {
     let mut ways = server.shared.ways.clone();
     let mut rng = SmallRng::seed_from_u64(server.shared.fleet.seed() ^ server.host.0 as u64);
@@ -76,7 +75,7 @@ pub(super) async fn keep(server: Arc<Server>, first: TcpListener) {
             }
             continue;
         };
-        // As long as nothing changes, all are met alike.
+        // All connections get the same treatment until the state changes.
         loop {
             let accepted = tokio::select! {
                 changed = ways.changed() => match changed {
@@ -96,7 +95,7 @@ pub(super) async fn keep(server: Arc<Server>, first: TcpListener) {
     }
 }
 
-/// Returns the socket that fits.
+/// Opens, closes or saturates the socket to match `reception`.
 async fn fit(socket: Socket, reception: Reception, address: SocketAddr) -> io::Result<Socket> {
     Ok(match (reception, socket) {
         (Reception::Refused, _) => Socket::Closed,
@@ -113,8 +112,8 @@ async fn fit(socket: Socket, reception: Reception, address: SocketAddr) -> io::R
     })
 }
 
-/// Listens, and fills the queue until nobody gets in any more. Where the system takes more than it
-/// is told to, the clients are taken and nobody talks to them.
+/// Listens, and fills the accept queue so that new connections time out. If the kernel exceeds the
+/// requested backlog, clients connect but receive no data.
 async fn stuff(address: SocketAddr) -> io::Result<Stuffed> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
@@ -148,7 +147,7 @@ fn meet(
     let Some(place) = Place::take(server) else {
         return;
     };
-    // Small packets must not wait for each other; a socket that is gone already says so later.
+    // Disable Nagle's algorithm. If the socket is already closed, later I/O reports that.
     let _ = stream.set_nodelay(true);
     match reception {
         Reception::Welcome(behaviour) => {
@@ -172,21 +171,21 @@ fn meet(
             tokio::spawn(hold(stream, place));
         }
         Reception::Reset | Reception::Refused | Reception::Vanishes => {
-            // It is reset instead of closed.
+            // Send a TCP reset instead of closing normally.
             let _ = stream.set_zero_linger();
         }
     }
 }
 
-/// Says why, and closes.
+/// Sends the `MaxStartups` rejection and closes the connection.
 async fn turn_away(mut stream: TcpStream, place: Place) {
     let said = stream.write_all(b"Exceeded MaxStartups\r\n");
-    // He may have left already.
+    // The client may have disconnected already.
     let _ = tokio::time::timeout(PAUSE, said).await;
     drop(place);
 }
 
-/// Says nothing until the client leaves.
+/// Discards input without responding, until the client disconnects or `SILENCE` elapses.
 async fn hold(stream: TcpStream, place: Place) {
     let left = async {
         let mut piece = [0; 1024];
@@ -198,7 +197,7 @@ async fn hold(stream: TcpStream, place: Place) {
             }
         }
     };
-    // However it ended, it is over.
+    // A timeout and a disconnect are handled alike.
     let _ = tokio::time::timeout(SILENCE, left).await;
     drop(place);
 }

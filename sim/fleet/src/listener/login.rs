@@ -1,4 +1,4 @@
-//! Who may log in: what sshd decides from the files of its host.
+//! User authentication, based on the same host files that sshd reads.
 
 use std::time::Duration;
 
@@ -12,36 +12,36 @@ use crate::accounts::{self, Account};
 use crate::files::{Credentials, Files, Follow};
 use crate::pattern::fits;
 
-/// What somebody may do who has logged in.
+/// The session options and restrictions that result from a successful login.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Grant {
-    /// The only command that he may run.
+    /// The forced command.
     pub(super) command: Option<String>,
-    /// Variables that his key brings.
+    /// Variables from the key's `environment` options.
     pub(super) environment: Vec<(String, String)>,
-    /// Whether he gets no terminal.
+    /// Whether PTY allocation is denied.
     pub(super) has_no_terminal: bool,
-    /// Whether nothing is forwarded for him.
+    /// Whether port forwarding is denied.
     pub(super) forwards_nothing: bool,
 }
 
-/// Somebody at the listener of a host.
+/// A login attempt.
 #[derive(Debug, Clone)]
 pub(super) struct Guest<'a> {
     /// The files of the host.
     pub(super) files: &'a Files,
-    /// What its server is told.
+    /// The host's `sshd_config`.
     pub(super) settings: &'a Settings,
-    /// The name that was given.
+    /// The requested user name.
     pub(super) user: &'a str,
-    /// Where he comes from.
+    /// The IP address of the client.
     pub(super) peer: &'a str,
     /// The time of the host.
     pub(super) now: Duration,
 }
 
 impl Guest<'_> {
-    /// Returns the account, where it exists, may log in, and has a shell that exists.
+    /// Returns the account and its groups, if it exists, may log in, and has an existing shell.
     pub(super) fn account(&self) -> Option<(Account, Vec<String>)> {
         let account = accounts::account(self.files, self.user)?;
         let all = accounts::groups(self.files).into_iter();
@@ -61,7 +61,7 @@ impl Guest<'_> {
         may.then_some((account, groups))
     }
 
-    /// Returns what somebody with a key may do; none where the key is not his.
+    /// Authenticates with a public key. Returns `None` if the login is rejected.
     pub(super) fn with_key(&self, key: &PublicKey) -> Option<Grant> {
         let (account, groups) = self.account()?;
         let who = Some(Who {
@@ -79,7 +79,7 @@ impl Guest<'_> {
         self.as_root_may(&account, who, grant)
     }
 
-    /// Returns whether authorities are trusted, so that a key may have a certificate.
+    /// Returns whether any CA is trusted to sign this user's keys.
     pub(super) fn trusts_authorities(&self) -> bool {
         let Some((account, groups)) = self.account() else {
             return false;
@@ -93,7 +93,7 @@ impl Guest<'_> {
             || entries.iter().any(|entry| entry.has("cert-authority"))
     }
 
-    /// Returns what somebody with a certificate may do; none where it is not good for him.
+    /// Authenticates with a certificate. Returns `None` if the login is rejected.
     pub(super) fn with_certificate(&self, certificate: &Certificate) -> Option<Grant> {
         let (account, groups) = self.account()?;
         let who = Some(Who {
@@ -143,7 +143,7 @@ impl Guest<'_> {
         self.as_root_may(&account, who, grant)
     }
 
-    /// Returns what somebody with a password may do; none where it is not his.
+    /// Authenticates with a password. Returns `None` if the login is rejected.
     pub(super) fn with_password(&self, password: &str) -> Option<Grant> {
         let (account, groups) = self.account()?;
         let who = Some(Who {
@@ -168,7 +168,7 @@ impl Guest<'_> {
         verified.is_ok().then(Grant::default)
     }
 
-    /// Returns the keys of an account, from files that nobody else may write to.
+    /// Returns an account's authorized keys, skipping files that fail the `StrictModes` check.
     fn entries(&self, account: &Account, who: Option<Who<'_>>) -> Vec<Entry> {
         let named = self.settings.value("authorizedkeysfile", who);
         let named = named.unwrap_or(".ssh/authorized_keys .ssh/authorized_keys2");
@@ -192,8 +192,7 @@ impl Guest<'_> {
         all
     }
 
-    /// Returns whether nobody but the user and root may change a file, or a directory from it up to
-    /// the home directory.
+    /// Returns whether only the user and root can write to a file and its parents, up to the home directory.
     fn is_safe(&self, path: &str, account: &Account) -> bool {
         let root = Credentials::root();
         let mut path = path.to_owned();
@@ -215,7 +214,7 @@ impl Guest<'_> {
         }
     }
 
-    /// Returns what the options of a key grant; none where it is not good from here.
+    /// Evaluates the options of a key. Returns `None` if its `from` option excludes the client.
     fn grant(&self, entry: &Entry) -> Option<Grant> {
         let mut grant = Grant::default();
         for (name, value) in &entry.options {
@@ -241,7 +240,7 @@ impl Guest<'_> {
         Some(grant)
     }
 
-    /// Returns a grant where its user is not root, or root may log in so.
+    /// Returns `grant`, unless the user is root and `PermitRootLogin` forbids the login.
     fn as_root_may(&self, account: &Account, who: Option<Who<'_>>, grant: Grant) -> Option<Grant> {
         if account.uid != 0 {
             return Some(grant);
@@ -255,11 +254,11 @@ impl Guest<'_> {
     }
 }
 
-/// Returns a password as `/etc/shadow` keeps it.
+/// Hashes a password for `/etc/shadow`.
 ///
 /// # Errors
 ///
-/// Fails where the library does.
+/// Fails if hashing fails.
 pub(super) fn shadow_of(
     password: &str,
     salt: &[u8],

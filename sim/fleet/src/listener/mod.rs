@@ -1,30 +1,30 @@
-//! Listeners: real SSH sockets of simulated hosts, on the loopback.
+//! Real SSH sockets for simulated hosts, on the loopback interface.
 //!
-//! Nothing in the fleet has a socket before [`Listeners::open`] is called. Then each host has a server
-//! of its own, that reads the accounts, keys and `sshd_config` of the host, and runs what it is
-//! asked for among the hosts as the connections inside of the process do.
+//! The fleet has no sockets until [`Listeners::open`] is called. Each host then gets its own server,
+//! which reads the host's accounts, keys and `sshd_config`, and runs commands in the simulation in the
+//! same way as in-process connections.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `pace` | the thread of the hosts, and how fast their time goes |
+//! | `pace` | the simulation thread and the speed of its clock |
 //! | [`settings`] | `sshd_config` |
-//! | `keys` | the keys of hosts |
+//! | `keys` | host keys |
 //! | `account` | keys and passwords of the users who log in |
 //! | [`authorized`] | `authorized_keys` |
-//! | `login` | who may log in, and what he may do |
-//! | `gate` | whether a host answers |
-//! | [`backlog`] | what was sent and is not read yet |
+//! | `login` | user authentication and session restrictions |
+//! | `gate` | stalling the connections of an unresponsive host |
+//! | [`backlog`] | backpressure for unread input |
 //! | `wire` | byte streams with the latency of their link |
-//! | `server` | the server of one host, and what all of them share |
+//! | `server` | per-host and shared server state |
 //! | `listen` | accepting connections |
-//! | `room` | how many connections there may be |
-//! | `serve` | what a server offers: algorithms, keys, methods |
+//! | `room` | connection limits |
+//! | `serve` | the algorithms, keys and authentication methods of a server |
 //! | `client` | one connection of a client |
 //! | `channel` | one command or shell of a connection |
-//! | `forward` | streams through a host to others |
-//! | `direct` | sockets of the API of MKE, and of Windows Remote Management |
+//! | `forward` | TCP forwarding |
+//! | `direct` | sockets for the MKE API and WinRM |
 //! | `registries` | sockets of registries |
-//! | `root` | commands of who owns the fleet |
+//! | `root` | running commands as root, without SSH |
 
 mod account;
 pub mod authorized;
@@ -71,45 +71,45 @@ pub use russh::keys::PublicKey;
 pub use server::{Bind, ListenError, Note};
 use server::{Refusals, Server, Shared, listen_at};
 
-/// How hosts listen.
+/// Options for opening the listeners.
 #[derive(Debug, Clone)]
 pub struct Opening {
-    /// Where.
+    /// The addresses to bind.
     pub bind: Bind,
-    /// The port that is tried first where each host has its own address.
+    /// The preferred port, if each host has its own address.
     pub port: u16,
-    /// How many connections there may be in all.
+    /// The maximum number of connections to the whole fleet.
     pub most: usize,
-    /// How many connections one host may have.
+    /// The maximum number of connections per host.
     pub most_of_host: usize,
-    /// Whether an authority signs the keys of the hosts.
+    /// Whether a CA signs the host keys.
     pub has_certificates: bool,
-    /// The kinds of keys that hosts have.
+    /// The host key types to generate.
     pub kinds: Vec<KeyKind>,
-    /// The hosts whose API of MKE can be reached from outside, and the port of it among the hosts.
+    /// The hosts whose MKE API is exposed, each with the API's port inside the simulation.
     pub apis: BTreeMap<HostId, u16>,
-    /// Is told what happens that nobody else is told.
+    /// Receives diagnostics that are not reported elsewhere, such as rejected connections.
     pub notes: UnboundedSender<Note>,
 }
 
-/// A host that listens.
+/// The addresses and keys of a listening host.
 #[derive(Debug, Clone)]
 pub struct Opened {
     /// The host.
     pub host: HostId,
     /// Its name.
     pub name: String,
-    /// Where its server listens.
+    /// The address of the SSH server.
     pub address: SocketAddr,
-    /// The keys that it shows.
+    /// The public host keys.
     pub keys: Vec<PublicKey>,
-    /// Where its API of MKE is reached.
+    /// The address of the MKE API, if exposed.
     pub api: Option<SocketAddr>,
-    /// Where its Windows Remote Management is reached.
+    /// The WinRM address of a Windows host.
     pub win_rm: Option<SocketAddr>,
 }
 
-/// The listeners of a fleet; they close when it is dropped.
+/// The listeners of a fleet. Dropping this value closes them.
 #[derive(Debug)]
 pub struct Listeners {
     shared: Arc<Shared>,
@@ -128,11 +128,11 @@ impl Drop for Listeners {
 }
 
 impl Listeners {
-    /// Opens the listeners of all hosts and registries: makes their keys, and listens.
+    /// Generates the host keys, and opens the listeners of all hosts and registries.
     ///
     /// # Errors
     ///
-    /// Fails where a host gets no socket; then none is open.
+    /// Fails if host keys cannot be generated or a socket cannot be bound.
     pub async fn open(
         fleet: &Fleet,
         simulation: &Simulation,
@@ -184,7 +184,7 @@ impl Listeners {
         let servers = bound
             .iter()
             .map(|(server, _)| (server.host, Arc::clone(server)));
-        // It was made a moment ago, and nobody else has it.
+        // Cannot fail: `shared` is new, and only this function sets the value.
         let _ = shared.servers.set(servers.collect());
         let mut opened = Vec::new();
         let mut tasks = Vec::new();
@@ -226,7 +226,7 @@ impl Listeners {
         &self.registries
     }
 
-    /// Returns how many connections there are.
+    /// Returns the number of open connections.
     pub fn connections(&self) -> usize {
         self.shared.connections.load(Ordering::Relaxed)
     }

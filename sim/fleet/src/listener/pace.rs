@@ -1,8 +1,8 @@
-//! The time of a fleet that listens.
+//! The clock of a fleet that serves real sockets.
 //!
-//! The hosts live on a thread and a runtime of their own, so that their clock is theirs: it goes as
-//! fast as the clock outside, so many times as fast, or it jumps to whatever is waited for. Sockets
-//! are served outside, by the clock outside.
+//! The hosts run on a dedicated thread and runtime, so they have their own clock. It runs in real time,
+//! runs faster by a fixed factor, or jumps to the next timer. Sockets are served by the caller's runtime,
+//! in real time.
 
 use std::future::Future;
 use std::io;
@@ -16,26 +16,26 @@ use tokio::time::Instant;
 
 use crate::pipe::Awaited;
 
-/// How often a clock that is not the one outside is set.
+/// The interval at which the simulated clock is advanced, unless it runs in real time.
 pub const TICK: Duration = Duration::from_millis(5);
 
-/// Hosts may call deep: it is an interpreter that is interpreted.
+/// The stack size of the simulation thread. Nested interpreters recurse deeply.
 const STACK: usize = 64 << 20;
 
-/// How fast the time of hosts goes.
+/// The speed of the simulated clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pace {
-    /// As fast as outside.
+    /// Real time.
     Real,
-    /// So many times as fast while the hosts wait, and as fast as outside while they compute.
+    /// Faster by this factor while the hosts are idle, and real time while they compute.
     Scaled(u32),
-    /// Waits take no time: the clock jumps while somebody waits for a host, and goes as outside
-    /// while no command runs or one waits for its input.
+    /// The clock jumps to the next timer while a client waits for a host. It runs in real time while no
+    /// command is running, or while a command waits for input.
     Instant,
 }
 
 impl Pace {
-    /// Returns how long something of the simulated world takes outside of it.
+    /// Converts a simulated duration to real time.
     pub(super) fn outside(self, time: Duration) -> Duration {
         match self {
             Self::Real => time,
@@ -52,7 +52,7 @@ impl Pace {
     }
 }
 
-/// The thread that hosts live on; it ends with the last handle.
+/// A handle to the simulation thread, which stops when the last handle is dropped.
 #[derive(Debug, Clone)]
 pub struct Simulation(Arc<Inner>);
 
@@ -66,11 +66,11 @@ struct Inner {
 }
 
 impl Simulation {
-    /// Starts the thread. It is asked for by a runtime with a clock that is real.
+    /// Starts the simulation thread. Must be called from a runtime whose clock is not paused.
     ///
     /// # Errors
     ///
-    /// Fails where the operating system refuses a thread.
+    /// Fails if the thread or its runtime cannot be created.
     pub async fn start(pace: Pace) -> io::Result<Self> {
         let (stop, stopped) = oneshot::channel::<()>();
         let (ready, started) = oneshot::channel();
@@ -98,7 +98,7 @@ impl Simulation {
                         ..State::default()
                     }),
                 });
-                // Whoever has started it may be gone.
+                // The caller may have been cancelled.
                 let _ = ready.send(Ok(Arc::clone(&jumps)));
                 runtime.block_on(async {
                     tokio::select! {
@@ -122,11 +122,11 @@ impl Simulation {
         })))
     }
 
-    /// Runs something among the hosts, and waits for it.
+    /// Runs a future on the simulation thread and returns its output.
     ///
     /// # Errors
     ///
-    /// Fails where the hosts are gone, or it panics.
+    /// Fails if the simulation has stopped or the future panics.
     pub async fn run<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
@@ -134,12 +134,12 @@ impl Simulation {
         self.0.handle.spawn(work).await.map_err(io::Error::other)
     }
 
-    /// Runs something among the hosts whose waits take no time, whatever the pace is. Only these waits
+    /// Runs a future on the simulation thread, skipping its waits regardless of the pace. Only these waits
     /// advance the clock, so the result does not depend on the load of this machine.
     ///
     /// # Errors
     ///
-    /// Fails as [`Simulation::run`].
+    /// See [`Simulation::run`].
     pub async fn run_at_once<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
@@ -161,41 +161,41 @@ impl Simulation {
         result
     }
 
-    /// Starts something among the hosts.
+    /// Spawns a task on the simulation thread.
     pub(super) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         self.0.handle.spawn(work);
     }
 
-    /// Does something among the hosts that does not wait.
+    /// Calls `work` on the current thread, in the context of the simulation's runtime.
     pub(super) fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
         let _inside = self.0.handle.enter();
         work()
     }
 
-    /// Returns how fast time goes.
+    /// Returns the speed of the simulated clock.
     pub fn pace(&self) -> Pace {
         self.0.pace
     }
 
-    /// Somebody waits for a host, as long as the result lives.
+    /// Marks a client as waiting for a host until the guard is dropped. Returns `None` unless the pace is instant.
     pub fn wait_for_host(&self) -> Option<Waiting> {
         (self.0.pace == Pace::Instant).then(|| Waiting::new(&self.0.jumps))
     }
 
-    /// Returns what is told when the input of a command is waited for.
+    /// Returns an observer that prevents clock jumps while a command waits for stdin.
     pub fn input(&self) -> Option<Arc<dyn Awaited>> {
         let jumps = Arc::clone(&self.0.jumps);
         (self.0.pace == Pace::Instant).then(|| Arc::new(Input(jumps)) as Arc<dyn Awaited>)
     }
 
-    /// Returns what is told when a terminal is waited for.
+    /// Returns an observer that keeps a session from causing clock jumps while it waits for terminal input.
     pub(super) fn terminal_input(&self) -> Option<Arc<dyn Awaited>> {
         let jumps = Arc::clone(&self.0.jumps);
         (self.0.pace == Pace::Instant).then(|| Arc::new(Prompt(jumps)) as Arc<dyn Awaited>)
     }
 }
 
-/// Tells the time that has passed outside, again and again, until nobody listens.
+/// Publishes the elapsed real time on every tick, until all receivers are dropped.
 fn ticks() -> watch::Receiver<Duration> {
     let (sender, receiver) = watch::channel(Duration::ZERO);
     tokio::spawn(async move {
@@ -209,7 +209,7 @@ fn ticks() -> watch::Receiver<Duration> {
     receiver
 }
 
-/// Lets the clock of the hosts follow the one outside, except during [`Simulation::run_at_once`].
+/// Advances the simulated clock along with real time, except during [`Simulation::run_at_once`].
 ///
 /// Only waiting is scaled. Otherwise, a slow or loaded machine would expire the timeouts on the hosts.
 async fn follow(
@@ -239,8 +239,8 @@ async fn follow(
     std::future::pending().await
 }
 
-/// Says whether the clock may jump: a paused clock of tokio does when nothing is left to do, unless
-/// a blocking task runs.
+/// Controls whether the clock may jump. A paused tokio clock auto-advances when the runtime is idle,
+/// unless a blocking task is running.
 #[derive(Debug)]
 struct Jumps {
     handle: Handle,
@@ -249,17 +249,17 @@ struct Jumps {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Whether it is the clock outside, which never jumps and is never held.
+    /// Whether the clock runs in real time, and so needs no blocking task.
     is_real: bool,
-    /// Whether it never jumps.
+    /// Whether jumps for waiting clients are disabled.
     is_never: bool,
-    /// Whether it jumps in any case.
+    /// Whether jumps are forced, during `run_at_once`.
     is_rushed: bool,
-    /// How many wait for a host.
+    /// The number of clients that wait for a host.
     waiting: usize,
-    /// How many commands wait for their input.
+    /// The number of commands that wait for stdin.
     inputs: usize,
-    /// How many wait at a prompt.
+    /// The number of sessions that wait for terminal input.
     prompts: usize,
     /// Ends the blocking task when it is dropped.
     hold: Option<std::sync::mpsc::Sender<()>>,
@@ -280,7 +280,7 @@ impl Jumps {
         } else if state.hold.is_none() {
             let (hold, held) = std::sync::mpsc::channel::<()>();
             self.handle.spawn_blocking(move || {
-                // It ends when the sender is gone, which is what it waits for.
+                // Blocks until the sender is dropped.
                 let _ = held.recv();
             });
             state.hold = Some(hold);
@@ -288,7 +288,7 @@ impl Jumps {
     }
 }
 
-/// Somebody who waits for a host.
+/// A guard that marks a client as waiting for a host.
 #[derive(Debug)]
 pub struct Waiting(Arc<Jumps>);
 

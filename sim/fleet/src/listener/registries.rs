@@ -1,4 +1,4 @@
-//! Sockets of the registries of the fleet.
+//! Real sockets for the simulated image registries.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,24 +15,23 @@ use super::server::{Bind, ListenError, Refusals, Shared, own_address};
 /// The port of HTTPS.
 const HTTPS: u16 = 443;
 
-/// How long is waited after a socket was refused, before the next try.
+/// The delay before retrying a failed `accept`.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// A registry whose listener is open.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenedRegistry {
-    /// The name under which images are known: `docker.io`, `registry.example.com:5000`.
+    /// The domain used in image references, such as `docker.io` or `registry.example.com:5000`.
     pub domain: String,
-    /// Where it is reached.
+    /// The address of the listener.
     pub address: SocketAddr,
 }
 
-/// Opens the sockets of all registries: at the port of HTTPS, where that is free and allowed, else
-/// at another.
+/// Opens a socket for each registry. Port 443 is preferred if each has its own address.
 ///
 /// # Errors
 ///
-/// Fails where one gets no socket.
+/// Fails if a socket cannot be bound.
 pub(super) fn open(
     shared: &Arc<Shared>,
     bind: Bind,
@@ -42,7 +41,7 @@ pub(super) fn open(
     let mut opened = Vec::new();
     for (number, domain) in shared.fleet.registries().into_iter().enumerate() {
         let wanted = match bind {
-            // Theirs come after those of the hosts.
+            // Registry addresses follow the host addresses.
             Bind::EachItsOwn => SocketAddr::new(own_address(hosts + number), HTTPS),
             Bind::All(address) => SocketAddr::new(address, 0),
         };
@@ -90,7 +89,7 @@ async fn keep(shared: Arc<Shared>, domain: String, listener: TcpListener) {
     }
 }
 
-/// Leads a stream to a registry; it is reset where nothing listens there.
+/// Relays a connection to a registry, or resets it if the registry is unavailable.
 async fn lead(shared: Arc<Shared>, domain: String, stream: TcpStream, room: Room) {
     let far = shared
         .simulation

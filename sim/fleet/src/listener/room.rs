@@ -1,4 +1,4 @@
-//! How many connections there may be, and what is told of those that are turned away.
+//! Connection limits, for the whole fleet and per host.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::server::{Server, Shared};
 use crate::reach::{Behaviour, Reception};
 
-/// What is told of a connection for which there is no room.
+/// The diagnostic for a connection that exceeds the fleet-wide limit.
 pub(super) const FULL: &str = "the fleet has as many connections as it may have";
 
-/// A connection's place among those that the fleet may have.
+/// A permit for one connection under the fleet-wide limit.
 pub(super) struct Room(Arc<Shared>);
 
 impl Room {
-    /// Takes a place, where there is one.
+    /// Acquires a permit, or returns `None` if the limit is reached.
     pub(super) fn take(shared: &Arc<Shared>) -> Option<Self> {
         is_counted(&shared.connections, shared.most).then(|| Self(Arc::clone(shared)))
     }
@@ -25,21 +25,21 @@ impl Drop for Room {
     }
 }
 
-/// Counts one more, where there may be one.
+/// Increments `count` if it is below `most`, and returns whether it did.
 pub(super) fn is_counted(count: &AtomicUsize, most: usize) -> bool {
     let more = |now: usize| (now < most).then_some(now + 1);
     let order = Ordering::Relaxed;
     count.fetch_update(order, order, more).is_ok()
 }
 
-/// Holds one of the places for connections.
+/// A permit for one connection under both the per-host and the fleet-wide limit.
 pub(super) struct Place {
     server: Arc<Server>,
     _room: Room,
 }
 
 impl Place {
-    /// Takes a place, where there is one.
+    /// Acquires a permit. If a limit is reached, reports that and returns `None`.
     pub(super) fn take(server: &Arc<Server>) -> Option<Self> {
         let shared = &server.shared;
         let Some(room) = Room::take(shared) else {
@@ -63,7 +63,7 @@ impl Drop for Place {
     }
 }
 
-/// Returns how a connection is met that comes from another host of the fleet.
+/// Returns how the server currently responds to a new connection.
 pub(super) fn reception_of(server: &Server) -> Reception {
     server.reach().reception()
 }

@@ -1,4 +1,4 @@
-//! Commands of who owns the fleet: as root, without SSH.
+//! Direct access to hosts for the fleet's operator: as root, without SSH.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -12,7 +12,7 @@ use crate::ids::HostId;
 use crate::launch::find_executable;
 use crate::stream::{Reader, Writer, pipe, watched_pipe};
 
-/// A piece of what a command says.
+/// A chunk of a command's output.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Said {
     /// On standard output.
@@ -22,12 +22,12 @@ pub enum Said {
 }
 
 impl Simulation {
-    /// Runs a command as root on a host, without a connection. It reads `input`; `hear` is told what it
-    /// says. Returns the status that a shell would see.
+    /// Runs a command as root on a host, without a connection. `input` is its stdin, and `hear` receives
+    /// its output. Returns the exit status as a shell would report it.
     ///
     /// # Errors
     ///
-    /// Fails where the hosts are gone.
+    /// Fails if the simulation has stopped.
     pub async fn exec(
         &self,
         fleet: &Fleet,
@@ -48,13 +48,13 @@ impl Simulation {
                 stderr: err_writer,
             };
             let status = run(&fleet, host, words, streams).await;
-            // The clock must not jump while the answer is on its way.
+            // The clock must not jump while the result is being delivered.
             drop(waiting);
             status
         });
         let (mut is_out, mut is_err) = (true, true);
         let feed = async move {
-            // A command that reads no further has its own reasons.
+            // The command may close stdin early.
             let _ = tokio::io::copy(&mut input, &mut in_writer).await;
             drop(in_writer);
             pending::<Infallible>().await
@@ -82,9 +82,9 @@ impl Simulation {
 /// A process of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProcessRow {
-    /// Its number.
+    /// The PID.
     pub pid: u32,
-    /// Who runs it.
+    /// The user that the process runs as.
     pub user: String,
     /// Its command line.
     pub command: String,
@@ -110,7 +110,6 @@ async fn read(output: &Reader) -> Option<Vec<u8>> {
     (!piece.is_empty()).then(|| piece.to_vec())
 }
 
-/// The streams of a command.
 struct Streams {
     stdin: Reader,
     stdout: Writer,
@@ -132,7 +131,7 @@ async fn run(fleet: &Fleet, host: HostId, words: Vec<String>, streams: Streams) 
                 126 => "Permission denied",
                 _ => "command not found",
             };
-            // Nobody may be listening any more.
+            // The reader may have been dropped.
             let _ = stderr.write(format!("{name}: {why}\n").as_bytes()).await;
             return status;
         }

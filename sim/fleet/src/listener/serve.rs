@@ -1,4 +1,4 @@
-//! What the server of a host offers: its name, keys, methods and algorithms.
+//! The russh configuration of a host: version string, host keys, authentication methods and algorithms.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -14,24 +14,24 @@ use super::settings::Settings;
 use crate::host::Host;
 use crate::reach::Behaviour;
 
-/// How many bytes a client may send before he hears of them.
+/// The SSH channel window size, in bytes.
 const WINDOW: u32 = 1 << 20;
 
-/// How many pieces of a client wait for a stream through the host that does not read. A connection
-/// stands still where it is more.
+/// The number of messages buffered for a forwarded stream whose destination does not read. Beyond
+/// this, the whole connection stalls.
 const PIECES: usize = 4096;
 
-/// The server of a host, as it was started.
+/// The configuration that a host's SSH server read at startup.
 pub(super) struct Served {
-    /// What it was told.
+    /// The parsed `sshd_config`.
     pub(super) settings: Settings,
-    /// What it offers.
+    /// The russh configuration with the host's own keys; `other` simulates a changed host key.
     plain: Arc<Config>,
     other: Option<Arc<Config>>,
 }
 
 impl Served {
-    /// Reads what the server of a host is told.
+    /// Loads the host's `sshd_config` and host keys.
     pub(super) fn read(server: &Server) -> Self {
         let (files, name) = server
             .shared
@@ -70,7 +70,7 @@ impl Served {
         }
     }
 
-    /// Returns what is offered.
+    /// Returns the russh configuration for a new connection.
     pub(super) fn config(&self, behaviour: Behaviour) -> Arc<Config> {
         let other = self
             .other
@@ -80,7 +80,7 @@ impl Served {
     }
 }
 
-/// Returns the keys that a host shows: those of the algorithms that its server may use.
+/// Returns the public host keys that `HostKeyAlgorithms` allows.
 pub(super) fn public_keys(server: &Server) -> Vec<PublicKey> {
     let files = server
         .shared
@@ -94,14 +94,14 @@ pub(super) fn public_keys(server: &Server) -> Vec<PublicKey> {
         .collect()
 }
 
-/// Returns the algorithms of host keys that a server may use.
+/// Returns the enabled host key algorithms.
 fn key_algorithms(settings: &Settings, unknown: impl Fn(&str)) -> Vec<Algorithm> {
     chosen(settings, "hostkeyalgorithms", KEYS, |name| {
         Algorithm::new(name).map_err(|_unknown| unknown(name))
     })
 }
 
-/// Returns the name of the server: that of the package that is installed.
+/// Returns the SSH version string, derived from the installed `openssh-server` package.
 fn version_of(host: &Host) -> String {
     let installed = host.packages.get("openssh-server");
     let version = installed.map_or("1:9.2p1-2", |one| one.package.version.as_str());
@@ -136,8 +136,7 @@ fn alive(settings: &Settings) -> Option<Duration> {
     (seconds > 0).then(|| Duration::from_secs(seconds))
 }
 
-/// Returns the algorithms of a server: those of OpenSSH 9.2 that there are here, or those that its
-/// configuration names.
+/// Returns the algorithms from `sshd_config`. The default is the supported subset of OpenSSH 9.2's defaults.
 fn preferred(settings: &Settings, server: &Server) -> Preferred {
     let unknown = |key: &str, name: &str| {
         server.note(format!("sshd_config: {key} `{name}` is not simulated"));

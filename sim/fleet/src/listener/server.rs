@@ -1,4 +1,4 @@
-//! The SSH server of one host, and what the servers of all hosts share.
+//! The state of one host's SSH server, and the state shared by all servers.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,16 +18,15 @@ use crate::ids::HostId;
 use crate::network::{Barred, Link, Place};
 use crate::reach::Reach;
 
-/// How many may wait to be taken.
+/// The length of the accept queue.
 const BACKLOG: u32 = 1024;
 
-/// Where hosts listen.
+/// The addresses on which hosts listen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bind {
-    /// Each host has an address of its own, below 127.0.0.0/8. Only Linux has them without being
-    /// told.
+    /// Each host has its own address in 127.0.0.0/8. Only Linux provides these addresses by default.
     EachItsOwn,
-    /// All hosts have one address, and a port each.
+    /// All hosts share this address, each with its own port.
     All(IpAddr),
 }
 
@@ -41,46 +40,46 @@ impl Bind {
     }
 }
 
-/// Why hosts cannot listen.
+/// An error from opening the listeners.
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
-    /// A host gets no socket.
+    /// A socket cannot be bound.
     #[error("cannot listen for {host} at {address}, after {opened} others")]
     Listen {
         /// The host.
         host: String,
-        /// Where it should have been.
+        /// The requested address.
         address: SocketAddr,
-        /// How many are open.
+        /// The number of listeners opened before the failure.
         opened: usize,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// There are no keys.
+    /// The host keys cannot be generated.
     #[error("cannot make the keys of {host}")]
     Keys {
         /// The host.
         host: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: ssh_key::Error,
     },
-    /// The hosts are gone.
+    /// The local address of a bound socket cannot be read.
     #[error("the hosts do not answer")]
     Gone(#[source] io::Error),
 }
 
-/// Something that happened at a listener.
+/// A diagnostic from a listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Note {
     /// The host.
     pub host: String,
-    /// What happened.
+    /// The message.
     pub what: String,
 }
 
-/// What the servers of all hosts share.
+/// The state shared by the servers of all hosts.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) fleet: Fleet,
@@ -88,9 +87,9 @@ pub(crate) struct Shared {
     pub(crate) notes: UnboundedSender<Note>,
     pub(crate) most: usize,
     pub(crate) most_of_host: usize,
-    /// How many connections there are.
+    /// The number of open connections.
     pub(crate) connections: AtomicUsize,
-    /// How many there ever were.
+    /// The total number of SSH connections so far.
     pub(crate) count: AtomicU64,
     pub(crate) ways: watch::Receiver<u64>,
     pub(crate) servers: OnceLock<BTreeMap<HostId, Arc<Server>>>,
@@ -98,19 +97,19 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) fn note(&self, host: &str, what: impl Into<String>) {
-        // Nobody may be interested any more.
+        // The receiver may have been dropped.
         let _ = self.notes.send(Note {
             host: host.to_owned(),
             what: what.into(),
         });
     }
 
-    /// Returns where an address leads from a host.
+    /// Resolves and routes a host name or IP address, as seen from the host `from`.
     pub(crate) fn route(&self, from: HostId, name: &str) -> Result<Place, Barred> {
         self.fleet.world(|world| world.route(from, name))
     }
 
-    /// Returns the link of a host, as long as it is outside.
+    /// Returns a host's network link, with its delays and bandwidth converted to real time.
     pub(crate) fn link_of(&self, host: HostId) -> Link {
         let link = self.fleet.host(host, |host| host.link);
         let pace = self.simulation.pace();
@@ -135,13 +134,12 @@ pub(crate) struct Server {
     pub(crate) name: String,
     pub(crate) address: SocketAddr,
     pub(crate) gate: Gate,
-    /// How many connections there are.
+    /// The number of open connections.
     pub(crate) connections: AtomicUsize,
-    /// How many of them have not logged in.
+    /// The number of unauthenticated connections.
     pub(crate) strangers: AtomicUsize,
-    /// How many were turned away, and why.
     pub(crate) refused: Refusals,
-    /// How many terminals it has had.
+    /// The number of terminals allocated so far.
     pub(crate) terminals: AtomicU64,
 }
 
@@ -161,7 +159,7 @@ impl Server {
     }
 }
 
-/// Returns the address that a host has where each has its own.
+/// Returns the dedicated loopback address for the listener with this index.
 pub(crate) fn own_address(index: usize) -> IpAddr {
     let number = u32::try_from(index + 1).unwrap_or(u32::MAX) & 0x00ff_ffff;
     // 127.0.x.y are in use on some machines.
@@ -179,13 +177,12 @@ pub(crate) fn listen_at(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// How many were turned away, and why.
+/// Counts rejected connections by reason.
 #[derive(Debug, Default)]
 pub(super) struct Refusals(Mutex<BTreeMap<&'static str, u64>>);
 
 impl Refusals {
-    /// Takes note of something that may happen very often; returns what to tell of it: of the first
-    /// time, the second, the fourth, and so on.
+    /// Counts a rejection. To limit noise, returns a message only if the count is a power of two.
     pub(super) fn note(
         &self,
         kind: &'static str,

@@ -1,18 +1,16 @@
-//! What the SSH server of a host is told to do: `/etc/ssh/sshd_config` of its file tree, as
-//! sshd_config(5) reads it.
+//! Parses a host's `/etc/ssh/sshd_config`, following sshd_config(5).
 //!
-//! The first value of a keyword counts. `Include` and `Match` (`all`, `user`, `group`) are honoured;
-//! what is not known is noted, as the real server would not start.
+//! The first value of a keyword wins. `Include` and `Match` (`all`, `user`, `group`) are supported.
+//! Unknown keywords are stored but have no effect, whereas the real sshd would refuse to start.
 
 use std::time::Duration;
 
 use crate::files::{Credentials, Files};
 use crate::pattern::fits as matches;
 
-/// Where the configuration is.
 const PATH: &str = "/etc/ssh/sshd_config";
 
-/// How deep files may include each other.
+/// The maximum nesting depth of `Include`.
 const DEEPEST: usize = 16;
 
 /// The configuration of a server.
@@ -23,14 +21,14 @@ pub struct Settings {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Line {
-    /// The conditions of its `Match` block; none of them outside of one.
+    /// The conditions of the enclosing `Match` block; empty outside a block.
     conditions: Vec<(String, String)>,
     /// The keyword, in lower case.
     key: String,
     value: String,
 }
 
-/// Who asks.
+/// The user against which `Match` blocks and access lists are evaluated.
 #[derive(Debug, Clone, Copy)]
 pub struct Who<'a> {
     /// The name of the account.
@@ -39,14 +37,14 @@ pub struct Who<'a> {
     pub groups: &'a [String],
 }
 
-/// How many may be about to log in: `start:rate:full`.
+/// The limit on unauthenticated connections: `start:rate:full`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MaxStartups {
-    /// From how many on some are refused.
+    /// The count at which the server starts to refuse connections.
     pub start: usize,
-    /// How many percent of them.
+    /// The probability of a refusal at `start`, in percent.
     pub rate: u32,
-    /// From how many on all are.
+    /// The count at which all connections are refused.
     pub full: usize,
 }
 
@@ -61,7 +59,7 @@ impl MaxStartups {
         Some(Self { start, rate, full })
     }
 
-    /// Returns how likely one more is refused, in percent, where so many are about to log in.
+    /// Returns the probability of a refusal in percent, given `about_to` unauthenticated connections.
     pub fn refusal(self, about_to: usize) -> u32 {
         if about_to < self.start {
             return 0;
@@ -104,7 +102,7 @@ impl Settings {
                 "include" if depth < DEEPEST => {
                     for path in value.split_whitespace().flat_map(|one| found(files, one)) {
                         let text = files.text(&path).unwrap_or_default();
-                        // What a file matches is over at its end.
+                        // A `Match` block in an included file ends with that file.
                         let mut inside = conditions.clone();
                         self.add(files, &text, &mut inside, depth + 1);
                     }
@@ -119,7 +117,7 @@ impl Settings {
         }
     }
 
-    /// Returns the value of a keyword, for somebody or before anybody is known.
+    /// Returns the value of a keyword. `who` is `None` before the user is known.
     pub fn value(&self, key: &str, who: Option<Who<'_>>) -> Option<&str> {
         let fits = |line: &&Line| line.key == key && holds(&line.conditions, who);
         self.lines.iter().find(fits).map(|line| line.value.as_str())
@@ -136,26 +134,26 @@ impl Settings {
         lines.map(|line| line.value.as_str())
     }
 
-    /// Returns whether a keyword says yes.
+    /// Returns whether a keyword is set to `yes`.
     pub fn is_on(&self, key: &str, who: Option<Who<'_>>, default: bool) -> bool {
         let value = self.value(key, who);
         value.map_or(default, |value| value.eq_ignore_ascii_case("yes"))
     }
 
-    /// Returns the number of a keyword.
+    /// Returns the value of a keyword as a number.
     pub fn number(&self, key: &str, who: Option<Who<'_>>, default: u64) -> u64 {
         let value = self.value(key, who).and_then(|value| value.parse().ok());
         value.unwrap_or(default)
     }
 
-    /// Returns how long somebody may take to log in; none where there is no end.
+    /// Returns `LoginGraceTime`, or `None` if it is unlimited.
     pub fn grace_time(&self) -> Option<Duration> {
         let value = self.value("logingracetime", None).and_then(time);
         let value = value.unwrap_or(Duration::from_secs(120));
         (!value.is_zero()).then_some(value)
     }
 
-    /// Returns how many may be about to log in.
+    /// Returns the limit on unauthenticated connections.
     pub fn max_startups(&self) -> MaxStartups {
         let value = self.value("maxstartups", None).and_then(MaxStartups::parse);
         value.unwrap_or(MaxStartups {
@@ -171,7 +169,7 @@ impl Settings {
         self.is_on("kbdinteractiveauthentication", who, old)
     }
 
-    /// Returns whether a variable of the client is taken.
+    /// Returns whether `AcceptEnv` allows a variable.
     pub(super) fn accepts_variable(&self, name: &str, who: Option<Who<'_>>) -> bool {
         let patterns = self
             .values("acceptenv", who)
@@ -179,7 +177,7 @@ impl Settings {
         patterns.into_iter().any(|pattern| matches(pattern, name))
     }
 
-    /// Returns whether an account may log in, as far as `AllowUsers` and its like say.
+    /// Returns whether `AllowUsers`, `DenyUsers`, `AllowGroups` and `DenyGroups` permit a login.
     pub fn lets_in(&self, who: Who<'_>) -> bool {
         let says = |key: &str, names: &[&str]| {
             let words = self.values(key, Some(who)).flat_map(str::split_whitespace);
@@ -226,7 +224,7 @@ fn holds(conditions: &[(String, String)], who: Option<Who<'_>>) -> bool {
     })
 }
 
-/// Returns the files that a word of `Include` names, in their order.
+/// Expands an `Include` pattern to a sorted list of paths.
 fn found(files: &Files, word: &str) -> Vec<String> {
     let word = match word.starts_with('/') {
         true => word.to_owned(),
@@ -242,7 +240,7 @@ fn found(files: &Files, word: &str) -> Vec<String> {
     paths.collect()
 }
 
-/// Reads a time of sshd_config(5): `30`, `2m`, `1h30m`.
+/// Parses a duration in sshd_config(5) format: `30`, `2m`, `1h30m`.
 fn time(text: &str) -> Option<Duration> {
     let mut seconds = 0;
     let mut number = String::new();

@@ -1,5 +1,5 @@
-//! The byte stream of a connection to a host: it takes the time of the link, stands still while the
-//! host does, and is gone when the connection is cut.
+//! The byte stream of a connection to a host. It simulates latency and bandwidth, stalls while the
+//! host is unresponsive, and fails with a reset when the connection is cut.
 
 use std::collections::VecDeque;
 use std::io;
@@ -19,42 +19,41 @@ use crate::cut::Cut;
 use crate::network::Link;
 use crate::stream::ByteStream;
 
-/// How many bytes are in transit at most.
+/// The limit on bytes in transit in each direction.
 const MOST: usize = 1 << 20;
 
 /// How much is read at a time.
 const PIECE: usize = 32 << 10;
 
-/// What is shorter than this is not worth a timer.
+/// The shortest delay that is worth simulating.
 const WORTH: Duration = Duration::from_millis(1);
 
-/// What a byte stream depends on.
 pub(super) struct WireOptions {
-    /// What breaks it.
+    /// Resets the stream.
     pub(super) cut: Cut,
-    /// What lets it stand still.
+    /// Stalls the stream.
     pub(super) gate: Gate,
-    /// What slows it down.
+    /// Throttles reads.
     pub(super) backlog: Backlog,
-    /// Its link.
+    /// The latency, jitter and bandwidth.
     pub(super) link: Link,
-    /// Where its jitter comes from.
+    /// The random seed for jitter.
     pub(super) seed: u64,
 }
 
-/// A byte stream that behaves as its link does.
+/// A byte stream over a simulated network link.
 pub(super) struct Wire {
     inner: Box<dyn ByteStream>,
     cut: Cut,
     gate: Gate,
     backlog: Backlog,
-    /// Until when nothing is read.
+    /// The timer that delays the next read.
     pause: Option<Pin<Box<Sleep>>>,
     shape: Option<Shape>,
 }
 
 impl Wire {
-    /// Makes one of a stream that takes no time.
+    /// Wraps a stream whose own delay is negligible.
     pub(super) fn new(inner: Box<dyn ByteStream>, options: WireOptions) -> Self {
         let link = options.link;
         let is_felt = link.latency >= WORTH || link.jitter >= WORTH;
@@ -69,7 +68,7 @@ impl Wire {
         }
     }
 
-    /// Waits where what was read so far is too much; what is to be sent does not wait for it.
+    /// Delays reading while the backlog is large. Writes are not affected.
     fn poll_pause(&mut self, context: &mut Context<'_>) -> Poll<()> {
         if self.pause.is_none() {
             let time = self.backlog.pause();
@@ -82,7 +81,7 @@ impl Wire {
         Poll::Ready(())
     }
 
-    /// Returns whether anything goes through now; else the task is woken when that changes.
+    /// Is pending while the gate is closed, and fails if the connection is cut.
     fn poll_open(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.cut.poll(context) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
@@ -99,7 +98,7 @@ impl Wire {
 struct Direction {
     queue: VecDeque<(Instant, Bytes)>,
     bytes: usize,
-    /// When the last byte that was sent has left.
+    /// When the last queued byte will have been transmitted.
     free: Option<Instant>,
     delay: Option<Pin<Box<Sleep>>>,
     is_over: bool,
@@ -113,14 +112,14 @@ impl Direction {
         self.free = Some(left);
         let jitter = link.jitter.mul_f64(rng.random_range(0.0..=1.0));
         let arrives = left + link.latency + jitter;
-        // Nothing overtakes: it is one stream.
+        // Jitter must not reorder the stream.
         let last = self.queue.back().map(|(at, _)| *at);
         let arrives = last.map_or(arrives, |last| last.max(arrives));
         self.bytes += bytes.len();
         self.queue.push_back((arrives, bytes));
     }
 
-    /// Returns whether the first bytes have arrived; else the task is woken when they do.
+    /// Returns whether the first chunk has arrived. If it is still in transit, the task is woken on arrival.
     fn poll_arrived(&mut self, context: &mut Context<'_>) -> bool {
         let Some((at, _)) = self.queue.front() else {
             return false;
@@ -146,7 +145,7 @@ impl Direction {
     }
 }
 
-/// A link that is felt.
+/// Traffic shaping for a link with noticeable latency or limited bandwidth.
 struct Shape {
     link: Link,
     rng: SmallRng,
@@ -166,7 +165,7 @@ impl Shape {
         }
     }
 
-    /// Reads what the socket has, as long as there is room in the buffer.
+    /// Reads available data from the socket until the buffer is full.
     fn fill(&mut self, inner: &mut Box<dyn ByteStream>, context: &mut Context<'_>) {
         while !self.incoming.is_over && self.incoming.bytes < MOST {
             let mut space = vec![0; PIECE];
@@ -187,7 +186,7 @@ impl Shape {
         }
     }
 
-    /// Writes what has arrived to the socket; ready when nothing is in transit any more.
+    /// Writes chunks to the socket once their delay has elapsed. Ready when none are left.
     fn drain(
         &mut self,
         inner: &mut Box<dyn ByteStream>,
@@ -234,8 +233,7 @@ impl AsyncRead for Wire {
                 false => Poll::Pending,
             };
         };
-        // A reader always waits here, so outgoing bytes make progress, too. An error is seen by
-        // the next who writes.
+        // A reader always waits here, so outgoing bytes make progress, too. The next write reports any error.
         let _ = shape.drain(&mut wire.inner, context);
         if !may_read {
             return Poll::Pending;
@@ -244,7 +242,7 @@ impl AsyncRead for Wire {
         if shape.incoming.poll_arrived(context) {
             let bytes = shape.incoming.take(buffer.remaining()).unwrap_or_default();
             buffer.put_slice(&bytes);
-            // There is room again.
+            // Refill the freed buffer space.
             shape.fill(&mut wire.inner, context);
             return Poll::Ready(Ok(()));
         }
@@ -272,7 +270,7 @@ impl AsyncWrite for Wire {
         let length = bytes.len().min(PIECE);
         let piece = Bytes::copy_from_slice(&bytes[..length]);
         shape.outgoing.push(piece, shape.link, &mut shape.rng);
-        // The timer of the first bytes is set, whoever waits for them.
+        // Arm the timer of the first chunk, even if the caller never flushes.
         match shape.drain(&mut wire.inner, context) {
             Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
             _ => Poll::Ready(Ok(length)),
