@@ -1,43 +1,42 @@
-//! Archives in the format of GNU tar, kept by their members. Those of POSIX are read, too.
+//! GNU tar archives, stored as a list of members. POSIX archives can be read, too.
 
 use bytes::{Bytes, BytesMut};
 use tar::{EntryType, Header, PaxExtensions};
 
 use super::Content;
 
-/// The unit of the format.
 const BLOCK: usize = 512;
-/// Archives are filled up to a multiple of this.
+/// Archives are padded to a multiple of this size.
 const RECORD: u64 = 20 * BLOCK as u64;
 
-/// An archive.
+/// A tar archive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Archive {
     members: Vec<Member>,
-    /// Where each member ends.
+    /// The end offset of each member.
     ends: Vec<u64>,
 }
 
 /// A member of an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
-    /// Its path; that of a directory ends with a slash.
+    /// The path, with a trailing slash for a directory.
     pub name: String,
     /// The lower twelve bits of its mode.
     pub mode: u32,
-    /// Its owner, and what he is called.
+    /// The UID and name of the owner.
     pub user: (u32, String),
-    /// Its group, and what it is called.
+    /// The GID and name of the group.
     pub group: (u32, String),
-    /// When it was written, in seconds since 1970.
+    /// The modification time, in seconds since the Unix epoch.
     pub modified: u64,
-    /// What it is.
+    /// The file type.
     pub kind: MemberKind,
-    /// What is in it.
+    /// The file content.
     pub content: Content,
 }
 
-/// What a member of an archive is.
+/// The file type of an archive member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberKind {
     /// A regular file.
@@ -46,23 +45,23 @@ pub enum MemberKind {
     Directory,
     /// A symbolic link to a path.
     Link(String),
-    /// Another name of the member with this path.
+    /// A hard link to the member with this path.
     HardLink(String),
 }
 
-/// Why bytes are no archive.
+/// An error from parsing an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BadArchive {
-    /// They are something else.
+    /// A header is not a valid tar header.
     Header,
-    /// They end too early, within what stands before a member.
+    /// The data is truncated inside a header.
     HeaderEnd,
-    /// They end too early, within a member.
+    /// The data is truncated inside the content of a member.
     End,
 }
 
 impl Member {
-    /// Makes a file of root.
+    /// Creates a file owned by root.
     pub fn file(name: impl Into<String>, content: impl Into<Content>, modified: u64) -> Self {
         Self {
             name: name.into(),
@@ -75,7 +74,7 @@ impl Member {
         }
     }
 
-    /// Makes a directory of root.
+    /// Creates a directory owned by root.
     pub fn directory(name: impl Into<String>, modified: u64) -> Self {
         Self {
             mode: 0o755,
@@ -136,7 +135,7 @@ impl Member {
 }
 
 impl Archive {
-    /// Makes an archive of members.
+    /// Creates an archive from its members.
     pub fn new(members: Vec<Member>) -> Self {
         let mut end = 0;
         let room = |member: &Member| {
@@ -151,7 +150,7 @@ impl Archive {
     ///
     /// # Errors
     ///
-    /// Fails where the content is none, or only a part of one.
+    /// Fails if the content is not an archive, or is truncated.
     pub fn read(content: &Content) -> Result<Self, BadArchive> {
         match Self::read_start(content) {
             (archive, None) => Ok(archive),
@@ -159,7 +158,7 @@ impl Archive {
         }
     }
 
-    /// Reads as much of an archive as there is; also returns what is wrong with the rest.
+    /// Returns the members up to the first error, and that error, if any.
     pub fn read_start(content: &Content) -> (Self, Option<BadArchive>) {
         if let Content::Archive(archive) = content {
             return (Self::clone(archive), None);
@@ -174,12 +173,12 @@ impl Archive {
         &self.members
     }
 
-    /// Returns the member with a path.
+    /// Looks up a member by path.
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|member| member.name == name)
     }
 
-    /// Returns how many bytes it has.
+    /// Returns the serialised size in bytes, including padding.
     pub fn size(&self) -> u64 {
         let members = self.ends.last().copied();
         (members.unwrap_or_default() + 2 * BLOCK as u64).next_multiple_of(RECORD)
@@ -198,7 +197,7 @@ impl Archive {
             let header = member.header();
             let content = at + header.len() as u64;
             at = content + member.content.size().next_multiple_of(BLOCK as u64);
-            // Where the part between `start` and `end` begins and ends, from a place in the archive.
+            // The range `start..end`, relative to the archive offset `place`.
             let inside = |place: u64| (start.max(place) - place, end.max(place) - place);
             let (from, to) = inside(content - header.len() as u64);
             let limit = |place: u64| place.min(header.len() as u64) as usize;

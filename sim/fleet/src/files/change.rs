@@ -1,4 +1,4 @@
-//! Changing: every change checks rights, room, and whether the file system may be written to.
+//! Write operations. They check permissions, free space and read-only mounts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,11 +10,11 @@ use super::{Content, Credentials, Device, Errno, Files, Follow, Kind, Node};
 type Children = BTreeMap<Arc<str>, Arc<Node>>;
 
 impl Files {
-    /// Writes a file: makes it with `mode` where it is not there, else replaces what is in it.
+    /// Replaces the content of a file, or creates the file with `mode`.
     ///
     /// # Errors
     ///
-    /// Fails where its directory is not there, rights are missing, or the disk is full.
+    /// Fails if the parent directory is missing, permission is denied, or the disk is full.
     pub fn write(
         &mut self,
         path: &str,
@@ -26,11 +26,11 @@ impl Files {
         self.put(path, content.into(), mode, who, now)
     }
 
-    /// Adds bytes to the end of a file; makes it where it is not there.
+    /// Appends bytes to a file, creating the file if necessary.
     ///
     /// # Errors
     ///
-    /// Fails as [`Files::write`].
+    /// See [`Files::write`].
     pub fn append(
         &mut self,
         path: &str,
@@ -94,7 +94,7 @@ impl Files {
         }
     }
 
-    /// Adds a node that is not there yet.
+    /// Creates a node at a path that does not exist yet.
     fn add(
         &mut self,
         full: &str,
@@ -122,11 +122,11 @@ impl Files {
         Ok(())
     }
 
-    /// Makes a directory.
+    /// Creates a directory.
     ///
     /// # Errors
     ///
-    /// Fails where something is there already, and as [`Files::write`].
+    /// Fails if the path exists, and in the same cases as [`Files::write`].
     pub fn make_dir(
         &mut self,
         path: &str,
@@ -139,11 +139,11 @@ impl Files {
         self.make_node(path, Kind::Directory(BTreeMap::new()), mode, who, now)
     }
 
-    /// Makes a directory and all that lead to it, as far as they are not there.
+    /// Creates a directory and any missing parents, like `mkdir -p`.
     ///
     /// # Errors
     ///
-    /// Fails where something else than a directory is in the way, and as [`Files::write`].
+    /// Fails if a path component is not a directory, and in the same cases as [`Files::write`].
     pub fn make_dirs(
         &mut self,
         path: &str,
@@ -166,11 +166,11 @@ impl Files {
         Ok(())
     }
 
-    /// Makes a symbolic link.
+    /// Creates a symbolic link.
     ///
     /// # Errors
     ///
-    /// Fails where something is there already, and as [`Files::write`].
+    /// Fails if the path exists, and in the same cases as [`Files::write`].
     pub fn link_symbolic(
         &mut self,
         target: &str,
@@ -181,11 +181,11 @@ impl Files {
         self.make_node(path, Kind::Link(Arc::from(target)), 0o777, who, now)
     }
 
-    /// Makes a node of any kind: a socket, a device, a program.
+    /// Creates a node of any kind, such as a socket, a device or a program.
     ///
     /// # Errors
     ///
-    /// Fails where something is there already, and as [`Files::write`].
+    /// Fails if the path exists, and in the same cases as [`Files::write`].
     pub fn make_node(
         &mut self,
         path: &str,
@@ -202,11 +202,11 @@ impl Files {
         self.add(&full, kind, mode, who, now)
     }
 
-    /// Removes what is no directory.
+    /// Removes any node except a directory, like `unlink(2)`.
     ///
     /// # Errors
     ///
-    /// Fails where it is not there, is a directory, or rights are missing.
+    /// Fails if the path is missing or is a directory, or if permission is denied.
     pub fn remove_file(
         &mut self,
         path: &str,
@@ -226,7 +226,7 @@ impl Files {
     ///
     /// # Errors
     ///
-    /// Fails where it is not there, is not empty, or rights are missing.
+    /// Fails if the directory is missing or not empty, or if permission is denied.
     pub fn remove_dir(
         &mut self,
         path: &str,
@@ -248,11 +248,11 @@ impl Files {
         }
     }
 
-    /// Removes whatever is at a path, and all below.
+    /// Removes a path recursively. Permissions below the path are not checked.
     ///
     /// # Errors
     ///
-    /// Fails where it is not there, or rights are missing at its top.
+    /// Fails if the path is missing or contains a mount point, or if permission is denied.
     pub fn remove_tree(
         &mut self,
         path: &str,
@@ -272,11 +272,11 @@ impl Files {
         self.take(&full, who, now).map(drop)
     }
 
-    /// Moves a node, over what is there already as `rename(2)` does.
+    /// Moves a node, replacing an existing destination, like `rename(2)`.
     ///
     /// # Errors
     ///
-    /// Fails where the two do not fit, and as [`Files::write`].
+    /// Fails if the destination cannot be replaced or is on another mount, and in the same cases as [`Files::write`].
     pub fn rename(
         &mut self,
         from: &str,
@@ -329,18 +329,18 @@ impl Files {
     ///
     /// # Errors
     ///
-    /// Fails where it is not there, or belongs to somebody else.
+    /// Fails if the path is missing, or the caller is neither its owner nor root.
     pub fn set_mode(&mut self, path: &str, mode: u32, who: &Credentials) -> Result<(), Errno> {
         let full = self.owned(path, Follow::Yes, who)?;
         self.node_mut(&full)?.mode = mode & 0o7777;
         self.spread(&full)
     }
 
-    /// Sets owner and group, those that are given.
+    /// Sets the owner and the group. `None` leaves a value unchanged.
     ///
     /// # Errors
     ///
-    /// Fails for everybody but root, other than for a group that the owner is in.
+    /// Fails unless the caller is root, or is the owner and only selects one of their own groups.
     pub fn set_owner(
         &mut self,
         path: &str,
@@ -361,11 +361,11 @@ impl Files {
         self.spread(&full)
     }
 
-    /// Sets the time of the last change.
+    /// Sets the modification time.
     ///
     /// # Errors
     ///
-    /// Fails where it is not there, or may not be written.
+    /// Fails if the path is missing or not writable.
     pub fn set_modified(
         &mut self,
         path: &str,
@@ -383,7 +383,7 @@ impl Files {
         self.spread(&full)
     }
 
-    /// Returns the path of what somebody owns.
+    /// Resolves a path, checking that `who` is its owner or root and that the mount is writable.
     fn owned(&self, path: &str, follow: Follow, who: &Credentials) -> Result<String, Errno> {
         let found = self.find(path, follow, who)?;
         let node = found.node.ok_or(Errno::NotFound)?;
@@ -395,7 +395,7 @@ impl Files {
         Ok(full)
     }
 
-    /// Takes a node out of the tree for good.
+    /// Deletes a node and updates its hard links.
     fn take(&mut self, full: &str, who: &Credentials, now: Duration) -> Result<Arc<Node>, Errno> {
         let node = self.detach(full, who, now)?;
         if !self.linked.is_empty() {
@@ -405,7 +405,7 @@ impl Files {
         Ok(node)
     }
 
-    /// Takes a node out of the tree.
+    /// Removes a node from its parent directory, without updating its hard links.
     fn detach(&mut self, full: &str, who: &Credentials, now: Duration) -> Result<Arc<Node>, Errno> {
         if full == "/" {
             return Err(Errno::Busy);
@@ -449,7 +449,7 @@ impl Files {
         }
     }
 
-    /// Moves the count of bytes in use from `before` to `after` for one node.
+    /// Updates the disk usage of a mount for a node whose size changes from `before` to `after`.
     pub(crate) fn account(&mut self, full: &str, before: u64, after: u64) -> Result<(), Errno> {
         let Some(index) = self.mount_index(full) else {
             return Ok(());
@@ -465,7 +465,7 @@ impl Files {
         Ok(())
     }
 
-    /// Returns a node to change; the path has no links.
+    /// Returns a mutable node. `full` must not contain symbolic links.
     pub(super) fn node_mut(&mut self, full: &str) -> Result<&mut Node, Errno> {
         let mut node = Arc::make_mut(&mut self.root);
         for part in full.split('/').filter(|part| !part.is_empty()) {

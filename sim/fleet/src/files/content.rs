@@ -1,4 +1,4 @@
-//! What is in a file.
+//! File content, either stored or generated on demand.
 
 use std::sync::Arc;
 
@@ -6,27 +6,27 @@ use bytes::Bytes;
 
 use super::Archive;
 
-/// What is in a file.
+/// The content of a regular file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
-    /// These bytes.
+    /// Bytes stored in memory.
     Bytes(Bytes),
-    /// Many bytes that nobody looks at one by one: made from a seed when they are read.
+    /// A large file whose exact bytes do not matter. They are generated from a seed on each read.
     Large {
-        /// How many.
+        /// The size in bytes.
         size: u64,
-        /// What they are made from.
+        /// The seed of the generator.
         seed: u64,
     },
-    /// An archive, by its members: its bytes are made when they are read.
+    /// A tar archive, stored as its members and serialised on each read.
     Archive(Arc<Archive>),
-    /// A program, by the name under which it is simulated.
+    /// An executable, identified by the name of the simulated program.
     Program(Arc<str>),
-    /// Made anew at each reading, from what the host is.
+    /// A file generated from the host's current state on each read.
     Live(Live),
 }
 
-/// A file of `/proc` or `/sys` that tells what the host is now.
+/// A file in `/proc` or `/sys` that reports the host's current state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Live {
     /// `/proc/uptime`.
@@ -50,7 +50,7 @@ pub enum Live {
 }
 
 impl Content {
-    /// Returns how many bytes there are; programs and live files have a length of their own kind.
+    /// Returns the size in bytes. Programs report 64 KiB, and live files 0.
     pub fn size(&self) -> u64 {
         match self {
             Self::Bytes(bytes) => bytes.len() as u64,
@@ -61,7 +61,7 @@ impl Content {
         }
     }
 
-    /// Returns the bytes as text; empty for what is not kept as bytes.
+    /// Returns the content as text, or an empty string if it is not stored as bytes.
     pub fn text(&self) -> std::borrow::Cow<'_, str> {
         match self {
             Self::Bytes(bytes) => String::from_utf8_lossy(bytes),
@@ -69,13 +69,12 @@ impl Content {
         }
     }
 
-    /// Returns all bytes, as [`Content::slice`] has them.
+    /// Returns the entire content. See [`Content::slice`].
     pub fn whole(&self) -> Bytes {
         self.slice(0, usize::MAX)
     }
 
-    /// Returns the bytes from `offset`, at most `length`: those of a large file are made here. A
-    /// live file has none of its own.
+    /// Returns up to `length` bytes from `offset`, generating them if necessary. Returns no bytes for a live file.
     pub fn slice(&self, offset: u64, length: usize) -> Bytes {
         let end = self.size().min(offset.saturating_add(length as u64));
         if offset >= end {

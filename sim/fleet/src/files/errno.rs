@@ -1,6 +1,6 @@
-//! Why a file operation fails, in the words of the C library.
+//! File system errors, with the messages of `strerror(3)`.
 
-/// Why a file operation fails.
+/// The error of a file operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Errno {
     /// ENOENT.

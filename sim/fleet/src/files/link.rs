@@ -1,4 +1,4 @@
-//! Files with several names: their nodes are shared, and a change is one of all of them.
+//! Hard links. All names of a file share one node, so a change is visible through each of them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,11 +7,11 @@ use super::change::children_of;
 use super::{Credentials, Errno, Files, Follow, Kind, Node};
 
 impl Files {
-    /// Gives a file another name.
+    /// Creates a hard link to `target` at `path`.
     ///
     /// # Errors
     ///
-    /// Fails for a directory, where something is there already, across file systems, and as
+    /// Fails if `target` is a directory, `path` exists, the two are on different mounts, and in the same cases as
     /// [`Files::write`].
     pub fn link_hard(
         &mut self,
@@ -45,7 +45,7 @@ impl Files {
         self.spread(&old)
     }
 
-    /// Lets all names of what is at a path lead to it as it is now.
+    /// Propagates the current node at `full` to all of its hard links.
     pub(super) fn spread(&mut self, full: &str) -> Result<(), Errno> {
         if self.linked.is_empty() {
             return Ok(());
@@ -56,7 +56,7 @@ impl Files {
             return Err(Errno::NotDirectory);
         };
         let Some(node) = children.get(name).map(Arc::clone) else {
-            // The root has one name.
+            // The root directory has no hard links.
             return Ok(());
         };
         for path in self.linked.get(&node.inode).cloned().unwrap_or_default() {
@@ -67,7 +67,7 @@ impl Files {
         Ok(())
     }
 
-    /// Puts a node at a path, over what is there.
+    /// Inserts a node at a path, replacing any existing node.
     pub(crate) fn place(&mut self, full: &str, node: Arc<Node>) -> Result<(), Errno> {
         let (directory, name) = super::split(full);
         let parent = self.node_mut(directory)?;
@@ -75,8 +75,7 @@ impl Files {
         Ok(())
     }
 
-    /// Forgets the names at and below a path that is gone; returns how many bytes stay under
-    /// others.
+    /// Drops the hard links at and below a deleted path. Returns the disk space that other links keep in use.
     pub(super) fn forget_names(&mut self, full: &str) -> Result<u64, Errno> {
         let mut stays = 0;
         for (inode, paths) in self.linked.as_ref().clone() {
@@ -106,7 +105,7 @@ impl Files {
         Arc::make_mut(&mut self.linked).insert(inode, paths);
     }
 
-    /// Lets the names at and below a path be those at and below another one.
+    /// Updates the recorded paths of hard links after `from` was renamed to `to`.
     pub(super) fn move_names(&mut self, from: &str, to: &str) {
         if self.linked.is_empty() {
             return;
@@ -120,7 +119,7 @@ impl Files {
     }
 }
 
-/// Returns where a path is after a move of `from`, where it is at or below that.
+/// Returns `path` after renaming `from` to `to`, or `None` if it is not at or below `from`.
 fn moved(path: &str, from: &str, to: &str) -> Option<String> {
     let rest = path.strip_prefix(from)?;
     (rest.is_empty() || rest.starts_with('/')).then(|| format!("{to}{rest}"))

@@ -1,29 +1,29 @@
-//! Looking: paths, links, rights.
+//! Path resolution and read operations, with symbolic links and permission checks.
 
 use std::sync::Arc;
 
 use super::node::{READ, SEARCH};
 use super::{Content, Credentials, Errno, Files, Kind, Node, Stat};
 
-/// How many symbolic links a path may have, as in Linux.
+/// The maximum number of symbolic links followed in one path, as in Linux.
 const MOST_LINKS: usize = 40;
-/// How deep most paths go.
+/// The initial capacity for path components.
 const USUAL_DEPTH: usize = 8;
 
 /// Whether a symbolic link at the end of a path is followed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Follow {
-    /// It is.
+    /// Operate on the target of the link.
     Yes,
-    /// The link itself is meant.
+    /// Operate on the link itself.
     No,
 }
 
-/// Where a path leads.
+/// The result of resolving a path.
 pub(super) struct Found<'a, 'p> {
-    /// The names from the root on, no link among them but the last.
+    /// The path components from the root. Only the last can be a symbolic link.
     names: Vec<&'p str>,
-    /// What is there, if anything is.
+    /// The node, if the path exists.
     pub(super) node: Option<&'a Node>,
     /// Whether the path ends with a slash.
     pub(super) wants_directory: bool,
@@ -36,7 +36,7 @@ impl Found<'_, '_> {
 }
 
 impl Files {
-    /// Walks a path; the last name need not be there.
+    /// Resolves a path. The last component need not exist.
     pub(super) fn find<'a: 'p, 'p>(
         &'a self,
         path: &'p str,
@@ -47,7 +47,7 @@ impl Files {
             return Err(Errno::NotFound);
         }
         let mut rest = parts(path);
-        // What links on the way stand for comes first; the next name is the last.
+        // A stack of components from link targets, which are resolved before the rest of the path.
         let mut of_links: Vec<&'p str> = Vec::new();
         let mut wants_directory = path.ends_with('/');
         let mut stack: Vec<(&'p str, &'a Node)> = Vec::with_capacity(USUAL_DEPTH);
@@ -107,29 +107,29 @@ impl Files {
         })
     }
 
-    /// Returns what is at a path.
+    /// Returns the node at a path.
     ///
     /// # Errors
     ///
-    /// Fails where nothing is there, or the way there is barred.
+    /// Fails if the path does not exist or cannot be traversed.
     pub fn node(&self, path: &str, follow: Follow, who: &Credentials) -> Result<&Node, Errno> {
         self.find(path, follow, who)?.node.ok_or(Errno::NotFound)
     }
 
-    /// Returns what `stat(2)` tells.
+    /// Returns the metadata of a path, like `stat(2)`.
     ///
     /// # Errors
     ///
-    /// Fails as [`Files::node`].
+    /// See [`Files::node`].
     pub fn stat(&self, path: &str, follow: Follow, who: &Credentials) -> Result<Stat, Errno> {
         self.node(path, follow, who).map(Node::stat)
     }
 
-    /// Returns the path without links; the last name need not be there.
+    /// Returns the path with symbolic links resolved. The last component need not exist.
     ///
     /// # Errors
     ///
-    /// Fails where the way there is barred.
+    /// Fails if the path cannot be traversed.
     pub fn resolve(&self, path: &str, follow: Follow, who: &Credentials) -> Result<String, Errno> {
         self.find(path, follow, who).map(|found| found.path())
     }
@@ -138,7 +138,7 @@ impl Files {
     ///
     /// # Errors
     ///
-    /// Fails where it is no file, or may not be read.
+    /// Fails if the path is not a readable regular file.
     pub fn read(&self, path: &str, who: &Credentials) -> Result<Content, Errno> {
         let node = self.node(path, Follow::Yes, who)?;
         if !node.allows(who, READ) {
@@ -152,13 +152,13 @@ impl Files {
         }
     }
 
-    /// Returns the text of a file as root reads it; `None` where there is no such file.
+    /// Reads a file as text with root permissions. Returns `None` if there is no such file.
     pub fn text(&self, path: &str) -> Option<String> {
         let content = self.read(path, &Credentials::root()).ok()?;
         Some(content.text().into_owned())
     }
 
-    /// Returns whether something is at a path, as root sees it.
+    /// Returns whether a path exists, using root permissions.
     pub fn exists(&self, path: &str) -> bool {
         self.node(path, Follow::Yes, &Credentials::root()).is_ok()
     }
@@ -167,7 +167,7 @@ impl Files {
     ///
     /// # Errors
     ///
-    /// Fails where it is no directory, or may not be read.
+    /// Fails if the path is not a readable directory.
     pub fn list(&self, path: &str, who: &Credentials) -> Result<Vec<String>, Errno> {
         let node = self.node(path, Follow::Yes, who)?;
         let Kind::Directory(children) = &node.kind else {
@@ -179,13 +179,13 @@ impl Files {
         Ok(children.keys().map(|name| name.to_string()).collect())
     }
 
-    /// Calls `visit` with every path at which another tree differs, with what is there in this one
-    /// and in the other. What the two have in common is not looked at.
+    /// Calls `visit` for each path at which the trees differ, with the nodes of `self` and `other`.
+    /// Shared subtrees are skipped.
     pub fn compare<'a>(&'a self, other: &'a Self, visit: &mut Visit<'a, '_>) {
         compare_below("", &self.root, &other.root, visit);
     }
 
-    /// Calls `visit` with every path below a directory and what is there, parents first.
+    /// Calls `visit` with each path and node below a directory, parents first.
     pub fn visit(&self, path: &str, visit: &mut dyn FnMut(&str, &Node)) {
         if let Ok(node) = self.node(path, Follow::No, &Credentials::root()) {
             visit_below(path.trim_end_matches('/'), node, visit);
@@ -193,7 +193,7 @@ impl Files {
     }
 }
 
-/// Told of a path, and of what is there in one tree and in another.
+/// A callback that receives a path and its node in each of two trees.
 type Visit<'a, 'b> = dyn FnMut(&str, Option<&'a Node>, Option<&'a Node>) + 'b;
 
 fn compare_below<'a>(

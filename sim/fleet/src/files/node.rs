@@ -1,4 +1,4 @@
-//! A file, a directory, a link, a device.
+//! File system nodes: their types, metadata and permissions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub enum Device {
     Full,
     /// `/dev/urandom`, `/dev/random`.
     Random,
-    /// `/dev/tty`: nobody has one.
+    /// `/dev/tty`, as seen by a process without a controlling terminal.
     Terminal,
     /// `/dev/stdin`.
     Stdin,
@@ -27,7 +27,7 @@ pub enum Device {
     Stderr,
 }
 
-/// The device files that every Linux has.
+/// The device files present on every Linux host.
 pub(crate) const DEVICES: [(&str, Device); 9] = [
     ("/dev/null", Device::Null),
     ("/dev/zero", Device::Zero),
@@ -40,7 +40,7 @@ pub(crate) const DEVICES: [(&str, Device); 9] = [
     ("/dev/stderr", Device::Stderr),
 ];
 
-/// What a node is.
+/// The type and content of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Kind {
     /// A directory.
@@ -49,7 +49,7 @@ pub enum Kind {
     File(Content),
     /// A symbolic link.
     Link(Arc<str>),
-    /// A socket that somebody listens on.
+    /// A listening Unix socket.
     Socket,
     /// A named pipe.
     Fifo,
@@ -66,17 +66,17 @@ pub struct Node {
     pub uid: u32,
     /// The group.
     pub gid: u32,
-    /// When it was last written, as time since 1970.
+    /// The modification time, since the Unix epoch.
     pub modified: Duration,
-    /// Its number.
+    /// The inode number.
     pub inode: u64,
-    /// How many names it has; of a directory, 1.
+    /// The number of hard links; always 1 for a directory.
     pub names: u64,
-    /// What it is.
+    /// The type and content.
     pub kind: Kind,
 }
 
-/// What `stat(2)` tells.
+/// File metadata, as returned by `stat(2)`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stat {
     /// The lower twelve bits of the mode.
@@ -85,17 +85,17 @@ pub struct Stat {
     pub uid: u32,
     /// The group.
     pub gid: u32,
-    /// When it was last written, as time since 1970.
+    /// The modification time, since the Unix epoch.
     pub modified: Duration,
-    /// Its number.
+    /// The inode number.
     pub inode: u64,
     /// Its length in bytes.
     pub size: u64,
-    /// `d`, `-`, `l`, `s`, `p`, `c`: as `ls -l` has it.
+    /// The file type as `ls -l` prints it: `d`, `-`, `l`, `s`, `p` or `c`.
     pub letter: char,
     /// The target of a symbolic link.
     pub target: Option<Arc<str>>,
-    /// How many names it has; for a directory, two and one for each directory in it.
+    /// The number of hard links; for a directory, 2 plus the number of subdirectories.
     pub links: u64,
 }
 
@@ -111,13 +111,13 @@ impl Stat {
     }
 }
 
-/// What somebody wants to do with a node: bits as in a mode.
+/// Requested access, as permission bits of a file mode.
 pub(super) const READ: u32 = 4;
 pub(super) const WRITE: u32 = 2;
 pub(super) const SEARCH: u32 = 1;
 
 impl Node {
-    /// Makes an empty directory.
+    /// Creates an empty directory.
     pub fn directory(mode: u32, uid: u32, gid: u32, modified: Duration, inode: u64) -> Self {
         Self {
             mode,
@@ -130,7 +130,7 @@ impl Node {
         }
     }
 
-    /// Returns what it tells of itself.
+    /// Returns the node's metadata.
     pub fn stat(&self) -> Stat {
         let (letter, size, target) = match &self.kind {
             Kind::Directory(_) => ('d', 4096, None),
@@ -158,7 +158,7 @@ impl Node {
         }
     }
 
-    /// Returns whether somebody may do all of `wanted` (bits as in a mode) with it.
+    /// Returns whether `who` has all permissions in `wanted` (`rwx` bits).
     pub fn allows(&self, who: &Credentials, wanted: u32) -> bool {
         if who.uid == 0 {
             let runs = matches!(self.kind, Kind::Directory(_)) || self.mode & 0o111 != 0;
@@ -174,7 +174,7 @@ impl Node {
         (self.mode >> shift) & wanted == wanted
     }
 
-    /// Returns how many bytes it takes on a disk.
+    /// Returns the disk usage in bytes, including descendants.
     pub(crate) fn blocks(&self) -> u64 {
         match &self.kind {
             Kind::File(content) => content.size().div_ceil(4096) * 4096,

@@ -1,12 +1,12 @@
-//! Keys of repositories: texts that name their fingerprint.
+//! Fake OpenPGP keys for repositories, which contain only their fingerprint.
 
-/// Whose the keys of repositories are.
+/// The user ID of all repository keys.
 pub const OWNER: &str = "Package repository";
 
-/// The first line of a key in its armour.
+/// The first line of an ASCII-armoured public key.
 pub const BEGIN: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----";
 
-/// Returns a public key in its armour. What is inside is the fingerprint: nobody computes with it.
+/// Returns an ASCII-armoured public key. The body is just the fingerprint, as no cryptography is performed.
 pub fn armoured(fingerprint: &str) -> String {
     format!("{BEGIN}\n\n{fingerprint}\n-----END PGP PUBLIC KEY BLOCK-----\n")
 }

@@ -1,5 +1,5 @@
-//! Packages of hosts: what is installed, what repositories offer, what an installation leads to.
-//! Deciding only; the programs do it. Debian's way is here, that of rpm in [`rpm`].
+//! Installed packages, repository contents and dependency resolution. This module only plans changes;
+//! the simulated programs apply them. Debian's rules are here, and rpm's are in [`rpm`].
 
 pub mod armour;
 mod offer;
@@ -13,19 +13,19 @@ use std::sync::Arc;
 pub use offer::{Index, Metadata, Repository, Signature};
 pub use solve::{Broken, Plan, Recommended, Request, Unavailable, plan_install, plan_remove};
 
-/// The key by which the distribution itself signs: every host of it trusts it.
+/// The fingerprint of the distribution's own signing key, which all of its hosts trust.
 pub const DISTRIBUTION_KEY: &str = "F6ECB3762474EDA9D21B7022871920D1991BC93C";
 
-/// A file that a package brings.
+/// A file that a package installs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PackageFile {
     /// A directory.
     Directory(String),
-    /// A program, simulated under the last part of its path.
+    /// An executable. Its file name selects the simulated program.
     Program(String),
-    /// A text; path, mode, content.
+    /// A text file: path, mode, content.
     Text(String, u32, String),
-    /// A text that `remove` leaves and `purge` takes.
+    /// A configuration file, which `remove` keeps and `purge` deletes.
     Configuration(String, u32, String),
     /// A symbolic link: path, target.
     Link(String, String),
@@ -59,17 +59,17 @@ pub enum Comparison {
     AtMost,
 }
 
-/// A package that another one names, with the versions that will do.
+/// A reference to a package, with an optional version constraint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Relation {
     /// The name.
     pub name: String,
-    /// The versions that will do; all without.
+    /// The version constraint; `None` accepts any version.
     pub version: Option<(Comparison, String)>,
 }
 
 impl Relation {
-    /// Reads `name` or `name (>= 1.2)`.
+    /// Parses `name` or `name (>= 1.2)`.
     pub fn parse(text: &str) -> Self {
         let text = text.trim();
         let Some((name, rest)) = text.split_once('(') else {
@@ -94,7 +94,7 @@ impl Relation {
         }
     }
 
-    /// Returns whether a version of the package will do.
+    /// Returns whether `version` satisfies the constraint.
     pub fn accepts(&self, version: &str) -> bool {
         self.version.as_ref().is_none_or(|(comparison, wanted)| {
             let order = version::compare(version, wanted);
@@ -126,12 +126,12 @@ impl std::fmt::Display for Relation {
     }
 }
 
-/// The paths of a package of the base system, with blanks between them.
+/// The space-separated file list of a base system package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Paths {
-    /// These, in the order of its archive.
+    /// The complete list, in archive order.
     All(&'static str),
-    /// These, and others.
+    /// A partial list.
     Some(&'static str),
 }
 
@@ -142,14 +142,14 @@ impl Default for Paths {
 }
 
 impl Paths {
-    /// Returns those that are known.
+    /// Returns the listed paths.
     pub fn known(self) -> impl Iterator<Item = &'static str> {
         let (Self::All(paths) | Self::Some(paths)) = self;
         paths.split(' ').filter(|path| !path.is_empty())
     }
 }
 
-/// A package in one version.
+/// One version of a package.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Package {
     /// Its name.
@@ -158,37 +158,37 @@ pub struct Package {
     pub version: String,
     /// `amd64`, `all`, …
     pub architecture: String,
-    /// What it needs: each entry is a choice.
+    /// The dependencies. Each entry is a list of alternatives.
     pub depends: Vec<Vec<Relation>>,
-    /// What comes with it by default, although it works without.
+    /// Optional dependencies that are installed by default.
     pub recommends: Vec<Relation>,
-    /// What it cannot live with.
+    /// Packages that cannot be installed at the same time.
     pub conflicts: Vec<Relation>,
-    /// What it provides besides its name (rpm).
+    /// Capabilities besides the package's own name (rpm).
     pub provides: Vec<Relation>,
-    /// What it takes the place of (rpm).
+    /// Packages that this one replaces (rpm).
     pub obsoletes: Vec<Relation>,
     /// Its license (rpm).
     pub license: String,
-    /// Who made it (rpm).
+    /// The vendor (rpm).
     pub vendor: String,
-    /// Where more is said of it (rpm).
+    /// The home page (rpm).
     pub url: String,
-    /// Its first line of description.
+    /// The first line of the description.
     pub summary: String,
     /// `admin`, `web`, …
     pub section: String,
     /// `optional`, `required`, …
     pub priority: String,
-    /// How many bytes it takes to fetch.
+    /// The download size in bytes.
     pub size: u64,
-    /// How many bytes it takes when it is installed.
+    /// The installed size in bytes.
     pub installed_size: u64,
-    /// What it brings.
+    /// The files to install.
     pub files: Vec<PackageFile>,
-    /// Of a package of the base system, whose files are there from the start: its paths.
+    /// The file list of a base system package, whose files are preinstalled.
     pub paths: Paths,
-    /// Whether it may be there once for each architecture: then its name is shown with that.
+    /// Whether the package is `Multi-Arch: same`, so that dpkg appends the architecture to its name.
     pub is_for_each: bool,
     /// Maintainer scripts by name (`postinst`, `prerm`, `postrm`).
     pub scripts: BTreeMap<String, String>,
@@ -203,7 +203,7 @@ impl Package {
         }
     }
 
-    /// Makes a package of a base system, of which nothing but its version matters.
+    /// Creates a base system package with minimal metadata.
     pub fn base(name: &str, version: &str, architecture: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -215,21 +215,21 @@ impl Package {
     }
 }
 
-/// How far an installation has come.
+/// The dpkg status of a package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// It is all there.
+    /// Unpacked and configured.
     Installed,
-    /// It was removed; its configuration files are left.
+    /// Removed, except for the configuration files.
     ConfigFiles,
-    /// Its files are there; nothing is set up.
+    /// Unpacked, but not configured.
     Unpacked,
-    /// Setting up has begun and not ended.
+    /// Configuration has started, but not finished.
     HalfConfigured,
 }
 
 impl State {
-    /// Returns the word that `dpkg-query` has for it.
+    /// Returns the status as `dpkg-query` prints it.
     pub fn word(self) -> &'static str {
         match self {
             Self::Installed => "installed",
@@ -253,24 +253,24 @@ impl State {
 /// A package on a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Installed {
-    /// Which.
+    /// The package.
     pub package: Arc<Package>,
-    /// How far.
+    /// The installation status.
     pub state: State,
-    /// Whether it came because another one needs it.
+    /// Whether the package was installed automatically, as a dependency.
     pub is_automatic: bool,
-    /// Whether it must stay as it is (`apt-mark hold`).
+    /// Whether the package is on hold (`apt-mark hold`).
     pub is_held: bool,
-    /// The version that was set up last, while this one is not set up yet; empty if there is none (deb).
+    /// The last configured version, while this one is unconfigured; empty if there is none (deb).
     pub set_up_before: String,
-    /// The repository that it came from; empty for what was there from the start (rpm).
+    /// The source repository; empty for preinstalled packages (rpm).
     pub origin: String,
-    /// When it was installed, as time since 1970.
+    /// The installation time, since the Unix epoch.
     pub since: std::time::Duration,
 }
 
 impl Installed {
-    /// Returns a package that somebody has asked for, as it is once it is set up.
+    /// Creates the record of a manually installed, fully configured package.
     pub fn new(package: Arc<Package>, since: std::time::Duration) -> Self {
         Self {
             package,
@@ -284,59 +284,58 @@ impl Installed {
     }
 }
 
-/// Somebody who holds a lock of the package manager.
+/// A process that holds a package manager lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holder {
-    /// The id of the process.
+    /// The PID.
     pub pid: u32,
-    /// Its name.
+    /// The process name.
     pub name: String,
-    /// When it lets go, as time since the start of the fleet; with its process, where there is no
-    /// such time.
+    /// When the lock is released, relative to the fleet's start. If `None`, it is held until the process exits.
     pub until: Option<std::time::Duration>,
 }
 
 /// The packages of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Packages {
-    /// What is installed, or has been. Hosts share what is the same on them.
+    /// The package database, including removed packages. Hosts share identical entries.
     pub installed: Arc<BTreeMap<String, Arc<Installed>>>,
-    /// What `apt-get update` has fetched.
+    /// The indexes that `apt-get update` has fetched.
     pub indexes: Arc<Vec<Index>>,
-    /// What it has fetched into other directories than its own (`Dir::State::lists`).
+    /// Indexes fetched into non-default directories (`Dir::State::lists`).
     pub lists: Arc<BTreeMap<String, Arc<Vec<Index>>>>,
-    /// Who changes packages now.
+    /// The holder of the lock for changing packages.
     pub holder: Option<Holder>,
-    /// Who fetches indexes now.
+    /// The holder of the lock for fetching indexes.
     pub list_holder: Option<Holder>,
-    /// What repositories have told, by their id (rpm).
+    /// The cached metadata, by repository ID (rpm).
     pub metadata: Arc<BTreeMap<String, Metadata>>,
-    /// The fingerprints of keys that packages may be signed by (rpm).
+    /// The fingerprints of the trusted signing keys (rpm).
     pub keys: Vec<String>,
-    /// Whether the database of what is installed cannot be read.
+    /// Whether the package database is corrupt.
     pub is_damaged: bool,
 }
 
 impl Packages {
-    /// Returns an installed package; none that has only left its configuration.
+    /// Returns an installed package, or `None` if at most its configuration files remain.
     pub fn get(&self, name: &str) -> Option<&Installed> {
         let found = self.installed.get(name).map(|one| &**one);
         found.filter(|one| one.state != State::ConfigFiles)
     }
 
-    /// Takes note of how a package is now.
+    /// Inserts or replaces the record of a package.
     pub fn set(&mut self, installed: Installed) {
         let name = installed.package.name.clone();
         Arc::make_mut(&mut self.installed).insert(name, Arc::new(installed));
     }
 
-    /// Returns a package that is installed, or has been, to change how it is.
+    /// Returns the mutable record of a package, even if only its configuration files remain.
     pub fn get_mut(&mut self, name: &str) -> Option<&mut Installed> {
         let found = Arc::make_mut(&mut self.installed).get_mut(name);
         found.map(Arc::make_mut)
     }
 
-    /// Returns the version of a package that was set up last; empty if there is none (deb).
+    /// Returns the last configured version of a package; empty if there is none (deb).
     pub fn set_up_last(&self, name: &str) -> String {
         let found = self.installed.get(name);
         let version = found.map(|one| match one.state {
@@ -346,14 +345,14 @@ impl Packages {
         version.unwrap_or_default()
     }
 
-    /// Sets how far a package is.
+    /// Sets the installation status of a package.
     pub fn set_state(&mut self, name: &str, state: State) {
         if let Some(one) = self.get_mut(name) {
             one.state = state;
         }
     }
 
-    /// Forgets a package.
+    /// Deletes the record of a package.
     pub fn forget(&mut self, name: &str) {
         Arc::make_mut(&mut self.installed).remove(name);
     }
@@ -366,7 +365,7 @@ impl Packages {
         halfway.map(|one| one.package.name.clone()).collect()
     }
 
-    /// Returns all versions that repositories offer of a package, the newest first.
+    /// Returns all available versions of a package, newest first.
     pub fn offers(&self, name: &str) -> Vec<(&Index, &Arc<Package>)> {
         let mut found: Vec<(&Index, &Arc<Package>)> = self
             .indexes
@@ -378,8 +377,7 @@ impl Packages {
         found
     }
 
-    /// Returns what would be installed of a package if no version is asked for: the newest, unless
-    /// a newer one is there.
+    /// Returns the version to install by default: the newest of the available and installed versions.
     pub fn candidate(&self, name: &str) -> Option<Arc<Package>> {
         let offered = self
             .offers(name)
@@ -396,7 +394,7 @@ impl Packages {
     }
 }
 
-/// Returns what Debian calls a machine: `amd64` for `x86_64`.
+/// Returns Debian's name for an architecture, such as `amd64` for `x86_64`.
 pub fn debian_architecture(machine: &str) -> &'static str {
     match machine {
         "aarch64" => "arm64",

@@ -1,4 +1,4 @@
-//! What repositories offer.
+//! Package repositories, and the indexes that hosts cache from them.
 
 use std::sync::Arc;
 
@@ -7,18 +7,18 @@ use super::Package;
 /// How a repository is signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Signature {
-    /// With its key.
+    /// Signed with the repository's key.
     Good,
-    /// With another key.
+    /// Signed with a different key.
     OtherKey,
-    /// Not at all.
+    /// Unsigned.
     Missing,
 }
 
-/// A repository, as its server has it: one component of one suite.
+/// The server side of a repository: one component of one suite.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Repository {
-    /// Its address without a slash at the end (`https://repos.mirantis.com/ubuntu`).
+    /// The URL, without a trailing slash (`https://repos.mirantis.com/ubuntu`).
     pub url: String,
     /// The suite (`jammy`).
     pub suite: String,
@@ -28,34 +28,34 @@ pub struct Repository {
     pub key: String,
     /// How it is signed.
     pub signature: Signature,
-    /// What is in it.
+    /// The available packages.
     pub packages: Arc<Vec<Arc<Package>>>,
 }
 
 /// A list of packages that a host has fetched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Index {
-    /// The address of the repository.
+    /// The URL of the repository.
     pub url: String,
     /// The suite.
     pub suite: String,
     /// The component.
     pub component: String,
-    /// What was in it.
+    /// The packages available when the index was fetched.
     pub packages: Arc<Vec<Arc<Package>>>,
 }
 
-/// What a host knows of a repository of rpm packages.
+/// A host's cached metadata for an rpm repository.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Metadata {
-    /// The address of the repository, variables replaced.
+    /// The URL of the repository, with variables expanded.
     pub url: String,
-    /// When it was fetched, as time since 1970.
+    /// The download time, since the Unix epoch.
     pub fetched: std::time::Duration,
     /// The fingerprint of its key.
     pub key: String,
     /// How it is signed.
     pub signature: Signature,
-    /// What is in it.
+    /// The packages available when the metadata was fetched.
     pub packages: Arc<Vec<Arc<Package>>>,
 }

@@ -1,21 +1,21 @@
-//! What an installation or a removal leads to.
+//! Dependency resolution for installing and removing Debian packages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Package, Packages, Relation, State};
 
-/// A package that is asked for.
+/// A requested package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
     /// Its name.
     pub name: String,
-    /// The version, where one is asked for.
+    /// The exact version, if specified.
     pub version: Option<String>,
 }
 
 impl Request {
-    /// Reads `name` or `name=version`.
+    /// Parses `name` or `name=version`.
     pub fn parse(text: &str) -> Self {
         match text.split_once('=') {
             Some((name, version)) => Self {
@@ -30,10 +30,10 @@ impl Request {
     }
 }
 
-/// What will happen, in its order.
+/// The planned package changes, in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Packages to install that are not there; those that others need come first.
+    /// New packages to install, dependencies first.
     pub install: Vec<Arc<Package>>,
     /// Packages to replace by a newer version.
     pub upgrade: Vec<Arc<Package>>,
@@ -41,25 +41,25 @@ pub struct Plan {
     pub downgrade: Vec<Arc<Package>>,
     /// Names of packages to remove.
     pub remove: Vec<String>,
-    /// Names of packages that come only because others need them.
+    /// Names of packages that are installed only as dependencies.
     pub automatic: Vec<String>,
-    /// Names, with their versions, that are there already.
+    /// Names and versions of requested packages that are already installed.
     pub already: Vec<(String, String)>,
-    /// Names of packages that are recommended and do not come.
+    /// Names of recommended packages that will not be installed.
     pub recommended: Vec<String>,
 }
 
-/// What becomes of recommended packages.
+/// How to handle recommended packages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Recommended {
-    /// They come, too.
+    /// Install them.
     Installed,
-    /// They are only named.
+    /// Only list them.
     Named,
 }
 
 impl Plan {
-    /// Returns whether nothing will happen.
+    /// Returns whether there is nothing to do.
     pub fn is_empty(&self) -> bool {
         self.install.is_empty()
             && self.upgrade.is_empty()
@@ -78,14 +78,14 @@ impl Plan {
     }
 }
 
-/// A package that nobody offers.
+/// A reason why a request cannot be satisfied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Unavailable {
     /// There is no such package.
     Package(String),
-    /// There is no such version of it.
+    /// The package exists, but not in this version.
     Version(String, String),
-    /// It is named by others, and nobody offers it.
+    /// Other packages refer to the package, but it has no installation candidate.
     Candidate(String),
     /// Dependencies that cannot be met.
     Broken(Vec<Broken>),
@@ -94,19 +94,19 @@ pub enum Unavailable {
 /// A dependency that cannot be met.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Broken {
-    /// Whose.
+    /// The dependent package.
     pub package: String,
     /// The relation.
     pub relation: String,
-    /// Why not, as apt words it.
+    /// The explanation, in apt's wording.
     pub reason: String,
 }
 
-/// Returns what installing leads to.
+/// Plans an installation.
 ///
 /// # Errors
 ///
-/// Fails where something is not to be had.
+/// Fails if a package, version or dependency is unavailable.
 pub fn plan_install(
     packages: &Packages,
     requests: &[Request],
@@ -139,11 +139,11 @@ pub fn plan_install(
     }
 }
 
-/// Returns what removing leads to: those that need what is removed go, too.
+/// Plans the removal of packages and their dependents.
 ///
 /// # Errors
 ///
-/// Fails where there is no such package at all.
+/// Fails if a package is neither installed nor available.
 pub fn plan_remove(
     packages: &Packages,
     names: &[String],
@@ -213,7 +213,7 @@ impl Work<'_> {
         }
     }
 
-    /// Adds a package behind all that it needs.
+    /// Adds a package to the plan, after its dependencies.
     fn add(&mut self, package: &Arc<Package>, is_asked_for: bool) {
         let name = package.name.clone();
         let planned = self.plan.unpacks();
@@ -258,7 +258,7 @@ impl Work<'_> {
         }
     }
 
-    /// Adds what a new package recommends, where that can be had.
+    /// Installs or lists the recommendations of a new package.
     fn recommend(&mut self, package: &Package) {
         for relation in &package.recommends {
             let name = &relation.name;

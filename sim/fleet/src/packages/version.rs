@@ -1,4 +1,4 @@
-//! The order of versions, as `deb-version(7)` has it.
+//! Debian version comparison, following `deb-version(7)`.
 
 use std::cmp::Ordering;
 
@@ -50,7 +50,7 @@ fn cut(text: &[u8], belongs: impl Fn(&u8) -> bool) -> (&[u8], &[u8]) {
     text.split_at(end.unwrap_or(text.len()))
 }
 
-/// `~` before the end, the end before letters, letters before everything else.
+/// Returns the sort key of a character: first `~`, then the end of the string, letters, and all others.
 fn weight(byte: Option<&u8>) -> i32 {
     match byte {
         Some(b'~') => -1,

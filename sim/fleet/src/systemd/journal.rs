@@ -1,4 +1,4 @@
-//! What services have said.
+//! The systemd journal: a bounded log of service messages.
 
 use std::collections::VecDeque;
 
@@ -11,17 +11,17 @@ const KEPT_OF_ONE: usize = 200;
 /// A line of the journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// When, in microseconds since 1970.
+    /// The timestamp, in microseconds since the Unix epoch.
     pub at: u64,
     /// The unit that it belongs to.
     pub unit: String,
-    /// Who says it.
+    /// The syslog identifier.
     pub identifier: String,
-    /// The process; 0 without one.
+    /// The PID, or 0 if there is none.
     pub pid: u32,
-    /// What is said.
+    /// The message.
     pub message: String,
-    /// Whether it is an error, or worse.
+    /// Whether the priority is `err` or more severe.
     pub is_error: bool,
 }
 
@@ -32,7 +32,7 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Adds a line; the oldest goes where there are too many.
+    /// Appends an entry. If the overall or per-unit limit is reached, evicts the oldest entry under that limit.
     pub fn add(&mut self, entry: Entry) {
         let is_own = |one: &Entry| one.unit == entry.unit;
         if self.entries.len() >= KEPT {

@@ -1,5 +1,5 @@
-//! systemd: units are files of the host; what was read of them, what runs, and the journal are
-//! here. Deciding only; the program `systemctl` does it.
+//! The state of systemd: units loaded from the host's files, their runtime state, and the journal.
+//! The simulated `systemctl` starts and stops the units.
 
 mod journal;
 mod state;
@@ -15,7 +15,7 @@ pub use unit::{Behaviour, Load, Unit, full_name, is_known};
 
 pub use crate::files::{Credentials, Files, Follow, Kind};
 
-/// Where units are, the strongest first (`systemd.unit(5)`).
+/// The unit search path, highest precedence first (`systemd.unit(5)`).
 pub const DIRECTORIES: [&str; 3] = [
     "/etc/systemd/system",
     "/run/systemd/system",
@@ -27,20 +27,20 @@ pub const DIRECTORIES: [&str; 3] = [
 pub struct Systemd {
     /// Units as they were last read.
     pub read: Arc<BTreeMap<String, Arc<Unit>>>,
-    /// What is known of units that were ever started.
+    /// The runtime state of each unit that has been started.
     pub states: Arc<BTreeMap<String, UnitState>>,
-    /// Units that are there from the start, with how they are.
+    /// The units of the base system, with their initial state.
     pub(crate) base: Arc<BTreeMap<String, (Arc<Unit>, UnitState)>>,
-    /// Services that will not start, with what they say; planted by a scenario.
+    /// Services that a scenario prevents from starting, with their error messages.
     pub broken: Arc<BTreeMap<String, String>>,
-    /// What services have said.
+    /// The log messages of services.
     pub journal: Arc<Journal>,
-    /// Whether the host boots, and services have yet to be started.
+    /// Whether the host is booting, and services have yet to be started.
     pub is_booting: bool,
 }
 
 impl Systemd {
-    /// Returns a unit as the manager knows it: read now, where it was never read before.
+    /// Returns a cached unit, loading it on first use.
     pub fn unit(&mut self, files: &Files, name: &str) -> Arc<Unit> {
         let name = unit::resolve(files, &full_name(name));
         if let Some(known) = self.read.get(&name) {
@@ -53,7 +53,7 @@ impl Systemd {
         unit
     }
 
-    /// Returns a unit as its files are now.
+    /// Reads a unit from its files, bypassing the cache.
     pub fn on_disk(files: &Files, name: &str) -> Unit {
         Unit::read(files, &unit::resolve(files, &full_name(name)))
     }
@@ -69,7 +69,7 @@ impl Systemd {
             if !keeps {
                 read.remove(&name);
             } else if read.get(&name).is_none_or(|known| **known != unit) {
-                // One that has not changed is the same for all hosts, and is kept once.
+                // Replace only changed units, so that hosts keep sharing the others in memory.
                 read.insert(name, Arc::new(unit));
             }
         }
@@ -84,12 +84,12 @@ impl Systemd {
         now.stamp != known.stamp
     }
 
-    /// Returns how a unit is.
+    /// Returns the runtime state of a unit.
     pub fn state(&self, name: &str) -> UnitState {
         self.states.get(name).cloned().unwrap_or_default()
     }
 
-    /// Sets how a unit is.
+    /// Sets the runtime state of a unit.
     pub fn set_state(&mut self, name: &str, state: UnitState) {
         Arc::make_mut(&mut self.states).insert(name.to_owned(), state);
     }
@@ -105,8 +105,7 @@ impl Systemd {
         active.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Takes down everything without a word: power has gone. What is there from the start is there
-    /// again.
+    /// Simulates a power loss: discards all units without stopping them, and restores the base system's units.
     pub fn lose_power(&mut self) {
         let base = &self.base;
         let states = base
@@ -119,7 +118,7 @@ impl Systemd {
         self.read = Arc::new(read.collect());
     }
 
-    /// Adds a unit that is there from the start.
+    /// Adds a unit to the base system.
     pub(crate) fn add_base(&mut self, unit: Unit, state: UnitState) {
         let (name, unit) = (unit.name.clone(), Arc::new(unit));
         self.set_state(&name, state.clone());
@@ -127,7 +126,7 @@ impl Systemd {
         Arc::make_mut(&mut self.base).insert(name, (unit, state));
     }
 
-    /// Takes a unit away that was there from the start.
+    /// Removes a unit from the base system.
     pub(crate) fn forget_base(&mut self, name: &str) {
         Arc::make_mut(&mut self.read).remove(name);
         Arc::make_mut(&mut self.base).remove(name);
@@ -135,7 +134,7 @@ impl Systemd {
     }
 }
 
-/// Returns the links by which a unit is wanted, as `systemctl enable` makes them: link, target.
+/// Returns the symbolic links that `systemctl enable` creates for a unit, as pairs of link and target.
 pub fn install_links(unit: &Unit) -> Vec<(String, String)> {
     let fragment = unit.fragment.clone().unwrap_or_default();
     let mut links = Vec::new();
@@ -151,8 +150,7 @@ pub fn install_links(unit: &Unit) -> Vec<(String, String)> {
     links
 }
 
-/// Returns what `systemctl is-enabled` says of a unit, as its files are now; `None` where there is
-/// no such unit.
+/// Returns the output of `systemctl is-enabled` for the current files, or `None` if there is no such unit.
 pub fn file_state(files: &Files, name: &str) -> Option<&'static str> {
     let root = Credentials::root();
     let full = full_name(name);
@@ -181,7 +179,7 @@ pub fn file_state(files: &Files, name: &str) -> Option<&'static str> {
     })
 }
 
-/// Returns the units that start with the host: those that targets of a usual boot want.
+/// Returns the units wanted by the targets of a normal boot.
 pub fn wanted_at_boot(files: &Files) -> Vec<String> {
     let root = Credentials::root();
     let mut names = Vec::new();

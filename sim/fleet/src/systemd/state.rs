@@ -1,4 +1,4 @@
-//! How a unit is.
+//! The runtime state of systemd units.
 
 /// Whether a unit is active (`ActiveState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -8,16 +8,16 @@ pub enum Active {
     Inactive,
     /// It is being started.
     Activating,
-    /// It is there.
+    /// It has started successfully.
     Active,
     /// It is being stopped.
     Deactivating,
-    /// It ended badly.
+    /// It has failed.
     Failed,
 }
 
 impl Active {
-    /// Returns the word of `ActiveState`.
+    /// Returns the value of the `ActiveState` property.
     pub fn word(self) -> &'static str {
         match self {
             Self::Inactive => "inactive",
@@ -29,7 +29,7 @@ impl Active {
     }
 }
 
-/// How a unit is.
+/// The runtime state of a unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnitState {
     /// Whether it is active.
@@ -38,17 +38,17 @@ pub struct UnitState {
     pub sub: &'static str,
     /// `Result`.
     pub result: &'static str,
-    /// The main process; 0 without one.
+    /// The PID of the main process, or 0 if there is none.
     pub main_pid: u32,
-    /// The status that its main process ended with.
+    /// The exit status of the main process.
     pub exit_status: u8,
     /// When its main process was started, in microseconds since the boot; 0 for never.
     pub started: u64,
-    /// When it became what it is, in seconds since 1970.
+    /// The time of the last state change, in seconds since the Unix epoch.
     pub since: u64,
-    /// How often it was started again by itself.
+    /// The number of automatic restarts.
     pub restarts: u32,
-    /// When it was started lately, in seconds since the start of the fleet: for the start limit.
+    /// Recent start times for the start rate limit, in seconds since the fleet's start.
     pub attempts: Vec<u64>,
 }
 
@@ -76,7 +76,7 @@ impl UnitState {
 }
 
 impl UnitState {
-    /// Forgets a failure and earlier starts (`reset-failed`).
+    /// Resets the failed state and the start counters (`reset-failed`).
     pub fn clear_failure(&mut self) {
         self.attempts.clear();
         self.restarts = 0;

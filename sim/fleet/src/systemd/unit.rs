@@ -1,24 +1,24 @@
-//! A unit, as its files say.
+//! Parses systemd unit files and their drop-ins.
 
 use crate::files::{Credentials, Files, Follow, Kind};
 
 use super::DIRECTORIES;
 
-/// How reading went.
+/// The result of loading a unit (`LoadState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Load {
-    /// It was read.
+    /// The unit was loaded.
     Loaded,
-    /// There is none.
+    /// There is no unit file.
     NotFound,
-    /// It is linked to `/dev/null`.
+    /// The unit file is a link to `/dev/null`.
     Masked,
-    /// Something in it makes no sense.
+    /// The unit file or a drop-in has an invalid line.
     BadSetting,
 }
 
 impl Load {
-    /// Returns the word of `LoadState`.
+    /// Returns the value of the `LoadState` property.
     pub fn word(self) -> &'static str {
         match self {
             Self::Loaded => "loaded",
@@ -29,7 +29,7 @@ impl Load {
     }
 }
 
-/// What a service does, by the program that it starts.
+/// How a unit is simulated, based on its type and its `ExecStart` program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Behaviour {
     /// The container engine.
@@ -38,7 +38,7 @@ pub enum Behaviour {
     Containerd,
     /// A service that runs until it is stopped; the name of its program.
     Daemon(String),
-    /// A command that is run to its end.
+    /// A command that runs to completion (`Type=oneshot`).
     OneShot(Vec<String>),
     /// Nothing runs: a target, a socket, a slice.
     Passive,
@@ -49,19 +49,19 @@ pub enum Behaviour {
 pub struct Unit {
     /// Its name (`docker.service`).
     pub name: String,
-    /// How reading went.
+    /// The result of loading the unit.
     pub load: Load,
-    /// Its file.
+    /// The path of the unit file.
     pub fragment: Option<String>,
-    /// Its drop-ins, in their order.
+    /// The paths of the drop-ins, in the order applied.
     pub drop_ins: Vec<String>,
     /// All settings: section, key, value.
     pub settings: Vec<(String, String, String)>,
-    /// Paths and times of change of all its files, by which a change is noticed.
+    /// The paths and modification times of the unit's files, for detecting changes.
     pub stamp: Vec<(String, u64)>,
 }
 
-/// Adds `.service` to a name that has no suffix of a unit.
+/// Appends `.service` to a name without a unit type suffix.
 pub fn full_name(name: &str) -> String {
     const SUFFIXES: [&str; 9] = [
         ".service", ".socket", ".target", ".timer", ".mount", ".slice", ".path", ".scope",
@@ -168,7 +168,7 @@ impl Unit {
                 section = name.to_owned();
             } else if let Some((key, value)) = line.split_once('=') {
                 let (key, value) = (key.trim().to_owned(), value.trim().to_owned());
-                // An empty value takes back all that were set before.
+                // An empty value resets all earlier values of the key.
                 if value.is_empty() {
                     self.settings
                         .retain(|(its, name, _)| (its, name) != (&section, &key));
@@ -197,12 +197,12 @@ impl Unit {
             .collect()
     }
 
-    /// Returns the description, or the name where there is none.
+    /// Returns the description, which defaults to the unit name.
     pub fn description(&self) -> &str {
         self.value("Unit", "Description").unwrap_or(&self.name)
     }
 
-    /// Returns the environment that it is started with, quotes taken off.
+    /// Returns the variables set by `Environment=`, with quotes removed.
     pub fn environment(&self) -> Vec<(String, String)> {
         let mut all = Vec::new();
         for (section, key, value) in &self.settings {
@@ -218,7 +218,7 @@ impl Unit {
         all
     }
 
-    /// Returns what it does.
+    /// Returns how the unit is simulated.
     pub fn behaviour(&self) -> Behaviour {
         if !self.name.ends_with(".service") {
             return Behaviour::Passive;

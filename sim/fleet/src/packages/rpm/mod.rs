@@ -1,4 +1,4 @@
-//! Packages of rpm: their names, what they provide and need, and what a transaction leads to.
+//! rpm packages: names, capabilities, requirements and transaction planning.
 
 pub mod plan;
 pub mod repofile;
@@ -18,7 +18,7 @@ pub fn nevra(package: &Package) -> String {
     format!("{name}-{version}.{architecture}")
 }
 
-/// The same without its epoch: the name of its file.
+/// Returns `name-version-release.architecture`, as used in the package's file name.
 pub fn nvra(package: &Package) -> String {
     let version = without_epoch(&package.version);
     format!("{}-{version}.{}", package.name, package.architecture)
@@ -29,7 +29,7 @@ pub fn without_epoch(version: &str) -> &str {
     version.split_once(':').map_or(version, |(_, rest)| rest)
 }
 
-/// Reads `name` or `name >= 1.2`.
+/// Parses `name` or `name >= 1.2`.
 pub fn relation(text: &str) -> Relation {
     let mut words = text.split_whitespace();
     let name = words.next().unwrap_or_default().to_owned();
@@ -45,7 +45,7 @@ pub fn relation(text: &str) -> Relation {
     Relation { name, version }
 }
 
-/// Writes a relation as rpm does.
+/// Formats a relation as rpm does.
 pub fn show(relation: &Relation) -> String {
     let Some((comparison, version)) = &relation.version else {
         return relation.name.clone();
@@ -60,7 +60,7 @@ pub fn show(relation: &Relation) -> String {
     format!("{} {sign} {version}", relation.name)
 }
 
-/// Returns whether what is provided is among what is wanted: whether both name a common version.
+/// Returns whether a capability satisfies a requirement: the names match and the version ranges overlap.
 pub fn overlaps(provided: &Relation, wanted: &Relation) -> bool {
     if provided.name != wanted.name {
         return false;
@@ -68,7 +68,7 @@ pub fn overlaps(provided: &Relation, wanted: &Relation) -> bool {
     let (Some((sense, version)), Some((wanted_sense, wanted_version))) =
         (&provided.version, &wanted.version)
     else {
-        // Without a version all of them are meant; what provides none does not meet a requirement for one.
+        // An unversioned requirement accepts any version. An unversioned capability fails a versioned requirement.
         return wanted.version.is_none() || provided.version.is_some();
     };
     let order = version::compare(version, wanted_version);
@@ -77,7 +77,7 @@ pub fn overlaps(provided: &Relation, wanted: &Relation) -> bool {
         std::cmp::Ordering::Equal => {
             (less.equal && more.equal) || (less.below && more.below) || (less.above && more.above)
         }
-        // The provided version is the lower one: it must reach up, or the other down.
+        // The provided version is lower, so its range must extend upwards, or the required range downwards.
         std::cmp::Ordering::Less => less.above || more.below,
         std::cmp::Ordering::Greater => less.below || more.above,
     }
@@ -104,7 +104,7 @@ fn reach(comparison: Comparison) -> Reach {
     }
 }
 
-/// Returns the capability that every package has: its own name in its version.
+/// Returns the implicit capability of every package: `name = version`.
 pub fn own_capability(package: &Package) -> Relation {
     Relation {
         name: package.name.clone(),
@@ -112,7 +112,7 @@ pub fn own_capability(package: &Package) -> Relation {
     }
 }
 
-/// Returns all that a package provides, in the order in which rpm lists it.
+/// Returns all capabilities of a package, in the order in which rpm lists them.
 pub fn capabilities(package: &Package) -> Vec<Relation> {
     let mut all = package.provides.clone();
     all.push(own_capability(package));
@@ -127,7 +127,7 @@ pub fn capabilities(package: &Package) -> Vec<Relation> {
     all
 }
 
-/// Returns whether a package meets a need: by a capability, or by a file.
+/// Returns whether a package satisfies a requirement, through a capability or a file.
 pub fn meets(package: &Package, wanted: &Relation) -> bool {
     if package.name == wanted.name && overlaps(&own_capability(package), wanted) {
         return true;
@@ -150,13 +150,13 @@ pub fn meets(package: &Package, wanted: &Relation) -> bool {
             .any(|one| overlaps(one, wanted))
 }
 
-/// Returns what a package needs; what rpm itself has is left out.
+/// Returns the requirements of a package, except `rpmlib(...)` features.
 pub fn needs(package: &Package) -> impl Iterator<Item = &Relation> {
     let all = package.depends.iter().flatten();
     all.filter(|need| !need.name.starts_with("rpmlib("))
 }
 
-/// Returns the architectures whose packages a machine takes.
+/// Returns whether a package can be installed on the architecture `machine`.
 pub fn fits_machine(package: &Package, machine: &str) -> bool {
     package.architecture == "noarch" || package.architecture == machine
 }

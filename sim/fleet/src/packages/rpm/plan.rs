@@ -1,9 +1,7 @@
-//! What a transaction leads to: every package that comes, is replaced or goes, and why; or what is
-//! in the way.
+//! Resolves an rpm transaction into packages to install, replace and remove, or into a list of problems.
 //!
-//! One package after the other takes its place in what will be there; what it needs comes with it,
-//! what it obsoletes goes. There is no search: where the best offer does not fit, the next one is
-//! tried only where the caller allows it.
+//! The solver is greedy. It adds one package at a time, pulls in its requirements, and removes the packages
+//! that it obsoletes. If the best candidate fails, the next one is tried only if the caller's policy allows it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,26 +19,26 @@ pub struct Offer {
     pub repository: String,
 }
 
-/// A package that is there.
+/// An installed package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Here {
     /// The package.
     pub package: Arc<Package>,
-    /// Whether it came because others need it.
+    /// Whether the package was installed as a dependency.
     pub is_automatic: bool,
 }
 
-/// What there is to choose from.
+/// The packages known to the solver.
 #[derive(Debug, Clone, Default)]
 pub struct Pool {
-    /// What is installed, by name.
+    /// The installed packages, by name.
     pub here: BTreeMap<String, Here>,
-    /// What is offered.
+    /// The packages available from repositories.
     pub offers: Vec<Offer>,
 }
 
 impl Pool {
-    /// Returns the offers that meet a need, the newest first.
+    /// Returns the available packages that satisfy a requirement, by name and then newest first.
     pub fn providers(&self, wanted: &Relation) -> Vec<&Offer> {
         let fitting = self.offers.iter();
         let mut fitting: Vec<&Offer> = fitting
@@ -50,7 +48,7 @@ impl Pool {
         fitting
     }
 
-    /// Returns the offers of a name, the newest first.
+    /// Returns the available versions of a package, newest first.
     pub fn offers_of(&self, name: &str) -> Vec<&Offer> {
         let own = self.offers.iter();
         let mut own: Vec<&Offer> = own.filter(|one| one.package.name == name).collect();
@@ -58,7 +56,7 @@ impl Pool {
         own
     }
 
-    /// Returns the newest offer of a name that is newer than what is there.
+    /// Returns the newest available version of a package, if it is newer than the installed one.
     pub fn update_of(&self, name: &str) -> Option<&Offer> {
         let here = self.here.get(name)?;
         let newest = self.offers_of(name).into_iter().next()?;
@@ -67,7 +65,7 @@ impl Pool {
             .then_some(newest)
     }
 
-    /// Returns offers that take the place of a package with another name.
+    /// Returns the available packages with other names that obsolete the installed package `name`.
     pub fn successors_of(&self, name: &str) -> Vec<&Offer> {
         let Some(here) = self.here.get(name) else {
             return Vec::new();
@@ -80,7 +78,7 @@ impl Pool {
     }
 }
 
-/// Sorts offers: by name, and of one name the newest first.
+/// Sorts packages by name, and then newest first.
 pub fn sort_newest_first(offers: &mut [&Offer]) {
     offers.sort_by(|one, other| {
         let order = compare(&other.package.version, &one.package.version);
@@ -96,115 +94,113 @@ fn obsoletes(package: &Package, other: &Package) -> bool {
         .any(|gone| super::overlaps(&own, gone))
 }
 
-/// Why something happens to a package.
+/// Why a package is part of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reason {
-    /// It was asked for.
+    /// It was requested explicitly.
     Asked,
-    /// Others need it, or it needs what goes.
+    /// Another package requires it, or a dependency or conflict forces its removal.
     Dependency,
-    /// Others recommend it.
+    /// Another package recommends it.
     Recommended,
-    /// Nothing needs it any more.
+    /// It is a dependency that is no longer needed.
     Unused,
 }
 
-/// A package that comes, and what it takes the place of.
+/// A package to install, and the packages that it replaces.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Arrival {
     /// The package.
     pub offer: Offer,
-    /// The one of the same name that was there.
+    /// The currently installed version.
     pub old: Option<Arc<Package>>,
-    /// Those with other names that it obsoletes.
+    /// The installed packages with other names that it obsoletes.
     pub obsoleted: Vec<Arc<Package>>,
-    /// Why it comes.
+    /// The reason for installing it.
     pub reason: Reason,
 }
 
-/// What will happen.
+/// A resolved transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Packages that come, in the order in which they are installed.
+    /// The packages to install, in order.
     pub arrivals: Vec<Arrival>,
-    /// Packages that go, in the order in which they are removed.
+    /// The packages to remove, in order.
     pub removals: Vec<(Arc<Package>, Reason)>,
-    /// Packages that were asked for and left out.
+    /// Requested packages that were skipped.
     pub skipped: Vec<Offer>,
 }
 
 impl Plan {
-    /// Returns whether nothing happens.
+    /// Returns whether there is nothing to do.
     pub fn is_empty(&self) -> bool {
         self.arrivals.is_empty() && self.removals.is_empty()
     }
 }
 
-/// What is in the way.
+/// A reason why a transaction cannot be resolved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
-    /// Nothing provides what a package needs. The chain leads from what was asked for to it, each
-    /// with the need that leads on.
+    /// No package provides a requirement.
     Missing {
-        /// Packages and their needs.
+        /// Pairs of package and requirement, from the requested package to the missing capability.
         chain: Vec<(String, String)>,
     },
-    /// A package that is installed needs what would go.
+    /// A package requires a version that the transaction would replace.
     InTheWay {
-        /// The installed package.
+        /// The dependent package.
         package: String,
-        /// What it needs.
+        /// Its requirement.
         need: String,
-        /// Packages that cannot be there at once.
+        /// Pairs of packages that cannot both be installed.
         rivals: Vec<(String, String)>,
         /// Packages whose best candidate cannot be installed.
         candidates: Vec<String>,
     },
-    /// Two packages cannot live with each other.
+    /// Two packages conflict.
     Conflict {
-        /// The one that comes.
+        /// The package to install.
         package: String,
-        /// What it cannot live with.
+        /// The conflicting capability.
         with: String,
-        /// The other one.
+        /// The other package.
         other: String,
-        /// Whether that is installed.
+        /// Whether `other` is installed.
         is_here: bool,
-        /// Further offers with the same name, which do not help.
+        /// Further available versions of `other`.
         others: Vec<String>,
     },
 }
 
-/// What is asked for.
+/// A request to the solver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Job {
-    /// One of these, the best first.
+    /// Install one of these candidates, which are ordered best first.
     Install(Vec<Offer>),
-    /// This one away.
+    /// Remove the package with this name.
     Remove(String),
 }
 
-/// How a plan is made.
+/// Solver options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Policy {
-    /// Whether only the best candidate will do.
+    /// Whether only the best candidate is tried.
     pub is_best: bool,
-    /// Whether what is in the way may go.
+    /// Whether installed packages may be removed to resolve problems.
     pub may_erase: bool,
-    /// Whether what nobody needs any more goes along with what is removed.
+    /// Whether unused dependencies of removed packages are removed, too.
     pub cleans: bool,
-    /// Whether what new packages recommend comes, too.
+    /// Whether the recommendations of new packages are installed.
     pub takes_recommended: bool,
-    /// Whether a package may take the place of one of another vendor (zypper:
-    /// `--allow-vendor-change`).
+    /// Whether a package may replace one from another vendor (zypper: `--allow-vendor-change`).
     pub changes_vendor: bool,
 }
 
-/// Makes a plan.
+/// Resolves `jobs` into a transaction.
 ///
 /// # Errors
 ///
-/// Fails with everything that is in the way.
+/// Returns all problems that prevent the transaction.
 pub fn plan(pool: &Pool, jobs: &[Job], policy: Policy) -> Result<Plan, Vec<Problem>> {
     let mut work = Work::new(pool, policy);
     for job in jobs {
@@ -262,7 +258,7 @@ pub fn plan(pool: &Pool, jobs: &[Job], policy: Policy) -> Result<Plan, Vec<Probl
 #[derive(Debug, Clone)]
 struct Entry {
     package: Arc<Package>,
-    /// Where it comes from; none where it is there already.
+    /// The source and reason of a new package; `None` if it is already installed.
     offer: Option<(Offer, Reason)>,
 }
 
@@ -312,7 +308,7 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Puts a package in its place. `chain` is what leads to it.
+    /// Adds a package and its dependencies to the target set. `chain` is the dependency path to the package.
     fn put(&mut self, offer: &Offer, reason: Reason, chain: &[(String, String)]) {
         let package = &offer.package;
         let is_same = |entry: &Entry| entry.package.version == package.version;
@@ -354,7 +350,7 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Adds what a new package recommends, where that can be installed.
+    /// Adds the recommendations of a new package, if they can be installed.
     fn recommend(&mut self, package: &Package) {
         for recommended in &package.recommends {
             if self.is_met(recommended) {
@@ -380,7 +376,7 @@ impl<'a> Work<'a> {
         let providers = self.pool.providers(need);
         let may_come = |offer: &&&Offer| {
             let name = &offer.package.name;
-            // What was asked for in another version stays at that.
+            // Do not replace an explicitly requested version.
             !(self.asked.contains(name)
                 && self
                     .target
@@ -408,7 +404,7 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Looks for packages that cannot live with one that comes.
+    /// Removes or reports the packages that conflict with a new package.
     fn make_room(&mut self, package: &Arc<Package>) {
         let against = |one: &Package, other: &Package| {
             let mut all = one.conflicts.iter();
@@ -451,7 +447,7 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Cares for installed packages that need what has changed.
+    /// Replaces, removes or reports installed packages whose requirements the transaction breaks.
     fn repair(&mut self) {
         let mut known: BTreeSet<String> = BTreeSet::new();
         loop {
@@ -480,13 +476,13 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Whether something was provided before, and is no more.
+    /// Returns whether `need` was satisfied before the transaction, but no longer is.
     fn was_met(&self, need: &Relation) -> bool {
         let before = self.pool.here.values();
         !self.is_met(need) && before.into_iter().any(|here| meets(&here.package, need))
     }
 
-    /// Tries another version of an installed package that can live with what has changed.
+    /// Tries to switch an installed package to a version that is compatible with the transaction.
     fn follow(&mut self, name: &str) -> bool {
         let Some(own) = self
             .target
@@ -536,7 +532,7 @@ impl<'a> Work<'a> {
         });
     }
 
-    /// Removes what came with what goes, and what nothing needs any more.
+    /// Removes automatically installed packages that only the removed packages needed.
     fn clean(&mut self) {
         loop {
             let gone: Vec<Arc<Package>> = self
@@ -603,13 +599,13 @@ impl<'a> Work<'a> {
     }
 }
 
-/// Returns what keeps other packages on a host: libsolv (`cleandeps.c`) follows what is needed and
-/// what is recommended alike.
+/// Returns the relations that keep other packages installed. libsolv (`cleandeps.c`) follows both
+/// requirements and recommendations.
 pub fn wants(package: &Package) -> impl Iterator<Item = &Relation> {
     needs(package).chain(&package.recommends)
 }
 
-/// Brings packages into the order in which they are installed: what is needed goes first.
+/// Sorts packages for installation: dependencies first.
 pub fn in_order<T>(items: Vec<T>, package: impl Fn(&T) -> &Arc<Package>) -> Vec<T> {
     let mut left = items;
     let mut order = Vec::new();
@@ -627,7 +623,7 @@ pub fn in_order<T>(items: Vec<T>, package: impl Fn(&T) -> &Arc<Package>) -> Vec<
     order
 }
 
-/// Brings packages into the order in which they are removed: what needs others goes first.
+/// Sorts packages for removal: dependents first.
 pub fn out_order<T>(items: Vec<T>, package: impl Fn(&T) -> &Arc<Package>) -> Vec<T> {
     let mut left = items;
     let mut order = Vec::new();

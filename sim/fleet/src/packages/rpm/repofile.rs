@@ -1,27 +1,26 @@
-//! Files that name repositories (`/etc/yum.repos.d/*.repo`, `/etc/zypp/repos.d/*.repo`), and the
-//! variables in them.
+//! Repository definitions (`/etc/yum.repos.d/*.repo`, `/etc/zypp/repos.d/*.repo`) and their variables.
 
 use std::collections::BTreeMap;
 
-/// A section of such a file.
+/// A section of a `.repo` file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Section {
-    /// What stands in the brackets.
+    /// The repository ID, from the section header.
     pub id: String,
-    /// The file.
+    /// The path of the file.
     pub path: String,
-    /// Its values, in their order.
+    /// The keys and values, in file order.
     pub values: Vec<(String, String)>,
 }
 
 impl Section {
-    /// Returns a value.
+    /// Returns the last value of a key.
     pub fn value(&self, name: &str) -> Option<&str> {
         let mut found = self.values.iter().rev().filter(|(key, _)| key == name);
         found.next().map(|(_, value)| value.as_str())
     }
 
-    /// Returns whether a value says yes.
+    /// Returns a value as a boolean, or `default` if it is missing or invalid.
     pub fn says_yes(&self, name: &str, default: bool) -> bool {
         match self.value(name).map(str::to_ascii_lowercase).as_deref() {
             Some("1" | "yes" | "true" | "on") => true,
@@ -31,11 +30,11 @@ impl Section {
     }
 }
 
-/// Reads a file; a line that belongs to no section is an error, which is returned.
+/// Parses a `.repo` file.
 ///
 /// # Errors
 ///
-/// Fails with the number of the line, from 1, and its text.
+/// Returns the 1-based number and the text of the first line that is malformed or outside any section.
 pub fn read(path: &str, text: &str) -> Result<Vec<Section>, (usize, String)> {
     let mut all: Vec<Section> = Vec::new();
     for (index, line) in text.lines().enumerate() {
@@ -59,7 +58,7 @@ pub fn read(path: &str, text: &str) -> Result<Vec<Section>, (usize, String)> {
         if line.starts_with([' ', '\t'])
             && let Some((_, value)) = section.values.last_mut()
         {
-            // A line that begins with a blank goes on with the value before it.
+            // An indented line continues the previous value.
             value.push(' ');
             value.push_str(trimmed);
             continue;
@@ -71,7 +70,7 @@ pub fn read(path: &str, text: &str) -> Result<Vec<Section>, (usize, String)> {
     Ok(all)
 }
 
-/// Puts values in the place of `$name` and `${name}`; what is unknown stays.
+/// Expands `$name` and `${name}`. Unknown variables are left unchanged.
 pub fn replace(text: &str, variables: &BTreeMap<String, String>) -> String {
     let mut out = String::new();
     let mut rest = text;
@@ -99,7 +98,7 @@ pub fn replace(text: &str, variables: &BTreeMap<String, String>) -> String {
     out
 }
 
-/// Changes a value of a section in the text of a file, or adds it at the end of the section.
+/// Returns `text` with a key set in section `id`. A new key is appended to the section.
 pub fn set(text: &str, id: &str, name: &str, value: &str) -> String {
     let mut out: Vec<String> = Vec::new();
     let (mut is_inside, mut is_set) = (false, false);

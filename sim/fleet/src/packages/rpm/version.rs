@@ -1,20 +1,20 @@
-//! The order of versions, as rpm has it (`rpmvercmp`, `docs/manual/dependencies.md` of rpm 4.18).
+//! rpm version comparison (`rpmvercmp`, `docs/manual/dependencies.md` of rpm 4.18).
 
 use std::cmp::Ordering;
 
 /// Epoch, version and release of a package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Evr<'a> {
-    /// The epoch; none is 0.
+    /// The epoch; 0 if omitted.
     pub epoch: u64,
     /// The version.
     pub version: &'a str,
-    /// The release, where there is one.
+    /// The release, if any.
     pub release: Option<&'a str>,
 }
 
 impl<'a> Evr<'a> {
-    /// Reads `[epoch:]version[-release]`.
+    /// Parses `[epoch:]version[-release]`.
     pub fn parse(text: &'a str) -> Self {
         let (epoch, rest) = match text.split_once(':') {
             Some((epoch, rest)) => (epoch.parse().unwrap_or(0), rest),
@@ -31,7 +31,7 @@ impl<'a> Evr<'a> {
         }
     }
 
-    /// Compares with another one; releases only where both have one.
+    /// Compares two versions. Releases are compared only if both have one.
     pub fn compare(&self, other: &Self) -> Ordering {
         let order = self.epoch.cmp(&other.epoch);
         let order = order.then_with(|| compare_part(self.version, other.version));
@@ -59,7 +59,7 @@ pub fn compare_part(one: &str, other: &str) -> Ordering {
                 (one, other) = (rest, other_rest);
                 continue;
             }
-            // A tilde comes before everything, the end too.
+            // A tilde sorts before everything, even the end of the string.
             (Some(_), None) => return Ordering::Less,
             (None, Some(_)) => return Ordering::Greater,
             (None, None) => {}
@@ -69,7 +69,7 @@ pub fn compare_part(one: &str, other: &str) -> Ordering {
                 (one, other) = (rest, other_rest);
                 continue;
             }
-            // A caret comes after the end, and before everything else.
+            // A caret sorts after the end of the string, and before everything else.
             (Some(_), None) if other.is_empty() => return Ordering::Greater,
             (None, Some(_)) if one.is_empty() => return Ordering::Less,
             (Some(_), None) => return Ordering::Less,
@@ -87,7 +87,7 @@ pub fn compare_part(one: &str, other: &str) -> Ordering {
         let (segment, rest) = cut(one, belongs);
         let (other_segment, other_rest) = cut(other, belongs);
         if other_segment.is_empty() {
-            // Numbers are newer than words.
+            // Numeric segments are newer than alphabetic ones.
             return if is_number {
                 Ordering::Greater
             } else {
