@@ -1,4 +1,4 @@
-//! A connection over SSH, as `rig` sees it.
+//! An in-process stand-in for an SSH connection, implementing `rig`'s `Connection`.
 
 use std::time::Duration;
 
@@ -20,13 +20,13 @@ const KEEP_ALIVE: Duration = Duration::from_secs(45);
 /// A connection to a host.
 pub(crate) struct FleetConnection {
     fleet: Fleet,
-    /// The hosts that it goes through, the first of them first.
+    /// The bastions, in connection order.
     way: Vec<HostId>,
     attached: Attached,
 }
 
 impl FleetConnection {
-    /// Makes one that goes through other hosts.
+    /// Creates a connection through the bastions in `way`.
     pub(crate) fn new(fleet: &Fleet, way: Vec<HostId>, attached: Attached) -> Self {
         Self {
             fleet: fleet.clone(),
@@ -35,17 +35,17 @@ impl FleetConnection {
         }
     }
 
-    /// Returns the host that it leads to.
+    /// Returns the destination host.
     pub(crate) fn host(&self) -> HostId {
         self.attached.host()
     }
 
-    /// Returns the hosts that it goes through, and the one that it leads to.
+    /// Returns the bastions, followed by the destination host.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = HostId> {
         self.way.iter().copied().chain([self.host()])
     }
 
-    /// Waits for a host that has stopped answering, as keep-alives do.
+    /// Returns the combined link of all hops. Fails after the keep-alive timeout if a hop is unresponsive.
     async fn expect_answer(&self) -> Result<Link, ConnectionError> {
         if self.attached.is_cut() {
             return Err(lost("the connection was reset by peer"));

@@ -1,4 +1,4 @@
-//! Connecting to hosts, and the errors of those that do not answer.
+//! Opens in-process connections to simulated hosts, and simulates connection errors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,21 +14,21 @@ use rig::{ConnectError, Connection, Connector, Endpoint};
 use crate::connection::FleetConnection;
 use crate::wire;
 
-/// How long a client waits for a connection: the limit of `rig`.
+/// The TCP connect timeout, as in `rig`.
 pub(crate) const CONNECT_LIMIT: Duration = Duration::from_secs(15);
 
-/// How long a client waits for a server that says nothing.
+/// The SSH handshake timeout.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(30);
 
 /// Makes connections to the hosts of a fleet.
 #[derive(Clone)]
 pub struct FleetConnector {
     fleet: Fleet,
-    /// Launchpad's own client: a host with Windows sees what a real one would.
+    /// Launchpad's real WinRM client, so a simulated Windows host receives the same requests as a real one.
     win_rm: WinRmConnector,
 }
 
-/// Returns what makes connections to the hosts of a fleet.
+/// Returns a connector for the hosts of a fleet.
 pub fn connector(fleet: &Fleet) -> FleetConnector {
     FleetConnector {
         fleet: fleet.clone(),
@@ -48,7 +48,7 @@ impl Connector for FleetConnector {
                 })?;
                 Ok(open(&self.fleet, host, Vec::new()))
             }
-            // Whichever `ssh` it is, the host sees the same.
+            // To the host, OpenSSH and the built-in client look the same.
             Endpoint::OpenSsh(ssh) => {
                 let ssh = SshEndpoint {
                     address: ssh.address.clone(),
@@ -130,7 +130,7 @@ async fn connect_ssh(
             });
         }
     }
-    // Version, key exchange, authentication: five more round trips, and what they compute.
+    // Version exchange, key exchange and authentication take five more round trips, plus CPU time.
     tokio::time::sleep(link.latency * 10 + fleet::time::of("handshake")).await;
     Ok(open(fleet, host, way))
 }
@@ -147,7 +147,7 @@ pub(crate) async fn connect_bastion(
     })
 }
 
-/// Returns the host with a name or address.
+/// Looks up a host by name or IP address.
 pub(crate) fn host_at(fleet: &Fleet, address: &str) -> Result<HostId, ConnectError> {
     let found = fleet.world(|world| world.host_at(address));
     found.ok_or_else(|| ConnectError::Dns {
@@ -156,7 +156,7 @@ pub(crate) fn host_at(fleet: &Fleet, address: &str) -> Result<HostId, ConnectErr
     })
 }
 
-/// Fails where a bastion does not forward.
+/// Fails if the bastion forbids TCP forwarding.
 fn may_forward(fleet: &Fleet, bastion: &SshEndpoint, to: &SshEndpoint) -> Result<(), ConnectError> {
     let found = fleet.world(|world| world.host_at(&bastion.address));
     if found.is_none_or(|host| fleet.host(host, |host| host.forwards)) {

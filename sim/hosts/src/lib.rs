@@ -20,12 +20,12 @@ use userland::Posix;
 
 pub use connector::{FleetConnector, connector};
 
-/// Makes a fleet without hosts, for which `epoch` is the time since 1970 at its start.
+/// Creates an empty fleet. `epoch` is its start time, since the Unix epoch.
 pub fn fleet(seed: u64, epoch: Duration) -> Fleet {
     Fleet::new(seed, epoch, &Programs)
 }
 
-/// What runs on hosts of all systems.
+/// Dispatches to the Linux or the Windows userland.
 #[derive(Debug)]
 struct Programs;
 

@@ -1,4 +1,4 @@
-//! The wire between launchpad's client of Windows Remote Management and the service of a host.
+//! The in-process transport between launchpad's WinRM client and a simulated host's WinRM service.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -22,7 +22,7 @@ use tokio::time::{Instant, Sleep};
 
 use crate::connector::{CONNECT_LIMIT, connect_bastion, host_at};
 
-/// Returns a client whose wires lead to the hosts of a fleet.
+/// Returns a WinRM client that connects to the hosts of a fleet.
 pub(crate) fn connector(fleet: &Fleet) -> WinRmConnector {
     let wires = Wires {
         fleet: fleet.clone(),
@@ -46,7 +46,7 @@ pub(crate) fn without_tls(to: &WinRmEndpoint) -> WinRmEndpoint {
     endpoint
 }
 
-/// The way to the services of hosts.
+/// A dialer for the WinRM services of simulated hosts.
 struct Wires {
     fleet: Fleet,
     listening: Mutex<BTreeMap<HostId, Arc<Listening>>>,
@@ -117,14 +117,14 @@ impl Wires {
     }
 }
 
-/// A byte stream on which each answer takes the time of the link.
+/// A byte stream that delays each response according to the link's latency and bandwidth.
 struct Wire {
     inner: DuplexStream,
     cut: Cut,
     link: Link,
-    /// Whether something was read since something was written.
+    /// Whether there has been a read since the last write.
     is_answered: bool,
-    /// When the next answer can be here.
+    /// The earliest time at which the next response can arrive.
     arrives: Instant,
     delay: Option<Pin<Box<Sleep>>>,
     fleet: Fleet,
@@ -132,7 +132,7 @@ struct Wire {
 }
 
 impl Wire {
-    /// Bytes take their time, one after the other.
+    /// Adds the transmission time of `bytes` to the arrival time.
     fn take_time(&mut self, bytes: usize) {
         let time = bytes as f64 / self.link.bandwidth.max(1) as f64;
         self.arrives = self.arrives.max(Instant::now()) + Duration::from_secs_f64(time);

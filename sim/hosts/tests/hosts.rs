@@ -1,4 +1,4 @@
-//! Hosts as launchpad meets them: through a connection, with programs on standard input.
+//! Tests simulated hosts the way launchpad uses them: through a connection, with scripts on stdin.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -14,7 +14,7 @@ use rig::connection::{Process, SshEndpoint};
 use rig::{ConnectError, Connection, Connector as _, Endpoint, ExitStatus};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-/// What came of a program.
+/// The output and exit status of a script.
 #[derive(Debug, PartialEq, Eq)]
 struct Said {
     out: String,
@@ -63,7 +63,7 @@ async fn tell(connection: &dyn Connection, program: &str) -> Said {
     } = process;
     let (mut out, mut error) = (String::new(), String::new());
     let send = async {
-        // A host that has gone takes nothing.
+        // Writing fails if the host has gone down.
         let _ = stdin.write_all(program.as_bytes()).await;
         let _ = stdin.shutdown().await;
     };
@@ -328,7 +328,7 @@ async fn names_lead_to_the_host_that_has_the_whole_of_them() {
         spec.aliases = vec![alias.to_owned()];
         fleet.add_host(&spec).unwrap();
     }
-    // With it come the names of the world.
+    // Adding the package archive also enables DNS.
     fleet.add_archive();
     for (name, host) in [
         ("m1.one.lab", "m1\n"),
@@ -452,7 +452,7 @@ async fn a_connection_ends_with_the_bastion_that_it_goes_through() {
 
         assert!(connection.exec("true").await.is_err(), "{blow:?}");
         assert!(!connection.is_open(), "{blow:?}");
-        // The host itself is well.
+        // The host itself is healthy.
         assert_eq!(ask(&fleet, "hostname").await.out, "a\n");
     }
 }

@@ -1,4 +1,4 @@
-//! File trees: rights, links, mounts.
+//! The simulated file system: permissions, links and mounts.
 
 mod archive;
 

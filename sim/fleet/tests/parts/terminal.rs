@@ -1,4 +1,4 @@
-//! Terminals: editing lines, and keys that are signals.
+//! Terminals: line editing, and keys that send signals.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Waker};
 use fleet::process::Signal;
 use fleet::terminal::{Modes, Size, Terminal};
 
-/// Returns a terminal, and the signals that its keys are.
+/// Returns a terminal and a receiver for the signals that it generates.
 fn terminal() -> (Arc<Terminal>, Receiver<Signal>) {
     let (sender, signals) = channel();
     let deliver = Box::new(move |signal| sender.send(signal).unwrap());
@@ -19,7 +19,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Returns what can be read, piece by piece.
+/// Returns all available input, one string per read.
 fn read(terminal: &Terminal) -> Vec<String> {
     let context = Context::from_waker(Waker::noop());
     let piece = || match terminal.poll_read(&context, usize::MAX) {
@@ -29,7 +29,7 @@ fn read(terminal: &Terminal) -> Vec<String> {
     std::iter::from_fn(piece).collect()
 }
 
-/// Types, and returns what is shown and what can be read.
+/// Types `bytes`. Returns the echo, and the input that a program would read.
 fn typed(change: impl FnOnce(&mut Modes), bytes: &[u8]) -> (String, Vec<String>) {
     let (terminal, _signals) = terminal();
     let mut modes = terminal.modes();

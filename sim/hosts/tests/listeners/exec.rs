@@ -1,4 +1,4 @@
-//! Commands: their streams, their ends.
+//! Remote commands: standard streams and exit statuses.
 
 use std::process::Stdio;
 
@@ -20,7 +20,7 @@ fn a_command_says_what_it_says_where_it_says_it_and_how_it_ended() {
 #[test]
 fn bytes_go_in_and_come_out_as_they_are() {
     let setup = Setup::open();
-    // More than two windows of the client, which are 2 MiB.
+    // More than twice the client's 2 MiB channel window.
     let input: Vec<u8> = (0..5_000_000_u32)
         .map(|one| b"0123456789abcdef\n"[one as usize % 17])
         .collect();

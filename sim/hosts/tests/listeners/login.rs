@@ -1,4 +1,4 @@
-//! Who gets in.
+//! SSH authentication.
 
 use std::process::Command;
 

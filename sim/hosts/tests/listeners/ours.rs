@@ -1,4 +1,4 @@
-//! Many channels at once on one connection, by `rig`: nobody asks faster.
+//! Many concurrent channels on one connection, opened by `rig` because it is the fastest client.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -11,9 +11,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::setup::{Plan, SOON, Setup};
 
-/// How many there are.
 const COMMANDS: usize = 4000;
-/// As many at a time as a stock server allows.
+/// The default `MaxSessions` of sshd.
 const AT_ONCE: usize = 10;
 
 #[test]
@@ -78,7 +77,7 @@ async fn connect(setup: &Setup) -> Arc<dyn Connection> {
     SshConnector::new(options).connect(&endpoint).await.unwrap()
 }
 
-/// Runs a program of standard input; returns how it ended.
+/// Runs a shell script from stdin, and returns its exit status.
 async fn tell(connection: &dyn Connection, program: &str) -> ExitStatus {
     let process = connection.exec("exec /bin/sh -s").await.unwrap();
     let Process {

@@ -1,4 +1,4 @@
-//! The time of hosts, and of the way to them.
+//! The simulated clock and network latency.
 
 use std::time::{Duration, Instant};
 
@@ -74,7 +74,7 @@ fn a_link_takes_its_time_and_loses_nothing() {
         answer.out.len(),
         answer.err
     );
-    // Key exchange, login and command are more than four times there and back.
+    // Key exchange, login and the command take more than four round trips.
     assert!(
         start.elapsed() >= Duration::from_millis(240),
         "{:?}",

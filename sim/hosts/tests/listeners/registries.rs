@@ -1,4 +1,4 @@
-//! Registries, by a client of HTTPS that knows nothing of the fleet.
+//! Tests the registries with an independent HTTPS client.
 
 use std::net::SocketAddr;
 use std::process::Stdio;
@@ -29,7 +29,7 @@ fn address(setup: &Setup, domain: &str) -> SocketAddr {
     found.unwrap().address
 }
 
-/// Asks over a stream for a path; returns the whole answer.
+/// Sends an HTTPS `GET` over `stream`, and returns the raw response.
 async fn get<S>(setup: &Setup, stream: S, name: &str, path: &str, header: &str) -> String
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -53,7 +53,7 @@ where
     let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{header}\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut answer = Vec::new();
-    // Some servers end without a word of TLS.
+    // Some servers close the connection without a TLS `close_notify`.
     let _ = stream.read_to_end(&mut answer).await;
     String::from_utf8_lossy(&answer).into_owned()
 }
@@ -115,7 +115,7 @@ fn a_registry_that_is_down_takes_no_connection() {
             let Ok(mut stream) = TcpStream::connect(address).await else {
                 return true;
             };
-            // As long as it is there, it waits for a word.
+            // While the registry is up, it waits for the client to send first, so the read times out.
             let read = stream.read_u8();
             let read = tokio::time::timeout(Duration::from_millis(50), read).await;
             read.is_ok_and(|read| read.is_err())

@@ -1,4 +1,4 @@
-//! A fleet that listens, and the clients of the system.
+//! The test fixture: a listening fleet, and helpers that run the system's OpenSSH clients.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -17,31 +17,30 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-/// Longer than anything here takes, shorter than a hang is noticed by a person.
+/// The timeout for detecting hangs; longer than any operation in these tests.
 pub(crate) const SOON: Duration = Duration::from_secs(60);
 
-/// A fleet that listens.
+/// A listening fleet, with a client configuration for it.
 pub(crate) struct Setup {
     pub(crate) fleet: Fleet,
     pub(crate) simulation: Simulation,
     pub(crate) listeners: Listeners,
     pub(crate) notes: std::sync::Mutex<UnboundedReceiver<Note>>,
     directory: TempDir,
-    // The last: what is above lives on it.
+    // Must be dropped last, because the fields above depend on it.
     pub(crate) runtime: Runtime,
 }
 
-/// How a setup is opened.
+/// Options for a `Setup`.
 pub(crate) struct Plan {
     pub(crate) hosts: usize,
-    /// Their operating system.
     pub(crate) os: &'static str,
-    /// What runs their services.
+    /// The init system of the hosts.
     pub(crate) init: Init,
     pub(crate) pace: Pace,
     pub(crate) most: usize,
     pub(crate) has_certificates: bool,
-    /// What is done to the hosts before.
+    /// Prepares the hosts before the listeners open.
     pub(crate) prepare: Box<dyn FnOnce(&Fleet) + Send>,
 }
 
@@ -60,7 +59,7 @@ impl Default for Plan {
 }
 
 impl Plan {
-    /// Writes a file of every host before.
+    /// Writes a file on every host before the listeners open.
     pub(crate) fn with_file(path: &str, text: &str) -> Self {
         let (path, text) = (path.to_owned(), text.to_owned());
         let prepare = Box::new(move |fleet: &Fleet| {
@@ -81,7 +80,7 @@ impl Plan {
         }
     }
 
-    /// Adds to the configuration of the server of every host.
+    /// Adds an `sshd_config` drop-in to every host.
     pub(crate) fn with_sshd(text: &str) -> Self {
         Self::with_file("/etc/ssh/sshd_config.d/10-test.conf", text)
     }
@@ -150,7 +149,7 @@ impl Setup {
         setup
     }
 
-    /// Writes what clients are told: an `ssh_config` and the keys of the hosts.
+    /// Writes the client's `ssh_config` and `known_hosts`.
     fn write_config(&self) {
         let path = self.directory.path().display();
         let mut config = String::new();
@@ -185,7 +184,7 @@ impl Setup {
         self.listeners.opened()[0].address
     }
 
-    /// A client of OpenSSH that reads the configuration.
+    /// Returns a command for an OpenSSH program that uses the test configuration.
     pub(crate) fn client(&self, program: &str) -> Command {
         let mut command = Command::new(program);
         command.arg("-F").arg(self.path("config"));
@@ -195,14 +194,14 @@ impl Setup {
         command
     }
 
-    /// Runs `ssh` to its end.
+    /// Runs `ssh` to completion.
     pub(crate) fn ssh(&self, arguments: &[&str]) -> Answer {
         let mut command = self.client("ssh");
         command.args(arguments).stdin(Stdio::null());
         run(command, b"")
     }
 
-    /// Makes hosts what a scenario says.
+    /// Applies a scenario to the fleet.
     pub(crate) fn apply(&self, scenario: &str) {
         let scenario = Scenario::parse(scenario).unwrap();
         let fleet = self.fleet.clone();
@@ -222,7 +221,7 @@ impl Setup {
         self.fleet.host(HostId(0), |host| host.files.text(path))
     }
 
-    /// Waits until something is so.
+    /// Polls until a condition holds. Panics on timeout.
     pub(crate) fn until(&self, what: &str, mut is_so: impl FnMut() -> bool) {
         let end = Instant::now() + SOON;
         while !is_so() {
@@ -232,7 +231,7 @@ impl Setup {
     }
 }
 
-/// What a client has said, and how it has ended.
+/// The output and exit status of a client.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: Option<i32>,
@@ -240,7 +239,7 @@ pub(crate) struct Answer {
     pub(crate) err: String,
 }
 
-/// Runs a client to its end, which must come.
+/// Runs a client to completion, with `input` on stdin.
 pub(crate) fn run(mut command: Command, input: &[u8]) -> Answer {
     if !input.is_empty() {
         command.stdin(Stdio::piped());
@@ -250,20 +249,20 @@ pub(crate) fn run(mut command: Command, input: &[u8]) -> Answer {
     if let Some(mut stdin) = child.stdin.take() {
         let input = input.to_vec();
         std::thread::spawn(move || {
-            // The client may leave before it has read everything.
+            // The client may exit before reading all input.
             let _ = stdin.write_all(&input);
         });
     }
     finish(child)
 }
 
-/// Waits for the end of a client.
+/// Waits for a client to exit, and kills it on timeout.
 pub(crate) fn finish(child: Child) -> Answer {
     let id = child.id().to_string();
     let (done, watch) = std::sync::mpsc::channel::<()>();
     let watchdog = std::thread::spawn(move || {
         if watch.recv_timeout(SOON) == Err(std::sync::mpsc::RecvTimeoutError::Timeout) {
-            // The test fails by the status then.
+            // The test then fails on the exit status.
             let _ = Command::new("kill").args(["-9", &id]).status();
         }
     });

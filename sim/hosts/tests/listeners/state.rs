@@ -1,4 +1,4 @@
-//! Servers that stop, hosts that fall silent, faults.
+//! Stopped servers, unresponsive hosts and injected faults.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -222,7 +222,7 @@ fn too_many_sessions_are_refused_one_by_one() {
         })
     });
 
-    // A client that is refused a session of its master opens a connection of its own.
+    // If the control master cannot open a session, the client falls back to its own connection.
     let answer = setup.ssh(&["-S", &socket, "-v", "m1", "true"]);
 
     assert!(

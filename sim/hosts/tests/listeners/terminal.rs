@@ -1,4 +1,4 @@
-//! Terminals: shells that somebody types to, sizes, keys that are signals.
+//! Terminals: interactive shells, window sizes, and keys that send signals.
 
 use std::io::{Read as _, Write as _};
 use std::process::{Child, Command, Stdio};
@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use crate::setup::{Setup, finish, run};
 
-/// A client that somebody types to.
+/// An interactive `ssh` process, driven through stdin.
 struct Typist {
     child: Child,
     shown: Arc<Mutex<String>>,
@@ -131,7 +131,7 @@ fn the_size_of_the_users_terminal_is_that_of_the_host_and_follows_it() {
     let script = format!(
         "stty rows 33 cols 101; ssh -F {config} -tt m1 'stty size; tty; [ -t 1 ] && echo $TERM'"
     );
-    // At the end of its input `script` would type something: its input is a pipe that has no end.
+    // On EOF, `script` would send input to the terminal, so its stdin is a FIFO that never reaches EOF.
     let mut command = Command::new("sh");
     command.env("TERM", "vt220").env("SHELL", "/bin/sh");
     let line = "mkfifo \"$1\"; script -qec \"$2\" /dev/null <>\"$1\"";

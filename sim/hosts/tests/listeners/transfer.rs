@@ -214,7 +214,7 @@ fn a_key_that_is_copied_gets_in() {
 fn rsync_is_told_that_the_host_has_none() {
     let setup = Setup::open();
 
-    // What `rsync` runs on the other side.
+    // The command that `rsync` runs on the remote host.
     let answer = setup.ssh(&["m1", "rsync --server -e.LsfxCIvu . /tmp"]);
 
     assert_eq!(answer.status, Some(127), "{answer:?}");

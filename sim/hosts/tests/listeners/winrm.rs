@@ -1,4 +1,4 @@
-//! Windows Remote Management of simulated hosts, by `rig`, over sockets.
+//! Tests the WinRM service of simulated hosts with `rig`, over real sockets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

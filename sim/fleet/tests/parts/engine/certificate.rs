@@ -1,4 +1,4 @@
-//! Certificates from a seed.
+//! Deterministic certificate generation.
 
 use fake_mke::certificate::AUTHORITY;
 use fleet::engine::certificate::{authority, issue};

@@ -1,4 +1,4 @@
-//! Names of images, and the images of an engine.
+//! Image references and the engine's image store.
 
 use std::sync::Arc;
 

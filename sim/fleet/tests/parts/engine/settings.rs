@@ -7,7 +7,7 @@ fn flags(words: &[&str], version: &str) -> Flags {
     Flags::parse(&words, version).unwrap()
 }
 
-/// Returns why an engine refuses a file.
+/// Returns the error with which an engine rejects a `daemon.json`.
 fn refusal(text: &str, version: &str) -> String {
     let error = Settings::parse(text, &flags(&[], version)).unwrap_err();
     let before = "unable to configure the Docker daemon with file /etc/docker/daemon.json: ";

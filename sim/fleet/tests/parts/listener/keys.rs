@@ -1,4 +1,4 @@
-//! Keys from a seed.
+//! Deterministic SSH key generation.
 
 use fleet::listener::{KeyKind, key_of};
 

@@ -1,12 +1,11 @@
-//! The clock of hosts that listen.
+//! The clock of a fleet that serves real sockets.
 
 use std::time::Duration;
 
 use fleet::listener::{Pace, Simulation, TICK};
 use tokio::time::Instant;
 
-/// Returns how much time passes among the hosts while they sleep, and whether it took as long
-/// outside.
+/// Sleeps in the simulation. Returns the elapsed simulated time and real time.
 async fn sleep(simulation: &Simulation, time: Duration) -> (Duration, Duration) {
     let start = Instant::now();
     let inside = simulation.run(async move {

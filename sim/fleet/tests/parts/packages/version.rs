@@ -1,4 +1,4 @@
-//! The order of versions, as dpkg has it.
+//! Debian version comparison.
 
 use std::cmp::Ordering;
 

@@ -1,4 +1,4 @@
-//! Times in a scenario.
+//! Durations in a scenario.
 
 use std::time::Duration;
 

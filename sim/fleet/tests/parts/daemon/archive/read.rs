@@ -1,4 +1,4 @@
-//! Archives of images that `docker load` reads.
+//! Image archives for `docker load`.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -26,7 +26,7 @@ fn bytes(members: Vec<Member>) -> Vec<u8> {
         .to_vec()
 }
 
-/// The layer of an image that somebody has built of Alpine.
+/// The layer of a custom image based on Alpine.
 fn layer() -> Vec<u8> {
     bytes(vec![
         Member::file("etc/alpine-release", "3.19.1\n", 0),
@@ -45,7 +45,7 @@ fn config() -> Vec<u8> {
     config.to_string().into_bytes()
 }
 
-/// An archive as `docker save` of 20.10 and podman write it: a layer may be a link to another place.
+/// An archive as written by `docker save` 20.10 and podman, in which a layer may be a symbolic link.
 fn docker() -> Vec<Member> {
     let digits = image::digest(&config()).replace("sha256:", "");
     let manifest = json!([{
@@ -65,7 +65,7 @@ fn docker() -> Vec<Member> {
     ]
 }
 
-/// An archive in the layout of OCI, as skopeo writes it: compressed layers, and no list of Docker's.
+/// An OCI layout archive as written by skopeo: compressed layers, and no `manifest.json`.
 fn oci() -> Vec<Member> {
     let layer = gzip(&layer());
     let descriptor = |bytes: &[u8]| json!({ "digest": image::digest(bytes) });

@@ -1,4 +1,4 @@
-//! The images that registries have.
+//! The catalogue of images that registries serve.
 
 use fleet::engine::registry::image_of_mke;
 

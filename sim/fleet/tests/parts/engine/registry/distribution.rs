@@ -97,7 +97,7 @@ fn a_private_registry_asks_who_somebody_is() {
     let users = &mut registries.registry(LAB).users;
     users.insert("u".to_owned(), "p".to_owned());
 
-    // u:p and u:x.
+    // The credentials are `u:x` (wrong) and `u:p` (correct), in Base64.
     for (authorization, status) in [
         (None, 401),
         (Some("Basic dTp4"), 401),

@@ -43,7 +43,7 @@ fn a_need_is_met_by_name_capability_file_and_architecture() {
     ] {
         assert!(!meets(&one, &relation(need)), "{need}");
     }
-    // An epoch that nobody asks for is above all versions without one.
+    // A requirement without an epoch means epoch 0, so it does not equal a version with epoch 1.
     let other = package("docker-ee-cli", "1:20.10.24-1");
     assert!(!meets(&other, &relation("docker-ee-cli = 20.10.24")));
     assert!(meets(&other, &relation("docker-ee-cli = 1:20.10.24-1")));

@@ -1,4 +1,4 @@
-//! Files that name repositories of rpm packages.
+//! Parsing and editing of `.repo` files.
 
 use std::collections::BTreeMap;
 

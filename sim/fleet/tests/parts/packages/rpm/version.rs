@@ -1,4 +1,4 @@
-//! The order of versions, as rpm has it.
+//! rpm version comparison.
 
 use std::cmp::Ordering;
 
@@ -6,7 +6,7 @@ use fleet::packages::rpm::version::{compare, compare_part};
 
 #[test]
 fn orders_as_rpm_does() {
-    // Each was asked of rpm 4.18 with `rpm --eval '%{lua:print(rpm.vercmp("…", "…"))}'`.
+    // Each result comes from rpm 4.18: `rpm --eval '%{lua:print(rpm.vercmp("…", "…"))}'`.
     let rows = [
         ("1.0", "1.0", Ordering::Equal),
         ("1.0", "1", Ordering::Greater),
