@@ -1,4 +1,4 @@
-//! What each request does.
+//! The handlers for WinRM requests.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::shell::Shell;
 /// How long an idle shell is kept, unless the client sets a limit.
 const IDLE: Duration = Duration::from_secs(7200);
 
-/// What an answer has besides output, at most.
+/// The bytes of a response that are reserved for the SOAP envelope.
 const AROUND: usize = 4096;
 
-/// Answers a message; returns also whether it is refused.
+/// Handles a request. Returns whether the response is a SOAP fault, and the response.
 pub(crate) async fn answer(
     service: &Service,
     settings: &Settings,
@@ -57,7 +57,7 @@ pub(crate) async fn answer(
     }
 }
 
-/// Returns a new id, as Windows writes one.
+/// Returns a random UUID in upper case, as Windows formats it.
 fn new_id(service: &Service) -> String {
     let hex = format!("{:032X}", service.machine.random());
     let parts = [
@@ -70,7 +70,7 @@ fn new_id(service: &Service) -> String {
     parts.join("-")
 }
 
-/// One request.
+/// A request and its context.
 struct Job<'a> {
     service: &'a Service,
     settings: &'a Settings,
@@ -79,7 +79,7 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
-    /// Does what is asked; returns the body of the answer.
+    /// Executes the request, and returns the response body.
     async fn run(&self) -> Result<String, Fault> {
         if !self.guest.is_administrator {
             return Err(fault::access());
@@ -102,7 +102,7 @@ impl Job<'_> {
                 Ok("<rsp:SendResponse/>".to_owned())
             }
             Ask::Receive { command: id } => {
-                // Base64 has four letters for three bytes.
+                // Base64 encodes three bytes as four characters.
                 let room = self.request.largest_answer.saturating_sub(AROUND) / 4 * 3;
                 let said = self.command(id)?.receive(room, limit).await?;
                 Ok(message::output(id, &said))
@@ -135,7 +135,7 @@ impl Job<'_> {
         directory: Option<&str>,
         idle: Duration,
     ) -> Result<String, Fault> {
-        // What Windows takes: a minute up to 2147483647 ms.
+        // Windows accepts idle timeouts from one minute to 2147483647 ms.
         if idle < Duration::from_secs(60) || idle > Duration::from_millis(2_147_483_647) {
             return Err(fault::parameter());
         }

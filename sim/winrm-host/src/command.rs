@@ -1,4 +1,4 @@
-//! A command that runs: its input comes in pieces, its output waits until it is asked for.
+//! A running command. Input arrives in chunks, and output is buffered until the client requests it.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -10,39 +10,39 @@ use tokio::time::timeout;
 use crate::fault::{self, Fault};
 use crate::machine::{Running, Signal};
 
-/// How much output comes in one piece.
+/// The maximum size of an output chunk.
 const PIECE: usize = 32 << 10;
 
-/// How long more output is waited for, once there is some: recorded answers of Windows have the output of a short command
-/// together with its end.
+/// How long to wait for more output after a chunk. In recorded Windows responses, the output of a short command
+/// arrives together with its exit code.
 const MORE: Duration = Duration::from_millis(5);
 
-/// How many pieces wait; then the command does.
+/// The number of buffered chunks at which the command blocks.
 const WAITING: usize = 32;
 
-/// Where output was written to.
+/// An output stream of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stream {
     Stdout,
     Stderr,
 }
 
-/// What a command has said since it was asked the last time.
+/// The output of a command since the last `Receive` request.
 #[derive(Debug, Default)]
 pub(crate) struct Said {
     pub(crate) pieces: Vec<(Stream, Vec<u8>)>,
-    /// Its exit code, if that was all.
+    /// The exit code, if this is the final output.
     pub(crate) status: Option<u32>,
 }
 
 type Piece = (Stream, Vec<u8>);
 
-/// A command that runs, or has ended.
+/// A running or finished command.
 pub(crate) struct Command {
     pub(crate) line: String,
-    /// `None` once it has ended.
+    /// `None` after EOF.
     stdin: Mutex<Option<Box<dyn AsyncWrite + Send + Unpin>>>,
-    /// A console has no end.
+    /// Whether stdin is in console mode, which ignores EOF.
     has_console: bool,
     output: Mutex<Output>,
     status: Arc<OnceLock<Option<u32>>>,
@@ -51,12 +51,12 @@ pub(crate) struct Command {
 
 struct Output {
     pieces: mpsc::Receiver<Piece>,
-    /// What did not fit into the last answer.
+    /// A chunk that did not fit into the last response.
     left: Option<Piece>,
 }
 
 impl Command {
-    /// Manages a command.
+    /// Spawns a task that collects a command's output and exit code.
     pub(crate) fn attend(line: String, running: Running, has_console: bool) -> Arc<Self> {
         let (sender, pieces) = mpsc::channel(WAITING);
         let status = Arc::new(OnceLock::new());
@@ -68,7 +68,7 @@ impl Command {
                 pass_on(Stream::Stdout, stdout, &sender),
                 pass_on(Stream::Stderr, stderr, &sender)
             );
-            // Known before the last sender goes, which says that this was all.
+            // Set the status first, because dropping the sender signals completion.
             let _ = known.set(code);
             drop(sender);
         });
@@ -82,7 +82,7 @@ impl Command {
         })
     }
 
-    /// Takes input.
+    /// Writes to the command's stdin.
     pub(crate) async fn send(
         &self,
         data: &[u8],
@@ -103,7 +103,7 @@ impl Command {
         Ok(())
     }
 
-    /// Returns what the command says, as soon as there is anything.
+    /// Waits up to `limit` for output or the exit code, and returns it.
     pub(crate) async fn receive(&self, most: usize, limit: Duration) -> Result<Said, Fault> {
         let mut output = self.output.lock().await;
         let first = match output.left.take() {
@@ -137,12 +137,11 @@ impl Command {
         }
     }
 
-    /// Returns whether it has ended.
     pub(crate) fn has_ended(&self) -> bool {
         self.status.get().is_some()
     }
 
-    /// Stops it, if it still runs.
+    /// Signals the command, if it is still running.
     pub(crate) fn stop(&self, signal: Signal) {
         if !self.has_ended() {
             (self.stop)(signal);
@@ -158,7 +157,7 @@ async fn pass_on(
 ) {
     loop {
         let mut piece = vec![0; PIECE];
-        // A pipe that is broken has ended.
+        // Treat a read error as EOF.
         let length = from.read(&mut piece).await.unwrap_or_default();
         piece.truncate(length);
         if length == 0 || to.send((stream, piece)).await.is_err() {

@@ -1,15 +1,15 @@
-//! What the service says when it does not do what it is asked. Numbers and words are those of Windows.
+//! The SOAP faults of the service, with the error codes and messages of Windows.
 
-/// A refusal.
+/// A SOAP fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// Whose mistake it is (`s:Sender`, `s:Receiver`).
+    /// The fault code (`s:Sender` or `s:Receiver`).
     pub(crate) side: &'static str,
-    /// Its kind.
+    /// The fault subcode.
     pub(crate) kind: &'static str,
-    /// Its number.
+    /// The Windows error code.
     pub(crate) number: u32,
-    /// Its words.
+    /// The error message.
     pub(crate) text: String,
 }
 
@@ -29,7 +29,7 @@ fn receiver(kind: &'static str, number: u32, text: impl Into<String>) -> Fault {
     }
 }
 
-/// Nothing was to be said in time.
+/// The `OperationTimeout` has elapsed.
 pub(crate) fn timed_out() -> Fault {
     let text = "The WS-Management service cannot complete the operation within the time specified in OperationTimeout.  ";
     receiver("w:TimedOut", 2_150_858_793, text)
@@ -43,7 +43,7 @@ pub(crate) fn gone() -> Fault {
     sender("w:InvalidSelectors", 2_150_858_843, text)
 }
 
-/// The message is not as the schema has it.
+/// The message violates the XML schema.
 pub(crate) fn schema(what: &str) -> Fault {
     let text = format!(
         "The SOAP XML in the message does not match the corresponding XML schema definition: {what}"
@@ -51,12 +51,12 @@ pub(crate) fn schema(what: &str) -> Fault {
     sender("w:SchemaValidationError", 2_150_858_817, text)
 }
 
-/// A value is not one of those that there are.
+/// A parameter is invalid.
 pub(crate) fn parameter() -> Fault {
     sender("w:InvalidParameter", 87, "The parameter is incorrect. ")
 }
 
-/// The user may not do that.
+/// Access is denied.
 pub(crate) fn access() -> Fault {
     sender("w:AccessDenied", 5, "Access is denied. ")
 }
@@ -70,7 +70,7 @@ pub(crate) fn size(most: usize) -> Fault {
     sender("w:EncodingLimit", 2_150_858_889, text)
 }
 
-/// The user has as many shells as he may have.
+/// The user has reached `MaxShellsPerUser`.
 pub(crate) fn shells(most: usize) -> Fault {
     let text = format!(
         "The WS-Management service cannot process the request. This user is allowed a maximum number of {most} \
@@ -79,7 +79,7 @@ pub(crate) fn shells(most: usize) -> Fault {
     receiver("w:QuotaLimit", 2_150_859_173, text)
 }
 
-/// The user has started as many commands as he may.
+/// The user has reached `MaxConcurrentOperationsPerUser`.
 pub(crate) fn commands(most: usize) -> Fault {
     let text = format!(
         "The WS-Management service cannot process the request. This user is allowed a maximum number of {most} \

@@ -1,8 +1,8 @@
-//! Encrypted messages in HTTP (MS-WSMV 2.2.9.1). Windows reads their frame to the byte, and so does this.
+//! The HTTP framing of encrypted messages (MS-WSMV 2.2.9.1). As on Windows, it must match byte for byte.
 
 use crate::seal::Keys;
 
-/// The type of an encrypted body.
+/// The content type of an encrypted body.
 pub(crate) const KIND: &str = "multipart/encrypted;protocol=\"application/HTTP-SPNEGO-session-encrypted\";boundary=\"Encrypted Boundary\"";
 
 const START: &[u8] = b"--Encrypted Boundary\r\n\tContent-Type: application/HTTP-SPNEGO-session-encrypted\r\n\tOriginalContent: type=application/soap+xml;charset=UTF-8;Length=";
@@ -23,7 +23,7 @@ pub(crate) fn open(keys: &mut Keys, body: &[u8]) -> Option<Vec<u8>> {
     (text.len() == length).then_some(text)
 }
 
-/// Encrypts an answer.
+/// Encrypts and frames a response.
 pub(crate) fn seal(keys: &mut Keys, text: &[u8]) -> Vec<u8> {
     let (signature, data) = keys.seal(text);
     let length = text.len().to_string();
@@ -49,7 +49,7 @@ mod tests {
         let body = seal(&mut Keys::new(&[1; 16]), b"<s/>");
         let wrong = [&body[..body.len() - END.len()], b"\r\n", END].concat();
 
-        // The other side has other keys: only the frame can be right.
+        // Each direction has its own keys, so even the correctly framed body fails its signature check.
         for body in [body, wrong] {
             assert_eq!(open(&mut Keys::new(&[1; 16]), &body), None);
         }

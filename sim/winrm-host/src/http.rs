@@ -1,4 +1,4 @@
-//! One HTTP connection: what comes in, and who may ask for it.
+//! Serves one HTTP connection: validates, authenticates and decrypts its requests.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,13 +21,13 @@ use crate::login::{Guest, Login, Verdict};
 use crate::machine::{Happening, Settings};
 use crate::{Service, action, frame};
 
-/// The type of a plain body.
+/// The content type of an unencrypted body.
 const PLAIN: &str = "application/soap+xml;charset=UTF-8";
 
 /// A connection of a client.
 struct Client {
     service: Service,
-    /// What names its TLS connection (RFC 5929); `None` without TLS.
+    /// The TLS channel binding data (RFC 5929); `None` without TLS.
     channel: Option<Vec<u8>>,
     login: Mutex<Login>,
 }
@@ -51,11 +51,11 @@ pub(crate) async fn serve(
     let served = hyper::server::conn::http1::Builder::new()
         .serve_connection(TokioIo::new(stream), answering)
         .await;
-    // A client that is gone hears nothing.
+    // A connection error cannot be reported to the client.
     drop(served);
 }
 
-/// Returns an answer without a body.
+/// Returns a response without a body.
 fn bare(status: StatusCode) -> Response<Full<Bytes>> {
     with_body(status, PLAIN, Vec::new())
 }
@@ -92,7 +92,7 @@ impl Client {
         if head.method != Method::POST {
             return bare(StatusCode::METHOD_NOT_ALLOWED);
         }
-        // What is too large for a message is refused with words, and what is far too large without.
+        // An oversized message gets a SOAP fault. Above four times the limit, it gets only HTTP 413.
         let body = Limited::new(body, settings.largest_message * 4)
             .collect()
             .await;
@@ -100,7 +100,7 @@ impl Client {
             return bare(StatusCode::PAYLOAD_TOO_LARGE);
         };
         let body = body.to_bytes();
-        // The client waits for its answer before it asks again: the lock is free.
+        // The lock is uncontended, because the client waits for each response before its next request.
         let mut login = self.login.lock().await;
         let authorization = header(&head.headers, AUTHORIZATION);
         let channel = self.channel.as_deref();
@@ -147,7 +147,7 @@ impl Client {
             return bare(StatusCode::UNSUPPORTED_MEDIA_TYPE);
         }
         if !is_sealed && self.channel.is_none() && !settings.allows_unencrypted {
-            // Windows says no more than this.
+            // Windows sends no explanation either.
             return bare(StatusCode::INTERNAL_SERVER_ERROR);
         }
         let text = match (is_sealed, &mut login.keys) {
@@ -174,7 +174,7 @@ impl Client {
     }
 }
 
-/// Says which kinds of logins there are.
+/// Returns HTTP 401 with the enabled authentication schemes.
 fn refuse(settings: &Settings) -> Response<Full<Bytes>> {
     let mut response = bare(StatusCode::UNAUTHORIZED);
     if settings.has_negotiate {

@@ -46,7 +46,7 @@ pub struct Service {
 }
 
 impl Service {
-    /// Makes the service of a host.
+    /// Creates the service for a host.
     pub fn new(machine: Arc<dyn Machine>) -> Self {
         Self {
             machine,
@@ -54,8 +54,8 @@ impl Service {
         }
     }
 
-    /// Serves a client until one side closes the connection. `certificate_hash` is that of the certificate that TLS has
-    /// shown; `None` means that there is no TLS.
+    /// Serves a client until one side closes the connection. `certificate_hash` is the hash of the server's TLS
+    /// certificate, or `None` without TLS.
     pub async fn serve(
         &self,
         stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
@@ -69,7 +69,7 @@ impl Service {
         self.shells.clear();
     }
 
-    /// Returns how many shells there are.
+    /// Returns the number of open shells.
     pub fn shells(&self) -> usize {
         self.shells.count()
     }

@@ -1,4 +1,4 @@
-//! Authentication. A login with `Negotiate` is good for its connection, one with `Basic` for one request.
+//! Authentication. `Negotiate` authenticates a whole connection, and `Basic` a single request.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,35 +12,33 @@ use crate::spnego::{Progress, Wrapped, wrap};
 /// A user who has logged in.
 #[derive(Clone)]
 pub(crate) struct Guest {
-    /// His name.
     pub(crate) user: String,
-    /// Whether he may manage the host.
     pub(crate) is_administrator: bool,
 }
 
-/// What becomes of a request.
+/// The result of authenticating a request.
 pub(crate) enum Verdict {
-    /// The user is known. The response may have to contain a message of the login.
+    /// The user is authenticated. The response must carry the final SPNEGO token, if any.
     Known(Guest, Option<Vec<u8>>),
-    /// The login goes on with this message.
+    /// The handshake continues with this challenge token.
     Continue(Vec<u8>),
     /// The login is rejected.
     Refused,
 }
 
-/// What a connection knows of its client.
+/// The authentication state of a connection.
 #[derive(Default)]
 pub(crate) struct Login {
     question: Option<Question>,
-    /// The kinds of logins that the client has named, if its messages are wrapped.
+    /// The client's list of mechanisms, if it uses SPNEGO.
     kinds: Option<Vec<u8>>,
     guest: Option<Guest>,
-    /// The keys of encrypted messages.
+    /// The session keys for message encryption.
     pub(crate) keys: Option<Keys>,
 }
 
 impl Login {
-    /// Judges a request by its `Authorization`.
+    /// Authenticates a request from its `Authorization` header.
     pub(crate) fn judge(
         &mut self,
         header: Option<&str>,

@@ -1,4 +1,4 @@
-//! What the service needs of its host.
+//! The interface between the WinRM service and its host.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ pub trait Machine: Send + Sync + 'static {
     /// Returns the configuration of the service (`winrm get winrm/config`).
     fn settings(&self) -> Settings;
 
-    /// Returns an account by the name of its user, without a domain.
+    /// Looks up an account by user name, without a domain.
     fn account(&self, user: &str) -> Option<Account>;
 
-    /// Returns the time, since 1970.
+    /// Returns the current time, since the Unix epoch.
     fn time(&self) -> Duration;
 
     /// Returns a random number.
@@ -24,21 +24,21 @@ pub trait Machine: Send + Sync + 'static {
     /// Starts a command line.
     async fn start(&self, order: Order) -> Running;
 
-    /// Is told what happens.
+    /// Called for each event of the service. Does nothing by default.
     fn happened(&self, what: Happening) {
         drop(what);
     }
 }
 
-/// How a login is tied to its TLS connection (`CbtHardeningLevel`).
+/// The policy for TLS channel binding (`CbtHardeningLevel`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Binding {
-    /// It need not be.
+    /// Channel binding tokens are ignored.
     None,
-    /// It has to be, if the client can.
+    /// A token is verified if the client sends one.
     #[default]
     Relaxed,
-    /// It has to be.
+    /// A valid token is required.
     Strict,
 }
 
@@ -47,13 +47,13 @@ pub enum Binding {
 pub struct Settings {
     /// The name of the host.
     pub computer: String,
-    /// Whether logins with name and password are taken (`Auth\Basic`).
+    /// Whether Basic authentication is enabled (`Auth\Basic`).
     pub has_basic: bool,
-    /// Whether logins with NTLM are taken (`Auth\Negotiate`).
+    /// Whether NTLM authentication is enabled (`Auth\Negotiate`).
     pub has_negotiate: bool,
-    /// Whether plain messages are taken without TLS (`AllowUnencrypted`).
+    /// Whether unencrypted messages are accepted without TLS (`AllowUnencrypted`).
     pub allows_unencrypted: bool,
-    /// How a login is tied to its TLS connection.
+    /// The policy for TLS channel binding.
     pub binding: Binding,
     /// How large a message may be, in bytes (`MaxEnvelopeSizekb`).
     pub largest_message: usize,
@@ -61,7 +61,7 @@ pub struct Settings {
     pub longest_request: Duration,
     /// How many shells a user may have (`MaxShellsPerUser`).
     pub most_shells: usize,
-    /// How many commands a user may start in the shells that he has (`MaxConcurrentOperationsPerUser`).
+    /// How many commands a user may start across all open shells (`MaxConcurrentOperationsPerUser`).
     pub most_commands: usize,
 }
 
@@ -82,14 +82,14 @@ impl Settings {
     }
 }
 
-/// What an account may do.
+/// The access level of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// Manage the host.
+    /// Can manage the host.
     Administrator,
-    /// Log in, and no more.
+    /// Can authenticate, but all operations are denied.
     User,
-    /// Nothing: the account is locked or disabled.
+    /// Cannot authenticate, because the account is locked or disabled.
     Locked,
 }
 
@@ -98,74 +98,74 @@ pub enum Standing {
 pub struct Account {
     /// Its password.
     pub password: String,
-    /// What it may do.
+    /// Its access level.
     pub standing: Standing,
 }
 
 /// A command line that a client wants to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Order {
-    /// Who.
+    /// The user to run as.
     pub user: String,
-    /// What `cmd.exe` is to run.
+    /// The command line for `cmd.exe`.
     pub line: String,
-    /// Variables of the shell.
+    /// The environment variables of the shell.
     pub environment: Vec<(String, String)>,
-    /// The directory of the shell, if the client has named one.
+    /// The working directory, if the client specified one.
     pub directory: Option<String>,
 }
 
 /// How a command is stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Signal {
-    /// As Ctrl-C would.
+    /// Interrupt the command, like Ctrl-C.
     Interrupt,
-    /// For good.
+    /// Kill the command.
     Terminate,
 }
 
-/// A command that runs.
+/// A running command.
 pub struct Running {
-    /// Takes its input.
+    /// Standard input.
     pub stdin: Box<dyn AsyncWrite + Send + Unpin>,
-    /// Has its output.
+    /// Standard output.
     pub stdout: Box<dyn AsyncRead + Send + Unpin>,
-    /// Has its errors.
+    /// Standard error.
     pub stderr: Box<dyn AsyncRead + Send + Unpin>,
-    /// Is its exit code; `None` if the host has lost sight of it.
+    /// Resolves to the exit code, or to `None` if the host has lost track of the process.
     pub exit: BoxFuture<'static, Option<u32>>,
-    /// Stops it.
+    /// Sends a signal to the command.
     pub stop: Box<dyn Fn(Signal) + Send + Sync>,
 }
 
-/// Something that has happened at the service.
+/// An event that the service reports to its host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Happening {
     /// A login attempt.
     Login {
-        /// Who.
+        /// The user name.
         user: String,
         /// Whether the login was accepted.
         is_accepted: bool,
     },
-    /// A client was refused what it asked for.
+    /// A request failed with this error message.
     Fault(String),
-    /// A shell was made.
+    /// A shell was created.
     ShellMade,
     /// A shell was deleted.
     ShellDeleted,
     /// A command was stopped.
     Stopped {
-        /// Its line.
+        /// The command line.
         line: String,
-        /// How.
+        /// The signal sent.
         signal: Signal,
-        /// Whether it had ended before.
+        /// Whether the command had already exited.
         has_ended: bool,
     },
-    /// A message has come.
+    /// A request was received.
     Request {
-        /// What it asks for (`Create`, `Receive`).
+        /// The action, such as `Create` or `Receive`.
         action: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Requests and answers as XML. A request has to have what Windows asks for, in the place where it belongs.
+//! SOAP requests and responses. A request must have every element that Windows requires, in the correct position.
 
 use std::time::Duration;
 
@@ -16,51 +16,51 @@ const TRANSFER: &str = "http://schemas.xmlsoap.org/ws/2004/09/transfer";
 const SHELL: &str = "http://schemas.microsoft.com/wbem/wsman/1/windows/shell";
 const FAULT: &str = "http://schemas.dmtf.org/wbem/wsman/1/wsman/fault";
 
-/// What a client asks for.
+/// The operation that a client requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Ask {
-    /// A new shell.
+    /// Create a shell.
     Create {
         environment: Vec<(String, String)>,
         directory: Option<String>,
         idle: Option<Duration>,
     },
-    /// A command.
+    /// Start a command.
     Command { line: String },
-    /// To take input.
+    /// Write to a command's stdin.
     Send {
         command: String,
         data: Vec<u8>,
         is_end: bool,
     },
-    /// Output.
+    /// Read a command's output.
     Receive { command: String },
-    /// To stop a command (`ctrl_c`, `terminate`).
+    /// Stop a command (`ctrl_c`, `terminate`).
     Signal { command: String, code: String },
-    /// The end of a shell.
+    /// Delete the shell.
     Delete,
 }
 
-/// A request.
+/// A parsed SOAP request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Request {
-    /// Its id, which the answer names.
+    /// The `MessageID`, which the response repeats in `RelatesTo`.
     pub(crate) id: String,
-    /// What it calls its action.
+    /// The action URI.
     pub(crate) action: String,
-    /// How long it may take.
+    /// The `OperationTimeout`.
     pub(crate) limit: Duration,
-    /// How large its answer may be.
+    /// The maximum size of the response (`MaxEnvelopeSize`).
     pub(crate) largest_answer: usize,
-    /// The shell that it is about.
+    /// The `ShellId` selector; empty if absent.
     pub(crate) shell: String,
-    /// Its options.
+    /// The entries of the `OptionSet`.
     options: Vec<(String, String)>,
-    /// What it asks for.
+    /// The operation and its arguments.
     pub(crate) ask: Ask,
 }
 
-/// Returns the child with a name.
+/// Finds a child element by namespace and name.
 fn child<'a, 'i>(node: Node<'a, 'i>, space: &str, name: &str) -> Option<Node<'a, 'i>> {
     let mut children = node.children();
     children.find(|child| child.has_tag_name((space, name)))
@@ -74,7 +74,7 @@ fn text(node: Node<'_, '_>) -> String {
     node.text().unwrap_or_default().trim().to_owned()
 }
 
-/// Reads a time (`PT1M20.5S`).
+/// Parses an ISO 8601 duration, such as `PT1M20.5S`.
 fn duration(text: &str) -> Result<Duration, Fault> {
     let wrong = || fault::schema(&format!("`{text}` is no duration"));
     let mut rest = text.strip_prefix("PT").ok_or_else(wrong)?;
@@ -93,7 +93,6 @@ fn duration(text: &str) -> Result<Duration, Fault> {
 }
 
 impl Request {
-    /// Reads a request.
     pub(crate) fn parse(body: &[u8]) -> Result<Self, Fault> {
         let body = std::str::from_utf8(body).map_err(|error| fault::schema(&error.to_string()))?;
         let document = Document::parse(body).map_err(|error| fault::schema(&error.to_string()))?;
@@ -135,7 +134,7 @@ impl Request {
         options.any(|(name, value)| name == option && value.eq_ignore_ascii_case("true"))
     }
 
-    /// Returns its action in one word.
+    /// Returns the last segment of the action URI.
     pub(crate) fn name(&self) -> &str {
         self.action.rsplit('/').next().unwrap_or_default()
     }
@@ -170,7 +169,7 @@ impl Ask {
                     child.has_tag_name((SHELL, "Command"))
                         || child.has_tag_name((SHELL, "Arguments"))
                 });
-                // Spaces belong to the line.
+                // Do not trim: whitespace is part of the command line.
                 let words = words.map(|word| word.text().unwrap_or_default());
                 Self::Command {
                     line: words.collect::<Vec<_>>().join(" "),
@@ -228,7 +227,7 @@ fn escaped(text: &str) -> String {
     text.replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// Writes an answer. `related` is the id of the request, and `id` that of the answer.
+/// Builds a response envelope. `related` is the ID of the request, and `id` is the ID of the response.
 pub(crate) fn envelope(action: &str, related: &str, id: &str, body: &str) -> String {
     format!(
         r#"<s:Envelope xml:lang="en-US" xmlns:s="{SOAP}" xmlns:a="{ADDRESSING}" xmlns:x="{TRANSFER}" xmlns:w="{MANAGEMENT}" xmlns:rsp="{SHELL}" xmlns:p="http://schemas.microsoft.com/wbem/wsman/1/wsman.xsd"><s:Header><a:Action>{action}</a:Action><a:MessageID>uuid:{id}</a:MessageID><a:To>{ADDRESSING}/role/anonymous</a:To><a:RelatesTo>{}</a:RelatesTo></s:Header><s:Body>{body}</s:Body></s:Envelope>"#,
@@ -236,7 +235,7 @@ pub(crate) fn envelope(action: &str, related: &str, id: &str, body: &str) -> Str
     )
 }
 
-/// Writes what is said instead of an answer.
+/// Builds the envelope for a SOAP fault.
 pub(crate) fn refusal(fault: &Fault, computer: &str, related: &str, id: &str) -> String {
     let (text, computer) = (escaped(&fault.text), escaped(computer));
     let Fault {
@@ -248,7 +247,7 @@ pub(crate) fn refusal(fault: &Fault, computer: &str, related: &str, id: &str) ->
     envelope(FAULT, related, id, &body)
 }
 
-/// Writes what tells of a new shell.
+/// Builds the body of a `Create` response.
 pub(crate) fn created(id: &str, user: &str, idle: Duration) -> String {
     let (user, idle) = (escaped(user), idle.as_secs());
     format!(
@@ -256,12 +255,12 @@ pub(crate) fn created(id: &str, user: &str, idle: Duration) -> String {
     )
 }
 
-/// Writes what tells of a new command.
+/// Builds the body of a `Command` response.
 pub(crate) fn started(id: &str) -> String {
     format!("<rsp:CommandResponse><rsp:CommandId>{id}</rsp:CommandId></rsp:CommandResponse>")
 }
 
-/// Writes output.
+/// Builds the body of a `Receive` response.
 pub(crate) fn output(command: &str, said: &Said) -> String {
     let command = escaped(command);
     let name = |stream| match stream {

@@ -1,4 +1,4 @@
-//! NTLMv2 (MS-NLMP) as the side sees it that is logged in to: one question, and a judgement of its answer.
+//! The server side of NTLMv2 (MS-NLMP): issues a challenge and verifies the response.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use md5::Md5;
 use crate::machine::{Account, Binding};
 use crate::seal::{Keys, hmac_md5, rc4};
 
-/// Flags of a negotiation (MS-NLMP 2.2.2.5).
+/// Negotiation flags (MS-NLMP 2.2.2.5).
 mod flag {
     pub(super) const UNICODE: u32 = 1;
     pub(super) const TARGET: u32 = 1 << 2;
@@ -17,7 +17,7 @@ mod flag {
     pub(super) const TARGET_INFO: u32 = 1 << 23;
     pub(super) const VERSION: u32 = 1 << 25;
     pub(super) const EXCHANGE: u32 = 1 << 30;
-    /// What a client may ask for: besides these signing, sealing, NTLM, and keys of 128 and 56 bits.
+    /// The flags that a client may request. The unnamed bits are signing, sealing, NTLM, and 128- and 56-bit keys.
     pub(super) const KNOWN: u32 = UNICODE
         | TARGET
         | EXTENDED
@@ -31,7 +31,7 @@ mod flag {
         | 1 << 31;
 }
 
-/// What an entry of the list says that a client sends with its answer (MS-NLMP 2.2.2.1).
+/// The IDs of `AV_PAIR` entries (MS-NLMP 2.2.2.1).
 mod entry {
     pub(super) const COMPUTER: u16 = 1;
     pub(super) const DOMAIN: u16 = 2;
@@ -58,28 +58,28 @@ fn number(message: &[u8], at: usize) -> Option<u32> {
     Some(u32::from_le_bytes(bytes.try_into().ok()?))
 }
 
-/// Returns the part of a message that the field at a place names.
+/// Returns the payload described by the length and offset fields at `at`.
 fn part(message: &[u8], at: usize) -> Option<&[u8]> {
     let length = u16::from_le_bytes(message.get(at..at + 2)?.try_into().ok()?);
     let start = usize::try_from(number(message, at + 4)?).ok()?;
     message.get(start..)?.get(..usize::from(length))
 }
 
-/// A question that was asked.
+/// A challenge that awaits the client's response.
 pub(crate) struct Question {
     first: Vec<u8>,
-    /// The message with the question.
+    /// The encoded `CHALLENGE_MESSAGE`.
     pub(crate) message: Vec<u8>,
     nonce: [u8; 8],
 }
 
-/// What a login is held against.
+/// The data against which a response is verified.
 pub(crate) struct Expected<'a> {
-    /// Finds an account by the name of its user.
+    /// Looks up an account by user name.
     pub(crate) account: &'a dyn Fn(&str) -> Option<Account>,
-    /// What names the TLS connection; `None` without TLS.
+    /// The TLS channel binding data; `None` without TLS.
     pub(crate) channel: Option<&'a [u8]>,
-    /// Whether it is required.
+    /// Whether channel binding is required.
     pub(crate) binding: Binding,
 }
 
@@ -90,7 +90,7 @@ pub(crate) struct Proven {
 }
 
 impl Question {
-    /// Asks a client that has sent its first message; `None` if that is damaged, or has no Unicode.
+    /// Answers a `NEGOTIATE_MESSAGE`. Returns `None` if it is malformed, or lacks Unicode or extended session security.
     pub(crate) fn ask(
         first: &[u8],
         computer: &str,
@@ -146,7 +146,7 @@ impl Question {
         })
     }
 
-    /// Judges the answer: returns the name that it gives, and the account if the answer is right.
+    /// Verifies an `AUTHENTICATE_MESSAGE`. Returns the claimed user name and, on success, the account and keys.
     pub(crate) fn judge(&self, answer: &[u8], expected: &Expected<'_>) -> (String, Option<Proven>) {
         let name = part(answer, 36).map(text).unwrap_or_default();
         let proven = self.prove(answer, &name, expected);
@@ -193,7 +193,7 @@ impl Question {
         })
     }
 
-    /// Returns whether all three messages are as the client has sent and seen them.
+    /// Verifies the message integrity code (MIC) over all three handshake messages.
     fn is_whole(&self, answer: &[u8], session: &[u8]) -> Option<bool> {
         let mut plain = answer.to_vec();
         let place = plain.get_mut(72..88)?;
@@ -203,7 +203,7 @@ impl Question {
     }
 }
 
-/// The entries that come with an answer.
+/// The `AV_PAIR` list in a client's response.
 struct List<'a>(&'a [u8]);
 
 impl<'a> List<'a> {
@@ -222,10 +222,10 @@ impl<'a> List<'a> {
     }
 }
 
-/// Returns the hash of what names a TLS connection, in the structure that GSS-API has for it (RFC 2744, 3.11).
+/// Returns the MD5 hash of the GSS-API channel bindings structure for `channel` (RFC 2744, 3.11).
 fn hash_of(channel: &[u8]) -> [u8; 16] {
     let mut hash = Md5::new();
-    // Neither side has an address in it.
+    // The initiator and acceptor addresses are empty.
     hash.update([0; 16]);
     hash.update(
         u32::try_from(channel.len())

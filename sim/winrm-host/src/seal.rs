@@ -1,4 +1,4 @@
-//! Signed and encrypted messages of NTLM (MS-NLMP 3.4.4), as the side sees them that was logged in to.
+//! The server side of NTLM message signing and encryption (MS-NLMP 3.4.4).
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use md5::{Digest as _, Md5};
@@ -36,15 +36,15 @@ impl Rc4 {
     }
 }
 
-/// Encrypts a key with another one.
+/// Encrypts or decrypts `data` with a fresh RC4 state, for the key exchange.
 pub(crate) fn rc4(key: &[u8], mut data: Vec<u8>) -> Vec<u8> {
     Rc4::new(key).apply(&mut data);
     data
 }
 
-/// Returns the check sum of parts, with a key.
+/// Returns the HMAC-MD5 of the concatenated `parts`.
 pub(crate) fn hmac_md5(key: &[u8], parts: &[&[u8]]) -> [u8; 16] {
-    // Keys may have any length.
+    // Cannot fail: HMAC accepts keys of any length.
     let Ok(mut mac) = Hmac::<Md5>::new_from_slice(key) else {
         return [0; 16];
     };
@@ -54,7 +54,7 @@ pub(crate) fn hmac_md5(key: &[u8], parts: &[&[u8]]) -> [u8; 16] {
     mac.finalize().into_bytes().into()
 }
 
-/// What one side sends.
+/// The keys, cipher state and sequence number for one direction.
 struct Direction {
     signing: [u8; 16],
     sealing: [u8; 16],
@@ -92,14 +92,14 @@ impl Direction {
     }
 }
 
-/// The keys of a connection that is logged in.
+/// The keys of an authenticated connection.
 pub(crate) struct Keys {
     from_client: Direction,
     to_client: Direction,
 }
 
 impl Keys {
-    /// Returns the keys of a session.
+    /// Derives the signing and sealing keys from the session key.
     pub(crate) fn new(session: &[u8]) -> Self {
         Self {
             from_client: Direction::new(session, "client-to-server"),
@@ -120,7 +120,7 @@ impl Keys {
         (self.to_client.signature(text), data)
     }
 
-    /// Checks what the client vouches for during a login, and vouches for the same. Both ciphers begin again after it.
+    /// Verifies the client's SPNEGO `mechListMIC` and returns the server's. Resets both ciphers afterwards.
     pub(crate) fn vouch(&mut self, signature: &[u8], list: &[u8]) -> Option<[u8; 16]> {
         let is_right = self.from_client.signature(list) == signature;
         let own = self.to_client.signature(list);
@@ -135,7 +135,7 @@ impl Keys {
 mod tests {
     use super::*;
 
-    /// The example of MS-NLMP 4.2.4.4, which a client sends.
+    /// The client message from the example in MS-NLMP 4.2.4.4.
     #[test]
     fn the_example_of_the_specification_can_be_read() {
         let data = [

@@ -1,4 +1,4 @@
-//! Shells: commands run in them, and end with them.
+//! Remote shells. Deleting a shell terminates its commands.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,7 +13,6 @@ use crate::machine::Signal;
 #[derive(Default)]
 pub(crate) struct Shells(Mutex<BTreeMap<String, Arc<Shell>>>);
 
-/// A shell.
 pub(crate) struct Shell {
     pub(crate) user: String,
     pub(crate) environment: Vec<(String, String)>,
@@ -91,7 +90,7 @@ impl Shells {
         shells
     }
 
-    /// Adds a shell, if its user may have one more.
+    /// Adds a shell. Returns `false` if its user already has `most` shells.
     pub(crate) fn add(&self, id: &str, shell: Shell, most: usize) -> bool {
         let mut shells = self.all();
         let own = shells.values().filter(|one| one.user == shell.user);
@@ -108,7 +107,7 @@ impl Shells {
         Some(shell)
     }
 
-    /// Returns how many commands a user has started in the shells that there are.
+    /// Returns the number of commands started in a user's open shells.
     pub(crate) fn started(&self, user: &str) -> usize {
         let shells = self.all();
         let own = shells.values().filter(|shell| shell.user == user);

@@ -1,11 +1,11 @@
-//! The wrapping that clients may put around NTLM (RFC 4178), in DER.
+//! SPNEGO (RFC 4178), the DER encoding in which clients may wrap NTLM messages.
 
-/// NTLM, as the wrapping names it: 1.3.6.1.4.1.311.2.2.10.
+/// The OID of NTLM: 1.3.6.1.4.1.311.2.2.10.
 const NTLM: &[u8] = &[0x2b, 6, 1, 4, 1, 0x82, 0x37, 2, 2, 0x0a];
-/// The wrapping itself: 1.3.6.1.5.5.2.
+/// The OID of SPNEGO: 1.3.6.1.5.5.2.
 const SPNEGO: &[u8] = &[0x2b, 6, 1, 5, 5, 2];
 
-/// Takes the next value; returns its tag and content.
+/// Consumes the next DER value, and returns its tag and content.
 fn take<'a>(rest: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
     let (tag, after) = rest.split_first()?;
     let (first, after) = after.split_first()?;
@@ -27,7 +27,7 @@ fn take<'a>(rest: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
     Some((*tag, content))
 }
 
-/// Returns the content of the only value with this tag.
+/// Returns the content of the first DER value, if it has this tag.
 fn inside(mut rest: &[u8], tag: u8) -> Option<&[u8]> {
     take(&mut rest)
         .filter(|(found, _)| *found == tag)
@@ -47,19 +47,19 @@ fn value(tag: u8, content: &[u8]) -> Vec<u8> {
     value
 }
 
-/// What a client has sent.
+/// A SPNEGO token from a client.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Wrapped {
-    /// The kinds of logins that it can do, as it has written them. Only its first message has them.
+    /// The client's `mechTypes`, as raw DER. Only the first token has them.
     pub(crate) kinds: Option<Vec<u8>>,
-    /// Its message of NTLM.
+    /// The NTLM message.
     pub(crate) token: Option<Vec<u8>>,
-    /// What it vouches for the kinds with.
+    /// The `mechListMIC`, which signs the list of mechanisms.
     pub(crate) check: Option<Vec<u8>>,
 }
 
 impl Wrapped {
-    /// Reads a message; `None` if it is not wrapped, or damaged.
+    /// Parses a token. Returns `None` if it is not valid SPNEGO.
     pub(crate) fn parse(message: &[u8]) -> Option<Self> {
         let (mut fields, is_first) = match message.first()? {
             0x60 => {
@@ -83,7 +83,7 @@ impl Wrapped {
         Some(wrapped)
     }
 
-    /// Returns whether NTLM is the first kind that the client names, so that its message is one of NTLM.
+    /// Returns whether the token carries NTLM: the client lists NTLM first, or lists no mechanisms.
     pub(crate) fn is_ntlm(&self) -> bool {
         let kinds = self.kinds.as_deref().unwrap_or_default();
         let first = inside(kinds, 0x30).and_then(|list| inside(list, 6));
@@ -91,16 +91,16 @@ impl Wrapped {
     }
 }
 
-/// How far a login is.
+/// The state of the negotiation (`negState`).
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Progress {
-    /// It is over.
+    /// Authentication has succeeded.
     Complete = 0,
-    /// The client has to answer.
+    /// The client must send another token.
     Incomplete = 1,
 }
 
-/// Wraps a message.
+/// Encodes a `NegTokenResp`.
 pub(crate) fn wrap(progress: Progress, token: Option<&[u8]>, check: Option<&[u8]>) -> Vec<u8> {
     let mut fields = value(0xa0, &value(0x0a, &[progress as u8]));
     if matches!(progress, Progress::Incomplete) {
