@@ -1,21 +1,21 @@
-//! Builds of the engine: what an engine and its command say of themselves.
+//! Build information of the engine and the Docker CLI.
 
-/// How an engine of a version was built, and what came with it.
+/// The build information of an engine version and its bundled components.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Build {
-    /// The version that the engine and the command tell.
+    /// The version that the engine and the CLI report.
     pub version: String,
-    /// Who has built it, as `docker version` says; nobody where it is empty.
+    /// The platform name in `docker version`. May be empty.
     pub platform: String,
-    /// The commit of the command.
+    /// The commit of the CLI.
     pub client_commit: String,
     /// The commit of the engine.
     pub commit: String,
     /// The version of Go.
     pub go: String,
-    /// When it was built, as `docker version` says.
+    /// The build time, as `docker version` prints it.
     pub built: String,
-    /// The oldest version of the API that it speaks.
+    /// The minimum supported API version.
     pub least_api: String,
     /// containerd: its version, and its commit.
     pub containerd: (String, String),
@@ -26,7 +26,7 @@ pub struct Build {
 }
 
 impl Build {
-    /// Returns how Mirantis builds a version.
+    /// Returns the Mirantis build of a version.
     pub(crate) fn of(version: &str) -> Self {
         let pair = |one: &str, other: &str| (one.to_owned(), other.to_owned());
         Self {
@@ -50,7 +50,7 @@ impl Build {
     }
 }
 
-/// Returns the version of an engine as a number, like 25 for 25.0.9.
+/// Returns the major version, such as 25 for 25.0.9.
 pub fn major(version: &str) -> u32 {
     let first = version.split('.').next();
     first.and_then(|first| first.parse().ok()).unwrap_or(25)

@@ -1,4 +1,4 @@
-//! Authorities and certificates, with keys from the chance of the fleet.
+//! Creates CAs and certificates, with keys from a seeded RNG.
 
 use fake_mke::certificate;
 pub(crate) use fake_mke::certificate::AUTHORITY;
@@ -7,12 +7,12 @@ use rand::Rng;
 use rcgen::{KeyPair, PKCS_ED25519};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 
-/// What stands before the 32 bytes of an Ed25519 key in PKCS#8 (RFC 8410, section 7).
+/// The PKCS#8 header before the 32 bytes of an Ed25519 key (RFC 8410, section 7).
 const PREFIX: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
 
-/// Makes a key: any 32 bytes are one, so that it can come from a seed.
+/// Generates an Ed25519 key. Any 32 bytes are a valid key, so it can be derived from a seed.
 fn key(rng: &mut impl Rng) -> Result<KeyPair, rcgen::Error> {
     let bytes: [u8; 32] = rng.random();
     let der = PrivatePkcs8KeyDer::from([PREFIX.as_slice(), &bytes].concat());
@@ -23,21 +23,21 @@ fn cannot(error: &rcgen::Error) -> Refusal {
     Refusal::new(500, format!("no certificate can be made: {error}"))
 }
 
-/// Makes an authority.
+/// Creates a CA.
 ///
 /// # Errors
 ///
-/// Fails where the crypto library does.
+/// Fails if the crypto library fails.
 pub fn authority(rng: &mut impl Rng, name: &str) -> Result<Identity, Refusal> {
     let made = key(rng).and_then(|key| certificate::authority(name, &key));
     made.map_err(|error| cannot(&error))
 }
 
-/// Makes a certificate for names, addresses and a common name, good for servers and clients.
+/// Issues a server and client certificate for the DNS names and IP addresses in `names`.
 ///
 /// # Errors
 ///
-/// Fails where a name cannot be in a certificate, or the authority has no key.
+/// Fails if a name is invalid, or if the CA has no key.
 pub fn issue(
     rng: &mut impl Rng,
     authority: &Identity,

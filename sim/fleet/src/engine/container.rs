@@ -8,7 +8,7 @@ use regex::bytes::Regex;
 use super::names;
 use crate::ids::HostId;
 
-/// How long a replica takes from its start until it is well.
+/// How long an MSR replica takes to become healthy after it starts.
 const BECOMING_WELL: Duration = Duration::from_secs(25);
 
 /// A container.
@@ -20,46 +20,46 @@ pub struct Container {
     pub name: String,
     /// The id of its image.
     pub image_id: String,
-    /// What was asked for.
+    /// The configuration that it was created with.
     pub spec: Spec,
-    /// When it was made.
+    /// The creation time.
     pub created: Duration,
-    /// How it is.
+    /// The runtime state.
     pub state: State,
-    /// What it has printed.
+    /// The logged stdout and stderr.
     pub log: Vec<Line>,
-    /// The task of a swarm that it is for.
+    /// The id of the swarm task that it belongs to.
     pub(crate) task: Option<String>,
-    /// The host that it is, where somebody has needed one.
+    /// The inner host, which simulates the container's files and processes. Created on first use.
     pub inside: Option<HostId>,
 }
 
-/// What a container was asked to be.
+/// The configuration of a container.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Spec {
     /// The name of the image, as it was given.
     pub image: String,
-    /// What runs, where it is not what the image says.
+    /// Overrides the entrypoint of the image.
     pub entrypoint: Option<Vec<String>>,
-    /// The arguments; those of the image where there are none.
+    /// Overrides the command of the image, unless empty.
     pub command: Vec<String>,
     /// The environment, `NAME=value`.
     pub environment: Vec<String>,
     /// The labels.
     pub labels: BTreeMap<String, String>,
-    /// What is mounted.
+    /// The mounts.
     pub mounts: Vec<Mount>,
     /// The network: `default`, `host`, a name.
     pub network: String,
-    /// When it is started again.
+    /// The restart policy.
     pub restart: Restart,
-    /// Its host name, where it is not its id.
+    /// The host name. Defaults to the short id.
     pub host_name: Option<String>,
-    /// Who runs in it.
+    /// `--user`.
     pub user: String,
-    /// Where that runs.
+    /// The working directory.
     pub directory: String,
-    /// Whether it may do everything.
+    /// `--privileged`.
     pub is_privileged: bool,
     /// `--security-opt`.
     pub security: Vec<String>,
@@ -71,33 +71,33 @@ pub struct Spec {
     pub has_input: bool,
     /// The input from a client that attached nothing else. Only installers read it.
     pub input: Vec<u8>,
-    /// Whether it is removed when it has ended.
+    /// Whether it is removed when it exits (`--rm`).
     pub removes_itself: bool,
-    /// Ports of the host and what they lead to.
+    /// The published ports, as (host port, container port).
     pub ports: Vec<(String, String)>,
 }
 
-/// Something that is mounted.
+/// A mount of a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount {
-    /// Of which kind it is.
+    /// The mount type.
     pub kind: MountKind,
     /// The path on the host or the name of the volume.
     pub source: String,
     /// The path in the container.
     pub target: String,
-    /// Whether it can only be read.
+    /// Whether it is read-only.
     pub is_read_only: bool,
 }
 
 /// A kind of mount.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MountKind {
-    /// A path of the host.
+    /// A bind mount.
     Bind,
     /// A volume.
     Volume,
-    /// Memory.
+    /// A tmpfs.
     Tmpfs,
 }
 
@@ -113,28 +113,28 @@ impl MountKind {
 }
 
 impl Mount {
-    /// Returns whether it is of a volume.
+    /// Returns whether this mounts the volume `name`.
     pub(crate) fn is_volume(&self, name: &str) -> bool {
         self.kind == MountKind::Volume && self.source == name
     }
 }
 
-/// When a container is started again.
+/// The restart policy of a container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Restart {
     /// Never.
     #[default]
     No,
-    /// Whenever it has ended.
+    /// After every exit.
     Always,
-    /// Whenever it has ended, unless somebody has stopped it.
+    /// After every exit, unless it was stopped explicitly.
     UnlessStopped,
-    /// When it has failed, that often; 0 is without end.
+    /// After a failure, at most this many times. 0 means no limit.
     OnFailure(u32),
 }
 
 impl Restart {
-    /// Reads the value of `--restart`.
+    /// Parses the value of `--restart`.
     pub fn parse(text: &str) -> Option<Self> {
         match text.split_once(':') {
             None => match text {
@@ -149,7 +149,7 @@ impl Restart {
         }
     }
 
-    /// Returns its name and how often it applies.
+    /// Returns the policy's name and its maximum retry count.
     pub(crate) fn parts(self) -> (&'static str, u32) {
         match self {
             Self::No => ("no", 0),
@@ -160,28 +160,28 @@ impl Restart {
     }
 }
 
-/// How a container is.
+/// The runtime state of a container.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct State {
-    /// Which state it is in.
+    /// The lifecycle status.
     pub status: Status,
     /// When its process was started.
     pub started: Option<Duration>,
-    /// When its process has ended.
+    /// When its process exited.
     pub(crate) finished: Option<Duration>,
-    /// How its process has ended.
+    /// The exit status of its process.
     pub exit_code: u8,
     /// Why it could not be started.
     pub(crate) error: String,
-    /// Whether somebody has stopped it.
+    /// Whether it was stopped explicitly.
     pub was_stopped: bool,
-    /// How often it was started by its policy.
+    /// The number of restarts by the restart policy.
     pub(crate) restarts: u32,
-    /// Which of its processes this is.
+    /// A counter that identifies the current run, so that events of earlier runs can be ignored.
     pub(crate) run: u32,
 }
 
-/// A state of a container.
+/// The lifecycle status of a container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Status {
     /// It was never started.
@@ -189,11 +189,11 @@ pub enum Status {
     Created,
     /// Its process runs.
     Running,
-    /// Its process is held.
+    /// Its processes are suspended.
     Paused,
-    /// Its process has ended and is about to be started again.
+    /// Its process has exited and is about to be restarted.
     Restarting,
-    /// Its process has ended.
+    /// Its process has exited.
     Exited,
 }
 
@@ -209,13 +209,13 @@ impl Status {
         }
     }
 
-    /// Returns whether there is a process.
+    /// Returns whether the container is running, paused or restarting.
     pub fn is_alive(self) -> bool {
         matches!(self, Self::Running | Self::Paused | Self::Restarting)
     }
 }
 
-/// Where something is printed to.
+/// An output stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stream {
     /// Standard output.
@@ -224,27 +224,27 @@ pub enum Stream {
     Error,
 }
 
-/// A line of a log, without its end.
+/// A log line, without the trailing newline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Line {
     /// When it was printed.
     pub at: Duration,
-    /// Where to.
+    /// The stream that it was printed to.
     pub stream: Stream,
-    /// What.
+    /// The text.
     pub text: String,
-    /// Whether its end was printed, too.
+    /// Whether it ended with a newline.
     pub is_whole: bool,
 }
 
 impl Container {
-    /// Returns whether the filter `name` fits: engines look at the name with its slash and without.
+    /// Returns whether a `name` filter matches. Engines try the name with and without the leading slash.
     pub fn is_named(&self, name: &Regex) -> bool {
         let with_slash = format!("/{}", self.name);
         name.is_match(self.name.as_bytes()) || name.is_match(with_slash.as_bytes())
     }
 
-    /// Says how it is, as listings do.
+    /// Returns the `STATUS` column of `docker ps`.
     pub fn status(&self, now: Duration) -> String {
         let since =
             |time: Option<Duration>| names::span(now.saturating_sub(time.unwrap_or(self.created)));
@@ -268,7 +268,7 @@ impl Container {
         }
     }
 
-    /// Returns the value of a variable of its environment.
+    /// Returns the value of an environment variable.
     pub(crate) fn variable(&self, name: &str) -> Option<&str> {
         let pairs = self.spec.environment.iter().rev();
         pairs
@@ -288,7 +288,7 @@ impl Container {
         });
     }
 
-    /// Adds a line to the log that may have no end.
+    /// Logs a line that may lack its trailing newline.
     pub(crate) fn print_part(&mut self, at: Duration, stream: Stream, text: &str) {
         let whole = text.strip_suffix('\n');
         self.keep(Line {
@@ -308,7 +308,7 @@ impl Container {
     }
 }
 
-/// Returns the status of the health check of a container, where it has one.
+/// Returns the health status of a container, or `none` if it has no health check.
 pub fn health(container: &Container, now: Duration) -> &'static str {
     let is_checked = container.name.starts_with("dtr-nginx-");
     match (is_checked, container.state.status, container.state.started) {

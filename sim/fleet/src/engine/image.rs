@@ -1,4 +1,4 @@
-//! Images: their names, what they are made of, and what their containers do.
+//! Images: their references, their layers, and the behaviour of their containers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,39 +11,38 @@ use super::names;
 use super::root::System;
 use crate::files::{Archive, Content, Member};
 
-/// The type of a manifest.
+/// The media type of a manifest.
 pub(crate) const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
-/// The type of what describes an image.
+/// The media type of an image config.
 pub(crate) const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
 
-/// The type of a layer.
+/// The media type of a layer.
 pub(crate) const LAYER: &str = "application/vnd.oci.image.layer.v1.tar";
 
-/// An image; hosts that have it share it.
+/// An image, shared by all hosts that have it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Image {
     /// Its id, `sha256:…`.
     pub id: String,
     /// The digest of its manifest, `sha256:…`.
     pub digest: String,
-    /// The sizes of its layers: what is sent, and what they take on a disk.
+    /// The layers.
     pub layers: Vec<Layer>,
-    /// What its containers run.
+    /// The entrypoint.
     pub entrypoint: Vec<String>,
-    /// The arguments of that, unless others are given.
+    /// The default command.
     pub command: Vec<String>,
     /// The environment.
     pub environment: Vec<String>,
-    /// Labels.
     pub(crate) labels: BTreeMap<String, String>,
-    /// When it was made, since 1970.
+    /// The creation time, since the Unix epoch.
     pub created: Duration,
-    /// What its containers do.
+    /// The behaviour of its containers.
     pub behaviour: Behaviour,
-    /// The system whose programs it has; none where it has only what it runs.
+    /// The base system, or `None` if the image contains only its entrypoint.
     pub system: Option<System>,
-    /// What describes it, where somebody else has made it.
+    /// The original config JSON, if the image was built outside the fleet.
     pub(crate) description: Option<Vec<u8>>,
 }
 
@@ -52,31 +51,31 @@ pub struct Image {
 pub struct Layer {
     /// Its digest, `sha256:…`.
     pub digest: String,
-    /// What is in it: what the file says that it has for whoever is no engine of the fleet.
+    /// The content of the only file in the blob that registries serve over HTTP.
     pub(crate) text: String,
-    /// What is sent.
+    /// The download size, in bytes.
     pub(crate) compressed: u64,
-    /// What it takes on a disk.
+    /// The size on disk, in bytes.
     pub size: u64,
 }
 
-/// What the containers of an image do.
+/// The simulated behaviour of an image's containers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Behaviour {
-    /// They are MKE.
+    /// They run a component of MKE.
     Mke,
-    /// They are the bootstrapper of MSR.
+    /// They run the MSR bootstrapper.
     Msr,
     /// They run until they are stopped.
     Stays,
-    /// They greet and end.
+    /// They print the `hello-world` greeting and exit.
     Greets,
-    /// They run a command in a small file tree of their own.
+    /// They run a command in their own root file system.
     Shell,
 }
 
 impl Image {
-    /// Makes an image.
+    /// Creates an image.
     pub fn new(name: &str, tag: &str, megabytes: u64, behaviour: Behaviour) -> Self {
         let layer = |what: &str, share: u64| {
             let text = format!("{what} of {name}:{tag}");
@@ -122,14 +121,14 @@ impl Image {
         .sealed()
     }
 
-    /// Makes its id and its digest those of what it is.
+    /// Computes the id and the digest from the content.
     pub(crate) fn sealed(mut self) -> Self {
         self.id = digest(&config(&self));
         self.digest = digest(&manifest(&self));
         self
     }
 
-    /// Lets it have the programs of a system.
+    /// Sets the base system.
     pub(crate) fn with(self, system: System) -> Self {
         Self {
             system: Some(system),
@@ -137,47 +136,47 @@ impl Image {
         }
     }
 
-    /// Returns what it takes on a disk.
+    /// Returns the size on disk, in bytes.
     pub fn size(&self) -> u64 {
         self.layers.iter().map(|layer| layer.size).sum()
     }
 }
 
-/// An image that a host has, with the names that it has there.
+/// An image on a host, with its local tags.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Local {
     /// The image.
     pub image: Arc<Image>,
-    /// Its names, each whole, like `docker.io/mirantis/ucp:3.8.8`.
+    /// The fully qualified tags, such as `docker.io/mirantis/ucp:3.8.8`.
     pub tags: BTreeSet<String>,
     /// The repositories that it was pulled from.
     pub(crate) repositories: BTreeSet<String>,
 }
 
-/// The name of an image, taken apart.
+/// A parsed image reference.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reference {
-    /// The registry, with its port: `docker.io` where none is named.
+    /// The registry, with its port. Defaults to `docker.io`.
     pub domain: String,
     /// The repository, like `mirantis/ucp`.
     pub path: String,
-    /// The tag; `latest` where there is neither tag nor digest.
+    /// The tag. Defaults to `latest` if there is no digest.
     pub tag: Option<String>,
     /// The digest, `sha256:…`.
     pub digest: Option<String>,
 }
 
-/// Returns whether a name is that of a repository alone, without a tag or a digest.
+/// Returns whether `name` has neither a tag nor a digest.
 pub fn is_repository(name: &str) -> bool {
     !name.rsplit('/').next().unwrap_or(name).contains([':', '@'])
 }
 
 impl Reference {
-    /// Reads a name.
+    /// Parses a reference.
     ///
     /// # Errors
     ///
-    /// Returns what docker says about a name that is none.
+    /// Returns Docker's error message if the reference is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         let bad = || "invalid reference format".to_owned();
         let (rest, digest) = match text.split_once('@') {
@@ -236,17 +235,17 @@ impl Reference {
         })
     }
 
-    /// Returns the name without tag and digest, whole: `docker.io/mirantis/ucp`.
+    /// Returns the fully qualified repository: `docker.io/mirantis/ucp`.
     pub fn repository(&self) -> String {
         format!("{}/{}", self.domain, self.path)
     }
 
-    /// Returns the name without tag and digest as docker shows it: `mirantis/ucp`.
+    /// Returns the repository in Docker's short form: `mirantis/ucp`.
     pub fn familiar_repository(&self) -> String {
         familiar(&self.repository()).to_owned()
     }
 
-    /// Returns the name with its tag, whole.
+    /// Returns the fully qualified repository with the tag, if there is one.
     pub fn tagged(&self) -> Option<String> {
         let tag = self.tag.as_ref()?;
         Some(format!("{}:{tag}", self.repository()))
@@ -254,7 +253,7 @@ impl Reference {
 }
 
 impl fmt::Display for Reference {
-    /// Writes it as docker shows it.
+    /// Writes Docker's short form.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.familiar_repository())?;
         if let Some(tag) = &self.tag {
@@ -272,7 +271,7 @@ pub fn without_digest(name: &str) -> &str {
     name.split_once('@').map_or(name, |(name, _)| name)
 }
 
-/// Returns a whole name as docker shows it.
+/// Converts a fully qualified name to Docker's short form.
 pub fn familiar(name: &str) -> &str {
     let name = name.strip_prefix("docker.io/").unwrap_or(name);
     name.strip_prefix("library/").unwrap_or(name)
@@ -302,30 +301,30 @@ pub struct Images {
 }
 
 impl Images {
-    /// Returns all images, by their ids.
+    /// Returns all images, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = &Local> {
         self.all.values()
     }
 
-    /// Returns how many there are.
+    /// Returns the number of images.
     pub fn count(&self) -> usize {
         self.all.len()
     }
 
-    /// Returns what all layers take together.
+    /// Returns the total size on disk. Shared layers count once.
     pub fn size(&self) -> u64 {
         let layers: BTreeSet<&Layer> = self.iter().flat_map(|one| &one.image.layers).collect();
         layers.into_iter().map(|layer| layer.size).sum()
     }
 
-    /// Returns the layers that are not there.
+    /// Returns the layers of `image` that the host lacks.
     pub fn missing_layers(&self, image: &Image) -> Vec<Layer> {
         let layers: BTreeSet<&Layer> = self.iter().flat_map(|one| &one.image.layers).collect();
         let missing = image.layers.iter().filter(|layer| !layers.contains(layer));
         missing.cloned().collect()
     }
 
-    /// Finds an image by name, id or the beginning of an id.
+    /// Finds an image by name, id or id prefix.
     pub fn find(&self, text: &str) -> Option<&Local> {
         let by_name = Reference::parse(text).ok().and_then(|reference| {
             let tagged = reference.tagged();
@@ -353,7 +352,7 @@ impl Images {
         first.filter(|_| found.next().is_none())
     }
 
-    /// Adds a name of an image; it is taken from the one that had it.
+    /// Tags an image, and removes that tag from any other image.
     pub fn tag(&mut self, image: &Arc<Image>, name: &str) {
         for one in self.all.values_mut() {
             one.tags.remove(name);
@@ -366,7 +365,7 @@ impl Images {
         self.entry(image);
     }
 
-    /// Adds an image that was pulled: by its digest, it gets no name.
+    /// Adds a pulled image. An image that was pulled by digest gets no tag.
     pub fn pulled(&mut self, image: &Arc<Image>, reference: &Reference) {
         if let Some(name) = reference.tagged().filter(|_| reference.digest.is_none()) {
             self.tag(image, &name);
@@ -383,7 +382,7 @@ impl Images {
         })
     }
 
-    /// Removes a name of an image; returns whether the image has no other.
+    /// Removes a tag. Returns whether the image has no tags left.
     pub fn untag(&mut self, id: &str, name: &str) -> bool {
         let Some(local) = self.all.get_mut(id) else {
             return true;
@@ -397,7 +396,6 @@ impl Images {
         self.all.remove(id)
     }
 
-    /// Removes all images.
     pub(crate) fn clear(&mut self) {
         self.all.clear();
     }
@@ -408,7 +406,7 @@ pub fn digest(bytes: &[u8]) -> String {
     format!("sha256:{}", names::sha256(bytes))
 }
 
-/// Returns the bytes of a layer of which a text is known.
+/// Returns a layer blob: a tar archive with one file that contains `text`.
 pub(crate) fn layer(text: &str) -> Vec<u8> {
     Content::Archive(Arc::new(archive(text))).whole().to_vec()
 }
@@ -417,7 +415,7 @@ fn archive(text: &str) -> Archive {
     Archive::new(vec![Member::file("contents", format!("{text}\n"), 0)])
 }
 
-/// Returns what describes an image.
+/// Returns the config JSON of an image.
 pub(crate) fn config(image: &Image) -> Vec<u8> {
     if let Some(description) = &image.description {
         return description.clone();

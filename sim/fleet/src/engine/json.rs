@@ -1,8 +1,8 @@
-//! What Go says about JSON, where a program of it cannot read some.
+//! The error messages of Go's JSON decoder.
 
 use serde_json::Value;
 
-/// Returns what Go calls a value.
+/// Returns Go's name for the type of a JSON value.
 pub(crate) fn kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
@@ -14,7 +14,7 @@ pub(crate) fn kind(value: &Value) -> &'static str {
     }
 }
 
-/// Says what is wrong with a text that is no JSON, in Go's words.
+/// Translates a JSON syntax error into Go's message.
 pub(crate) fn syntax(text: &str, error: &serde_json::Error) -> String {
     if error.is_eof() {
         return "unexpected end of JSON input".to_owned();

@@ -1,4 +1,4 @@
-//! What there is of MKE besides its containers: their processes, and the Kubernetes of each cluster.
+//! The state of MKE apart from its containers: their processes, and the Kubernetes of each cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,19 +26,19 @@ pub(crate) struct Actor {
     pub(crate) machine: Machine,
     pub(crate) operation: Operation,
     pub(crate) started: Duration,
-    /// Which of the container's processes it is.
+    /// The run of the container that this process belongs to.
     pub(crate) run: u32,
     pub(crate) seed: Seed,
     pub(crate) pending: Pending,
-    /// What an agent has seen last.
+    /// The last view of the engine that an agent received.
     pub(crate) seen: Option<View>,
-    /// Whether it has done something since then.
+    /// Whether it has performed an action since that view.
     pub(crate) has_acted: bool,
-    /// Whether no event is there for it.
+    /// Whether it has no queued event, and so must be woken.
     pub(crate) is_dormant: bool,
-    /// What a controller serves.
+    /// The API server, if the process is a controller.
     pub(crate) serving: Option<Serving>,
-    /// The manager whose engine it works with, where that is not the one of its host.
+    /// The manager whose engine it uses instead of the local one.
     pub(crate) through: Option<HostId>,
 }
 
@@ -48,7 +48,7 @@ impl std::fmt::Debug for Actor {
     }
 }
 
-/// What a process waits for.
+/// The operation that a process is waiting for.
 #[derive(Debug, Clone)]
 pub(crate) enum Pending {
     Start,
@@ -57,18 +57,17 @@ pub(crate) enum Pending {
     Nothing,
 }
 
-/// What a controller serves.
+/// The API server of a controller.
 #[derive(Clone)]
 pub(crate) struct Serving {
     pub(crate) controller: Controller,
     pub(crate) site: Site,
-    /// When its port is open.
+    /// When it starts listening.
     pub(crate) ready: Duration,
     pub(crate) tls: Option<Arc<ServerConfig>>,
 }
 
 impl Serving {
-    /// Sets a site up.
     pub(crate) fn new(site: Site, seed: Seed, ready: Duration) -> Self {
         Self {
             controller: Controller::new(site.clone(), seed),
@@ -79,20 +78,20 @@ impl Serving {
     }
 }
 
-/// What clusters keep of Kubernetes, by their swarms.
+/// The Kubernetes clusters, by swarm index.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Clusters {
     pub(crate) all: BTreeMap<usize, Cluster>,
-    /// What runs in each of them.
+    /// The workloads that every cluster runs.
     pub(crate) placed: Vec<(Workload, Option<Budget>)>,
 }
 
 /// The Kubernetes of a cluster.
 #[derive(Debug, Clone)]
 pub(crate) struct Cluster {
-    /// The config with the state of the cluster: another one belongs to another installation.
+    /// The id of the swarm config that holds MKE's state. A different id means a new installation.
     pub(crate) state: String,
     pub(crate) kubernetes: Kubernetes,
-    /// The file without which no kubelet starts, if its cloud has one.
+    /// The config file that kubelets need to start, if the cloud provider has one.
     pub(crate) cloud_config: Option<&'static str>,
 }

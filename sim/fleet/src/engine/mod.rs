@@ -1,18 +1,17 @@
-//! What a container engine and a swarm consist of, as data. [`daemon`](crate::daemon) has what engines
-//! do with it.
+//! The data model of container engines and swarms. Their behaviour is in [`daemon`](crate::daemon).
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`build`] | versions, and what engines say of themselves |
-//! | [`certificate`] | authorities and certificates |
+//! | [`build`] | versions and build information |
+//! | [`certificate`] | CAs and certificates |
 //! | [`container`] | containers, their states and logs |
 //! | [`image`] | images and their names |
-//! | `json` | what Go says about JSON |
+//! | `json` | Go's JSON error messages |
 //! | [`mke`] | the processes of MKE, and the Kubernetes of each cluster |
 //! | [`names`] | ids, names, times and sizes as docker shows them |
 //! | [`network`] | networks |
-//! | [`process`] | processes of containers that are to start |
-//! | `queue` | what is due when |
+//! | [`process`] | container processes that are waiting to be spawned |
+//! | `queue` | scheduled events |
 //! | [`registry`] | registries |
 //! | [`root`] | the file systems of images |
 //! | [`settings`] | `daemon.json` |
@@ -48,40 +47,40 @@ use network::Network;
 use registry::fronts;
 use settings::Settings;
 
-/// What all engines share.
+/// The state that all engines share.
 #[derive(Debug, Default)]
 pub struct Engines {
-    /// The time since 1970 at which the fleet was started.
+    /// The start time of the fleet, since the Unix epoch.
     pub(crate) epoch: Duration,
     /// All registries.
     pub registries: registry::Registries,
-    /// What registries show to clients that are no engines of the fleet.
+    /// The TLS certificates that registries present to real clients.
     pub(crate) fronts: fronts::Fronts,
-    /// The images that were put into archives, by their ids.
+    /// The images that `docker save` has written, by id.
     pub(crate) saved: BTreeMap<String, std::sync::Arc<image::Image>>,
-    /// All swarms that were ever made.
+    /// All swarms that were ever created.
     pub swarms: Vec<swarm::Swarm>,
-    /// What is due when.
+    /// The scheduled events.
     pub queue: queue::Queue,
-    /// Builds that are not those of Mirantis, by version.
+    /// Builds from vendors other than Mirantis, by version.
     pub(crate) builds: BTreeMap<String, Build>,
     /// The processes of MKE.
     pub(crate) actors: mke::Actors,
-    /// What clusters of MKE keep of Kubernetes.
+    /// The Kubernetes state of each MKE cluster.
     pub(crate) clusters: mke::Clusters,
-    /// Faults of MKE for the next bootstrapper: variables of its environment.
+    /// Environment variables that inject faults into the next MKE bootstrapper.
     pub faults: BTreeMap<String, String>,
     /// How MKE and MSR deviate from their default behaviour.
     pub(crate) quirks: BTreeSet<fake_mke::quirk::Quirk>,
     /// The hosts whose nodes MKE reports as down, each with the message.
     pub(crate) down_in_mke: BTreeMap<HostId, String>,
-    /// The file trees of images, by what is in them.
+    /// Cached root file systems, by base system or image id.
     pub(crate) trees: BTreeMap<String, crate::files::Files>,
-    /// Processes of containers that are to start.
+    /// Container processes that are waiting to be spawned.
     pub(crate) births: Vec<process::Birth>,
-    /// Who is attached to the next process of a container.
+    /// The client streams to attach to a container's next process.
     pub attached: BTreeMap<(HostId, String), process::Attached>,
-    /// Wakes those who wait for a container.
+    /// Wakes tasks that wait for a container to change.
     pub changes: std::sync::Arc<tokio::sync::Notify>,
     /// The hosts whose agents must be woken. The value is whether the host's own engine has changed.
     pub(crate) touched: BTreeMap<HostId, bool>,
@@ -94,13 +93,12 @@ pub struct Engine {
     pub version: String,
     /// Whether it runs.
     pub is_running: bool,
-    /// Whether it takes requests and answers none.
+    /// Whether it accepts requests but never responds.
     pub hangs: bool,
     /// When it was started.
     pub(crate) started: Duration,
-    /// What it was started with.
+    /// The settings that it was started with.
     pub(crate) settings: Settings,
-    /// Its id.
     pub(crate) id: String,
     /// Its containers, by their ids.
     pub containers: BTreeMap<String, Container>,
@@ -112,20 +110,20 @@ pub struct Engine {
     pub networks: BTreeMap<String, Network>,
     /// The swarm that it is in.
     pub membership: Option<Membership>,
-    /// The join that goes on in the background.
+    /// A swarm join that continues in the background.
     pub(crate) attempt: Option<swarm::Attempt>,
 }
 
-/// Which node of which swarm an engine is.
+/// The swarm membership of an engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Membership {
-    /// The swarm, by its place in [`Engines::swarms`].
+    /// The index in [`Engines::swarms`].
     pub swarm: usize,
     /// The id of the node.
     pub node: String,
-    /// When the engine takes part in it, after it was started.
+    /// When the engine becomes active in the swarm after a start.
     pub(crate) from: Duration,
-    /// The key that a locked manager needs before it takes part.
+    /// The unlock key, while the manager is locked.
     pub(crate) locked_with: Option<String>,
 }
 
@@ -136,19 +134,19 @@ pub struct Volume {
     pub name: String,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
-    /// When it was made.
+    /// The creation time.
     pub created: Duration,
-    /// Whether it was made for a container that named none.
+    /// Whether it is an anonymous volume.
     pub is_anonymous: bool,
 }
 
 impl Engine {
-    /// Returns whether it answers.
+    /// Returns whether the engine responds to requests.
     pub(crate) fn is_answering(&self) -> bool {
         self.is_running && !self.hangs
     }
 
-    /// Finds a container by name, id or the beginning of an id.
+    /// Finds a container by name, id or id prefix.
     pub fn find(&self, text: &str) -> Option<&Container> {
         let name = text.strip_prefix('/').unwrap_or(text);
         if let Some(found) = self.containers.get(text) {

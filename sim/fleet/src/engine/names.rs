@@ -1,4 +1,4 @@
-//! Ids, names, times and sizes, in the forms in which docker shows them.
+//! Generates and formats ids, names, times and sizes as Docker does.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ pub fn hex(rng: &mut impl Rng, bytes: usize) -> String {
     hex::encode(bytes)
 }
 
-/// Returns the id of a node, task, service, config or cluster.
+/// Returns a random id for a node, task, service, config or cluster.
 pub fn swarm_id(rng: &mut impl Rng) -> String {
     base36(rng, 25)
 }
@@ -25,7 +25,7 @@ pub(crate) fn base36(rng: &mut impl Rng, length: usize) -> String {
         .collect()
 }
 
-/// Returns the id of an engine: twelve groups of four.
+/// Returns a random engine id: twelve groups of four characters.
 pub(crate) fn engine_id(rng: &mut impl Rng) -> String {
     const DIGITS: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
     let group = |rng: &mut _| -> String {
@@ -37,7 +37,7 @@ pub(crate) fn engine_id(rng: &mut impl Rng) -> String {
     groups.join(":")
 }
 
-/// Returns a name for a container that was given none.
+/// Returns a random name for an unnamed container.
 pub fn container_name(rng: &mut impl Rng) -> String {
     const LEFT: &[&str] = &[
         "admiring", "bold", "brave", "clever", "cool", "eager", "elated", "funny", "gallant",
@@ -75,20 +75,20 @@ pub fn container_name(rng: &mut impl Rng) -> String {
     format!("{left}_{right}")
 }
 
-/// Returns the hexadecimal digits of a hash.
+/// Returns the SHA-256 hash in hexadecimal.
 pub(crate) fn sha256(content: &[u8]) -> String {
     hex::encode(Sha256::digest(content))
 }
 
-/// Returns a time since 1970 as RFC 3339 with nanoseconds, without zeros at its end.
+/// Formats a Unix time as RFC 3339 with nanoseconds, without trailing zeros.
 pub fn timestamp(wall: Duration) -> String {
     instant(wall).to_string()
 }
 
-/// The time of what has not happened.
+/// Go's zero time, which Docker shows for events that have not happened.
 pub(crate) const NEVER: &str = "0001-01-01T00:00:00Z";
 
-/// Returns a time since 1970 as listings show it, like `2026-11-25 18:49:36 +0000 UTC`.
+/// Formats a Unix time for listings, such as `2026-11-25 18:49:36 +0000 UTC`.
 pub fn date(wall: Duration) -> String {
     instant(wall).strftime("%F %T +0000 UTC").to_string()
 }
@@ -99,7 +99,7 @@ fn instant(wall: Duration) -> Timestamp {
     time.unwrap_or(Timestamp::MAX)
 }
 
-/// Returns how long something has lasted, in docker's words: `5 seconds`, `About an hour`.
+/// Formats a duration as Docker does: `5 seconds`, `About an hour`.
 pub fn span(span: Duration) -> String {
     let seconds = span.as_secs();
     let (minutes, hours) = (seconds / 60, (seconds + 1800) / 3600);
@@ -118,7 +118,7 @@ pub fn span(span: Duration) -> String {
     }
 }
 
-/// Returns a size with four digits and a unit of thousands: `13.3kB`.
+/// Formats a size with up to four significant digits and a decimal unit: `13.3kB`.
 #[expect(
     clippy::cast_precision_loss,
     reason = "four digits are shown, sizes are far below 2^52"
@@ -127,7 +127,7 @@ pub fn size(bytes: u64) -> String {
     scaled(bytes as f64, 1000.0, &["B", "kB", "MB", "GB", "TB"], 4)
 }
 
-/// Returns a size with a unit of 1024: `23.54GiB`.
+/// Formats a size with a binary unit: `23.54GiB`.
 #[expect(
     clippy::cast_precision_loss,
     reason = "four digits are shown, sizes are far below 2^52"
@@ -166,7 +166,7 @@ fn scaled(mut number: f64, base: f64, units: &[&str], digits: usize) -> String {
     format!("{text}{}", units[unit])
 }
 
-/// Returns the twelve digits by which people know an id.
+/// Returns the short form of an id: its first twelve digits.
 pub fn short(id: &str) -> String {
     let id = id.strip_prefix("sha256:").unwrap_or(id);
     id.chars().take(12).collect()

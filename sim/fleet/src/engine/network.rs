@@ -1,4 +1,4 @@
-//! Networks of an engine. Nothing passes through them; they are there and can be looked at.
+//! The networks of an engine. They can be listed and inspected, but carry no traffic.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,15 +18,15 @@ pub struct Network {
     pub driver: String,
     /// `local` or `swarm`.
     pub scope: String,
-    /// Its addresses; none for `host` and `none`.
+    /// The subnet. The networks `host` and `none` have none.
     pub(crate) subnet: Option<String>,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
-    /// Whether it is of no use for others.
+    /// Whether external access is restricted (`--internal`).
     pub is_internal: bool,
-    /// Whether single containers may use it.
+    /// Whether standalone containers can attach to it.
     pub is_attachable: bool,
-    /// When it was made.
+    /// The creation time.
     pub created: Duration,
 }
 
@@ -34,7 +34,7 @@ pub struct Network {
 pub const PREDEFINED: &[&str] = &["bridge", "host", "none"];
 
 impl Network {
-    /// Makes a network of this host.
+    /// Creates a network with local scope.
     pub fn local(
         rng: &mut impl Rng,
         name: &str,
@@ -71,7 +71,7 @@ pub(crate) fn predefined(rng: &mut impl Rng, now: Duration) -> BTreeMap<String, 
     .collect()
 }
 
-/// Adds what a member of a swarm has.
+/// Adds the networks of a swarm node: `docker_gwbridge` and `ingress`.
 pub(crate) fn add_swarm(
     networks: &mut BTreeMap<String, Network>,
     rng: &mut impl Rng,

@@ -1,22 +1,22 @@
-//! Processes of containers that are to start.
+//! Container processes that are waiting to be spawned.
 
 use crate::environment::Environment;
 use crate::files::Credentials;
 use crate::ids::HostId;
 use crate::stream::{Reader, Writer};
 
-/// The streams of somebody who is attached to a container.
+/// The streams of a client that is attached to a container.
 #[derive(Debug, Clone)]
 pub struct Attached {
-    /// What the process reads.
+    /// The stdin of the process.
     pub stdin: Reader,
-    /// Where to its output goes.
+    /// The stdout of the process.
     pub stdout: Writer,
-    /// Where to its errors go.
+    /// The stderr of the process.
     pub stderr: Writer,
 }
 
-/// A process that starts as soon as the world is left.
+/// A process to spawn as soon as the lock on the world is released.
 #[derive(Debug)]
 pub(crate) struct Birth {
     pub(crate) host: HostId,
@@ -24,14 +24,14 @@ pub(crate) struct Birth {
     pub(crate) run: u32,
     pub(crate) program: Program,
     pub(crate) attached: Option<Attached>,
-    /// Whether its standard input is open though nobody is attached.
+    /// Whether stdin stays open although no client is attached.
     pub(crate) is_open: bool,
 }
 
 /// A program in a container, with everything that it is started with.
 #[derive(Debug, Clone)]
 pub struct Program {
-    /// The host that the container is.
+    /// The inner host, which simulates the container's files and processes.
     pub(crate) inside: HostId,
     pub(crate) path: String,
     pub(crate) words: Vec<String>,

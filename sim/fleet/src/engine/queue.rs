@@ -1,74 +1,74 @@
-//! What is due when. The one queue of everything that happens by itself.
+//! The queue of scheduled events, which drives all background activity of engines and swarms.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::ids::HostId;
 
-/// Something that is due.
+/// A scheduled event. A `run` field identifies one run of a container, so that stale events can be ignored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// A process of MKE goes on.
+    /// An MKE process takes its next step.
     Step {
-        /// Where.
+        /// The host of the container.
         host: HostId,
         /// Its container.
         container: String,
-        /// Which of its processes.
+        /// The run of the container.
         run: u32,
     },
-    /// The process of a container ends.
+    /// The process of a container exits.
     Ended {
-        /// Where.
+        /// The host of the container.
         host: HostId,
         /// The container.
         container: String,
-        /// Which of its processes.
+        /// The run of the container.
         run: u32,
-        /// The status with which it ends.
+        /// The exit status.
         status: u8,
     },
-    /// A container that was asked to end has had its time.
+    /// The grace period of a stopping container expires, and the container is removed.
     Gone {
-        /// Where.
+        /// The host of the container.
         host: HostId,
         /// The container.
         container: String,
     },
-    /// A container is started again.
+    /// The restart policy restarts a container.
     Restart {
-        /// Where.
+        /// The host of the container.
         host: HostId,
         /// The container.
         container: String,
-        /// Which of its processes has ended.
+        /// The run that has ended.
         run: u32,
     },
-    /// An engine goes on with a join that its client waits for no more.
+    /// An engine retries a swarm join in the background.
     Join {
-        /// Where.
+        /// The joining host.
         host: HostId,
     },
-    /// A task of a swarm goes on.
+    /// A swarm task advances to its next state.
     Task {
         /// The swarm.
         swarm: usize,
         /// The task.
         task: String,
     },
-    /// A swarm looks at what it should run.
+    /// A swarm reconciles its tasks with its services.
     Reconcile {
         /// The swarm.
         swarm: usize,
     },
-    /// A swarm looks at its members.
+    /// A swarm re-evaluates its leader and the reachability of its nodes.
     Members {
         /// The swarm.
         swarm: usize,
     },
 }
 
-/// What is due when.
+/// Events, ordered by due time and then by insertion.
 #[derive(Debug, Clone, Default)]
 pub struct Queue {
     due: BTreeMap<(Duration, u64), Event>,
@@ -76,18 +76,18 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Puts something in.
+    /// Schedules an event.
     pub(crate) fn put(&mut self, at: Duration, event: Event) {
         self.count += 1;
         self.due.insert((at, self.count), event);
     }
 
-    /// Returns when the next thing is due.
+    /// Returns when the next event is due.
     pub fn next(&self) -> Option<Duration> {
         self.due.keys().next().map(|(at, _)| *at)
     }
 
-    /// Returns how many things are due.
+    /// Returns the number of queued events.
     pub fn count(&self) -> usize {
         self.due.len()
     }

@@ -1,11 +1,10 @@
-//! Registries: who may have which image, and how long that takes.
+//! Image registries: their contents, access control and transfer times.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `catalogue` | the images that there are |
-//! | `content` | the bytes of images, and their digests |
-//! | `distribution` | what clients are answered that are no engines of the fleet |
-//! | `serve` | TLS and HTTP for them |
+//! | `catalogue` | the built-in images |
+//! | `distribution` | the registry HTTP API |
+//! | `fronts` | the TLS certificates for that API |
 
 mod catalogue;
 pub mod distribution;
@@ -21,37 +20,37 @@ use super::image::{Image, Layer, Reference};
 /// A registry.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Registry {
-    /// Its users and their passwords; with none, nobody has to say who they are.
+    /// Passwords by user name. If empty, no login is required.
     pub users: BTreeMap<String, String>,
-    /// What it holds.
+    /// The repositories, by path.
     pub repositories: BTreeMap<String, Repository>,
-    /// How it is.
+    /// Whether and how it responds.
     pub health: Health,
-    /// How it proves who it is.
+    /// Its TLS setup.
     pub transport: Transport,
     /// Bytes per second, for each host.
     pub(crate) bandwidth: u64,
-    /// How long a question and its answer take.
+    /// The round-trip time of a request.
     pub(crate) round_trip: Duration,
-    /// How many more manifests it hands out before it says that these were too many.
+    /// The number of pulls left before the rate limit applies, if there is one.
     pub pulls_left: Option<u32>,
     /// Whether it pretends to hold every image of MKE, whatever its version.
     pub has_all_of_mke: bool,
     /// A limit for the layers of those images, in bytes. Tests set it to keep archives small.
     pub largest_layer: u64,
-    /// Whether it is one that somebody runs for themselves.
+    /// Set if the registry is self-hosted.
     pub own: Option<Own>,
-    /// The images of MKE that clients from outside have asked for, by repository and tag.
+    /// The MKE images that were requested over the HTTP API, by repository and tag.
     handed: BTreeMap<(String, String), Arc<Image>>,
 }
 
-/// A registry that somebody runs for themselves: it tells what it does not hold, and its images of
-/// MKE are of one small program.
+/// A self-hosted registry. It reports missing images as not found instead of denying access, and its
+/// MKE images contain one small program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Own {
     /// The versions of MKE that it holds.
     pub versions: Vec<String>,
-    /// The label in which its images carry their names.
+    /// The key of the label that holds each image's name.
     pub label: String,
 }
 
@@ -64,29 +63,29 @@ pub struct Repository {
     pub(crate) tags: BTreeMap<String, Arc<Image>>,
 }
 
-/// How a registry is.
+/// The health of a registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Health {
-    /// It answers.
+    /// It responds normally.
     #[default]
     Well,
-    /// Its port is closed.
+    /// It refuses connections.
     Refuses,
-    /// Nothing comes back.
+    /// Requests time out.
     Silent,
-    /// It answers that something is wrong with it.
+    /// It responds with HTTP 503.
     Broken,
 }
 
-/// How a registry proves who it is.
+/// The TLS setup of a registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Transport {
-    /// With a certificate that everybody trusts.
+    /// A publicly trusted certificate.
     #[default]
     Public,
-    /// With a certificate of an authority that hosts have to be told about.
+    /// A certificate from a private CA, which hosts must be configured to trust.
     PrivateAuthority,
-    /// Not at all.
+    /// Plain HTTP.
     Plain,
 }
 
@@ -108,10 +107,10 @@ impl Default for Registry {
     }
 }
 
-/// Who asks a registry.
+/// Registry credentials.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Login {
-    /// The name.
+    /// The user name.
     pub username: String,
     /// The password.
     pub password: String,
@@ -123,29 +122,29 @@ impl std::fmt::Debug for Login {
     }
 }
 
-/// What a host and its network say about a registry.
+/// Whether a host can reach a registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// Its address is known, and packets arrive.
+    /// The registry is reachable.
     Yes,
-    /// Its port is closed.
+    /// The connection is refused.
     Refused,
-    /// Nothing comes back.
+    /// The connection times out.
     Timeout,
-    /// Its name is not known.
+    /// The DNS lookup fails.
     NoSuchHost,
 }
 
-/// Why something could not be had, and how long it took to know.
+/// A failed registry request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trouble {
-    /// What the engine says.
+    /// The engine's error message.
     pub message: String,
-    /// How long it took.
+    /// How long the request took to fail.
     pub took: Duration,
 }
 
-/// The name by which the engine calls a registry on the network.
+/// Returns the endpoint that the engine connects to for a registry domain.
 pub(crate) fn endpoint(domain: &str) -> &str {
     if domain == "docker.io" {
         "registry-1.docker.io"
@@ -154,7 +153,7 @@ pub(crate) fn endpoint(domain: &str) -> &str {
     }
 }
 
-/// Takes the name of a registry apart into a host and its port.
+/// Returns the host and the port of a registry's endpoint.
 pub(crate) fn host_and_port(domain: &str) -> (&str, u16) {
     let endpoint = endpoint(domain);
     match endpoint.rsplit_once(':') {
@@ -163,32 +162,31 @@ pub(crate) fn host_and_port(domain: &str) -> (&str, u16) {
     }
 }
 
-/// All registries, by the names under which images are known: `docker.io`, `registry.lab:5000`.
+/// All registries, by their domain in image references: `docker.io`, `registry.lab:5000`.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Registries {
     pub(crate) all: BTreeMap<String, Registry>,
 }
 
-/// What a host is like for a registry.
+/// The client side of a registry request.
 #[derive(Debug, Clone, Copy)]
 pub struct Caller<'a> {
-    /// Whether its engine takes the registry for one without TLS, or with a certificate of its own.
+    /// Whether the registry is in the engine's `insecure-registries`.
     pub is_insecure: bool,
-    /// Whether the registry can be reached from it.
+    /// Whether the host can reach the registry.
     pub reach: Reach,
-    /// Whether it has been told about the authority of the registry.
+    /// Whether the host trusts the registry's CA.
     pub trusts: bool,
-    /// Who asks.
+    /// The credentials, if any.
     pub login: Option<&'a Login>,
 }
 
 impl Registries {
-    /// Returns the registry under a name, which is made if there is none.
+    /// Returns the registry for `domain`, creating it if necessary.
     pub fn registry(&mut self, domain: &str) -> &mut Registry {
         self.all.entry(domain.to_owned()).or_default()
     }
 
-    /// Returns the registry under a name.
     pub(crate) fn get(&self, domain: &str) -> Option<&Registry> {
         self.all.get(domain)
     }
@@ -204,11 +202,11 @@ impl Registries {
         repository.tags.insert(tag, Arc::new(image));
     }
 
-    /// Checks whether somebody may log in.
+    /// Checks the caller's credentials.
     ///
     /// # Errors
     ///
-    /// Returns what the engine says otherwise.
+    /// Returns the engine's error if the connection or the login fails.
     pub(crate) fn check_login(&self, domain: &str, caller: &Caller<'_>) -> Result<(), Trouble> {
         let registry = self.connect(domain, caller)?;
         let login = caller.login;
@@ -219,7 +217,7 @@ impl Registries {
         if is_known {
             return Ok(());
         }
-        // Docker Hub has a server for tokens; others ask for the password themselves.
+        // Docker Hub uses a token server; other registries use basic authentication.
         let message = match domain {
             "docker.io" => format!(
                 "Get \"https://{}/v2/\": unauthorized: incorrect username or password",
@@ -235,11 +233,11 @@ impl Registries {
         })
     }
 
-    /// Returns an image, as far as somebody may have it.
+    /// Resolves a reference for a pull, which counts towards the rate limit.
     ///
     /// # Errors
     ///
-    /// Returns what the engine says otherwise.
+    /// Returns the engine's error if the lookup fails or the rate limit is reached.
     pub fn manifest(
         &mut self,
         reference: &Reference,
@@ -263,12 +261,11 @@ impl Registries {
         }
     }
 
-    /// Returns an image as a question for its manifest tells it, and how long that takes. It is no
-    /// pull.
+    /// Resolves a reference without counting a pull. Returns the image and the duration of the request.
     ///
     /// # Errors
     ///
-    /// Returns what the engine says where somebody may not have it.
+    /// Returns the engine's error if the connection fails, access is denied or the image is missing.
     pub(crate) fn look(
         &self,
         reference: &Reference,
@@ -293,7 +290,6 @@ impl Registries {
         found.map(|image| (image, took)).map_err(trouble)
     }
 
-    /// Connects to a registry.
     fn connect(&self, domain: &str, caller: &Caller<'_>) -> Result<&Registry, Trouble> {
         let endpoint = endpoint(domain);
         let (host, port) = host_and_port(domain);
@@ -353,7 +349,7 @@ impl Registries {
 }
 
 impl Own {
-    /// Makes an image of one program, 6.3 MB of it, without a date.
+    /// Turns `image` into this registry's variant: one program of 6.3 MB, with no creation time.
     fn image(&self, image: Image, reference: &Reference) -> Image {
         let plain = Reference {
             digest: None,
@@ -376,7 +372,7 @@ impl Own {
 }
 
 impl Registry {
-    /// Returns whether it lets somebody in, by what is in a request for that.
+    /// Returns whether a request with this `Authorization` header is accepted.
     pub(crate) fn admits(&self, authorization: Option<&str>) -> bool {
         use base64::Engine as _;
         let admitted = |(user, password): (&String, &String)| {
@@ -399,7 +395,7 @@ impl Registry {
         let is_private = repository.is_some_and(|repository| repository.is_private)
             || !self.users.is_empty() && reference.domain != "docker.io";
         if is_private && !is_user {
-            // Docker Hub does not tell whether there is such a repository; others do.
+            // Docker Hub does not reveal whether the repository exists; other registries do.
             return Err(match reference.domain.as_str() {
                 "docker.io" => denied(),
                 domain => format!(
@@ -436,7 +432,7 @@ impl Registry {
         }
     }
 
-    /// Returns an image of MKE, as far as the registry has it.
+    /// Returns an MKE or MSR image, if the registry has it.
     fn mke(&self, reference: &Reference, tag: &str) -> Option<Image> {
         let mut image = image_of_mke(&reference.path, tag).filter(|_| self.has_all_of_mke)?;
         for layer in &mut image.layers {
@@ -455,7 +451,7 @@ impl Registry {
         has_version.then(|| own.image(image, reference))
     }
 
-    /// Returns how long layers take to come, with some of them at the same time.
+    /// Returns the download time of `layers`, with `at_once` parallel downloads.
     pub fn transfer(&self, layers: &[Layer], at_once: usize) -> Duration {
         let bytes: u64 = layers.iter().map(|layer| layer.compressed).sum();
         let rounds = layers.len().div_ceil(at_once.max(1));

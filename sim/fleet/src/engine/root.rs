@@ -1,19 +1,19 @@
-//! The root file systems of images: what a container finds when it starts.
+//! The root file systems of images.
 //!
-//! Images of busybox have one program and the names of its applets; an applet does what our program
-//! of that name does, so its diagnostics are those of Debian. Applets and programs that are not
-//! simulated are there, and fail loudly.
+//! BusyBox images have one binary and a symlink for each applet. An applet runs the simulated program
+//! of the same name, so it prints Debian's error messages. Applets and programs that are not
+//! simulated exist as files, but fail with an error when run.
 
 use std::time::Duration;
 
 use crate::files::{Content, Credentials, DEVICES, Files, Kind, Live};
 
-/// Which system is in an image.
+/// The base system of an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum System {
-    /// Only busybox: no user is known there.
+    /// Only BusyBox, without `/etc/passwd`.
     Bare,
-    /// The image of busybox.
+    /// The `busybox` image.
     Busybox,
     /// Alpine.
     Alpine,
@@ -21,7 +21,7 @@ pub enum System {
     Debian,
 }
 
-/// The applets of busybox: those of its package in Debian 12 that people use.
+/// The commonly used applets of Debian 12's `busybox` package.
 const APPLETS: &[&str] = &[
     "[",
     "[[",
@@ -296,7 +296,7 @@ const PROGRAMS: &[&str] = &[
     "zcat",
 ];
 
-/// Programs that are there and cannot be what they are on a host of the fleet.
+/// Programs that are simulated on hosts, but not in containers.
 const OTHERS: &[&str] = &[
     "apt",
     "apt-cache",
@@ -306,7 +306,7 @@ const OTHERS: &[&str] = &[
     "useradd",
 ];
 
-/// Makes the root file system of an image; `entrypoint` is what an image without a system has.
+/// Builds the root file system of an image. Without a base system, `entrypoint` is the only program.
 pub(crate) fn tree(system: Option<System>, entrypoint: &str, written: Duration) -> Files {
     let mut root = Root {
         files: Files::new(),
@@ -338,7 +338,7 @@ pub(crate) fn tree(system: Option<System>, entrypoint: &str, written: Duration) 
     root.files
 }
 
-/// A file system that is being made. It is empty at first and has room: nothing can fail.
+/// A file system under construction. It starts empty and has enough space, so writes cannot fail.
 struct Root {
     files: Files,
     who: Credentials,
@@ -374,7 +374,7 @@ impl Root {
         self.node(path, Kind::Link(target.into()), 0o777);
     }
 
-    /// Adds what runc mounts, and what it makes for that.
+    /// Adds the mounts and mount points that runc creates.
     fn add_kernel(&mut self) {
         for (path, live) in [
             ("/proc/uptime", Live::Uptime),

@@ -1,4 +1,4 @@
-//! `daemon.json`: what an engine was started with.
+//! The configuration of an engine, from `daemon.json` and the flags of dockerd.
 
 mod check;
 mod flags;
@@ -14,16 +14,16 @@ use crate::files::{Content, Errno, Files};
 use crate::windows;
 pub use flags::Flags;
 
-/// Where an engine keeps its data unless it is told otherwise.
+/// The default data root.
 pub(crate) const DATA_ROOT: &str = "/var/lib/docker";
 
-/// The directory in the data root that an engine with `userns-remap` uses: its first subordinate ids.
+/// The subdirectory of the data root with `userns-remap`, named after the first subordinate UID and GID.
 const REMAPPED: &str = "231072.231072";
 
-/// What an engine was started with.
+/// The settings that an engine was started with.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
-    /// Where its data is.
+    /// The data root directory.
     pub data_root: String,
     /// Its labels.
     pub labels: Vec<String>,
@@ -31,29 +31,29 @@ pub struct Settings {
     pub mirrors: Vec<String>,
     /// Registries that need no certificate.
     pub insecure_registries: Vec<String>,
-    /// How containers log.
+    /// The default log driver.
     pub log_driver: String,
-    /// The settings of that.
+    /// The options of the log driver.
     pub log_options: BTreeMap<String, String>,
     /// Whether containers outlive the engine.
     pub live_restore: bool,
-    /// Whether it says more.
+    /// Whether debug logging is enabled.
     pub debug: bool,
     /// Whether it confines its containers with SELinux.
     pub selinux: bool,
     /// How many layers it pulls at the same time.
     pub downloads: usize,
-    /// The driver of the file systems of containers.
+    /// The storage driver.
     pub storage_driver: String,
     /// Whether containerd stores its images (`features.containerd-snapshotter`).
     pub uses_snapshotter: bool,
     /// Whether its containers run in a user namespace (`userns-remap`).
     pub remaps_users: bool,
-    /// The driver of control groups; that which the kernel suggests where it is empty.
+    /// The cgroup driver. If empty, the host's default applies.
     pub cgroup_driver: String,
-    /// Pools of addresses for its networks.
+    /// The default address pools for networks.
     pub address_pools: Vec<String>,
-    /// The least version of its API, if it is not that of its build.
+    /// Overrides the minimum API version of the build.
     pub least_api: Option<String>,
 }
 
@@ -89,7 +89,7 @@ impl Settings {
             .collect()
     }
 
-    /// Makes them those of an engine on Windows.
+    /// Adapts the data root and the storage driver to Windows.
     pub(crate) fn move_to_windows(&mut self, files: &Files) {
         if self.data_root == DATA_ROOT {
             windows::DATA_ROOT.clone_into(&mut self.data_root);
@@ -103,11 +103,11 @@ impl Settings {
         self.insecure_registries.iter().any(|one| one == domain)
     }
 
-    /// Returns whether an engine with these settings can be a node of a swarm.
+    /// Checks that these settings are compatible with swarm mode.
     ///
     /// # Errors
     ///
-    /// Returns what it says where it cannot.
+    /// Returns dockerd's error message if they are not.
     pub(crate) fn fit_swarm(&self) -> Result<(), &'static str> {
         if self.live_restore {
             return Err("--live-restore daemon configuration is incompatible with swarm mode");
@@ -115,17 +115,17 @@ impl Settings {
         Ok(())
     }
 
-    /// Reads what was found at [`Flags::file`]. Without a flag that names it, it may be missing.
+    /// Parses the result of reading [`Flags::file`]. The file is optional unless `--config-file` is given.
     ///
     /// # Errors
     ///
-    /// Returns what dockerd says before it gives up.
+    /// Returns the error message that dockerd exits with.
     pub fn read(found: Result<Content, Errno>, flags: &Flags) -> Result<Self, String> {
         match found {
             Ok(content) => {
                 let bytes = content.whole();
                 let text = String::from_utf8_lossy(&bytes);
-                // Until version 23, a file had to say something.
+                // Before version 23, an empty file is an error.
                 match text.trim().is_empty() && flags.major < 23 {
                     true => Err(cannot(flags, "EOF")),
                     false => Self::parse(&text, flags),
@@ -143,11 +143,11 @@ impl Settings {
         }
     }
 
-    /// Reads `daemon.json` for an engine that is started with `flags`; an empty one says nothing.
+    /// Parses `daemon.json`, which may be empty, and merges it with `flags`.
     ///
     /// # Errors
     ///
-    /// Returns what dockerd says before it gives up.
+    /// Returns the error message that dockerd exits with.
     pub fn parse(text: &str, flags: &Flags) -> Result<Self, String> {
         let mut settings = of_file(text, flags).map_err(|why| cannot(flags, &why))?;
         settings.extend(flags.settings().map(|(key, value)| (key.to_owned(), value)));
@@ -223,13 +223,13 @@ fn cannot(flags: &Flags, why: &str) -> String {
     format!("unable to configure the Docker daemon with file {path}: {why}")
 }
 
-/// Reads the settings of a file, whose types are then right, and which no flag sets.
+/// Parses the file. Rejects unknown keys, wrong types, and keys that a flag also sets.
 fn of_file(text: &str, flags: &Flags) -> Result<BTreeMap<String, Value>, String> {
     let text = text.trim_start_matches('\u{feff}').trim();
     if text.is_empty() {
         return Ok(BTreeMap::new());
     }
-    // From a version after 29.7.2 on (seen: 29.9.3) `invalid JSON: ` stands before this.
+    // Some version after 29.7.2 added the prefix `invalid JSON: ` to this error (seen with 29.9.3).
     let value: Value = serde_json::from_str(text).map_err(|error| syntax(text, &error))?;
     let object = match value {
         Value::Object(object) => object,
@@ -246,7 +246,7 @@ fn of_file(text: &str, flags: &Flags) -> Result<BTreeMap<String, Value>, String>
     let unknown = flat.keys().filter(|key| !keys::is_known(flags.major, key));
     let unknown: Vec<&str> = unknown.map(String::as_str).collect();
     if !unknown.is_empty() {
-        // In no order there.
+        // The real dockerd lists the keys in arbitrary order.
         return Err(format!(
             "the following directives don't match any configuration option: {}",
             unknown.join(", ")
@@ -267,7 +267,7 @@ fn of_file(text: &str, flags: &Flags) -> Result<BTreeMap<String, Value>, String>
     Ok(object)
 }
 
-/// Objects that are no values of their own stand for the keys in them: `proxies`.
+/// Replaces objects that only group settings, such as `proxies`, with their members.
 fn flatten(object: &BTreeMap<String, Value>) -> BTreeMap<String, Value> {
     const WHOLE: [&str; 8] = [
         "builder",
@@ -292,7 +292,7 @@ fn flatten(object: &BTreeMap<String, Value>) -> BTreeMap<String, Value> {
     flat
 }
 
-/// Returns the major number of a version.
+/// Returns the string members of a JSON object.
 fn texts(value: Option<&Value>) -> BTreeMap<String, String> {
     let pairs = value.and_then(Value::as_object).into_iter().flatten();
     let pairs = pairs.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())));

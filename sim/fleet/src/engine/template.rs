@@ -1,6 +1,6 @@
-//! The templates of `--format`: the part of Go's `text/template` that people use with docker.
+//! `--format` templates: the subset of Go's `text/template` that is commonly used with Docker.
 //!
-//! A template is parsed once and carried out over values. Mistakes have the words of the real one.
+//! A template is parsed once, and then executed for each value. Error messages follow Go's.
 
 mod evaluate;
 mod parse;
@@ -13,7 +13,7 @@ pub struct Template {
     nodes: Vec<Node>,
 }
 
-/// A piece of a template.
+/// A node of the syntax tree.
 #[derive(Debug, Clone)]
 enum Node {
     Text(String),
@@ -34,20 +34,20 @@ struct Range {
     otherwise: Vec<Node>,
 }
 
-/// Whether a variable is made or gets another value.
+/// Whether a variable is declared (`:=`) or assigned (`=`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Binding {
     New,
     Old,
 }
 
-/// Calls, each of which gets what the one before it returns as its last argument.
+/// A chain of calls. Each receives the previous result as its last argument.
 #[derive(Debug, Clone)]
 struct Pipeline {
     calls: Vec<Vec<Term>>,
 }
 
-/// A word of a call.
+/// A function name or an operand in a call.
 #[derive(Debug, Clone)]
 enum Term {
     /// `.A.B`; no names for the dot itself.
@@ -60,33 +60,33 @@ enum Term {
     Group(Pipeline, Vec<String>),
 }
 
-/// How fields that are not there are met.
+/// The error to report for a missing field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Missing {
     /// As in a struct: an error that names the type.
     Type(&'static str),
-    /// As in a struct whose embedded part, of this name, is not there.
+    /// As in a struct whose embedded pointer of this name is nil.
     Nil(&'static str),
     /// As in a map: an error that names the key.
     Key,
 }
 
 impl Template {
-    /// Reads a template.
+    /// Parses a template.
     ///
     /// # Errors
     ///
-    /// Returns what is wrong, as docker prints it behind `template parsing error: `.
+    /// Returns the message that Docker prints after `template parsing error: `.
     pub fn parse(text: &str) -> Result<Self, String> {
         let nodes = parse::nodes(text).map_err(|problem| format!("template: :1: {problem}"))?;
         Ok(Self { nodes })
     }
 
-    /// Carries it out over a value.
+    /// Executes the template for a value.
     ///
     /// # Errors
     ///
-    /// Returns what is wrong, as docker prints it.
+    /// Returns Docker's error message.
     pub fn execute(&self, value: &Value, missing: Missing) -> Result<String, String> {
         evaluate::run(&self.nodes, value, missing)
     }

@@ -1,4 +1,4 @@
-//! Values as docker shows them: like JSON, with the order of their keys kept.
+//! JSON-like values for Docker's output, which preserve the order of their keys.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,26 +9,26 @@ use base64::prelude::BASE64_STANDARD;
 /// A value.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub enum Value {
-    /// Nothing.
+    /// Null.
     #[default]
     Null,
-    /// A truth.
+    /// A boolean.
     Bool(bool),
-    /// A whole number.
+    /// An integer.
     Int(i64),
-    /// Any number.
+    /// A floating-point number.
     Float(f64),
-    /// A text.
+    /// A string.
     Text(String),
     /// Bytes: JSON shows them in base64.
     Bytes(Vec<u8>),
-    /// Several values.
+    /// An array.
     List(Vec<Value>),
-    /// Values under names.
+    /// An object with ordered keys.
     Map(Vec<(String, Value)>),
 }
 
-/// Makes a map of names and values, in their order.
+/// Creates a map with the keys in the given order.
 #[macro_export]
 macro_rules! map {
     ($($name:literal : $value:expr),* $(,)?) => {
@@ -39,7 +39,7 @@ macro_rules! map {
 }
 pub use crate::map;
 
-/// The names that are left out where their values say nothing: `omitempty` in the engine's types.
+/// The keys that JSON output omits if their value is empty: `omitempty` in the engine's types.
 pub const OMITTED_WHEN_EMPTY: &[&str] = &[
     "ManagerStatus",
     "Cluster",
@@ -58,8 +58,7 @@ pub const OMITTED_WHEN_EMPTY: &[&str] = &[
 ];
 
 impl Value {
-    /// Returns a member of a map; where there is none with exactly this name, one whose name
-    /// differs only in upper and lower case (`Id` and `ID`).
+    /// Returns a member of a map. Falls back to a case-insensitive match (`Id` and `ID`).
     pub fn member(&self, name: &str) -> Option<&Self> {
         let Self::Map(members) = self else {
             return None;
@@ -72,7 +71,7 @@ impl Value {
         exact.or_else(alike).map(|(_, value)| value)
     }
 
-    /// Follows several names.
+    /// Returns the value at a path of keys, or null if there is none.
     pub fn at(&self, names: &[&str]) -> &Self {
         const NOTHING: &Value = &Value::Null;
         let mut found = self;
@@ -82,7 +81,7 @@ impl Value {
         found
     }
 
-    /// Returns a text, or nothing.
+    /// Returns the string, or `""` for other types.
     pub fn as_text(&self) -> &str {
         match self {
             Self::Text(text) => text,
@@ -90,7 +89,7 @@ impl Value {
         }
     }
 
-    /// Returns whether a template takes it for true.
+    /// Returns whether the value counts as true in a template.
     pub fn is_true(&self) -> bool {
         match self {
             Self::Null => false,
@@ -104,14 +103,14 @@ impl Value {
         }
     }
 
-    /// Returns it as JSON in one line.
+    /// Returns compact JSON.
     pub fn json(&self) -> String {
         let mut text = String::new();
         self.write_json(&mut text, None);
         text
     }
 
-    /// Returns it as JSON in several lines, each level moved in by four blanks.
+    /// Returns JSON that is indented by four spaces.
     pub fn pretty(&self) -> String {
         let mut text = String::new();
         self.write_json(&mut text, Some(0));
@@ -179,7 +178,7 @@ fn push(out: &mut String, text: std::fmt::Arguments<'_>) {
     let _ = out.write_fmt(text);
 }
 
-/// Quotes a text as Go does: `<`, `>` and `&` are escaped, too.
+/// Quotes a string as Go's JSON encoder does, which also escapes `<`, `>` and `&`.
 fn quote(out: &mut String, text: &str) {
     out.push('"');
     for one in text.chars() {

@@ -1,4 +1,4 @@
-//! The images that registries have.
+//! The built-in images of simulated registries.
 
 use crate::engine::image::{Behaviour, Image, Reference};
 use crate::engine::root::System;
@@ -28,7 +28,7 @@ const MSR: &[(&str, u64)] = &[
     ("dtr-rethink", 58),
 ];
 
-/// Returns whether the name of a repository is that of an image of MKE or MSR.
+/// Returns whether a repository belongs to MKE or MSR.
 pub(super) fn is_of_mke(path: &str) -> bool {
     size_of(path).is_some()
 }
@@ -39,7 +39,7 @@ fn size_of(path: &str) -> Option<(&str, u64)> {
     Some((name, *size))
 }
 
-/// Returns an image of MKE or MSR, where the name is of one and the tag is a version.
+/// Returns an MKE or MSR image, if `path` names one and `tag` is a version.
 pub fn image_of_mke(path: &str, tag: &str) -> Option<Image> {
     let (name, size) = size_of(path)?;
     let behaviour = match name {
@@ -51,8 +51,7 @@ pub fn image_of_mke(path: &str, tag: &str) -> Option<Image> {
     is_version.then(|| Image::new(name, tag, size, behaviour))
 }
 
-/// Returns the image that a name stands for, in whatever registry it is. Of small images there is one
-/// version.
+/// Returns the built-in image for a reference, ignoring the registry. For small images, the tag is ignored too.
 pub fn known(reference: &Reference) -> Option<Image> {
     let tag = reference.tag.as_deref().unwrap_or_default();
     let end = format!("/{}:latest", reference.path.rsplit('/').next()?);
@@ -65,7 +64,7 @@ pub fn known(reference: &Reference) -> Option<Image> {
     image_of_mke(&reference.path, tag).or_else(small)
 }
 
-/// The small images that everybody knows.
+/// Returns well-known small images of Docker Hub, such as `alpine`, with their full names.
 pub fn small_images() -> Vec<(String, Image)> {
     [
         ("alpine", 8, Behaviour::Shell, Some(System::Alpine)),

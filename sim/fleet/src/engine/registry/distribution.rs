@@ -1,6 +1,6 @@
-//! What a registry answers (OCI distribution specification 1.1), as a pure function.
+//! The registry HTTP API (OCI distribution specification 1.1), without any I/O.
 //!
-//! Clients from outside look and pull; they do not push.
+//! The API is read-only: clients can list and pull, but not push.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::{Registries, Registry, catalogue};
 use crate::engine::image::{self, Image, Reference};
 use crate::web::{Request, Url};
 
-/// A question.
+/// An HTTP request.
 #[derive(Debug, Clone, Copy)]
 pub struct Question<'a> {
     /// Its method.
@@ -20,25 +20,25 @@ pub struct Question<'a> {
     pub path: &'a str,
     /// Its query; empty if there is none.
     pub query: &'a str,
-    /// Its header `Authorization`.
+    /// Its `Authorization` header.
     pub authorization: Option<&'a str>,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     /// Its status.
     pub status: u16,
-    /// The names of its headers, in lower case, with their values.
+    /// Its headers, with lower-case names.
     pub headers: Vec<(&'static str, String)>,
     /// Its body.
     pub body: Vec<u8>,
 }
 
-/// What is wrong with a question.
+/// The reason why a request fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wrong {
-    /// Who asks is not known, or may not see that.
+    /// The credentials are missing or wrong.
     Unauthorized,
     /// There is no such repository.
     Name,
@@ -46,11 +46,11 @@ enum Wrong {
     Manifest,
     /// It has no such blob.
     Blob,
-    /// There is nothing under that path.
+    /// The path is unknown.
     Path,
-    /// Nothing is taken from outside.
+    /// The method is neither `GET` nor `HEAD`.
     ReadOnly,
-    /// These were too many.
+    /// The rate limit is reached.
     TooMany,
 }
 
@@ -65,7 +65,7 @@ impl Wrong {
             Self::ReadOnly => (405, "UNSUPPORTED", "the operation is unsupported"),
             Self::TooMany => (429, "TOOMANYREQUESTS", "too many requests"),
         };
-        // Keys stand in the order of the real one.
+        // The keys are in the same order as in a real registry's response.
         let body = format!(
             "{{\"errors\":[{{\"code\":\"{code}\",\"message\":\"{message}\",\"detail\":null}}]}}\n"
         );
@@ -103,7 +103,7 @@ impl Answer {
     }
 }
 
-/// Returns what the registry under a name answers.
+/// Handles a request to the registry for `domain`.
 pub fn answer(registries: &mut Registries, domain: &str, question: &Question<'_>) -> Answer {
     let answered = match registries.all.get_mut(domain) {
         Some(registry) => respond(registry, domain, question),
@@ -150,7 +150,7 @@ fn respond(
     Err(Wrong::Path)
 }
 
-/// Returns a list, or a part of it (`n`, `last`).
+/// Returns a list, paginated by the query parameters `n` and `last`.
 fn listing(
     question: &Question<'_>,
     key: &str,
@@ -180,8 +180,8 @@ fn listing(
 }
 
 impl Registry {
-    /// Looks whether somebody may see a repository. Docker Hub does not tell whether there is one
-    /// that he may not see.
+    /// Checks that a repository exists and that the client may read it. The real Docker Hub does not reveal
+    /// whether an inaccessible repository exists.
     fn see(&self, name: &str, is_user: bool) -> Result<(), Wrong> {
         match self.repositories.get(name) {
             Some(repository) if repository.is_private && !is_user => Err(Wrong::Unauthorized),
@@ -196,7 +196,7 @@ impl Registry {
         self.repositories.keys().chain(handed).cloned().collect()
     }
 
-    /// Returns the tags of a repository. One that has all of MKE has those that it was asked for.
+    /// Returns the tags of a repository, including those of the MKE images generated so far.
     fn tags(&self, name: &str) -> BTreeSet<String> {
         let known = self.repositories.get(name).into_iter();
         let known = known.flat_map(|one| one.tags.keys());
@@ -239,7 +239,7 @@ impl Registry {
         Ok(Answer::of(image::MANIFEST, manifest).with_digest(&image.digest))
     }
 
-    /// Takes note of an image that is nowhere but in a name.
+    /// Remembers an image that was generated on demand, so that it can be found by digest.
     fn hand(&mut self, name: &str, tag: &str, image: &Arc<Image>) {
         let is_kept = self.repositories.get(name);
         if is_kept.is_none_or(|repository| !repository.tags.contains_key(tag)) {
@@ -271,7 +271,7 @@ impl Registry {
 }
 
 impl Registries {
-    /// Returns the status and the body that a registry answers a request of a host with.
+    /// Handles a request from a simulated host. Returns the status and the body.
     pub(crate) fn respond(
         &mut self,
         domain: &str,

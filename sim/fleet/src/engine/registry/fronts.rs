@@ -1,4 +1,4 @@
-//! The certificates that registries show to clients that are no engines of the fleet.
+//! The TLS certificates that registries present to real clients. Simulated engines need none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,31 +12,31 @@ use rustls::ServerConfig;
 use super::host_and_port;
 use crate::engine::certificate;
 
-/// The name of the authority that signs for registries.
+/// The name of the CA that signs registry certificates.
 const AUTHORITY: &str = "Registries of the fleet";
 
-/// Keeps the chance behind certificates apart from the fleet's: whoever asks a registry changes
-/// nothing else.
+/// Seeds a separate RNG for certificates, so that connecting to a registry does not affect the
+/// fleet's random sequence.
 const SEED: u64 = 0x0072_6567_6973_7472;
 
-/// What registries show to clients that are no engines of the fleet.
+/// The CA and the TLS configurations of all registries.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Fronts {
     authority: Option<Identity>,
-    /// Names besides their own, by which they are reached.
+    /// Additional subject alternative names, by registry domain.
     pub(crate) names: BTreeMap<String, Vec<String>>,
-    /// By the names under which images are known.
+    /// Cached server configurations, by registry domain.
     pub(crate) tls: BTreeMap<String, Arc<ServerConfig>>,
 }
 
 impl Fronts {
-    /// Returns the certificate of the authority, made where there is none yet.
+    /// Returns the CA, creating it on first use.
     pub(crate) fn authority(&mut self, seed: u64) -> Result<&Identity, Refusal> {
         if self.authority.is_none() {
             let mut rng = SmallRng::seed_from_u64(seed ^ SEED);
             self.authority = Some(certificate::authority(&mut rng, AUTHORITY)?);
         }
-        // It was made in the line before.
+        // The CA exists by now, so the default is never used.
         Ok(self.authority.get_or_insert_default())
     }
 
@@ -48,7 +48,7 @@ impl Fronts {
         let mut names = vec![host.to_owned()];
         names.extend(self.names.get(domain).into_iter().flatten().cloned());
         let authority = self.authority(seed)?;
-        // Each has a key of its own.
+        // Mix the domain into the seed, so that each registry gets its own key.
         let turn = domain
             .bytes()
             .fold(seed, |sum, byte| sum.rotate_left(8) ^ u64::from(byte));

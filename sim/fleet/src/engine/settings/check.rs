@@ -1,14 +1,14 @@
-//! What dockerd finds wrong with settings whose types are right.
+//! Validates the values of settings as dockerd does, after their types have been checked.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// Checks settings; file and flags together.
+/// Validates the merged settings of the file and the flags.
 ///
 /// # Errors
 ///
-/// Returns the first problem, in the words of dockerd.
+/// Returns dockerd's message for the first error.
 pub(super) fn values(settings: &BTreeMap<String, Value>, major: u32) -> Result<(), String> {
     let text = |key: &str| {
         settings
@@ -29,7 +29,7 @@ pub(super) fn values(settings: &BTreeMap<String, Value>, major: u32) -> Result<(
     let levels = [
         "", "panic", "fatal", "error", "warn", "info", "debug", "trace",
     ];
-    // 20.10 checks it when it has begun to start.
+    // 20.10 checks the level only later during startup.
     if major >= 23 && !levels.contains(&level.as_str()) && !(major == 23 && level == "warning") {
         return Err(format!("invalid logging level: {}", text("log-level")));
     }
@@ -102,7 +102,7 @@ pub(super) fn values(settings: &BTreeMap<String, Value>, major: u32) -> Result<(
 ///
 /// # Errors
 ///
-/// Returns what dockerd says where one has.
+/// Returns dockerd's message for the first conflict.
 pub(super) fn labels(labels: &[String]) -> Result<(), String> {
     let mut known = BTreeMap::new();
     for (key, value) in labels.iter().filter_map(|label| label.split_once('=')) {
@@ -130,7 +130,7 @@ fn label(label: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks the protocol of an address that the engine listens on. The address itself is not looked at.
+/// Checks only the protocol of a listen address.
 fn listener(address: &str) -> Result<(), String> {
     let address = address.trim();
     match address.split_once("://").map(|(protocol, _)| protocol) {
@@ -141,7 +141,7 @@ fn listener(address: &str) -> Result<(), String> {
     }
 }
 
-/// Checks the scheme of a mirror. The rest of its address is not looked at.
+/// Checks only the scheme of a mirror URL.
 fn mirror(mirror: &str) -> Result<(), String> {
     let scheme = mirror.split_once("://").map_or("", |(scheme, _)| scheme);
     let hint = "must use either 'https://' or 'http://'";

@@ -6,24 +6,24 @@ use serde_json::Value;
 
 use super::keys::{self, Key, Kind};
 
-/// Where an engine reads its settings.
+/// The default configuration file.
 const PATH: &str = "/etc/docker/daemon.json";
 
-/// What dockerd was given on its command line.
+/// The parsed command line of dockerd.
 #[derive(Debug, Clone)]
 pub struct Flags {
-    /// The major version that reads them.
+    /// The major version of dockerd.
     pub(super) major: u32,
     /// The values of each flag, by its name.
     given: BTreeMap<&'static str, (&'static Key, Vec<String>)>,
 }
 
 impl Flags {
-    /// Reads the words behind `dockerd`.
+    /// Parses the arguments of `dockerd`.
     ///
     /// # Errors
     ///
-    /// Returns what dockerd says about words that it does not take.
+    /// Returns dockerd's usage error for invalid arguments.
     pub fn parse(words: &[String], version: &str) -> Result<Self, String> {
         let major = crate::engine::build::major(version);
         let mut flags = Self {
@@ -72,23 +72,23 @@ impl Flags {
         Ok(flags)
     }
 
-    /// Returns whether a switch was given.
+    /// Returns whether a flag is present and not `false`.
     pub fn has(&self, name: &str) -> bool {
         self.value(name).is_some_and(|value| value != "false")
     }
 
-    /// Returns the file that the settings are in.
+    /// Returns the path of the configuration file.
     pub fn file(&self) -> &str {
         self.value("config-file").unwrap_or(PATH)
     }
 
-    /// Returns the value of a flag.
+    /// Returns the last value of a flag.
     fn value(&self, name: &str) -> Option<&str> {
         let (_, values) = self.given.get(name)?;
         values.last().map(String::as_str)
     }
 
-    /// Returns what they set, as the file has it.
+    /// Converts the flags to keys and values of `daemon.json`.
     pub(super) fn settings(&self) -> impl Iterator<Item = (&'static str, Value)> {
         let set = self.given.values().filter(|(key, _)| !key.name.is_empty());
         set.filter_map(|(key, values)| {
@@ -108,10 +108,10 @@ impl Flags {
         })
     }
 
-    /// Returns the settings that the file has as well, with both values.
+    /// Describes each setting that both a flag and the file set, with both values.
     pub(super) fn conflicts(&self, file: &BTreeMap<String, Value>) -> Vec<String> {
         let conflicts = self.given.values().filter_map(|(key, values)| {
-            // Runtimes of both places are put together.
+            // Runtimes from both sources are merged.
             let in_file = file.get(key.name).filter(|_| key.name != "runtimes")?;
             let flag = match key.kind {
                 Kind::Texts | Kind::Addresses => format!("[{}]", values.join(" ")),

@@ -4,36 +4,36 @@
 
 use std::ops::RangeInclusive;
 
-/// What a value is.
+/// The type of a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Truth,
     Number,
-    /// A number of 64 bits everywhere.
+    /// Go's `int64`.
     Long,
     Text,
     Texts,
-    /// An object of texts.
+    /// An object with string values.
     Pairs,
     Address,
     Addresses,
-    /// Its type is not looked at here.
+    /// The type is not checked.
     Any,
 }
 
 /// A setting.
 #[derive(Debug, Clone)]
 pub(super) struct Key {
-    /// Its name in the file; empty for a flag that is no setting.
+    /// The key in `daemon.json`; empty if only the flag exists.
     pub(super) name: &'static str,
     /// The flag that sets it; empty if there is none.
     pub(super) flag: &'static str,
     /// The short form of the flag.
     pub(super) letter: Option<char>,
     pub(super) kind: Kind,
-    /// The Go structs around it, which messages name from Go 1.24 on.
+    /// The enclosing Go structs, which error messages include since Go 1.24.
     pub(super) place: &'static str,
-    /// The major versions that know it.
+    /// The major versions that support it.
     versions: RangeInclusive<u32>,
 }
 
@@ -53,7 +53,7 @@ impl Key {
         }
     }
 
-    /// Returns whether a flag may stand without a value.
+    /// Returns whether the flag needs no value.
     pub(super) fn is_switch(&self) -> bool {
         self.kind == Kind::Truth
     }
@@ -126,11 +126,11 @@ const KEYS: &[Key] = &[
     key(COMMON, Kind::Text, "containerd"),
     key(COMMON, Kind::Truth, "cri-containerd"),
     key(COMMON, Kind::Text, "containerd-namespace"),
-    // In the file it has no effect: there its name would be that of the flag without the `s`.
+    // Has no effect in the file, where the real key has `plugin` instead of `plugins`.
     key(COMMON, Kind::Any, "containerd-plugins-namespace"),
     key(COMMON, Kind::Text, "default-runtime"),
     named(COMMON, Kind::Texts, "cdi-spec-dirs", "cdi-spec-dir").only(25, NEWEST),
-    // In the file they stand in `proxies`.
+    // In the file, these are nested in `proxies`.
     key(COMMON, Kind::Any, "http-proxy").only(23, NEWEST),
     key(COMMON, Kind::Any, "https-proxy").only(23, NEWEST),
     key(COMMON, Kind::Any, "no-proxy").only(23, NEWEST),
@@ -197,17 +197,17 @@ const KEYS: &[Key] = &[
     named(HOST, Kind::Truth, "", "restart").short('r'),
 ];
 
-/// Returns what a major version knows.
+/// Returns the settings that a major version supports.
 pub(super) fn known(major: u32) -> impl Iterator<Item = &'static Key> {
     KEYS.iter().filter(move |key| key.versions.contains(&major))
 }
 
-/// Returns the setting that has a name in the file.
+/// Finds a setting by its key in `daemon.json`.
 pub(super) fn find(major: u32, name: &str) -> Option<&'static Key> {
     known(major).find(|key| key.name == name && !name.is_empty())
 }
 
-/// Returns whether the file may have a key. Names of flags are taken, too, and have no effect.
+/// Returns whether `daemon.json` accepts a key. Flag names are accepted too, but have no effect.
 pub(super) fn is_known(major: u32, name: &str) -> bool {
     known(major).any(|key| !name.is_empty() && (key.name == name || key.flag == name))
 }

@@ -1,4 +1,4 @@
-//! The types of settings, and what Go says where a value has another one.
+//! Checks the types of settings, with Go's error messages.
 
 use std::net::IpAddr;
 
@@ -11,9 +11,9 @@ use crate::engine::json::kind;
 ///
 /// # Errors
 ///
-/// Returns what dockerd says where it does not fit.
+/// Returns dockerd's error message if the type is wrong.
 pub(super) fn check(key: &Key, value: &Value, major: u32) -> Result<(), String> {
-    // Messages name the structs around a field since Go 1.24, with which 28.3 and later are built.
+    // Since Go 1.24 (Docker 28.3 and later), messages include the enclosing structs of a field.
     let place = if major >= 28 { key.place } else { "" };
     let wrong = |value: &Value, wanted: &str| {
         let kind = match value {
@@ -63,7 +63,7 @@ pub(super) fn check(key: &Key, value: &Value, major: u32) -> Result<(), String> 
     }
 }
 
-/// Checks an address.
+/// Checks an IP address.
 fn address(text: &str, key: &Key, major: u32) -> Result<(), String> {
     if text.is_empty() || text.trim().parse::<IpAddr>().is_ok() {
         return Ok(());

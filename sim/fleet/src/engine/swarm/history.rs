@@ -1,27 +1,27 @@
-//! What has happened in a swarm, for assertions.
+//! The event history of a swarm, for assertions.
 
 use std::time::Duration;
 
 use super::node::Availability;
 use crate::ids::HostId;
 
-/// Something that has happened.
+/// An entry in the history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
-    /// When.
+    /// The time of the event.
     pub at: Duration,
     /// The id of the node; empty for the swarm as a whole.
     pub node: String,
-    /// What.
+    /// The event.
     pub what: Happening,
 }
 
-/// Something that can happen.
+/// An event in a swarm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Happening {
-    /// A host has joined; whether as a manager.
+    /// A host has joined, as a manager (`true`) or as a worker.
     Joined(HostId, bool),
-    /// A node has left by itself.
+    /// A node has left with `docker swarm leave`.
     Left,
     /// A node was removed.
     Removed,
@@ -43,6 +43,6 @@ pub enum Happening {
     AvailabilitySet(Availability),
     /// A node was cordoned in Kubernetes (`true`), or uncordoned.
     Cordoned(bool),
-    /// Too few managers are there.
+    /// The managers have lost quorum.
     QuorumLost,
 }

@@ -1,9 +1,9 @@
-//! Swarms: what their managers keep.
+//! The state of swarms, as stored by their managers.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`history`] | what has happened, for assertions |
-//! | [`node`] | nodes: how they are |
+//! | [`history`] | past events, for assertions |
+//! | [`node`] | nodes and their states |
 //! | [`objects`] | configs, secrets, tokens |
 //! | [`service`] | services and their tasks |
 
@@ -23,26 +23,24 @@ use node::{Availability, Node};
 use objects::{Kind, Object, Tokens};
 use service::{Service, Task, TaskState};
 
-/// A swarm: what its managers keep.
+/// The state of a swarm.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Swarm {
     /// Its id.
     pub id: String,
-    /// When it was made.
     pub(crate) created: Duration,
-    /// When it was changed last.
     pub(crate) updated: Duration,
     /// Its nodes, by their ids.
     pub nodes: BTreeMap<String, Node>,
-    /// The node that leads.
+    /// The node id of the leader.
     pub leader: Option<String>,
-    /// When the election that is going on ends.
+    /// When the current leader election ends.
     pub(crate) election: Option<Duration>,
-    /// Whether more than half of the managers were there when it was looked at last.
+    /// Whether the managers had quorum at the last check.
     pub(crate) had_quorum: bool,
-    /// When a forced cluster last dropped other managers.
+    /// When `--force-new-cluster` last dropped other managers.
     pub(crate) forced: Option<Duration>,
-    /// What lets nodes join.
+    /// The join tokens.
     pub tokens: Tokens,
     /// Its services, by their ids.
     pub services: BTreeMap<String, Service>,
@@ -52,15 +50,15 @@ pub struct Swarm {
     pub(crate) configs: BTreeMap<String, Object>,
     /// Its secrets, by their ids.
     pub(crate) secrets: BTreeMap<String, Object>,
-    /// The network through which published ports lead.
+    /// The overlay network that routes published ports.
     pub(crate) ingress: Network,
     /// Its settings.
     pub settings: Settings,
-    /// The number of its last change.
+    /// The index of the last change.
     pub(crate) version: u64,
-    /// Whether a look at what should run is due already.
+    /// Whether a reconciliation is already scheduled.
     pub(crate) is_reconciling: bool,
-    /// What has happened.
+    /// The past events.
     pub history: Vec<Record>,
     /// The services and Kubernetes workloads whose last ready replica a drain has stopped, in order.
     pub outages: Vec<String>,
@@ -69,19 +67,19 @@ pub struct Swarm {
 /// Settings of a swarm.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// How many tasks that have ended are kept.
+    /// How many finished tasks are kept per slot.
     pub history_limit: u32,
-    /// How long certificates of nodes are good.
+    /// The validity period of node certificates.
     pub certificate_expiry: Duration,
     /// The key that unlocks a manager after its engine has restarted, if autolock is on.
     pub unlock_key: Option<String>,
     /// Pools of addresses for overlay networks.
     pub address_pools: Vec<String>,
-    /// The size of their parts.
+    /// The prefix length of subnets from those pools.
     pub subnet_size: u8,
-    /// The port of their packets.
+    /// The UDP port for overlay traffic.
     pub data_path_port: u16,
-    /// How often nodes have to be heard of.
+    /// The heartbeat period of nodes.
     pub heartbeat: Duration,
 }
 
@@ -100,7 +98,7 @@ impl Default for Settings {
 }
 
 impl Swarm {
-    /// Takes note of a change and returns its number.
+    /// Records a change, and returns its index.
     pub fn bump(&mut self, now: Duration) -> u64 {
         self.version += 1;
         self.updated = now;
@@ -119,7 +117,7 @@ impl Swarm {
         self.managers().map(remote).collect()
     }
 
-    /// Finds a node by id, name or the beginning of an id.
+    /// Finds a node by id, host name or id prefix.
     pub fn find_node(&self, text: &str) -> Result<&Node, Refusal> {
         if let Some(found) = self.nodes.get(text) {
             return Ok(found);
@@ -149,7 +147,7 @@ impl Swarm {
         Ok(first)
     }
 
-    /// Finds a service by id, name or the beginning of an id.
+    /// Finds a service by id, name or id prefix.
     pub fn find_service(&self, text: &str) -> Result<&Service, Refusal> {
         if let Some(found) = self.services.get(text) {
             return Ok(found);
@@ -181,7 +179,7 @@ impl Swarm {
         }
     }
 
-    /// Finds an object by id, name or the beginning of an id.
+    /// Finds a config or a secret by id, name or id prefix.
     pub fn find_object(&self, kind: Kind, text: &str) -> Result<Object, Refusal> {
         let all = self.objects(kind);
         let found = all
@@ -195,13 +193,13 @@ impl Swarm {
         found.cloned().ok_or_else(missing)
     }
 
-    /// Takes note of something.
+    /// Appends an event to the history.
     pub(crate) fn note(&mut self, at: Duration, node: &str, what: Happening) {
         let node = node.to_owned();
         self.history.push(Record { at, node, what });
     }
 
-    /// Returns how often there were too few managers from a time on.
+    /// Returns how often quorum was lost at or after `since`.
     pub fn times_quorum_lost(&self, since: Duration) -> usize {
         let history = self.history.iter().filter(|record| record.at >= since);
         history
@@ -209,7 +207,7 @@ impl Swarm {
             .count()
     }
 
-    /// Returns how many managers were gone at the same time from a time on, at most.
+    /// Returns the maximum number of managers that were down at once, at or after `since`.
     pub fn most_managers_down(&self, since: Duration) -> usize {
         let (mut down, mut most) = (0_usize, 0);
         for record in &self.history {
@@ -242,7 +240,7 @@ impl Swarm {
             && node.is_some_and(|node| node.state(now) != "down")
     }
 
-    /// Returns how many tasks of a service run, and how many there should be.
+    /// Returns the running and the desired number of tasks of a service.
     pub fn replicas(&self, service: &Service, now: Duration) -> (usize, usize) {
         let tasks = self.tasks.values();
         let running = tasks.filter(|task| task.service == service.id && self.is_running(task, now));
@@ -257,10 +255,10 @@ impl Swarm {
     }
 }
 
-/// What a node is asked to be.
+/// The options of `docker swarm init` or `docker swarm join`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Request {
-    /// The address to be known by: an address or an interface, with or without a port.
+    /// The advertise address: an IP address or an interface, with an optional port.
     pub advertise: String,
     /// The address to listen on.
     pub listen: String,
@@ -268,13 +266,13 @@ pub struct Request {
     pub data_path: String,
     /// The managers to join.
     pub remotes: Vec<String>,
-    /// What lets it join.
+    /// The join token.
     pub token: String,
-    /// Whether it gets tasks.
+    /// The initial availability of the node.
     pub availability: Option<Availability>,
 }
 
-/// A join that its client waits for no more.
+/// A join that continues in the background after the client's request has timed out.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Attempt {
     pub(crate) request: Request,

@@ -20,7 +20,7 @@ pub struct Node {
     pub is_expelled: bool,
     /// The index of the last change that it has received, if it is a manager that fell behind.
     pub last_index: Option<u64>,
-    /// Whether it gets tasks.
+    /// Its availability for tasks.
     pub availability: Availability,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
@@ -34,25 +34,25 @@ pub struct Node {
     pub engine_labels: BTreeMap<String, String>,
     /// When it joined.
     pub joined: Duration,
-    /// When it was changed last.
+    /// The time of its last change.
     pub updated: Duration,
-    /// The number of its last change.
+    /// The index of its last change.
     pub version: u64,
-    /// When it was heard of last, where that is too long ago.
+    /// When it stopped sending heartbeats, if it is unreachable.
     pub silent_since: Option<Duration>,
-    /// When it is ready, where it has been silent or is new.
+    /// When it becomes ready after joining or being down.
     pub ready_at: Duration,
-    /// When the leader knows again how it is, after another manager has led.
+    /// When a newly elected leader learns its state, which is `unknown` until then.
     pub reports_at: Duration,
     /// Its search for a manager, if it was a worker when the swarm was forced.
     pub search: Option<Search>,
-    /// Whether it has left by itself.
+    /// Whether it has left the swarm.
     pub has_left: bool,
-    /// Whether its host has Windows.
+    /// Whether its host runs Windows.
     pub is_windows: bool,
 }
 
-/// A worker's attempts to reach the manager that a swarm was forced on.
+/// A worker's attempts to reach the remaining manager after `--force-new-cluster`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Search {
     /// When it succeeds.
@@ -61,18 +61,18 @@ pub struct Search {
     pub managers: Vec<(String, String)>,
 }
 
-/// Whether a node gets tasks.
+/// The availability of a node for tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Availability {
-    /// It does.
+    /// The node accepts new tasks.
     Active,
-    /// It keeps those that it has.
+    /// The node keeps its tasks, but accepts no new ones.
     Pause,
-    /// It has none.
+    /// The node's tasks are stopped, and it accepts no new ones.
     Drain,
 }
 
-/// The ways in which a node gets tasks, and their names.
+/// All availabilities, with their names.
 pub const AVAILABILITIES: &[(&str, Availability)] = &[
     ("active", Availability::Active),
     ("pause", Availability::Pause),
@@ -87,7 +87,7 @@ impl Availability {
     }
 }
 
-/// For how long a node may be silent before it counts as down: three heartbeats of five seconds.
+/// The heartbeat timeout after which a node is down: three periods of five seconds.
 pub(crate) const SILENCE: Duration = Duration::from_secs(15);
 
 impl Node {
@@ -105,7 +105,7 @@ impl Node {
         }
     }
 
-    /// Returns whether it can be given tasks; those of a node that is not known yet stay.
+    /// Returns whether the node can run tasks. A node that has yet to report to a new leader keeps its tasks.
     pub(crate) fn is_ready(&self, now: Duration) -> bool {
         match self.silent_since {
             _ if self.has_left => false,
@@ -120,12 +120,12 @@ impl Node {
         self.search.as_ref().filter(|search| now < search.until)
     }
 
-    /// Returns the system of its host, as engines name it.
+    /// Returns the value of `node.platform.os`.
     pub(crate) fn system(&self) -> &'static str {
         if self.is_windows { "windows" } else { "linux" }
     }
 
-    /// Returns whether a constraint like `node.role==manager` fits it.
+    /// Returns whether the node satisfies a constraint such as `node.role==manager`.
     pub fn fits(&self, constraint: &str) -> bool {
         let (name, wants, value) = match (constraint.split_once("!="), constraint.split_once("=="))
         {

@@ -1,4 +1,4 @@
-//! Configs and secrets of a swarm, and the tokens that let nodes join.
+//! The configs, secrets and join tokens of a swarm.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,9 +18,9 @@ pub struct Object {
     pub(crate) data: Vec<u8>,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
-    /// When it was made.
+    /// The creation time.
     pub created: Duration,
-    /// The number of the change that made it.
+    /// The index of the change that created it.
     pub(crate) version: u64,
 }
 
@@ -30,7 +30,7 @@ impl std::fmt::Debug for Object {
     }
 }
 
-/// Which kind of object is meant.
+/// The kind of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// A config.
@@ -49,14 +49,14 @@ impl Kind {
     }
 }
 
-/// What lets nodes join.
+/// The join tokens of a swarm.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Tokens {
-    /// The digest of the authority.
+    /// The digest of the swarm's CA.
     authority: String,
-    /// What is secret in the token of managers.
+    /// The secret part of the manager token.
     manager: String,
-    /// What is secret in the token of workers.
+    /// The secret part of the worker token.
     worker: String,
 }
 
@@ -66,21 +66,20 @@ impl std::fmt::Debug for Tokens {
     }
 }
 
-/// What a token is good for.
+/// The result of checking a join token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Admission {
-    /// To become a manager.
+    /// A valid manager token.
     Manager,
-    /// To become a worker.
+    /// A valid worker token.
     Worker,
-    /// Nothing here: its authority is another.
+    /// The token is for a different CA.
     OtherAuthority,
-    /// Nothing: its secret is not right.
+    /// The CA matches, but the secret does not.
     WrongSecret,
 }
 
 impl Tokens {
-    /// Makes tokens.
     pub(crate) fn new(rng: &mut impl Rng) -> Self {
         Self {
             authority: names::base36(rng, 50),
@@ -109,7 +108,7 @@ impl Tokens {
         }
     }
 
-    /// Judges a token.
+    /// Checks a join token.
     pub(crate) fn judge(&self, token: &str) -> Admission {
         let (authority, secret) = parts_of(token).unwrap_or_default();
         match () {
@@ -131,8 +130,7 @@ fn parts_of(token: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// Returns the digest of the authority that a token is for, in hexadecimal: it is written in digits
-/// of base 36. `None` where it is no token.
+/// Converts the CA digest in a token from base 36 to hexadecimal. Returns `None` if the token is malformed.
 pub(crate) fn authority_of(token: &str) -> Option<String> {
     let (authority, _) = parts_of(token)?;
     let mut bytes = [0_u8; 32];

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::node::Node;
 use crate::engine::container::Mount;
 
-/// What a service is asked to be.
+/// The specification of a service.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Spec {
     /// Its name.
@@ -15,19 +15,19 @@ pub struct Spec {
     pub labels: BTreeMap<String, String>,
     /// The image of its tasks.
     pub image: String,
-    /// What they run, where it is not what the image says.
+    /// Overrides the entrypoint of the image, unless empty.
     pub command: Vec<String>,
-    /// The arguments of that.
+    /// The arguments of the entrypoint.
     pub arguments: Vec<String>,
     /// The environment.
     pub environment: Vec<String>,
     /// The labels of the containers.
     pub container_labels: BTreeMap<String, String>,
-    /// What is mounted.
+    /// The mounts.
     pub mounts: Vec<Mount>,
     /// The networks.
     pub networks: Vec<String>,
-    /// How many tasks there are: none for one on every node.
+    /// The number of replicas, or `None` for a global service.
     pub replicas: Option<u64>,
     /// Whether its tasks run to completion.
     pub is_job: bool,
@@ -35,23 +35,23 @@ pub struct Spec {
     pub max_per_node: u64,
     /// The ports in host mode, as (published, target).
     pub host_ports: Vec<(u64, u64)>,
-    /// Which nodes get tasks.
+    /// The placement constraints.
     pub constraints: Vec<String>,
-    /// When tasks that have ended are replaced.
+    /// The restart condition.
     pub restart: Restart,
-    /// After which time.
+    /// The delay before a restart.
     pub restart_delay: Duration,
     /// The maximum number of replacements in a slot, or 0 for no limit.
     pub max_attempts: u64,
     /// The time until the first health check. A task is `starting` until then.
     pub healthy_after: Duration,
-    /// How tasks are replaced by those of another specification.
+    /// The settings for rolling updates.
     pub update: Rolling,
-    /// How often a look was forced.
+    /// The number of forced updates (`ForceUpdate`).
     pub force: u64,
 }
 
-/// When a task that has ended is replaced.
+/// The condition for replacing a task that has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Restart {
     /// Always.
@@ -70,16 +70,16 @@ pub const RESTARTS: &[(&str, Restart)] = &[
     ("none", Restart::None),
 ];
 
-/// How tasks are replaced.
+/// The settings for rolling updates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rolling {
-    /// How many at the same time; 0 is all.
+    /// The number of tasks to update at once, or 0 for all.
     pub parallelism: usize,
-    /// The time between them.
+    /// The delay between batches.
     pub delay: Duration,
-    /// How long a new task has to run to be good.
+    /// How long a new task must run to count as successful.
     pub monitor: Duration,
-    /// Whether the new one is there before the old one goes.
+    /// Whether the update order is `start-first`.
     pub starts_first: bool,
     /// Whether a failed task pauses the update.
     pub pauses: bool,
@@ -102,28 +102,25 @@ impl Default for Rolling {
 pub struct Service {
     /// Its id.
     pub id: String,
-    /// What it is asked to be.
+    /// The current specification.
     pub spec: Spec,
-    /// What it was asked to be before.
+    /// The specification before the last update.
     pub(crate) previous: Option<Box<Spec>>,
-    /// The number of the specification that its tasks should have.
+    /// Incremented by each update that requires new tasks.
     pub(crate) generation: u64,
-    /// When it was made.
     pub(crate) created: Duration,
-    /// When it was changed last.
     pub(crate) updated: Duration,
-    /// The number of its last change.
+    /// The index of its last change.
     pub(crate) version: u64,
-    /// The update that goes on or was the last.
+    /// The current or most recent update.
     pub update: Option<Update>,
 }
 
 /// An update of a service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Update {
-    /// When it began.
     pub(crate) started: Duration,
-    /// When it was over.
+    /// When it completed.
     pub completed: Option<Duration>,
     /// When the next tasks may be replaced.
     pub(crate) next: Duration,
@@ -151,27 +148,27 @@ pub struct Task {
     pub service: String,
     /// The node.
     pub node: Option<String>,
-    /// Its number, where it is one of several.
+    /// The slot number, or `None` in a global service.
     pub slot: Option<u64>,
-    /// The number of the specification that it has.
+    /// The generation of the service that it was created from.
     pub(crate) generation: u64,
     /// The image.
     pub image: String,
     /// Whether it should run.
     pub should_run: bool,
-    /// Until when it runs on although its node does not fit any more.
+    /// When to stop the task, after its node has ceased to satisfy the constraints.
     pub(crate) lingers: Option<Duration>,
-    /// How it is.
+    /// The current state.
     pub state: TaskState,
-    /// Since when.
+    /// When it entered that state.
     pub since: Duration,
-    /// When it was made.
+    /// The creation time.
     pub created: Duration,
-    /// What went wrong.
+    /// The error message, or empty.
     pub error: String,
     /// Its container.
     pub(crate) container: Option<String>,
-    /// The status with which that has ended.
+    /// The exit status of the container.
     pub(crate) exit_code: u8,
     /// The exit status of its container, until the node has reported it to the managers.
     pub unreported: Option<u8>,
@@ -181,7 +178,7 @@ pub struct Task {
     pub starts_at: Duration,
 }
 
-/// How a task is.
+/// The state of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TaskState {
     /// No node can take it.
@@ -194,13 +191,13 @@ pub enum TaskState {
     Starting,
     /// It runs.
     Running,
-    /// It has ended well.
+    /// It exited with status 0.
     Complete,
     /// It was stopped.
     Shutdown,
-    /// It has ended badly.
+    /// Its container failed to start, or exited with a non-zero status.
     Failed,
-    /// It could not be started.
+    /// Its container could not be created.
     Rejected,
 }
 
@@ -220,7 +217,7 @@ impl TaskState {
         }
     }
 
-    /// Returns whether it is over.
+    /// Returns whether this is a terminal state.
     pub fn is_over(self) -> bool {
         self > Self::Running
     }

@@ -1,14 +1,14 @@
-//! Carrying a template out.
+//! Executes templates.
 
 use std::cmp::Ordering;
 
 use super::{Binding, Missing, Node, Pipeline, Range, Term};
 use crate::engine::value::Value;
 
-/// How large the output may become, in bytes.
+/// The maximum output size, in bytes.
 const LARGEST: usize = 64 << 20;
 
-/// Carries nodes out over a value.
+/// Executes `nodes` with `value` as the dot.
 pub(super) fn run(nodes: &[Node], value: &Value, missing: Missing) -> Result<String, String> {
     let mut run = Run {
         out: String::new(),
@@ -196,7 +196,7 @@ impl Run {
     }
 }
 
-/// Returns a label of a row of a listing, whose labels are one text.
+/// Implements `.Label KEY` for a listing row, whose labels are one comma-separated string.
 fn label(row: &Value, key: &str) -> Value {
     let labels = row.at(&["Labels"]).as_text();
     let mut pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
@@ -204,7 +204,7 @@ fn label(row: &Value, key: &str) -> Value {
     Value::from(found.map_or("", |(_, value)| value))
 }
 
-/// Returns whether a map has names that users choose, like labels: what is not there is nothing.
+/// Returns whether the keys look user-defined, like labels. A missing key is then null instead of an error.
 fn is_free(members: &[(String, Value)]) -> bool {
     let is_chosen = |name: &str| !name.starts_with(|one: char| one.is_ascii_uppercase());
     members.iter().all(|(name, _)| is_chosen(name))
@@ -354,7 +354,7 @@ fn index(value: &Value, keys: &[Value]) -> Result<Value, String> {
             (Value::Map(members), key) => {
                 let name = shown(key);
                 let member = members.iter().find(|(known, _)| *known == name);
-                // What a map of texts does not have is the empty text.
+                // In a Go map of strings, a missing key yields the empty string.
                 member.map_or_else(|| Value::from(""), |(_, value)| value.clone())
             }
             (Value::Null, _) => return Err("index of untyped nil".to_owned()),
@@ -364,7 +364,7 @@ fn index(value: &Value, keys: &[Value]) -> Result<Value, String> {
     Ok(found)
 }
 
-/// Puts a blank between two things where neither is a text.
+/// Concatenates the arguments, with a space between two of them if neither is a string.
 fn print(arguments: &[Value]) -> String {
     let mut out = String::new();
     let is_text = |value: &Value| matches!(value, Value::Text(_));
@@ -377,7 +377,7 @@ fn print(arguments: &[Value]) -> String {
     out
 }
 
-/// Returns what `%s` makes of a value: bytes are those of a text.
+/// Formats a value for `%s`, which prints bytes as text.
 fn string(value: &Value) -> String {
     match value {
         Value::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),

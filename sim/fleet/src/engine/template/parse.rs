@@ -1,21 +1,21 @@
-//! Reading a template.
+//! Parses templates.
 
 use super::{Binding, Node, Pipeline, Range, Term};
 use crate::engine::value::Value;
 
-/// The functions that there are.
+/// The function names that the parser accepts.
 pub(super) const FUNCTIONS: &[&str] = &[
     "and", "eq", "ge", "gt", "index", "join", "json", "le", "len", "lower", "lt", "ne", "not",
     "or", "pad", "print", "printf", "println", "slice", "split", "title", "truncate", "upper",
 ];
 
-/// A piece between actions, or an action.
+/// Literal text, or the content of a `{{…}}` action.
 enum Piece<'a> {
     Text(&'a str),
     Action(&'a str),
 }
 
-/// What ends a list of nodes.
+/// The terminator of a list of nodes.
 #[derive(Debug, Clone, PartialEq)]
 enum Stop {
     /// The end of the text.
@@ -25,7 +25,7 @@ enum Stop {
     ElseIf(String),
 }
 
-/// Reads a whole template.
+/// Parses a whole template.
 pub(super) fn nodes(text: &str) -> Result<Vec<Node>, String> {
     let mut parser = Parser {
         pieces: cut(text)?.into_iter(),
@@ -38,7 +38,7 @@ pub(super) fn nodes(text: &str) -> Result<Vec<Node>, String> {
     }
 }
 
-/// Cuts a text at its actions; blanks beside `{{- ` and ` -}}` go, and so do comments.
+/// Splits a template into text and actions. Drops comments, and whitespace next to `{{- ` and ` -}}`.
 fn cut(text: &str) -> Result<Vec<Piece<'_>>, String> {
     let mut pieces = Vec::new();
     let mut rest = text;
@@ -79,7 +79,7 @@ fn cut(text: &str) -> Result<Vec<Piece<'_>>, String> {
     }
 }
 
-/// Returns where `}}` is, outside of quotes.
+/// Returns the offset of the first `}}` outside quotes.
 fn end_of_action(text: &str) -> Option<usize> {
     let bytes = text.as_bytes();
     let mut quote = None;
@@ -320,7 +320,7 @@ fn tokens(text: &str) -> Result<Vec<Token>, String> {
             _ => word(rest)?,
         };
         found.push(token);
-        // A chain belongs to a group only where nothing is between them.
+        // Whitespace is dropped, although Go binds a field chain to a group only if the two are adjacent.
         rest = rest[length..].trim_start();
     }
     Ok(found)
