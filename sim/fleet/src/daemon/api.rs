@@ -1,4 +1,4 @@
-//! The HTTP API on the socket of an engine, for who speaks it without the docker command.
+//! The Docker Engine HTTP API, for clients other than the Docker CLI.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,21 +30,20 @@ pub struct Request {
     pub body: Vec<u8>,
 }
 
-/// An answer.
+/// A response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Response {
     /// The status.
     pub status: u16,
-    /// The type of the body.
     pub(crate) content_type: &'static str,
     /// The body.
     pub body: Vec<u8>,
 }
 
-/// How long an engine takes to answer.
+/// The latency of a request.
 pub(crate) const TAKES: Duration = Duration::from_millis(15);
 
-/// How long nothing happens where an engine hangs, before it is looked at again.
+/// The interval for polling an engine that hangs.
 pub(crate) const HANGS: Duration = Duration::from_secs(1);
 
 impl Response {
@@ -76,7 +75,7 @@ pub(crate) fn is_true(value: &str) -> bool {
     matches!(value, "1" | "true" | "True")
 }
 
-/// Returns the version of the API that a target names.
+/// Returns the API version in a request target, such as `1.44` in `/v1.44/info`.
 pub(crate) fn version_of(target: &str) -> Option<&str> {
     let (version, _) = target.strip_prefix("/v")?.split_once('/')?;
     parsed_version(version).map(|_| version)
@@ -87,11 +86,11 @@ fn parsed_version(text: &str) -> Option<(u32, u32)> {
     Some((major.parse().ok()?, minor.parse().ok()?))
 }
 
-/// Looks whether an engine speaks a version of its API, like `1.24`.
+/// Checks that an engine supports an API version, such as `1.24`.
 ///
 /// # Errors
 ///
-/// Fails where it does not.
+/// Fails if the version is too old or too new.
 pub fn check_version(world: &World, host: HostId, version: &str) -> Result<(), Refusal> {
     let (least, newest) = (
         world.least_api(host),
@@ -118,7 +117,7 @@ pub fn check_version(world: &World, host: HostId, version: &str) -> Result<(), R
     Ok(())
 }
 
-/// Takes a target apart: the path without the version of the API, and the query.
+/// Splits a request target into the path, without the API version, and the query parameters.
 pub(crate) fn taken_apart(target: &str) -> (String, BTreeMap<String, String>) {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let path = match path
@@ -163,7 +162,7 @@ fn decoded(text: &str) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
-/// Answers what only looks.
+/// Handles a `GET` request.
 pub(crate) fn get(world: &mut World, host: HostId, target: &str, now: Duration) -> Response {
     let (path, query) = taken_apart(target);
     match look(world, host, &path, &query, now) {
@@ -183,7 +182,7 @@ pub(crate) fn get(world: &mut World, host: HostId, target: &str, now: Duration) 
     }
 }
 
-/// The values of a filter of a query: `{"name":{"ucp":true}}` or `{"name":["ucp"]}`.
+/// Returns the values of one filter in the `filters` parameter: `{"name":{"ucp":true}}` or `{"name":["ucp"]}`.
 fn filter(query: &BTreeMap<String, String>, name: &str) -> Vec<String> {
     let text = query.get("filters").map(String::as_str).unwrap_or_default();
     match serde_json::from_str::<Json>(text)
@@ -370,7 +369,7 @@ pub(crate) fn node_to_update(path: &str) -> Option<&str> {
     path.strip_prefix("/nodes/")?.strip_suffix("/update")
 }
 
-/// Makes a node what the body says, all of it: labels that are missing there go.
+/// Replaces the whole spec of a node. Labels that the body omits are removed.
 pub(crate) fn update_node(
     world: &mut World,
     host: HostId,

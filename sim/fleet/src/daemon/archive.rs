@@ -1,8 +1,8 @@
-//! Archives of images: what `docker save` writes and `docker load` reads.
+//! Image archives, as written by `docker save` and read by `docker load`.
 //!
-//! Their layout is that of the engine: version 1.2 of the image specification
-//! (<https://github.com/moby/moby/blob/v20.10.24/image/spec/v1.2.md>), since version 25 with the
-//! blobs of OCI. What an image does is no part of its archive: it is known by its id, or guessed.
+//! They have the real engine's layout: version 1.2 of the image specification
+//! (<https://github.com/moby/moby/blob/v20.10.24/image/spec/v1.2.md>), with OCI blobs since Docker 25.
+//! An archive does not record an image's simulated behaviour, which is looked up by id or guessed.
 
 mod read;
 
@@ -24,15 +24,15 @@ pub use read::{Found, Reader, Unread};
 /// Where the engine unpacks an archive, in its data root.
 const UNPACKED: &str = "tmp/docker-import-2862146353";
 
-/// Images to save, each with the names that go along.
+/// The images to save, each with the tags to include.
 type Chosen = Vec<(Arc<Image>, BTreeSet<String>)>;
 
-/// How paths in an archive are made.
+/// The directory layout of an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Layout {
     /// A directory for each layer.
     Directories,
-    /// Everything by its digest.
+    /// OCI blobs, named by digest.
     Blobs,
 }
 
@@ -56,11 +56,11 @@ fn digits(digest: &str) -> &str {
     digest.strip_prefix("sha256:").unwrap_or(digest)
 }
 
-/// Makes an archive of images.
+/// Creates an archive of images.
 ///
 /// # Errors
 ///
-/// Fails where there is no such image.
+/// Fails if an image does not exist.
 pub fn save(world: &mut World, host: HostId, wanted: &[String]) -> Result<Archive, Refusal> {
     let mut chosen = Chosen::new();
     for name in wanted {
@@ -83,7 +83,7 @@ pub fn save(world: &mut World, host: HostId, wanted: &[String]) -> Result<Archiv
     Ok(archive_of(&chosen, layout))
 }
 
-/// Returns what a name stands for: the name of a repository alone for all of its images.
+/// Resolves a name to images. A repository without a tag selects all of its images.
 fn choose(world: &World, host: HostId, name: &str) -> Result<Chosen, Refusal> {
     let images = &world.engine(host).images;
     let reference = Reference::parse(name).ok();
@@ -175,7 +175,7 @@ fn put_layer(put: &mut impl FnMut(Member), layer: &Layer, layout: Layout, writte
     }
 }
 
-/// Adds what OCI asks for: an index of manifests.
+/// Adds the manifests and the `index.json` that the OCI layout requires.
 fn put_index(put: &mut impl FnMut(Member), chosen: &Chosen) {
     let mut manifests = Vec::new();
     for (image, _) in chosen {
@@ -195,11 +195,11 @@ fn put_index(put: &mut impl FnMut(Member), chosen: &Chosen) {
     put(Member::file("index.json", index.to_string(), 0));
 }
 
-/// Takes in images of an archive; returns what the engine says.
+/// Loads the images of an archive. Returns the engine's output lines.
 ///
 /// # Errors
 ///
-/// Fails where the disk is full.
+/// Before version 29, fails if the disk is full.
 pub fn load(
     world: &mut World,
     host: HostId,
@@ -210,7 +210,7 @@ pub fn load(
     let mut ids = Vec::new();
     let mut has_tags = false;
     for Found { image, tags } in images {
-        // One that was saved here does what it did.
+        // An image that this fleet saved keeps its original behaviour.
         let saved = world.engines.saved.get(&image.id).map(Arc::clone);
         let image = saved.unwrap_or_else(|| Arc::new(image));
         let problem = match keep(world, host, &image, now) {
@@ -230,7 +230,7 @@ pub fn load(
             lines.extend(failed.map(|problem| format!("Error unpacking image {tag}: {problem}")));
         }
     }
-    // The engine looks whether the last image has names (`load.go` of moby, `imageRefCount`).
+    // The engine checks only whether the last image has tags (`load.go` of moby, `imageRefCount`).
     if !has_tags {
         lines.extend(ids);
     }
@@ -245,7 +245,7 @@ fn keep(world: &mut World, host: HostId, image: &Arc<Image>, now: Duration) -> R
     Ok(())
 }
 
-/// Gives an image a name; returns what is said.
+/// Tags an image. Returns the engine's output lines.
 fn name(world: &mut World, host: HostId, image: &Arc<Image>, tag: &str) -> Vec<String> {
     let Some(whole) = Reference::parse(tag).ok().and_then(|one| one.tagged()) else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! What engines ask of their hosts and of the network.
+//! Queries about an engine's host and its network.
 
 use std::net::IpAddr;
 
@@ -7,7 +7,7 @@ use crate::ids::HostId;
 use crate::network::{Barred, Place};
 use crate::world::World;
 
-/// Returns the address by which a host is known to others.
+/// Returns the primary IP address of a host.
 pub fn address(world: &World, host: HostId) -> String {
     let address = world.hosts[host.0].address();
     address
@@ -15,7 +15,7 @@ pub fn address(world: &World, host: HostId) -> String {
         .unwrap_or_default()
 }
 
-/// Returns the address of an interface of a host, or an address that the host has.
+/// Resolves an interface name or an IP address to an address of the host, if it has that interface or address.
 pub(crate) fn own_address(world: &World, host: HostId, text: &str) -> Option<String> {
     let host = &world.hosts[host.0];
     if let Ok(address) = text.parse::<IpAddr>() {
@@ -26,7 +26,7 @@ pub(crate) fn own_address(world: &World, host: HostId, text: &str) -> Option<Str
     Some(address.to_string())
 }
 
-/// Returns the host that another one reaches under an address or a name.
+/// Resolves a name or an IP address to a host that `from` can reach.
 pub(crate) fn host_with(world: &World, from: HostId, name: &str) -> Option<HostId> {
     match world.route(from, name) {
         Ok(Place::Here) => Some(from),
@@ -51,7 +51,7 @@ pub(crate) fn is_connected(world: &World, from: HostId, to: HostId) -> bool {
             && world.network.connects(from, to)
 }
 
-/// Returns what a host is like for a registry that it asks.
+/// Describes a host as the client of a registry request.
 pub(crate) fn caller<'a>(
     world: &World,
     host: HostId,
@@ -67,7 +67,7 @@ pub(crate) fn caller<'a>(
     }
 }
 
-/// Returns how a host reaches a registry. One that is no site of the network is outside of it.
+/// Returns whether a host can reach a registry. Names that the fleet does not know count as internet hosts.
 pub(crate) fn reach(world: &World, host: HostId, name: &str) -> Reach {
     let is_known = world.network.sites.contains_key(name)
         || world.host_named(name).is_some()
@@ -85,7 +85,7 @@ pub(crate) fn reach(world: &World, host: HostId, name: &str) -> Reach {
     }
 }
 
-/// Returns whether a host was told about the authority of a registry.
+/// Returns whether a host has a CA certificate for a registry in `/etc/docker/certs.d`.
 pub(crate) fn trusts(world: &World, host: HostId, domain: &str) -> bool {
     let files = &world.hosts[host.0].files;
     let directory = format!("/etc/docker/certs.d/{domain}");
@@ -94,7 +94,7 @@ pub(crate) fn trusts(world: &World, host: HostId, domain: &str) -> bool {
     names.is_ok_and(|names| names.iter().any(is_authority))
 }
 
-/// Returns the pretty name of the system of a host, and its version.
+/// Returns the display name and the version of a host's operating system.
 pub(crate) fn system(world: &World, host: HostId) -> (String, String) {
     if let Some(windows) = &world.hosts[host.0].windows {
         return (windows.caption.clone(), windows.version.clone());

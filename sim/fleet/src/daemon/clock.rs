@@ -1,4 +1,4 @@
-//! Entering the world: what is due happens first, and processes that were started begin afterwards.
+//! Access to engine state: processes due events before each operation, and spawns new processes after it.
 
 use std::sync::MutexGuard;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::process::Pid;
 use crate::stream::{Reader, Writer, pipe, take_lines};
 use crate::world::World;
 
-/// How much of what a process prints is taken at a time.
+/// The chunk size for reading the output of a process.
 const PIECE: usize = 64 << 10;
 
-/// Enters the world: lets everything happen that was due, then does some work.
+/// Locks the world, processes all due events, and then runs `work`.
 pub fn enter<T>(fleet: &Fleet, work: impl FnOnce(&mut World, Duration) -> T) -> T {
     let (mut world, now) = open(fleet);
     let result = work(&mut world, now);
@@ -47,7 +47,7 @@ fn close(fleet: &Fleet, mut world: MutexGuard<'_, World>, now: Duration) {
     }
 }
 
-/// Lets everything happen that is due, in order.
+/// Processes all due events, in order.
 pub(crate) fn catch_up(world: &mut World, now: Duration) {
     while let Some((at, event)) = world.engines.queue.take(now) {
         happen(world, event, at);
@@ -55,7 +55,7 @@ pub(crate) fn catch_up(world: &mut World, now: Duration) {
     }
 }
 
-/// Wakes the agents that look at what has changed.
+/// Wakes the MKE agents of hosts that a change affects, and updates the interfaces of changed engines.
 pub(crate) fn settle(world: &mut World, now: Duration) {
     for (host, has_changed) in std::mem::take(&mut world.engines.touched) {
         actors::wake(world, host, now);
@@ -88,7 +88,7 @@ fn happen(world: &mut World, event: Event, now: Duration) {
                 is_forced: true,
                 with_volumes: true,
             };
-            // Somebody was faster.
+            // The container may already have been removed.
             let _ = lifecycle::remove(world, host, &container, how, now);
         }
         Event::Join { host } => membership::go_on(world, host, now),
@@ -104,12 +104,12 @@ fn restart(world: &mut World, host: HostId, id: &str, run: u32, now: Duration) {
         one.state.run == run && one.state.status == crate::engine::container::Status::Restarting
     });
     if engine.is_running && is_due {
-        // It is there and can be started, or somebody was faster.
+        // There is no client to report a failed restart to.
         let _ = lifecycle::start(world, host, id, now);
     }
 }
 
-/// Starts a process. The world has been left.
+/// Spawns the main process of a container. The world must not be locked.
 pub(crate) fn begin(fleet: &Fleet, birth: Birth) {
     let (stdout, out) = pipe();
     let (stderr, error) = pipe();
@@ -142,7 +142,7 @@ pub(crate) fn begin(fleet: &Fleet, birth: Birth) {
             let (ended, owed) = child.wait().await;
             drop(held);
             tokio::time::sleep(owed).await;
-            // With its first process, all others of a container end.
+            // When PID 1 exits, all other processes of the container are killed.
             whose
                 .fleet
                 .host(inside, |machine| machine.processes.kill_all());
@@ -168,7 +168,7 @@ struct Whose {
 }
 
 impl Whose {
-    /// Keeps what a process prints in the log, and passes it on.
+    /// Copies an output stream to the container's log and to the attached client.
     async fn keep(&self, from: Reader, stream: Stream, to: Option<Writer>) {
         let mut to = to;
         let mut rest: Vec<u8> = Vec::new();
@@ -177,7 +177,7 @@ impl Whose {
             if let Some(writer) = &to
                 && writer.write(&piece).await.is_err()
             {
-                // Whoever was attached has gone.
+                // The client has detached.
                 to = None;
             }
             self.log(stream, &take_lines(&mut rest, &piece));
@@ -200,8 +200,8 @@ impl Whose {
         });
     }
 
-    /// Waits until the container is started again, where its policy says so: nobody may look at the
-    /// queue in the meantime.
+    /// If the container is about to restart, waits for the next event and processes it. Events run lazily,
+    /// and no other caller may come along to trigger them.
     async fn restart_in_time(&self) {
         let wait = self.fleet.world(|world| {
             let container = world.engine(self.host).containers.get(&self.container);

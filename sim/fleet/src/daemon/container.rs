@@ -12,7 +12,7 @@ pub fn find<'a>(world: &'a World, host: HostId, text: &str) -> Result<&'a Contai
     found.ok_or_else(|| Refusal::new(404, format!("No such container: {text}")))
 }
 
-/// Changes a container, and lets agents know.
+/// Modifies a container, and notifies the host's MKE agents.
 pub fn change<T>(
     world: &mut World,
     host: HostId,
@@ -24,7 +24,7 @@ pub fn change<T>(
     result
 }
 
-/// Returns the words that a container runs.
+/// Returns the command line of a container: its entrypoint, followed by its command.
 pub fn argv(world: &World, host: HostId, container: &Container) -> Vec<String> {
     let spec = &container.spec;
     let local = world.engine(host).images.find(&container.image_id);

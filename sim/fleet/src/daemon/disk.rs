@@ -1,4 +1,4 @@
-//! The files of an engine on its host: what is not there at its next start is forgotten.
+//! The files of an engine on its host. At startup, the engine discards any state whose files are missing.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -25,13 +25,13 @@ const DIRECTORIES: &[&str] = &[
     "volumes",
 ];
 
-/// What containerd keeps, which every engine lives on.
+/// The state directories of containerd, which every Linux engine depends on.
 const CONTAINERD: &[&str] = &[
     "/var/lib/containerd/io.containerd.metadata.v1.bolt",
     "/run/containerd/io.containerd.runtime.v2.task/moby",
 ];
 
-/// A disk: the files of a host with the rights of root and a time.
+/// Root access to the files of a host, with a fixed timestamp for changes.
 pub struct Disk<'a> {
     files: &'a mut Files,
     now: Duration,
@@ -40,7 +40,7 @@ pub struct Disk<'a> {
     is_windows: bool,
 }
 
-/// Opens the disk of a host at a time since the start of the fleet.
+/// Opens the disk of a host. `now` is the time since the start of the fleet.
 pub fn disk(world: &mut World, host: HostId, now: Duration) -> Disk<'_> {
     let now = world.wall(host, now);
     let host = &mut world.hosts[host.0];
@@ -58,18 +58,18 @@ impl Disk<'_> {
     pub(crate) fn path(&self, inside: &str) -> String {
         let path = format!("{}/{inside}", self.root);
         match self.is_windows {
-            // Its directories have the name of the storage driver.
+            // The directories are named after the storage driver.
             true => path.replace("overlay2", "windowsfilter"),
             false => path,
         }
     }
 
-    /// Returns whether something is in the data root.
+    /// Returns whether a path exists in the data root.
     pub fn has(&self, inside: &str) -> bool {
         self.files.exists(&self.path(inside))
     }
 
-    /// Makes what an engine makes when it starts.
+    /// Creates the directories and files that an engine creates at startup.
     pub(crate) fn lay_out(&mut self, is_old: bool) -> Result<(), Errno> {
         for directory in DIRECTORIES {
             let path = self.path(directory);
@@ -82,7 +82,7 @@ impl Disk<'_> {
             self.files.make_dirs(path, 0o711, &self.who, self.now)?;
         }
         if is_old {
-            // Before version 24: a key of its own, and what is known of signed images.
+            // Before version 24, the engine has its own key, and a directory for trust data of signed images.
             let path = self.path("trust");
             self.files.make_dirs(&path, 0o700, &self.who, self.now)?;
             self.files
@@ -106,7 +106,7 @@ impl Disk<'_> {
         Ok(())
     }
 
-    /// Keeps what tells that a container is there.
+    /// Writes the file that records a container's existence.
     pub(crate) fn keep_container(&mut self, id: &str) -> Result<(), Errno> {
         let directory = self.path(&format!("containers/{id}"));
         self.files
@@ -114,13 +114,13 @@ impl Disk<'_> {
         self.write(&format!("{directory}/config.v2.json"), b"{}\n")
     }
 
-    /// Forgets a container.
+    /// Removes the directory of a container.
     pub(crate) fn forget_container(&mut self, id: &str) {
         let directory = self.path(&format!("containers/{id}"));
         self.remove(&directory);
     }
 
-    /// Makes room for layers and keeps them.
+    /// Writes layers, which use disk space according to their size.
     pub(crate) fn keep_layers(&mut self, layers: &[Layer]) -> Result<(), Errno> {
         for layer in layers {
             let digits = names::short(&layer.digest);
@@ -139,7 +139,7 @@ impl Disk<'_> {
         self.write(&marker, b"{}\n")
     }
 
-    /// Forgets layers.
+    /// Removes the directories of layers.
     pub fn forget_layers(&mut self, layers: &[Layer]) {
         for layer in layers {
             let digits = names::short(&layer.digest);
@@ -148,7 +148,7 @@ impl Disk<'_> {
         }
     }
 
-    /// Makes the directory of a volume and returns its path.
+    /// Creates the directory of a volume, and returns its path.
     pub(crate) fn make_volume(&mut self, name: &str) -> Result<String, Errno> {
         let path = self.path(&format!("volumes/{name}/_data"));
         self.files.make_dirs(&path, 0o755, &self.who, self.now)?;
@@ -167,7 +167,7 @@ impl Disk<'_> {
         names.unwrap_or_default()
     }
 
-    /// Keeps that the engine is in a swarm.
+    /// Writes the swarm state files.
     pub(crate) fn keep_membership(&mut self, node: &Node, request: &Request) -> Result<(), Errno> {
         let directory = self.path("swarm");
         self.files
@@ -194,11 +194,11 @@ impl Disk<'_> {
         self.write(&format!("{directory}/docker-state.json"), state.as_bytes())
     }
 
-    /// Forgets that the engine is in a swarm.
+    /// Removes the swarm state files.
     pub(crate) fn forget_membership(&mut self) {
         let directory = self.path("swarm");
         self.remove(&directory);
-        // The directory itself is there again at once, as it is after a real `leave`.
+        // A real `docker swarm leave` also leaves an empty directory.
         let _ = self.files.make_dirs(&directory, 0o700, &self.who, self.now);
     }
 
@@ -208,25 +208,25 @@ impl Disk<'_> {
         Ok(content.whole().to_vec())
     }
 
-    /// Writes any file of the host, for its owner alone.
+    /// Writes any file of the host, with mode 0600.
     pub(crate) fn write(&mut self, path: &str, bytes: &[u8]) -> Result<(), Errno> {
         let content = Content::from(bytes.to_vec());
         self.files.write(path, content, 0o600, &self.who, self.now)
     }
 
-    /// Removes whatever is at a path; nothing there is no error.
+    /// Removes a path recursively, if it exists.
     fn remove(&mut self, path: &str) {
-        // What cannot be removed stays, as it does for the real engine.
+        // Like the real engine, ignore files that cannot be removed.
         let _ = self.files.remove_tree(path, &self.who, self.now);
     }
 }
 
-/// Keeps the layers of an image that are not there yet: all or none. `file` is what the engine is
-/// writing then, in its data root.
+/// Stores the missing layers of an image: all or none. `file` is the path for the error message,
+/// relative to the data root.
 ///
 /// # Errors
 ///
-/// Returns what the engine says where there is no room.
+/// Returns the engine's error message if a write fails, for example on a full disk.
 pub(crate) fn keep_layers(
     world: &mut World,
     host: HostId,
@@ -243,11 +243,11 @@ pub(crate) fn keep_layers(
     })
 }
 
-/// Returns what the engine says about a disk that is full or gone.
+/// Formats a file system error as the engine does.
 pub fn cannot(what: &str, errno: Errno) -> String {
     let text = errno.to_string();
     let mut letters = text.chars();
-    // Go has the words of the C library without their capital letter.
+    // Go uses the messages of the C library, with a lower-case first letter.
     let text: String = letters
         .next()
         .map(|first| first.to_lowercase().chain(letters).collect())

@@ -1,9 +1,9 @@
-//! The rules of the firewall of a host, as `iptables-save` writes them, without its comments: what
-//! engines of version 20.10 add to them (recorded on the lab).
+//! The firewall rules of a host in `iptables-save` format, without comments. They include the rules that
+//! Docker 20.10 adds (recorded in the lab).
 
 use crate::host::Host;
 
-/// The name service of the engine that a host is a container of.
+/// The NAT rules for Docker's embedded DNS server, on a host that is itself a container.
 const OUTSIDE: &str = "-A OUTPUT -d 127.0.0.11/32 -j DOCKER_OUTPUT
 -A POSTROUTING -d 127.0.0.11/32 -j DOCKER_POSTROUTING
 -A DOCKER_OUTPUT -d 127.0.0.11/32 -p tcp -m tcp --dport 53 -j DNAT --to-destination \
@@ -33,7 +33,7 @@ pub(crate) fn of_host(host: &Host) -> String {
     )
 }
 
-/// Returns the rules of a host whose engine has these bridges: names and their networks.
+/// Returns the rules of a host whose engine has `bridges`, given as (name, subnet).
 pub(crate) fn of_engine(host: &Host, bridges: &[(&str, &str)]) -> String {
     let mut filter = chains("filter", &["INPUT", "FORWARD", "OUTPUT"]);
     for chain in [

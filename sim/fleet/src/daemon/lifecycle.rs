@@ -1,4 +1,4 @@
-//! What can be done with containers.
+//! The container lifecycle: create, start, stop, kill, pause and remove.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,13 +19,13 @@ use crate::ids::HostId;
 use crate::process::Signal;
 use crate::world::World;
 
-/// How long a process that does not listen to SIGTERM may go on.
+/// The default grace period between SIGTERM and SIGKILL.
 pub const GRACE: Duration = Duration::from_secs(10);
 
-/// How long a process takes to end that listens.
+/// How long a process that handles SIGTERM takes to exit.
 const ENDING: Duration = Duration::from_millis(300);
 
-/// Makes a container; returns its id.
+/// Creates a container, and returns its id.
 pub fn create(
     world: &mut World,
     host: HostId,
@@ -117,7 +117,7 @@ fn free_name(world: &mut World, host: HostId) -> String {
     }
 }
 
-/// Gives a container another name.
+/// Renames a container.
 pub fn rename(world: &mut World, host: HostId, text: &str, name: &str) -> Result<(), Refusal> {
     let found = find(world, host, text)?;
     let id = found.id.clone();
@@ -126,7 +126,7 @@ pub fn rename(world: &mut World, host: HostId, text: &str, name: &str) -> Result
     Ok(())
 }
 
-/// Starts the process of a container; one that runs goes on.
+/// Starts a container. Does nothing if it is already running.
 pub fn start(world: &mut World, host: HostId, text: &str, now: Duration) -> Result<(), Refusal> {
     let container = find(world, host, text)?;
     let id = container.id.clone();
@@ -170,8 +170,8 @@ pub fn start(world: &mut World, host: HostId, text: &str, now: Duration) -> Resu
     Ok(())
 }
 
-/// Returns the status that tells why a container could not be started: as that of a shell, where a
-/// program is missing or may not be run (`docker run`, "Exit status").
+/// Returns the exit status for a start error. As in a shell, it is 127 if the program is missing, and 126
+/// if it is not executable (`docker run`, "Exit status").
 pub fn refusal_status(message: &str) -> u8 {
     let has = |text: &str| message.contains(text);
     match has("executable file not found") || has("no such file or directory") {
@@ -202,7 +202,7 @@ fn attach(world: &World, host: HostId, container: &Container) -> Result<(), Refu
     Ok(())
 }
 
-/// Fails where a port of the host belongs to another container already, or to a controller of MKE.
+/// Fails if another container or an MKE controller already uses a port that the container publishes.
 fn free_ports(world: &mut World, host: HostId, id: &str, now: Duration) -> Result<(), Refusal> {
     let container = find(world, host, id)?;
     let name = container.name.clone();
@@ -232,7 +232,7 @@ fn free_ports(world: &mut World, host: HostId, id: &str, now: Duration) -> Resul
     ))
 }
 
-/// Sets the process of a container going.
+/// Starts the built-in behaviour of a container's image.
 fn run(world: &mut World, host: HostId, id: &str, behaviour: Behaviour, now: Duration) {
     match behaviour {
         Behaviour::Mke => actors::launch(world, host, id, false, now),
@@ -242,12 +242,12 @@ fn run(world: &mut World, host: HostId, id: &str, behaviour: Behaviour, now: Dur
             print(world, host, id, now, Stream::Out, GREETING);
             end_after(world, host, id, Duration::from_millis(50), 0, now);
         }
-        // It is a program.
+        // These images always run a program, which `process::launch` starts.
         Behaviour::Shell => {}
     }
 }
 
-/// The begin of what the real image prints.
+/// The first lines that the real `hello-world` image prints.
 const GREETING: &str = "\nHello from Docker!\nThis message shows that your installation appears to \
                         be working correctly.\n";
 
@@ -279,7 +279,7 @@ fn end_after(
     world.engines.queue.put(now + after, event);
 }
 
-/// Takes note that the process of a container has ended.
+/// Records that the process of a container has exited, and applies the restart policy.
 pub(crate) fn ended(
     world: &mut World,
     host: HostId,
@@ -295,7 +295,7 @@ pub(crate) fn ended(
         return;
     }
     if container.state.status == Status::Paused {
-        // It goes on when it is let go; then it ends.
+        // Defer the exit until the container is unpaused.
         let event = Event::Ended {
             host,
             container: id.to_owned(),
@@ -347,14 +347,14 @@ fn container_task(world: &World, host: HostId, id: &str) -> Option<String> {
     world.engine(host).containers.get(id)?.task.clone()
 }
 
-/// Returns how long a container takes to end when it is asked to, at most `grace`.
+/// Returns how long a container takes to exit after SIGTERM, at most `grace`.
 pub fn time_to_end(world: &World, host: HostId, id: &str, grace: Duration) -> Duration {
     let Some(container) = world.engine(host).containers.get(id) else {
         return Duration::ZERO;
     };
     match container.state.status {
         Status::Created | Status::Exited | Status::Restarting => Duration::ZERO,
-        // The first process does not listen to SIGTERM unless it says so.
+        // PID 1 ignores SIGTERM unless it installs a handler.
         _ if process::is_program(world, host, id)
             && !process::catches(world, host, id, Signal::TERM) =>
         {
@@ -364,9 +364,9 @@ pub fn time_to_end(world: &World, host: HostId, id: &str, grace: Duration) -> Du
     }
 }
 
-/// Ends the process of a container.
+/// Terminates a container with the given exit status.
 ///
-/// It is over at once: whoever asks for it gently has waited [`time_to_end`] before.
+/// Takes effect immediately. For a graceful stop, the caller first waits for [`time_to_end`].
 pub fn end(
     world: &mut World,
     host: HostId,
@@ -390,7 +390,7 @@ pub fn end(
     Ok(())
 }
 
-/// Sends a signal: one that ends a process ends it.
+/// Sends a signal to a container, as `docker kill` does.
 pub fn kill(
     world: &mut World,
     host: HostId,
@@ -416,7 +416,7 @@ pub fn kill(
         return Ok(());
     }
     match signal {
-        // A process that is told to read its settings again goes on.
+        // Built-in services survive the reload signals SIGHUP, SIGUSR1 and SIGUSR2.
         1 | 10 | 12 => Ok(()),
         9 => end(world, host, &id, 137, now),
         15 => end(world, host, &id, exit_by_term(world, host, &id), now),
@@ -424,15 +424,15 @@ pub fn kill(
     }
 }
 
-/// Returns the status with which a container ends by SIGTERM: MKE ends well, a program
-/// that does not listen has to be killed.
+/// Returns the exit status after a graceful stop: 137 for a program that ignores SIGTERM and must be
+/// killed, and otherwise 0, as for MKE.
 pub fn exit_by_term(world: &World, host: HostId, id: &str) -> u8 {
     let listens =
         !process::is_program(world, host, id) || process::catches(world, host, id, Signal::TERM);
     if listens { 0 } else { 137 }
 }
 
-/// Holds the process of a container, or lets it go on.
+/// Pauses a container if `holds` is set, and otherwise unpauses it.
 pub fn pause(
     world: &mut World,
     host: HostId,
@@ -508,12 +508,12 @@ pub fn remove(
     Ok(())
 }
 
-/// How a container is removed.
+/// The options for removing a container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Removal {
-    /// Also where it runs.
+    /// Whether to kill the container if it is running.
     pub is_forced: bool,
-    /// With the volumes that have no name.
+    /// Whether to remove its anonymous volumes.
     pub with_volumes: bool,
 }
 
@@ -535,7 +535,7 @@ fn forget(world: &mut World, host: HostId, id: &str, with_volumes: bool, now: Du
                 .get(&mount.source)
                 .is_some_and(|one| one.is_anonymous)
             {
-                // Somebody else may use it; then it stays.
+                // The volume stays if another container uses it.
                 let _ = volume::remove(world, host, &mount.source, true, now);
             }
         }

@@ -1,5 +1,5 @@
-//! The interfaces that an engine makes on its host: a bridge for each network, and one end of a
-//! pair for each container on it.
+//! The network interfaces that an engine creates on its host: a bridge for each bridge network, and a
+//! veth interface for each container on it.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -13,11 +13,11 @@ use crate::ids::HostId;
 use crate::network::Interface;
 use crate::world::World;
 
-/// The begin of the names of ends of pairs.
+/// The name prefix of veth interfaces.
 const PAIR: &str = "veth";
 
-/// Makes the interfaces of a host as its engine has them. One that does not run leaves its bridges
-/// as they are.
+/// Updates the interfaces and firewall rules of a host to match its engine. A stopped engine leaves its
+/// bridges in place.
 pub(crate) fn look(world: &mut World, host: HostId, now: Duration) {
     let wall = world.wall(host, now);
     let engine = world.engine(host);
@@ -85,7 +85,7 @@ pub(crate) fn look(world: &mut World, host: HostId, now: Duration) {
     }
 }
 
-/// Takes away all that an engine has made: the host has lost its power.
+/// Removes the engine's interfaces and firewall rules when the host powers off.
 pub(crate) fn forget(world: &mut World, host: HostId) {
     let host = &mut world.hosts[host.0];
     let made = host.interfaces.iter().filter(|one| one.is_virtual);
@@ -150,7 +150,7 @@ fn made(name: &str, index: u32, mac: &str, peer: Option<u32>) -> Interface {
     }
 }
 
-/// The interface of a container is counted on the machine outside; its own are counted from 1.
+/// Returns the next interface index. Skips the veth of a containerised host, which the outer machine numbers.
 fn next_index(host: &Host) -> u32 {
     let own = host.interfaces.iter();
     let own = own.filter(|one| one.is_virtual || one.peer.is_none());

@@ -1,29 +1,29 @@
-//! What container engines do: containers, images, swarms, MKE.
+//! The behaviour of container engines: containers, images, swarms and MKE.
 //!
-//! Everything here happens lazily: what takes time puts an event into one queue, and whoever enters
-//! ([`clock::enter`]) first lets happen what was due before. While nobody asks, nothing runs. Nothing
-//! waits while it holds the world: an operation that takes time is a time in its answer, or an
-//! event.
+//! The simulation is lazy. Anything that takes time schedules an event in a single queue, and
+//! [`clock::enter`] processes the due events before it gives access to the world. Nothing runs between
+//! calls. No code sleeps while it holds the lock on the world: a slow operation either returns its
+//! duration or schedules an event.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`around`] | what engines ask of their hosts and of the network |
+//! | [`around`] | queries about an engine's host and its network |
 //! | [`disk`] | the files of an engine on its host |
 //! | [`container`], [`volume`] | finding and changing them |
-//! | `firewall`, `links` | the rules and the interfaces that engines make |
-//! | [`pull`], [`archive`] | images: from registries, from and to files |
-//! | [`show`] | documents: what `inspect` and the API show |
+//! | `firewall`, `links` | the firewall rules and network interfaces that engines create |
+//! | [`pull`], [`archive`] | pulling, saving and loading images |
+//! | [`show`] | the JSON documents of `inspect` and the API |
 //! | [`process`] | processes of containers |
-//! | [`lifecycle`] | what can be done with containers |
+//! | [`lifecycle`] | creating, starting, stopping and removing containers |
 //! | [`swarm`] | swarms: raft, nodes, services, tasks |
 //! | [`api`] | the HTTP API |
-//! | [`mke`] | MKE: its containers, driven over this engine; its HTTPS API |
-//! | [`msr`] | MSR: what replicas answer about their health, and their certificate |
+//! | [`mke`] | the processes and the HTTPS API of MKE |
+//! | [`msr`] | the health endpoints and certificates of MSR replicas |
 //! | [`power`] | starting and stopping engines |
-//! | [`clock`] | letting happen what is due |
+//! | [`clock`] | processing due events |
 //! | [`socket`] | the API on the socket of an engine |
-//! | `registry` | registries for clients that are no engines |
-//! | [`seam`] | what the rest of the fleet asks of engines |
+//! | `registry` | serving registries to real clients |
+//! | [`seam`] | the interface to the rest of the fleet |
 
 pub mod api;
 pub mod archive;

@@ -1,5 +1,4 @@
-//! What replicas of MSR answer about their health, and the certificate that they serve. Their bootstrapper is one of
-//! the processes of [`mke`].
+//! The health endpoints and TLS certificates of MSR replicas. The MSR bootstrapper runs as a process of [`mke`].
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -40,7 +39,7 @@ pub(crate) fn dial(fleet: &Fleet, from: HostId, address: &str, port: u16) -> Opt
     Some(near)
 }
 
-/// Serves one connection; how it ends is the client's affair.
+/// Serves one connection, ignoring connection errors.
 async fn connection(fleet: Fleet, to: (HostId, u16), tls: Arc<ServerConfig>, stream: DuplexStream) {
     let Ok(stream) = TlsAcceptor::from(tls).accept(stream).await else {
         return;
@@ -77,7 +76,7 @@ impl Fleet {
     }
 }
 
-/// Lets the replica answer that has published a port of a host; `None` where there is none.
+/// Handles a request to the replica that publishes `port` on `host`. Returns `None` if there is none.
 pub(crate) fn answer(
     world: &mut World,
     host: HostId,
@@ -100,7 +99,7 @@ pub(crate) fn answer(
     Some(status.answer(request, is_admin))
 }
 
-/// Returns the container that answers for a replica on a port of its host.
+/// Returns the running nginx container of the replica that publishes `port`.
 fn nginx(world: &World, host: HostId, port: u16) -> Option<&Container> {
     let port = port.to_string();
     containers(world, host, "dtr-nginx-").find(|one| {
@@ -125,7 +124,7 @@ fn containers<'w>(
     containers.filter(move |one| one.name.starts_with(name))
 }
 
-/// Returns the replicas of the registry in the swarm of a host.
+/// Returns the MSR replicas in the swarm of a host.
 pub fn members(world: &World, host: HostId) -> Members {
     let Some(membership) = &world.engine(host).membership else {
         return Members::default();
@@ -137,7 +136,7 @@ pub fn members(world: &World, host: HostId) -> Members {
     })
 }
 
-/// Returns whether the database of a replica answers another host.
+/// Returns whether the database of a replica is running and reachable from the host `from`.
 fn is_alive(world: &World, from: HostId, member: &Member) -> bool {
     let mut hosts = (0..world.hosts.len()).map(HostId);
     let Some(host) = hosts.find(|host| world.hosts[host.0].name == member.node) else {
@@ -150,8 +149,8 @@ fn is_alive(world: &World, from: HostId, member: &Member) -> bool {
         && stores.any(|one| one.state.status == State::Running)
 }
 
-/// Returns whether a request has the name and the password of the administrator: MKE knows them. A replica asks only
-/// an MKE whose certificate it can verify.
+/// Returns whether a request has the administrator's credentials. The replica checks them with MKE, which
+/// fails if it cannot verify MKE's certificate.
 fn is_admin(
     world: &mut World,
     host: HostId,

@@ -15,24 +15,24 @@ use crate::ids::HostId;
 use crate::windows;
 use crate::world::World;
 
-/// How an engine comes to its end.
+/// The way in which an engine stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Halt {
-    /// It is asked to.
+    /// A graceful stop.
     Asked,
-    /// It is killed; its containers go on.
+    /// The daemon is killed, and its containers keep running.
     Killed,
-    /// Its host shuts down, and asks the containers to end.
+    /// The host shuts down, and stops the containers gracefully.
     Shutdown,
-    /// Its host has no power any more.
+    /// The host loses power.
     PowerCut,
 }
 
-/// Starts the engine of a host, in the version that is installed, with the flags of its unit.
+/// Starts the engine of a host, given its installed version and the flags of its service unit.
 ///
 /// # Errors
 ///
-/// Returns what dockerd says where it does not come up.
+/// Returns dockerd's error message if it fails to start.
 pub fn start(
     world: &mut World,
     host: HostId,
@@ -81,7 +81,7 @@ pub fn start(
     let engine = world.engine_mut(host);
     engine.is_running = true;
     engine.hangs = false;
-    // A node that has no certificate yet has nothing on disk to come back to.
+    // A pending join does not survive a restart: without a certificate, the node has no state on disk.
     engine.attempt = None;
     engine.started = now;
     bring_back(world, host, now);
@@ -108,7 +108,7 @@ pub fn start(
     Ok(())
 }
 
-/// Forgets whatever has no files any more. Images and containers belong to the storage driver that created them.
+/// Discards state whose files are missing. Images and containers belong to the storage driver that created them.
 fn forget_what_is_gone(world: &mut World, host: HostId, has_new_store: bool, now: Duration) {
     let found = disk(world, host, now);
     let has = |part: &str| found.has(part);
@@ -150,7 +150,7 @@ fn forget_what_is_gone(world: &mut World, host: HostId, has_new_store: bool, now
     }
 }
 
-/// Starts the containers again that have a policy for it; those that went on stay.
+/// Restarts containers according to their restart policies. With live restore, running containers are left alone.
 fn bring_back(world: &mut World, host: HostId, now: Duration) {
     let containers = world.engine(host).containers.values();
     let found: Vec<(String, bool, bool)> = containers
@@ -179,13 +179,13 @@ fn bring_back(world: &mut World, host: HostId, now: Duration) {
             halt_container(world, host, &id, 137, now);
         }
         if comes_back {
-            // Its image may be gone; then it stays as it is.
+            // The container stays stopped if it cannot start, for example because its image is gone.
             let _ = lifecycle::start(world, host, &id, now);
         }
     }
 }
 
-/// Ends the process of a container without its policy having a say.
+/// Terminates a container without applying its restart policy.
 fn halt_container(world: &mut World, host: HostId, id: &str, status: u8, now: Duration) {
     actors::drop_actor(world, host, id);
     process::kill_all(world, host, id);
@@ -204,7 +204,7 @@ fn halt_container(world: &mut World, host: HostId, id: &str, status: u8, now: Du
     }
 }
 
-/// Returns how long an engine takes to end its containers.
+/// Returns how long an engine takes to stop, including its containers.
 pub(crate) fn time_to_stop(world: &World, host: HostId) -> Duration {
     let engine = world.engine(host);
     if !engine.is_running || engine.settings.live_restore {
@@ -217,7 +217,7 @@ pub(crate) fn time_to_stop(world: &World, host: HostId) -> Duration {
 
 /// Stops the engine of a host.
 ///
-/// It is over at once: whoever asks for it gently has waited `time_to_stop` before.
+/// Takes effect immediately. For a graceful stop, the caller first waits for `time_to_stop`.
 pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
     let engine = world.engine_mut(host);
     let ends_host = matches!(how, Halt::Shutdown | Halt::PowerCut);
@@ -255,7 +255,7 @@ pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
     world.touch(host);
 }
 
-/// Takes note that the network has changed: who reaches whom.
+/// Re-evaluates all swarms after a change in network connectivity.
 pub fn network_changed(world: &mut World, now: Duration) {
     raft::look(world, now);
 }

@@ -1,8 +1,8 @@
-//! The processes of containers: programs that run on the host that a container is.
+//! Runs programs in containers.
 //!
-//! A container gets that host when somebody needs it first: a process, a command, a copy. Its main
-//! process is a task like every other; it is started as soon as the world is left, and lets the
-//! engine know when it has ended.
+//! An *inner host* simulates the files and processes of a container. It is created on first use: by the
+//! main process, `docker exec` or `docker cp`. The main process is an ordinary async task. It is spawned
+//! once the lock on the world is released, and reports its exit to the engine.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -28,21 +28,21 @@ use crate::network::Interface;
 use crate::process::{Pid, Signal};
 use crate::world::World;
 
-/// What is asked for with a command in a container.
+/// The options for running a command in a container.
 #[derive(Debug, Clone, Default)]
 pub struct Asked {
-    /// The words of the command.
+    /// The program and its arguments.
     pub words: Vec<String>,
-    /// Further variables.
+    /// Additional environment variables, as `NAME=value`.
     pub environment: Vec<String>,
-    /// Who runs it; nobody in particular where it is empty.
+    /// The user. If empty, the container's user applies.
     pub user: String,
-    /// Where; where the container runs in case it is empty.
+    /// The working directory. If empty, the container's directory applies.
     pub directory: String,
 }
 
 impl Program {
-    /// Returns what starts it.
+    /// Returns the parameters for spawning the program.
     pub fn launch(self, fleet: &Fleet, parent: Pid, streams: Attached) -> Launch {
         Launch {
             fleet: fleet.clone(),
@@ -63,8 +63,8 @@ impl Program {
     }
 }
 
-/// Returns the words that a container runs as a program of its own; `None` where it does what its
-/// image does.
+/// Returns the command line if a container runs a program, or `None` if it runs the built-in behaviour
+/// of its image.
 fn program_words(world: &World, host: HostId, container: &Container) -> Option<Vec<String>> {
     let local = world.engine(host).images.find(&container.image_id)?;
     let words = container::argv(world, host, container);
@@ -78,11 +78,11 @@ fn program_words(world: &World, host: HostId, container: &Container) -> Option<V
         Behaviour::Mke | Behaviour::Msr | Behaviour::Greets => {
             (words.first() != own).then_some(words)
         }
-        // Its entry point runs what it is given.
+        // The entrypoint script executes its arguments.
         Behaviour::Stays if words.first() == own => {
             let rest = words.get(1..).unwrap_or_default();
             let is_other = rest != local.image.command && local.image.system.is_some();
-            // Options are for the service itself.
+            // Arguments that start with `-` are options of the service.
             let is_program = rest.first().is_some_and(|word| !word.starts_with('-'));
             (is_other && is_program).then(|| rest.to_vec())
         }
@@ -90,17 +90,17 @@ fn program_words(world: &World, host: HostId, container: &Container) -> Option<V
     }
 }
 
-/// Returns whether the main process of a container is a program.
+/// Returns whether a container runs a program instead of the built-in behaviour of its image.
 pub fn is_program(world: &World, host: HostId, id: &str) -> bool {
     let container = world.engine(host).containers.get(id);
     container.is_some_and(|one| program_words(world, host, one).is_some())
 }
 
-/// Finds out which program a container is to run, if it is one.
+/// Resolves the main program of a container, if it has one.
 ///
 /// # Errors
 ///
-/// Fails as runc does where there is no such program.
+/// Fails with runc's error if the program is missing or not executable.
 pub(crate) fn plan(
     world: &mut World,
     host: HostId,
@@ -130,7 +130,7 @@ pub(crate) fn plan(
     })
 }
 
-/// Finds a program in a container, or says what runc says where there is none.
+/// Resolves a program in a container. The inner error is runc's message if the program cannot be run.
 pub fn program(
     world: &mut World,
     host: HostId,
@@ -151,7 +151,7 @@ pub fn program(
         let (credentials, home) = account(&machine.files, &user)?;
         let mut environment = environment;
         environment.insert_new("HOME", &home);
-        // It is made where it is not there; what is in its way is met by the program.
+        // Create the working directory if it is missing. If that fails, the program gets the error later.
         let root = Credentials::root();
         let _ = machine.files.make_dirs(&directory, 0o755, &root, wall);
         let name = asked.words.first().cloned().unwrap_or_default();
@@ -171,7 +171,7 @@ pub fn program(
     })
 }
 
-/// Says why a program cannot be run, as runc does.
+/// Returns runc's message for a program that cannot be run.
 fn unfound(name: &str, status: u8) -> String {
     match (name.contains('/'), status) {
         (_, 126) => format!("exec: \"{name}\": permission denied"),
@@ -180,7 +180,7 @@ fn unfound(name: &str, status: u8) -> String {
     }
 }
 
-/// Returns the rights of a user in a container, by a name or by ids, and the home.
+/// Resolves `USER[:GROUP]`, given as names or ids, to credentials and a home directory.
 fn account(files: &Files, user: &str) -> Result<(Credentials, String), Refusal> {
     let (user, group) = user.split_once(':').unwrap_or((user, ""));
     let user = if user.is_empty() { "0" } else { user };
@@ -216,7 +216,7 @@ fn account(files: &Files, user: &str) -> Result<(Credentials, String), Refusal> 
     Ok((credentials, home))
 }
 
-/// Returns the environment of a container, in the order in which the engine makes it
+/// Returns the environment of a container, in the engine's order
 /// (`CreateDaemonEnvironment` of moby).
 fn environment(
     world: &World,
@@ -243,7 +243,6 @@ fn environment(
     Ok(all)
 }
 
-/// Returns the name that the host in a container has.
 fn host_name(world: &World, host: HostId, container: &Container) -> String {
     match (&container.spec.host_name, container.spec.network.as_str()) {
         (Some(name), _) => name.clone(),
@@ -252,7 +251,7 @@ fn host_name(world: &World, host: HostId, container: &Container) -> String {
     }
 }
 
-/// Returns the host that a container is, and makes it where nobody has needed it yet.
+/// Returns the inner host of a container, creating it on first use.
 pub fn inside(world: &mut World, host: HostId, id: &str, now: Duration) -> Result<HostId, Refusal> {
     let container = container::find(world, host, id)?;
     if let Some(inside) = container.inside {
@@ -274,7 +273,7 @@ pub fn inside(world: &mut World, host: HostId, id: &str, now: Duration) -> Resul
     Ok(inside)
 }
 
-/// Makes a host with the files of an image.
+/// Creates an inner host with the files of an image.
 fn machine(world: &mut World, host: HostId, image: &Image, name: &str) -> Host {
     let entrypoint = image.entrypoint.first().or(image.command.first());
     let key = match image.system {
@@ -310,7 +309,7 @@ fn machine(world: &mut World, host: HostId, image: &Image, name: &str) -> Host {
     machine
 }
 
-/// Gives the host in a container its interfaces.
+/// Sets up the network interfaces of an inner host.
 fn connect(machine: &mut Host, outer: &Host, spec: &Spec, address: Option<IpAddr>) {
     if spec.network == "host" {
         machine.interfaces.clone_from(&outer.interfaces);
@@ -341,7 +340,7 @@ fn connect(machine: &mut Host, outer: &Host, spec: &Spec, address: Option<IpAddr
     }
 }
 
-/// Writes the three files that the engine makes for each container.
+/// Writes `/etc/hostname`, `/etc/hosts` and `/etc/resolv.conf`, as the engine does for each container.
 fn write_names(machine: &mut Host, outer: &Files, wall: Duration) {
     let root = Credentials::root();
     let name = machine.host_name().to_owned();
@@ -359,12 +358,12 @@ fn write_names(machine: &mut Host, outer: &Files, wall: Duration) {
         ("/etc/hosts", hosts),
         ("/etc/resolv.conf", resolver),
     ] {
-        // The directory is one of every root.
+        // Every root file system has `/etc`.
         let _ = machine.files.write(path, text, 0o644, &root, wall);
     }
 }
 
-/// Mounts what a container has in common with its host; returns where that is.
+/// Sets up the mounts of a container. Returns the paths that it shares with its host.
 fn mount_all(
     world: &mut World,
     host: HostId,
@@ -385,8 +384,7 @@ fn mount_all(
     shared
 }
 
-/// Mounts one of them: what is not there outside is made, and a volume without anything in it gets
-/// what the image has.
+/// Sets up one mount. A missing source is created, and an empty volume is populated from the image.
 fn share(
     outside: &mut Files,
     inside: &mut Files,
@@ -445,7 +443,7 @@ fn share(
     Some(Shared::new(source, target))
 }
 
-/// Lets a program be the main process of a container that has just been started.
+/// Queues a program to be spawned as the main process of a container that has just started.
 pub(crate) fn launch(world: &mut World, host: HostId, id: &str, program: Program) {
     let Some(container) = world.engine(host).containers.get(id) else {
         return;
@@ -490,14 +488,14 @@ pub(crate) fn signal_all(world: &mut World, host: HostId, id: &str, signal: Sign
     }
 }
 
-/// Returns whether the main process of a container does something of its own about a signal.
+/// Returns whether the main process of a container has a handler for a signal.
 pub(crate) fn catches(world: &World, host: HostId, id: &str, signal: Signal) -> bool {
     let container = world.engine(host).containers.get(id);
     let inside = container.and_then(|one| one.inside);
     inside.is_some_and(|inside| world.insides.catches(inside, signal))
 }
 
-/// Ends all processes of a container.
+/// Kills all processes of a container, including one that has yet to be spawned.
 pub(crate) fn kill_all(world: &mut World, host: HostId, id: &str) {
     let container = world.engine(host).containers.get(id);
     if let Some(inside) = container.and_then(|one| one.inside) {

@@ -1,4 +1,4 @@
-//! Pulling images, logging in.
+//! Image pulls and registry logins.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,19 +12,19 @@ use crate::engine::registry::{Login, Trouble};
 use crate::ids::HostId;
 use crate::world::World;
 
-/// What a pull comes to.
+/// The outcome of a pull, before the image is stored.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// The image, or what is wrong.
+    /// The image, or the error.
     pub image: Result<Arc<Image>, Trouble>,
-    /// The layers that have to come.
+    /// The layers to download.
     pub layers: Vec<Layer>,
-    /// How long they take.
+    /// The download time.
     transfer: Duration,
 }
 
 impl Plan {
-    /// Returns how long it takes.
+    /// Returns how long the pull takes to complete or fail.
     pub fn took(&self) -> Duration {
         match &self.image {
             Ok(_) => self.transfer,
@@ -33,7 +33,7 @@ impl Plan {
     }
 }
 
-/// Finds out what a pull comes to.
+/// Determines the outcome of a pull, without storing the image.
 pub fn plan(world: &mut World, host: HostId, reference: &Reference, login: Option<&Login>) -> Plan {
     let caller = around::caller(world, host, &reference.domain, login);
     let image = world.engines.registries.manifest(reference, &caller);
@@ -53,7 +53,7 @@ pub fn plan(world: &mut World, host: HostId, reference: &Reference, login: Optio
     }
 }
 
-/// Fails where the image is for another system than that of the host.
+/// Fails if the image is for a different operating system than the host's.
 fn fits(world: &World, host: HostId, reference: &Reference) -> Result<(), Trouble> {
     let system = match &world.hosts[host.0].windows {
         Some(windows) if !is_for_windows(reference) => {
@@ -68,12 +68,12 @@ fn fits(world: &World, host: HostId, reference: &Reference) -> Result<(), Troubl
     })
 }
 
-/// Returns whether an image is for Windows: simulated ones tell it by their names only.
+/// Returns whether an image is for Windows. The simulation infers this from the name alone.
 pub(super) fn is_for_windows(reference: &Reference) -> bool {
     reference.path.ends_with("-win") || reference.path.contains("windows/")
 }
 
-/// Finds out the digest of an image, and how long that takes.
+/// Looks up the digest of an image. Also returns the duration of the request.
 pub fn digest(
     world: &mut World,
     host: HostId,
@@ -85,7 +85,7 @@ pub fn digest(
     Ok((image.digest.clone(), took))
 }
 
-/// Adds who was asked for a name, as the engine does.
+/// Adds the name server to a DNS error, as the engine does.
 fn told(world: &World, host: HostId, trouble: Trouble) -> Trouble {
     let text = world.hosts[host.0]
         .files
@@ -104,7 +104,7 @@ fn told(world: &World, host: HostId, trouble: Trouble) -> Trouble {
     }
 }
 
-/// Keeps an image that has come.
+/// Stores a downloaded image.
 pub fn keep(
     world: &mut World,
     host: HostId,
@@ -119,7 +119,7 @@ pub fn keep(
     Ok(())
 }
 
-/// Pulls an image; the time for it has passed already.
+/// Pulls an image immediately. The caller has already waited for the download time.
 pub fn at_once(
     world: &mut World,
     host: HostId,

@@ -1,4 +1,4 @@
-//! Registries for clients that are no engines of the fleet: TLS of `rustls`, HTTP of `hyper`.
+//! Serves simulated registries to real clients, with `rustls` and `hyper`.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,14 +20,14 @@ use crate::handle::Fleet;
 use crate::ids::HostId;
 use crate::network::Place;
 
-/// A registry that somebody has connected to.
+/// The server side of a connection to a registry.
 #[derive(Clone)]
 struct Front {
     fleet: Fleet,
     domain: Arc<str>,
 }
 
-/// Connects to a registry as a host would; `None` where nothing listens.
+/// Connects from a host to a registry. Returns `None` if none is listening.
 pub(crate) fn dial(fleet: &Fleet, from: HostId, name: &str, port: u16) -> Option<DuplexStream> {
     let domain = fleet.world(|world| {
         let Ok(Place::Site(site)) = world.route(from, name) else {
@@ -40,7 +40,7 @@ pub(crate) fn dial(fleet: &Fleet, from: HostId, name: &str, port: u16) -> Option
     call(fleet, &domain?)
 }
 
-/// Connects to the registry under a name; `None` where nothing listens.
+/// Connects to the registry for `domain`. Returns `None` if it is not listening.
 fn call(fleet: &Fleet, domain: &str) -> Option<DuplexStream> {
     let seed = fleet.seed();
     let (health, tls) = fleet.world(|world| {
@@ -59,7 +59,7 @@ fn call(fleet: &Fleet, domain: &str) -> Option<DuplexStream> {
     };
     match health {
         Health::Refuses => return None,
-        // Held until the client has enough of it.
+        // Keep the connection open, without responding, until the client closes it.
         Health::Silent => drop(tokio::spawn(hold(far))),
         Health::Well | Health::Broken => drop(tokio::spawn(front.connection(far, tls))),
     }
@@ -67,12 +67,12 @@ fn call(fleet: &Fleet, domain: &str) -> Option<DuplexStream> {
 }
 
 async fn hold(mut stream: DuplexStream) {
-    // It takes what it is sent; how that ends is the client's affair.
+    // Discard all input, and ignore connection errors.
     let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
 }
 
 impl Front {
-    /// Serves one connection; how it ends is the client's affair.
+    /// Serves one connection, ignoring connection errors.
     async fn connection(self, stream: DuplexStream, tls: Option<Arc<ServerConfig>>) {
         match tls {
             None => self.serve(stream).await,
@@ -126,7 +126,7 @@ impl Front {
 }
 
 fn response(answer: Answer) -> Response<Full<Bytes>> {
-    // To HEAD, `hyper` sends the length alone.
+    // For `HEAD`, `hyper` sends the content length and omits the body.
     let mut response = Response::new(Full::new(Bytes::from(answer.body)));
     *response.status_mut() =
         StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -139,12 +139,12 @@ fn response(answer: Answer) -> Response<Full<Bytes>> {
 }
 
 impl Fleet {
-    /// Returns the registries, by the names under which images are known.
+    /// Returns the domains of all registries.
     pub fn registries(&self) -> Vec<String> {
         self.world(|world| world.engines.registries.all.keys().cloned().collect())
     }
 
-    /// Lets a registry be reached by one more name or address: its certificate has it.
+    /// Adds a DNS name or an IP address to the certificate of a registry.
     pub(crate) fn name_registry(&self, domain: &str, name: String) {
         self.world(|world| {
             let fronts = &mut world.engines.fronts;
@@ -157,11 +157,11 @@ impl Fleet {
         });
     }
 
-    /// Returns the certificate of the authority that signs for registries, in PEM.
+    /// Returns the CA certificate of the registries, in PEM.
     ///
     /// # Errors
     ///
-    /// Fails where the crypto library does, with what it says.
+    /// Returns the error message if the crypto library fails.
     pub fn registry_authority(&self) -> Result<String, String> {
         let seed = self.seed();
         self.world(|world| {
@@ -171,7 +171,7 @@ impl Fleet {
         })
     }
 
-    /// Connects to a registry from outside; `None` where nothing listens.
+    /// Connects to a registry from outside the fleet. Returns `None` if it is not listening.
     pub(crate) fn call_registry(&self, domain: &str) -> Option<DuplexStream> {
         call(self, domain)
     }

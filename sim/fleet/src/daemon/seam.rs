@@ -1,4 +1,4 @@
-//! What the rest of the fleet asks of engines.
+//! The interface between the engines and the rest of the fleet.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -24,14 +24,14 @@ use crate::network::Condition;
 use crate::packages::Packages;
 use crate::web::{Page, Request, Unfetched, Url};
 
-/// Where an engine listens.
+/// The paths of the engine's socket.
 const SOCKETS: [&str; 2] = ["/var/run/docker.sock", "/run/docker.sock"];
 
 /// Starts the engine of a host, with the flags of its unit.
 ///
 /// # Errors
 ///
-/// Returns what dockerd says where it does not come up.
+/// Returns dockerd's error message if it fails to start.
 pub fn start(fleet: &Fleet, host: HostId, flags: &[String]) -> Result<(), String> {
     let wall = fleet.time_of(host);
     enter(fleet, |world, now| {
@@ -46,7 +46,7 @@ pub fn start(fleet: &Fleet, host: HostId, flags: &[String]) -> Result<(), String
         let root = Credentials::root();
         let group = crate::accounts::group(&world.hosts[host.0].files, "docker");
         let files = &mut world.hosts[host.0].files;
-        // A socket that is there already is taken over.
+        // An existing socket is reused.
         let _ = files.make_node("/run/docker.sock", Kind::Socket, 0o660, &root, wall);
         let gid = group.map(|group| group.gid);
         let follow = crate::files::Follow::Yes;
@@ -68,7 +68,7 @@ pub fn version_of(packages: &Packages) -> String {
         .to_owned()
 }
 
-/// Returns how long the engine of a host takes to end its containers.
+/// Returns how long the engine of a host takes to stop, including its containers.
 pub fn time_to_stop(fleet: &Fleet, host: HostId) -> Duration {
     enter(fleet, |world, _| power::time_to_stop(world, host))
 }
@@ -83,12 +83,12 @@ pub fn kill(fleet: &Fleet, host: HostId) {
     halt(fleet, host, Halt::Killed);
 }
 
-/// Ends the engine and the containers of a host that shuts down.
+/// Stops the engine and the containers of a host that shuts down.
 pub fn shut_down(fleet: &Fleet, host: HostId) {
     halt(fleet, host, Halt::Shutdown);
 }
 
-/// Takes the power of a host away.
+/// Terminates the engine and the containers of a host that loses power.
 pub(crate) fn lose_power(fleet: &Fleet, host: HostId) {
     halt(fleet, host, Halt::PowerCut);
 }
@@ -102,12 +102,12 @@ pub(crate) fn hang(fleet: &Fleet, host: HostId, hangs: bool) {
     enter(fleet, |world, _| power::hang(world, host, hangs));
 }
 
-/// Lets swarms look at who reaches whom.
+/// Re-evaluates all swarms after a change in network connectivity.
 pub(crate) fn network_changed(fleet: &Fleet) {
     enter(fleet, power::network_changed);
 }
 
-/// Lets a registry be in the condition of its site.
+/// Sets the health of a registry to match the condition of its site.
 pub(crate) fn site_changed(fleet: &Fleet, name: &str, condition: Condition) {
     let domain = domain_of(name);
     fleet.world(|world| {
@@ -122,7 +122,7 @@ pub(crate) fn site_changed(fleet: &Fleet, name: &str, condition: Condition) {
     });
 }
 
-/// Lets a registry send so many bytes a second.
+/// Sets the bandwidth of a registry, in bytes per second.
 pub(crate) fn site_slows(fleet: &Fleet, name: &str, bandwidth: u64) {
     let domain = domain_of(name);
     fleet.world(|world| {
@@ -132,19 +132,19 @@ pub(crate) fn site_slows(fleet: &Fleet, name: &str, bandwidth: u64) {
     });
 }
 
-/// Lets a registry hand out so many images before it says that these were too many.
+/// Sets the number of pulls that a registry allows before its rate limit applies.
 pub(crate) fn site_limits(fleet: &Fleet, name: &str, pulls: Option<u32>) {
     each_registry(fleet, name, |registry| registry.pulls_left = pulls);
 }
 
-/// Lets the certificate of a registry be one that hosts trust only when they are told about its authority.
+/// Gives a registry a certificate from a private CA.
 pub(crate) fn site_has_own_authority(fleet: &Fleet, name: &str) {
     each_registry(fleet, name, |registry| {
         registry.transport = Transport::PrivateAuthority;
     });
 }
 
-/// Changes the registries of a site, whatever their ports are.
+/// Applies `change` to the registries on all ports of a site.
 fn each_registry(fleet: &Fleet, site: &str, change: impl Fn(&mut Registry)) {
     fleet.world(|world| {
         let registries = world.engines.registries.all.iter_mut();
@@ -153,7 +153,7 @@ fn each_registry(fleet: &Fleet, site: &str, change: impl Fn(&mut Registry)) {
     });
 }
 
-/// Docker Hub has a name of its own on the network.
+/// Maps a site name to a registry domain. The two differ only for Docker Hub.
 fn domain_of(name: &str) -> &str {
     if name == "registry-1.docker.io" {
         "docker.io"
@@ -162,18 +162,18 @@ fn domain_of(name: &str) -> &str {
     }
 }
 
-/// Something that listens for TCP.
+/// A listening TCP socket.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listener {
     /// The address as `ss` writes it.
     pub address: String,
     /// The port.
     pub port: u16,
-    /// How many connections may wait.
+    /// The size of the listen backlog.
     pub queue: u32,
 }
 
-/// Returns where the engine and its containers listen.
+/// Returns the listening sockets of the engine and its containers.
 pub fn listening(fleet: &Fleet, host: HostId) -> Vec<Listener> {
     enter(fleet, |world, now| {
         let mut all = Vec::new();
@@ -193,7 +193,7 @@ pub fn listening(fleet: &Fleet, host: HostId) -> Vec<Listener> {
             }
             all.push(one(7946, 4096));
         }
-        // What a container publishes, a proxy of the engine listens for.
+        // The engine's userland proxy listens on published ports.
         let containers = world.engine(host).containers.values();
         let alive = containers.filter(|one| one.state.status.is_alive());
         let published = alive.flat_map(|one| &one.spec.ports);
@@ -205,7 +205,7 @@ pub fn listening(fleet: &Fleet, host: HostId) -> Vec<Listener> {
                 queue: 4096,
             })
         }));
-        // BIRD and Felix, in the network of their host.
+        // Calico's BIRD and Felix use the host network.
         let mut pods = world.engine(host).containers.values();
         if pods.any(|one| one.name.starts_with(POD) && one.state.status.is_alive()) {
             all.extend([one(179, 8), one(9099, 4096)]);
@@ -216,7 +216,7 @@ pub fn listening(fleet: &Fleet, host: HostId) -> Vec<Listener> {
     })
 }
 
-/// Opens a stream to a controller, a replica of MSR or a registry, as a host would; `None` where nothing listens.
+/// Connects from a host to an MKE controller, an MSR replica or a registry. Returns `None` if none is listening.
 pub fn dial(fleet: &Fleet, from: HostId, address: &str, port: u16) -> Option<DuplexStream> {
     let controller = https::dial(fleet, from, address, port);
     controller
@@ -224,7 +224,7 @@ pub fn dial(fleet: &Fleet, from: HostId, address: &str, port: u16) -> Option<Dup
         .or_else(|| registry::dial(fleet, from, address, port))
 }
 
-/// Asks a replica of MSR on `host`.
+/// Sends a request to the MSR replica on `host`.
 fn replica(
     fleet: &Fleet,
     host: HostId,
@@ -243,11 +243,11 @@ fn replica(
     })
 }
 
-/// Asks a controller on `host`, without the cost of TLS.
+/// Sends a request to the MKE controller or the MSR replica on `host`, skipping TLS.
 ///
 /// # Errors
 ///
-/// Fails where nothing listens.
+/// Fails if neither is listening, or if a request to a controller does not use HTTPS.
 pub(crate) async fn fetch(
     fleet: &Fleet,
     host: HostId,
@@ -281,7 +281,7 @@ pub(crate) async fn fetch(
     }
 }
 
-/// Sends a request to the socket of the engine; `None` where nobody listens there.
+/// Sends a request to the engine's socket. Returns `None` if access is denied or no engine is listening.
 pub async fn ask(
     fleet: &Fleet,
     host: HostId,
@@ -315,30 +315,30 @@ pub async fn ask(
     })
 }
 
-/// What the swarms of a fleet went through.
+/// Quorum statistics for the swarms of a fleet.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Quorum {
     /// How many swarms there were.
     pub swarms: usize,
     /// How often a quorum was lost.
     pub lost: usize,
-    /// How many managers of one swarm were away at the same time, at most.
+    /// The maximum number of managers of one swarm that were down at once.
     pub most_managers_down: usize,
 }
 
-/// When a host and its engine were started last.
+/// Identifies the latest start of a host and of its engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Starts {
     /// Whether the host runs.
     pub is_up: bool,
-    /// The id of its boot.
+    /// The boot id.
     pub boot_id: String,
-    /// When its engine was started, as time since the start of the fleet; none where it does not run.
+    /// The engine's start time, since the start of the fleet, or `None` if it is not running.
     pub engine: Option<Duration>,
 }
 
 impl Fleet {
-    /// Returns, for each host, whether the API of its controller answers that it is well.
+    /// Returns, for each host, whether its MKE controller reports that it is healthy.
     pub fn api_answers(&self, port: u16) -> Vec<bool> {
         enter(self, |world, now| {
             let hosts = (0..world.hosts.len()).map(HostId);
@@ -348,12 +348,12 @@ impl Fleet {
         })
     }
 
-    /// Returns what the swarms went through so far.
+    /// Returns the quorum statistics since the start of the fleet.
     pub fn quorum(&self) -> Quorum {
         self.quorum_since(Duration::ZERO)
     }
 
-    /// Returns when each host and its engine were started last.
+    /// Returns the latest start of each host and its engine.
     pub fn starts(&self) -> Vec<Starts> {
         enter(self, |world, _| {
             let hosts = world.hosts.iter().map(|host| Starts {
@@ -373,7 +373,7 @@ impl Fleet {
         })
     }
 
-    /// Returns what the swarms went through from a time on.
+    /// Returns the quorum statistics from `since` until now.
     pub fn quorum_since(&self, since: Duration) -> Quorum {
         enter(self, |world, _| {
             let swarms = &world.engines.swarms;
@@ -392,12 +392,12 @@ impl Fleet {
         })
     }
 
-    /// Lets engines of a version be of a build of somebody else.
+    /// Replaces the Mirantis build information for an engine version.
     pub fn set_build(&self, version: &str, build: crate::engine::build::Build) {
         self.world(|world| world.engines.builds.insert(version.to_owned(), build));
     }
 
-    /// Adds a registry that wants a password for everything.
+    /// Adds a registry that requires a login for every request.
     pub fn add_private_registry(&self, domain: &str, user: &str, password: &str) {
         self.add_registry(domain);
         self.world(|world| {
@@ -406,8 +406,7 @@ impl Fleet {
         });
     }
 
-    /// Lets a registry be one that somebody runs for themselves, which holds MKE in some versions.
-    /// Its images carry their names in a label.
+    /// Marks a registry as self-hosted, with the given MKE versions. Each image has its name in the label `label`.
     pub fn make_own_registry(&self, domain: &str, versions: &[&str], label: &str) {
         let versions = versions.iter().map(|&version| version.to_owned());
         let own = crate::engine::registry::Own {
@@ -417,8 +416,8 @@ impl Fleet {
         self.world(|world| world.engines.registries.registry(domain).own = Some(own));
     }
 
-    /// Adds an image of nothing but busybox and its applets, under several names. It carries the
-    /// first of them in a label, and has no date.
+    /// Adds an image that contains only BusyBox, under each of `names`. It has the first name in the label
+    /// `label`, and no creation time.
     pub fn add_bare_image(&self, names: &[&str], label: &str) {
         let first = names.first().copied().unwrap_or_default();
         for name in names {
@@ -433,7 +432,7 @@ impl Fleet {
         }
     }
 
-    /// Adds a registry that has all images of MKE, by the name under which images are known.
+    /// Adds a registry for `domain` that has all MKE images.
     pub fn add_registry(&self, domain: &str) {
         let name = if domain == "docker.io" {
             "registry-1.docker.io"
@@ -442,7 +441,7 @@ impl Fleet {
         };
         let (host, _) = host_and_port(name);
         let pages = std::collections::BTreeMap::from([("/v2/".to_owned(), "{}".to_owned())]);
-        // One on a host of the fleet is what runs there.
+        // A registry at the IP address of a fleet host runs on that host, and needs no site.
         let is_name = host.parse::<IpAddr>().is_err();
         if is_name || self.world(|world| world.host_at(host)).is_none() {
             self.add_site(host, pages);
@@ -475,7 +474,7 @@ impl Fleet {
         });
     }
 
-    /// Runs pods in every Kubernetes, also in those that are still to be installed.
+    /// Runs pods in every Kubernetes cluster, including those that are installed later.
     pub fn run_pods(&self, workload: &Workload, budget: Option<&Budget>) {
         enter(self, |world, _| {
             let clusters = &mut world.engines.clusters;
@@ -486,8 +485,8 @@ impl Fleet {
         });
     }
 
-    /// Does something with the Kubernetes of the cluster that a host manages. Returns `None` where there
-    /// is none, and while nobody leads.
+    /// Runs `work` on the Kubernetes of the cluster that a host manages. Returns `None` if there is none,
+    /// or if the swarm has no leader.
     pub fn kubernetes<T>(
         &self,
         manager: HostId,

@@ -1,4 +1,4 @@
-//! Requests to the API on the socket of an engine, with the time that they take.
+//! API requests over an engine's socket, with simulated latency.
 
 use std::time::Duration;
 
@@ -18,8 +18,7 @@ use crate::engine::registry::Login;
 use crate::handle::Fleet;
 use crate::ids::HostId;
 
-/// Sends a request to the engine of a host. There is no answer where no engine listens; one that
-/// hangs does not answer.
+/// Sends a request to the engine of a host. Returns `None` if the engine is not running, and waits while it hangs.
 pub async fn send(fleet: &Fleet, host: HostId, request: &Request) -> Option<Response> {
     wait_while_it_hangs(fleet, host).await;
     tokio::time::sleep(TAKES).await;

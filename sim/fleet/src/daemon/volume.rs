@@ -1,4 +1,4 @@
-//! Volumes: directories of the host with a name.
+//! Volumes, which are named directories in the engine's data root.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::files::Kind;
 use crate::ids::HostId;
 use crate::world::World;
 
-/// Makes a volume, unless it is there.
+/// Creates a volume, unless it exists.
 pub fn create(
     world: &mut World,
     host: HostId,
@@ -61,7 +61,7 @@ pub fn users(world: &World, host: HostId, name: &str) -> Vec<String> {
         .collect()
 }
 
-/// Removes a volume that nobody uses.
+/// Removes a volume. Fails if a container uses it.
 pub fn remove(
     world: &mut World,
     host: HostId,
@@ -89,7 +89,7 @@ pub fn remove(
     Ok(())
 }
 
-/// Returns how many bytes the files of a volume have.
+/// Returns the total size of the files in a volume, in bytes.
 pub fn size(world: &World, host: HostId, name: &str) -> u64 {
     let mut sum = 0;
     let files = &world.hosts[host.0].files;

@@ -1,8 +1,8 @@
-//! Reads archives of images, whoever has saved them.
+//! Reads image archives that simulated or real engines have saved.
 //!
-//! What the containers of an image from outside do is guessed: those that are known by name do what the
-//! fleet's do; a shell is a shell; everything else runs until it is stopped. The bytes of its layers are
-//! not kept: clients that are no engines of the fleet cannot pull it from a registry of the fleet.
+//! The behaviour of an external image is guessed. An image with a known name behaves like the built-in one,
+//! an image that starts a shell runs commands, and any other runs until it is stopped. Layer contents are
+//! discarded, so real clients cannot pull such an image from a simulated registry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{ErrorKind, Read as _};
@@ -23,14 +23,14 @@ use crate::files::{Archive, BadArchive, Content, Member, MemberKind, normalise};
 use crate::ids::HostId;
 use crate::world::World;
 
-/// How contents begin that are compressed otherwise than by gzip, and by what.
+/// The magic bytes and names of compression formats other than gzip.
 const COMPRESSED: &[(&[u8], &str)] = &[
     (b"BZh", "bzip2"),
     (b"\xfd7zXZ\0", "xz"),
     (b"\x28\xb5\x2f\xfd", "zstd"),
 ];
 
-/// How contents begin that gzip has made.
+/// The magic bytes of gzip.
 const GZIP: &[u8] = b"\x1f\x8b";
 
 /// An image of an archive.
@@ -38,16 +38,16 @@ const GZIP: &[u8] = b"\x1f\x8b";
 pub struct Found {
     /// The image.
     pub image: Image,
-    /// Its names, as the archive has them.
+    /// Its tags, as written in the archive.
     pub tags: Vec<String>,
 }
 
 /// Why an archive, or the rest of one, cannot be read.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Unread {
-    /// The engine says so, in the stream of its answer.
+    /// An error that the engine reports in its response stream.
     Said(String),
-    /// The engine could, and the fleet cannot.
+    /// A format that a real engine supports, but the simulation does not.
     NotSimulated(String),
 }
 
@@ -57,10 +57,10 @@ impl From<String> for Unread {
     }
 }
 
-/// The engine that reads an archive.
+/// An archive reader that behaves like a particular engine.
 #[derive(Debug, Clone)]
 pub struct Reader {
-    /// The major number of its version.
+    /// The major version of the engine.
     pub major: u32,
     /// Whether it runs on Windows.
     pub is_windows: bool,
@@ -79,7 +79,7 @@ struct Entry {
 }
 
 impl Reader {
-    /// Returns what has to be known of an engine.
+    /// Creates a reader for the engine of a host.
     pub fn of(world: &World, host: HostId) -> Self {
         let engine = world.engine(host);
         Self {
@@ -89,7 +89,7 @@ impl Reader {
         }
     }
 
-    /// Reads an archive. Images before a damaged one are there all the same.
+    /// Reads an archive. On an error, also returns the images that were read before it.
     pub fn read(&self, content: Content) -> (Vec<Found>, Option<Unread>) {
         let archive = match self.unpack(content) {
             Ok(archive) => archive,
@@ -110,8 +110,8 @@ impl Reader {
         (images, None)
     }
 
-    /// Whether it keeps images in containerd, which takes the layout of OCI, too. Engines that were
-    /// upgraded to 29 keep them as before; that is not simulated.
+    /// Returns whether the engine uses the containerd image store, which also accepts the OCI layout.
+    /// Not simulated: engines that were upgraded to 29 keep their old store.
     fn has_containerd(&self) -> bool {
         self.major >= 29
     }
@@ -129,7 +129,7 @@ impl Reader {
                 BadArchive::HeaderEnd | BadArchive::End => "unexpected EOF".to_owned(),
             })
         });
-        // Before version 24, a process of its own unpacked it and was named.
+        // Before version 24, a subprocess unpacks the archive, and the error includes its exit status.
         let read = read.map_err(|what| match self.major {
             ..24 => format!("Error processing tar file(exit status 1): {what}"),
             _ => what,
@@ -137,8 +137,8 @@ impl Reader {
         Ok(read?)
     }
 
-    /// Returns the list of images. Without one, the engine looks for the layout before version 1.10: a
-    /// description in each directory, or at least a list of repositories.
+    /// Returns the list of images. Without a manifest, the classic store tries the layout from before Docker 1.10:
+    /// a `json` file in each directory, or at least a `repositories` file.
     fn entries(&self, members: &Members<'_>) -> Result<Vec<Entry>, Unread> {
         if let Some(text) = members.text("manifest.json") {
             let Json::Array(list) = parsed(&text)? else {
@@ -244,7 +244,7 @@ impl<'a> Members<'a> {
         Self(members.map(|one| (plain(&one.name), one)).collect())
     }
 
-    /// Returns the file at a path. Layers that are the same are often links.
+    /// Returns the file at a path, following links. Duplicate layers are often links.
     fn find(&self, path: &str) -> Option<&'a Member> {
         let mut path = plain(path);
         for _ in 0..8 {
@@ -267,7 +267,7 @@ impl<'a> Members<'a> {
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// Returns what a descriptor of OCI leads to.
+    /// Parses the JSON blob that an OCI descriptor points to.
     fn described(&self, descriptor: &Json) -> Result<Json, String> {
         let missing = || {
             let digest = descriptor["digest"].as_str().unwrap_or_default();
@@ -276,7 +276,7 @@ impl<'a> Members<'a> {
         parsed(&self.text(&blob(descriptor)).ok_or_else(missing)?)
     }
 
-    /// Returns the images of an index of OCI. Of those for several machines, it is that for x86-64.
+    /// Returns the images of an OCI index. For a multi-platform image, selects amd64.
     fn of_index(&self, index: &str) -> Result<Vec<Entry>, String> {
         let mut entries: Vec<Entry> = Vec::new();
         for one in parsed(index)?["manifests"].as_array().into_iter().flatten() {
@@ -294,7 +294,7 @@ impl<'a> Members<'a> {
             let name = name.or(notes["org.opencontainers.image.ref.name"].as_str());
             let name = name.map(str::to_owned);
             let config = blob(&manifest["config"]);
-            // An image with several names is there once for each.
+            // The index lists an image once per tag.
             if let Some(known) = entries.iter_mut().find(|known| known.config == config) {
                 known.tags.extend(name);
                 continue;
@@ -310,13 +310,13 @@ impl<'a> Members<'a> {
     }
 }
 
-/// Returns the path of what a descriptor of OCI leads to.
+/// Returns the path of the blob that an OCI descriptor points to.
 fn blob(descriptor: &Json) -> String {
     let digest = descriptor["digest"].as_str().unwrap_or_default();
     format!("blobs/{}", digest.replacen(':', "/", 1))
 }
 
-/// Returns a path without dots and slashes that say nothing.
+/// Normalises a path, and strips leading and trailing slashes.
 fn plain(path: &str) -> String {
     normalise(path).trim_matches('/').to_owned()
 }
@@ -329,13 +329,13 @@ fn texts(list: &Json) -> Vec<String> {
 
 fn parsed(text: &str) -> Result<Json, String> {
     serde_json::from_str(text).map_err(|error| match error.is_eof() {
-        // So it is where it is read from a file, and not from a text.
+        // Go uses this message when it decodes a stream instead of a string.
         true => "unexpected EOF".to_owned(),
         false => syntax(text, &error),
     })
 }
 
-/// Returns what is in a content that gzip has made; another one is as it was.
+/// Decompresses gzip data. Returns other data unchanged.
 fn expanded(content: Content) -> Result<Content, String> {
     if *content.slice(0, GZIP.len()) != *GZIP {
         return Ok(content);
@@ -349,7 +349,7 @@ fn expanded(content: Content) -> Result<Content, String> {
         Err(error) if error.to_string().contains("checksum") => {
             Err("gzip: invalid checksum".to_owned())
         }
-        // Go tells the place a little differently: it reads in other pieces.
+        // Go reports a slightly different offset, because it reads in different chunks.
         Err(_) => {
             let offset = bytes.len() - reader.get_ref().len();
             Err(format!("flate: corrupt input before offset {offset}"))
@@ -357,8 +357,8 @@ fn expanded(content: Content) -> Result<Content, String> {
     }
 }
 
-/// Checks that a layer is the one that its image has. Layers that a fleet has saved are not looked at: they
-/// have the size of real ones, and nothing in them.
+/// Verifies a layer against its diff id. Skips layers that a fleet has saved: they have a realistic
+/// size, but contain only filler.
 fn check(files: &Content, at: usize, wanted: &str) -> Result<(), String> {
     let filled = Content::Large { size: 64, seed: 1 };
     if matches!(files, Content::Large { .. }) || files.slice(0, 64) == filled.whole() {
@@ -373,7 +373,7 @@ fn check(files: &Content, at: usize, wanted: &str) -> Result<(), String> {
     ))
 }
 
-/// Returns whose programs are in a layer.
+/// Detects the base system from the files in a layer.
 fn system_in(files: &Content) -> Option<System> {
     if matches!(files, Content::Large { .. }) {
         return None;
@@ -392,7 +392,7 @@ fn system_in(files: &Content) -> Option<System> {
     found.map(|(_, system)| *system)
 }
 
-/// Makes an image of what its description and its names tell.
+/// Builds an image from its config and its tags.
 fn image(
     config: Vec<u8>,
     described: &Json,
@@ -404,7 +404,7 @@ fn image(
     let names = tags.iter().filter_map(|tag| Reference::parse(tag).ok());
     let like = names.filter_map(|name| known(&name)).next();
     let (behaviour, system) = match like {
-        // Another fleet has saved it.
+        // A built-in image that another fleet has saved.
         Some(like) if like.id == id => return like,
         Some(like) => (Some(like.behaviour), like.system),
         None => (None, None),
@@ -438,7 +438,7 @@ fn image(
     .sealed()
 }
 
-/// Reads when an image was made, to the second; one without a date was made in 1970.
+/// Parses a creation time, to the second. Defaults to the Unix epoch.
 fn moment(text: &str) -> Duration {
     let text = text.split('.').next().unwrap_or(text);
     date::parse(text.trim_end_matches('Z'), Duration::ZERO).unwrap_or_default()

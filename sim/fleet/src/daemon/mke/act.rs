@@ -1,4 +1,4 @@
-//! What machines have done to the engine, and to the files of their own containers.
+//! Executes the actions of MKE processes on the engine and on the files of their containers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,14 +23,14 @@ use crate::engine::swarm::service::{Rolling, Spec};
 use crate::ids::HostId;
 use crate::world::World;
 
-/// Where containers find the engine.
+/// The engine's socket, on the host and in containers.
 const SOCKET: &str = "/var/run/docker.sock";
 
-/// Carries something out for the process of a container.
+/// Executes an action for the process in the container `own`.
 ///
 /// # Errors
 ///
-/// Fails where the engine refuses it; removing what is not there is done already.
+/// Fails if the engine rejects the action. Removing a missing object succeeds.
 pub(crate) fn carry_out(
     world: &mut World,
     host: HostId,
@@ -214,7 +214,7 @@ fn run_container(
     lifecycle::start(world, host, &id, now)
 }
 
-/// Makes an overlay network known to a node that has a container on it: managers know all of them.
+/// Copies an overlay network to a node that starts a container on it. Only managers know all overlay networks.
 fn attach(world: &mut World, host: HostId, name: &str) {
     let membership = world.engine(host).membership.as_ref();
     let Some(swarm) = membership.map(|one| one.swarm) else {
@@ -230,7 +230,7 @@ fn attach(world: &mut World, host: HostId, name: &str) {
     }
 }
 
-/// Creates an overlay network that single containers can use.
+/// Creates an attachable overlay network.
 fn create_network(
     world: &mut World,
     swarm: usize,
@@ -254,7 +254,7 @@ fn create_network(
     Ok(())
 }
 
-/// Returns a service of MKE with the one beside it that does the same on nodes with Windows.
+/// Returns an MKE service, and its Windows variant if the fleet has Windows hosts.
 fn for_each_platform(world: &World, spec: &ServiceSpec) -> Vec<ServiceSpec> {
     let mut all = vec![spec.clone()];
     if world.hosts.iter().any(|host| host.windows.is_some()) {
@@ -269,8 +269,7 @@ fn for_each_platform(world: &World, spec: &ServiceSpec) -> Vec<ServiceSpec> {
     all
 }
 
-/// Returns a service as a swarm takes it. A tenth of the nodes are updated at the same time, two at
-/// least.
+/// Converts an MKE service to a swarm spec. A tenth of the nodes are updated at once, but at least two.
 fn service_spec(world: &World, swarm: usize, spec: &ServiceSpec) -> Spec {
     let (restart, delay) = match spec.restart {
         Restart::Always => (crate::engine::swarm::service::Restart::Any, 2),
@@ -285,7 +284,7 @@ fn service_spec(world: &World, swarm: usize, spec: &ServiceSpec) -> Spec {
         image: spec.image.clone(),
         arguments: spec.arguments.clone(),
         environment: pairs(&spec.environment),
-        // Windows has a named pipe.
+        // Windows uses a named pipe instead of the socket.
         mounts: if is_for_windows {
             Vec::new()
         } else {
@@ -306,7 +305,7 @@ fn service_spec(world: &World, swarm: usize, spec: &ServiceSpec) -> Spec {
     }
 }
 
-/// Returns where a file of a container is on the host.
+/// Translates a path in a container's mount to the path on the host.
 fn on_host(world: &World, host: HostId, container: &str, path: &str) -> Result<String, Refusal> {
     let missing = || {
         Refusal::new(

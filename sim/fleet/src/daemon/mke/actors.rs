@@ -1,4 +1,4 @@
-//! The processes of MKE: starting, waking and forgetting them.
+//! Starts, wakes and removes MKE processes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,8 +17,8 @@ use crate::engine::queue::Event;
 use crate::ids::HostId;
 use crate::world::World;
 
-/// Reads the command line of the bootstrapper. The real one has more flags than the simulated one:
-/// where that may be assumed, those are left out, and taken note of.
+/// Parses the command line of the bootstrapper. The real one has more flags than the simulated one.
+/// If `world.assumes` is set, unknown flags are ignored and recorded as not simulated.
 fn read(
     world: &mut World,
     host: HostId,
@@ -146,12 +146,12 @@ pub(crate) fn due(world: &mut World, host: HostId, id: &str, run: u32, at: Durat
     world.engines.queue.put(at, event);
 }
 
-/// Forgets the process of a container that has ended.
+/// Removes the process of a container that has exited.
 pub(crate) fn drop_actor(world: &mut World, host: HostId, id: &str) {
     world.engines.actors.all.remove(&(host, id.to_owned()));
 }
 
-/// Lets the process of a container go on that was held.
+/// Resumes the process of a paused container.
 pub(crate) fn resume(world: &mut World, host: HostId, id: &str, now: Duration) {
     let actor = world.engines.actors.all.get_mut(&(host, id.to_owned()));
     if let Some(actor) = actor {
@@ -161,7 +161,7 @@ pub(crate) fn resume(world: &mut World, host: HostId, id: &str, now: Duration) {
     }
 }
 
-/// Wakes the agents of a host: something has changed there.
+/// Wakes the dormant agents of a host after a change.
 pub(crate) fn wake(world: &mut World, host: HostId, now: Duration) {
     let first = (host, String::new());
     let actors = world.engines.actors.all.range_mut(first..);

@@ -1,4 +1,4 @@
-//! The HTTPS API of controllers, as clients reach it.
+//! Client connections to the HTTPS API of MKE controllers.
 
 use std::io;
 use std::sync::Arc;
@@ -23,8 +23,8 @@ use crate::engine::container::Status;
 use crate::handle::Fleet;
 use crate::ids::HostId;
 
-/// Answers a request to a controller, without the cost of TLS. Where nothing listens there is no
-/// answer; a controller that is held does not answer before it is let go.
+/// Sends a request to a controller, skipping TLS. Fails if no controller is listening, and waits while
+/// the controller is paused.
 pub async fn https(
     fleet: &Fleet,
     from: HostId,
@@ -53,7 +53,7 @@ pub fn sessions(fleet: &Fleet, manager: HostId) -> Option<Sessions> {
     })
 }
 
-/// Waits while a controller is held.
+/// Waits while the controller's container is paused.
 async fn hold(fleet: &Fleet, listener: &Listener) {
     loop {
         let is_held = enter(fleet, |world, _| {
@@ -68,9 +68,9 @@ async fn hold(fleet: &Fleet, listener: &Listener) {
     }
 }
 
-/// Connects to a controller: where one listens, the other end serves TLS and HTTP.
+/// Connects to a controller. The other end of the stream serves HTTPS.
 ///
-/// Nothing listens where there is no stream.
+/// Returns `None` if no controller is listening.
 pub fn dial(fleet: &Fleet, from: HostId, address: &str, port: u16) -> Option<DuplexStream> {
     let (listener, tls) = enter(fleet, |world, now| {
         let target = target(world, from, address)?;
@@ -90,7 +90,7 @@ pub fn dial(fleet: &Fleet, from: HostId, address: &str, port: u16) -> Option<Dup
     Some(near)
 }
 
-/// Serves one connection; how it ends is the client's affair.
+/// Serves one connection, ignoring connection errors.
 async fn connection(
     fleet: Fleet,
     listener: Listener,
@@ -107,7 +107,7 @@ async fn connection(
         async move { exchange(&fleet, &listener, request, has_certificate).await }
     });
     let _ = hyper::server::conn::http1::Builder::new()
-        // Who has closed his half is answered, as by the server of Go 1.26 (`net/http`).
+        // Respond after the client has half-closed the connection, as `net/http` of Go 1.26 does.
         .half_close(true)
         .serve_connection(TokioIo::new(stream), service)
         .await;

@@ -1,4 +1,4 @@
-//! The Kubernetes of each cluster: `fake-mke` decides, the swarm says who is a member.
+//! The Kubernetes of each cluster. `fake-mke` implements it, and the swarm supplies its nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,13 +17,11 @@ use crate::ids::HostId;
 use crate::world::World;
 pub use fake_mke::kubernetes::{Budget, Kind, Kubernetes, Limit, Place, Workload};
 
-/// Does something with the Kubernetes of the cluster that a host manages. It begins when it is asked
-/// for the first time.
+/// Runs `work` on the Kubernetes of the cluster that `host` manages. Its state is created on first use.
 ///
 /// # Errors
 ///
-/// Fails on hosts that manage no cluster of MKE, where MKE has no Kubernetes, and while the managers
-/// have no quorum.
+/// Fails if the host is not an MKE manager, if MKE has no Kubernetes, or if the managers have no quorum.
 pub(crate) fn with<T>(
     world: &mut World,
     host: HostId,
@@ -88,7 +86,7 @@ fn begin(world: &mut World, swarm: usize) -> Result<(), Refusal> {
     if read.is_swarm_only {
         return Err(Refusal::new(404, "MKE was installed without Kubernetes"));
     }
-    // It was there before somebody asked.
+    // The state is created lazily, so backdate it to the installation.
     let (state, since) = (state.id.clone(), world.engines.epoch + state.created);
     let mut kubernetes = Kubernetes::new(since);
     let cloud_config = read.cloud_config();

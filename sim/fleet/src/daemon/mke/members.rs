@@ -1,4 +1,4 @@
-//! The members of each Kubernetes, which follow those of its swarm.
+//! Derives the nodes of each Kubernetes cluster from its swarm.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use crate::engine::swarm::node::Node;
 use crate::ids::HostId;
 use crate::world::World;
 
-/// Tells the Kubernetes of a swarm who its members are. Whenever one falls silent or comes back, this
-/// has to happen at once, because what follows depends on the time.
+/// Passes the current nodes of a swarm to its Kubernetes. Must be called as soon as a node becomes
+/// unreachable or recovers, because the consequences depend on the elapsed time.
 pub(crate) fn members_changed(world: &mut World, swarm: usize, now: Duration) {
     let Some(cluster) = world.engines.clusters.all.get(&swarm) else {
         return;
@@ -23,7 +23,7 @@ pub(crate) fn members_changed(world: &mut World, swarm: usize, now: Duration) {
 }
 
 /// Returns the members of a swarm that have, or once had, a kubelet: MKE starts it some time after a
-/// node has joined. It does not start without `cloud_config`, if the provider of the cloud has such a file.
+/// node has joined. The kubelet needs the file `cloud_config`, if the cloud provider has one.
 pub(crate) fn members(
     world: &World,
     swarm: usize,
@@ -52,7 +52,7 @@ pub(crate) fn members(
     nodes.map(member).collect()
 }
 
-/// Returns whether the node of a host takes no new pods because somebody has said so.
+/// Returns whether the Kubernetes node of a host is cordoned.
 pub(crate) fn is_cordoned(world: &World, host: HostId) -> bool {
     let Some(own) = &world.engine(host).membership else {
         return false;

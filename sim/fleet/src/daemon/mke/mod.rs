@@ -1,20 +1,20 @@
-//! MKE: the processes of its containers, driven over a simulated engine.
+//! Runs the processes of MKE's containers on a simulated engine.
 //!
-//! A process is a [`Machine`](fake_mke::Machine) of `fake-mke`. What it asks for takes the time of a table (`times`),
-//! as an event; an agent that would see what it has seen already is not asked at all until
-//! something changes, so that idle nodes cost nothing.
+//! Each process is a state [`Machine`](fake_mke::Machine) of `fake-mke`. Its requests become events, delayed by the
+//! durations in `times`. An agent whose view of the engine is unchanged stays dormant until something
+//! changes, so idle nodes cost nothing.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`actors`] | the processes: starting, waking and forgetting them |
+//! | [`actors`] | starting, waking and removing processes |
 //! | [`members`] | the members of each Kubernetes |
 //! | `nodes` | the state of nodes in MKE |
-//! | `times` | how long things take |
-//! | `view` | what machines see of the engine |
-//! | `act` | what machines have done to the engine |
+//! | `times` | the durations of operations |
+//! | `view` | the engine state that processes read |
+//! | `act` | the actions that processes perform |
 //! | [`kubernetes`] | the Kubernetes of each cluster |
-//! | [`serve`] | what controllers answer |
-//! | [`https`] | their HTTPS API, as clients reach it |
+//! | [`serve`] | request handling in controllers |
+//! | [`https`] | client connections to controllers |
 
 mod act;
 pub mod actors;
@@ -44,7 +44,7 @@ use crate::selinux::is_enforcing;
 use crate::world::World;
 use actors::due;
 
-/// Lets a process go on.
+/// Advances a process by one step.
 pub(crate) fn step(world: &mut World, host: HostId, id: &str, run: u32, now: Duration) {
     let key = (host, id.to_owned());
     let container = world.engine(host).containers.get(id);
@@ -53,7 +53,7 @@ pub(crate) fn step(world: &mut World, host: HostId, id: &str, run: u32, now: Dur
         return;
     };
     if actor.run != run || status == Some(Status::Paused) {
-        // It goes on with `resume`, or belongs to a process that has ended.
+        // Either the container is paused and waits for `resume`, or the event is from an earlier run.
         actor.is_dormant = true;
         world.engines.actors.all.insert(key, actor);
         return;
@@ -99,8 +99,8 @@ pub(crate) fn step(world: &mut World, host: HostId, id: &str, run: u32, now: Dur
     go_on(world, key, actor, step.next, now);
 }
 
-/// Returns whether SELinux keeps a process from the socket of the engine. MKE starts its own containers with the
-/// option that it takes; who starts a bootstrapper has to give it.
+/// Returns whether SELinux denies a process access to the engine's socket. MKE starts its own containers with
+/// the required option, but the caller must pass `--security-opt label=disable` for a bootstrapper.
 fn is_barred(world: &World, host: HostId, id: &str, operation: Operation) -> bool {
     let is_role = matches!(
         operation,
@@ -108,7 +108,7 @@ fn is_barred(world: &World, host: HostId, id: &str, operation: Operation) -> boo
             | Operation::UninstallAgent
             | Operation::Controller
             | Operation::Proxy
-            // It has no engine of its own.
+            // The MSR bootstrapper does not use the local socket.
             | Operation::Msr(_)
     );
     let engine = world.engine(host);
@@ -122,7 +122,7 @@ fn is_barred(world: &World, host: HostId, id: &str, operation: Operation) -> boo
     !is_role && !is_free && confines
 }
 
-/// Returns whether an agent would see what it has seen already, and would do nothing.
+/// Returns whether an agent has nothing to do, because its view is unchanged and it has not acted since.
 fn is_idle(world: &World, host: HostId, actor: &mut Actor, now: Duration) -> bool {
     let Pending::Look(parts) = &actor.pending else {
         return false;
@@ -145,7 +145,7 @@ fn is_idle(world: &World, host: HostId, actor: &mut Actor, now: Duration) -> boo
                 view.services = more.services;
                 view.nodes = more.nodes;
             }
-            // Nobody leads: it is asked again when somebody does.
+            // The swarm has no leader. The next election wakes the agent.
             Err(_) => view.swarm.error = Some("no leader".to_owned()),
         }
     }
@@ -155,7 +155,7 @@ fn is_idle(world: &World, host: HostId, actor: &mut Actor, now: Duration) -> boo
     is_idle
 }
 
-/// Returns whether agents of managers look at the labels of all nodes.
+/// Returns whether MKE upgrades in phases, in which case manager agents watch the labels of all nodes.
 fn is_upgraded_in_phases(world: &World, host: HostId) -> bool {
     let swarm = managed(world, host).map(|swarm| world.swarm(swarm));
     swarm.is_ok_and(|swarm| {

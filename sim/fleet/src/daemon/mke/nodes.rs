@@ -1,4 +1,4 @@
-//! The state of nodes in MKE, which follows that in the swarm with a delay.
+//! The state of nodes in MKE, which lags behind their state in the swarm.
 //!
 //! According to "Troubleshoot UCP node states" in the documentation of UCP 3.2, a node needs 5 to 30 s
 //! to register, and up to 60 s to be configured.
@@ -21,13 +21,13 @@ const REGISTRATION: Duration = Duration::from_secs(10);
 
 const CONFIGURING: &str = "Node is being reconfigured";
 
-/// How MKE differs from the swarm about a node.
+/// How a node's state in MKE differs from its state in the swarm.
 enum Difference<'w> {
     Unlisted,
     Down(&'w str),
 }
 
-/// Converts the engine's answer to `GET /nodes` into that of MKE.
+/// Converts the engine's response to `GET /nodes` into MKE's response.
 pub(super) fn amend_list(world: &World, manager: HostId, body: Vec<u8>, now: Duration) -> Vec<u8> {
     let Ok(mut nodes) = serde_json::from_slice::<Vec<Value>>(&body) else {
         return body;

@@ -1,4 +1,4 @@
-//! What controllers answer: `fake-mke` says it.
+//! Handles requests to MKE controllers. `fake-mke` produces the responses.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::engine::mke::Serving;
 use crate::ids::HostId;
 use crate::world::World;
 
-/// How long an exchange takes that needs a look at the engine.
+/// The latency of a request, including the controller's query to the engine.
 pub(crate) const TAKES: Duration = Duration::from_millis(40);
 
 /// The port of the Kubernetes API server.
@@ -30,11 +30,11 @@ pub(crate) struct Listener {
     is_held: bool,
     /// When the port was opened. A restarted controller has none of the earlier connections.
     since: Duration,
-    /// Whether the client has connected to the port of Kubernetes, not to that of the controller.
+    /// Whether the client has connected to the Kubernetes port instead of the controller's port.
     is_kubernetes: bool,
 }
 
-/// Returns the host that an address leads to from another.
+/// Resolves `address` to a host that `from` can reach.
 pub(crate) fn target(world: &World, from: HostId, address: &str) -> Option<HostId> {
     let is_local = address == "localhost" || address == "::1" || address.starts_with("127.");
     let target = if is_local {
@@ -104,7 +104,6 @@ pub(crate) fn with<T>(
     serving.filter(|one| one.ready == listener.since).map(work)
 }
 
-/// Returns a request for a session.
 pub(crate) fn login_request(username: &str, password: &str) -> fake_mke::http::Request {
     let body = serde_json::json!({ "username": username, "password": password });
     fake_mke::http::Request {
@@ -115,11 +114,11 @@ pub(crate) fn login_request(username: &str, password: &str) -> fake_mke::http::R
     }
 }
 
-/// Reaches a cluster through the API of a controller; returns the host of that.
+/// Logs in to the API of a controller, and returns the controller's host.
 ///
 /// # Errors
 ///
-/// Fails where nobody answers, the certificate is not trusted, or the administrator is not known.
+/// Fails if no controller responds, its certificate is untrusted, or the credentials or API version are rejected.
 pub(crate) fn connect(
     world: &mut World,
     from: HostId,
@@ -153,7 +152,7 @@ pub(crate) fn connect(
         ));
     }
     if let Some(api) = to.api {
-        // How the installer begins this line is not known.
+        // The real installer's prefix for this message is unknown.
         api::check_version(world, manager, api).map_err(|refusal| {
             Refusal::unanswered(format!("Error response from daemon: {}", refusal.message))
         })?;
@@ -161,7 +160,7 @@ pub(crate) fn connect(
     Ok(manager)
 }
 
-/// Lets the controller under an address answer a request from a host, at once; also returns its host.
+/// Sends a request to the controller at `address`, without latency. Returns the response and the controller's host.
 pub(crate) fn ask(
     world: &mut World,
     from: HostId,
@@ -176,7 +175,7 @@ pub(crate) fn ask(
     Some((answer, target))
 }
 
-/// Returns whether the controller of a host answers that it is well.
+/// Returns whether the controller of a host responds to `/_ping` with status 200.
 pub(crate) fn is_well(world: &mut World, host: HostId, port: u16, now: Duration) -> bool {
     if !around::is_up(world, host) {
         return false;
@@ -192,7 +191,7 @@ pub(crate) fn is_well(world: &mut World, host: HostId, port: u16, now: Duration)
     handle(world, &listener, &request, now).is_some_and(|answer| answer.status == 200)
 }
 
-/// Lets a controller answer.
+/// Handles a request. Returns `None` if the controller has exited.
 pub(crate) fn handle(
     world: &mut World,
     listener: &Listener,

@@ -1,9 +1,9 @@
-//! How long things take.
+//! The durations of MKE and MSR operations.
 //!
 //! The figures come from installations of MKE 3.8 on hosts with 4 processors and 16 GB, as users
-//! report them and as the vendor's documentation speaks of them: 4 to 7 minutes for `install` on
+//! report them and as the vendor documents them: 4 to 7 minutes for `install` on
 //! one manager, about 2 minutes until a manager that joins is healthy, 8 to 12 minutes for
-//! `upgrade`, 1 to 2 minutes for `uninstall-ucp`. They are spread over what the fake MKE does.
+//! `upgrade`, 1 to 2 minutes for `uninstall-ucp`. These totals are spread over the actions of the fake MKE.
 
 use std::time::Duration;
 
@@ -23,13 +23,13 @@ use crate::world::World;
 /// How long a process takes to start.
 pub(crate) const START: Duration = Duration::from_millis(400);
 
-/// How long an agent takes to see that something has changed: half of its rounds.
+/// How long an agent takes to notice a change: half of its polling interval.
 pub(crate) const AGENT_NOTICES: Duration = Duration::from_secs(1);
 
-/// How long a controller takes from its certificate to its port.
+/// How long a controller takes to start listening once it has its certificate.
 pub(crate) const LISTENING: Duration = Duration::from_secs(6);
 
-/// Returns how long a look takes; the first one of an operation checks ports, disks and clocks.
+/// Returns the duration of an engine query. An operation's first query includes checks of ports, disks and clocks.
 pub(crate) fn look(rng: &mut impl Rng, operation: Operation, is_first: bool) -> Duration {
     let seconds = match operation {
         Operation::Install if is_first => 18..30,
@@ -45,7 +45,7 @@ pub(crate) fn look(rng: &mut impl Rng, operation: Operation, is_first: bool) -> 
     Duration::from_millis(rng.random_range(seconds.start * 1000..seconds.end * 1000))
 }
 
-/// Returns how long it takes to carry something out.
+/// Returns the duration of an action.
 pub(crate) fn action(
     world: &mut World,
     host: HostId,

@@ -1,4 +1,4 @@
-//! What machines see of the engine: only what they ask for.
+//! Builds the views of the engine that MKE processes request.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::engine::image;
 use crate::ids::HostId;
 use crate::world::World;
 
-/// Makes the refusal of an engine that does not answer.
+/// Returns the error for an engine that does not respond.
 pub(crate) fn silent() -> Refusal {
     Refusal {
         status: None,
@@ -24,7 +24,7 @@ pub(crate) fn silent() -> Refusal {
     }
 }
 
-/// Makes the refusal of a socket that SELinux guards.
+/// Returns the error for a socket that SELinux denies access to.
 pub(crate) fn barred() -> Refusal {
     Refusal {
         status: None,
@@ -34,11 +34,11 @@ pub(crate) fn barred() -> Refusal {
     }
 }
 
-/// Looks at some parts of the engine.
+/// Reads the requested parts of the engine's state.
 ///
 /// # Errors
 ///
-/// Fails where the engine refuses one of them.
+/// Fails if the engine does not respond, or rejects one of the queries.
 pub(crate) fn look(
     world: &World,
     host: HostId,
@@ -86,7 +86,7 @@ pub(crate) fn look(
     Ok(view)
 }
 
-/// Returns the membership of the node of a host.
+/// Returns the swarm membership of a host.
 pub(crate) fn swarm(world: &World, host: HostId) -> Swarm {
     let Some(membership) = &world.engine(host).membership else {
         return Swarm::default();
@@ -112,7 +112,7 @@ pub(crate) fn swarm(world: &World, host: HostId) -> Swarm {
     }
 }
 
-/// How the names of services end that are for nodes with Windows.
+/// The name suffix of services for Windows nodes.
 pub(super) const ON_WINDOWS: &str = "-win";
 
 fn own_labels(world: &World, host: HostId) -> Result<BTreeMap<String, String>, Refusal> {
@@ -140,7 +140,7 @@ fn services(world: &World, swarm: usize) -> Vec<Service> {
     let services = world.swarm(swarm).services.values();
     let ours = services.filter(|service| {
         let name = &service.spec.name;
-        // MKE takes both for one.
+        // The fake MKE treats a service and its Windows variant as one.
         name.starts_with("ucp") && !name.ends_with(ON_WINDOWS)
     });
     ours.map(|service| Service {

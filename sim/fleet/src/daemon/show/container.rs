@@ -1,4 +1,4 @@
-//! Containers.
+//! The JSON documents for containers.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::engine::value::{Value, map};
 use crate::ids::HostId;
 use crate::world::World;
 
-/// Returns what `GET /containers/{id}/json` answers.
+/// Returns the response to `GET /containers/{id}/json`.
 pub fn inspect(world: &World, host: HostId, container: &Container) -> Value {
     let when = |time: Option<Duration>| {
         time.map_or_else(
@@ -53,7 +53,7 @@ pub fn inspect(world: &World, host: HostId, container: &Container) -> Value {
     }
 }
 
-/// Returns the number that the first process of a container has on its host.
+/// Returns the host PID of a container's main process.
 pub fn pid(container: &Container) -> u32 {
     1000 + container.state.run
 }
@@ -266,7 +266,7 @@ pub fn command(world: &World, host: HostId, container: &Container) -> String {
     container::argv(world, host, container).join(" ")
 }
 
-/// Returns the name of the image of a container: its id, where the name belongs to another.
+/// Returns the image name of a container, or the short image id if the name no longer refers to that image.
 pub fn image_name(world: &World, host: HostId, container: &Container) -> String {
     let named = world.engine(host).images.find(&container.spec.image);
     if named.is_some_and(|local| local.image.id == container.image_id) {
@@ -276,7 +276,7 @@ pub fn image_name(world: &World, host: HostId, container: &Container) -> String 
     }
 }
 
-/// Returns the ports of the host that lead to a container while it runs, in the order that the engine writes keys.
+/// Returns the published ports of a running container, with the keys in the engine's order.
 fn published(container: &Container) -> Vec<Value> {
     let ports = container.spec.ports.iter();
     let ports = ports.filter(|_| container.state.status.is_alive());
@@ -293,7 +293,7 @@ fn published(container: &Container) -> Vec<Value> {
     shown.collect()
 }
 
-/// Returns what `GET /containers/json` answers for a container.
+/// Returns the entry for a container in the response to `GET /containers/json`.
 pub(crate) fn summary(world: &World, host: HostId, container: &Container, now: Duration) -> Value {
     let networks = networks(container).into_iter();
     let networks = networks.map(|name| (name, map! { "IPAddress": "" }));

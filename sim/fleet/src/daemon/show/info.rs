@@ -1,4 +1,4 @@
-//! An engine as a whole: `info`, `version`.
+//! The JSON documents for `docker info` and `docker version`.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::ids::HostId;
 use crate::profile::release::Kernel;
 use crate::world::World;
 
-/// Returns what `GET /info` answers.
+/// Returns the response to `GET /info`.
 pub fn info(world: &World, host: HostId, now: Duration) -> Value {
     let engine = world.engine(host);
     let machine = &world.hosts[host.0].hardware;
@@ -61,7 +61,7 @@ pub fn info(world: &World, host: HostId, now: Duration) -> Value {
         ("BridgeNfIp6tables", true),
         ("Debug", engine.settings.debug),
     ];
-    // Control groups of version 2 have no limits for memory of the kernel.
+    // cgroup v2 has no kernel memory limits.
     members.retain(|(name, _)| is_old && kernel.cgroups == 1 || !name.starts_with("KernelMemory"));
     let driver_of_groups = match (kernel.cgroups, engine.settings.cgroup_driver.as_str()) {
         (1, "") => "cgroupfs",
@@ -165,7 +165,7 @@ fn security(kernel: &Kernel, settings: &Settings, is_old: bool) -> Vec<&'static 
         .collect()
 }
 
-/// Returns the driver with what it tells of itself.
+/// Returns the storage driver and its `DriverStatus`.
 fn driver(settings: &Settings, is_old: bool) -> (&str, Value) {
     let mut pairs = vec![
         ("Backing Filesystem", "extfs"),
@@ -314,7 +314,7 @@ fn remote_list(managers: impl IntoIterator<Item = (String, String)>) -> Value {
     managers.into_iter().map(remote).collect()
 }
 
-/// Returns what `GET /swarm` and `info` tell of a swarm.
+/// Returns the swarm object of `GET /swarm` and `GET /info`.
 pub fn cluster(world: &World, host: HostId, swarm: &Swarm) -> Value {
     let nanoseconds = |time: Duration| i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);
     let settings = &swarm.settings;
@@ -368,8 +368,8 @@ fn warnings(world: &World, host: HostId) -> Value {
     warning.map_or(Value::Null, |warning| Value::from(vec![warning]))
 }
 
-/// Returns what `GET /info` would say of an engine that does not answer: nothing, in all fields.
-/// Commands before version 23 leave the fields out.
+/// Returns the document that `docker info` shows if the engine is unreachable: `error` and empty fields.
+/// Before version 23, the CLI omits those fields.
 pub fn nothing(error: &str) -> Value {
     map! {
         "ID": "",
@@ -410,7 +410,7 @@ pub fn nothing(error: &str) -> Value {
     }
 }
 
-/// Returns what `GET /version` answers.
+/// Returns the response to `GET /version`.
 pub fn version(world: &World, host: HostId) -> Value {
     let engine = world.engine(host);
     let machine = &world.hosts[host.0].hardware;

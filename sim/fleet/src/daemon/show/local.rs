@@ -1,4 +1,4 @@
-//! Images, volumes, networks.
+//! The JSON documents for images, volumes and networks.
 
 use crate::daemon::{around, volume};
 use crate::engine::image::{self, Local};
@@ -8,7 +8,7 @@ use crate::engine::{Volume, names};
 use crate::ids::HostId;
 use crate::world::World;
 
-/// Returns the names of an image as docker shows them.
+/// Returns the tags of an image, in Docker's short form.
 pub(crate) fn tags(local: &Local) -> Vec<String> {
     local
         .tags
@@ -17,7 +17,7 @@ pub(crate) fn tags(local: &Local) -> Vec<String> {
         .collect()
 }
 
-/// Returns the names of an image with its digest.
+/// Returns the `RepoDigests` of an image.
 pub fn digests(local: &Local) -> Vec<String> {
     let repositories = local.repositories.iter();
     repositories
@@ -25,7 +25,7 @@ pub fn digests(local: &Local) -> Vec<String> {
         .collect()
 }
 
-/// Returns what `GET /images/{name}/json` answers.
+/// Returns the response to `GET /images/{name}/json`.
 pub fn image(local: &Local) -> Value {
     let image = &local.image;
     let words = |words: &[String]| {
@@ -67,7 +67,7 @@ pub fn image(local: &Local) -> Value {
     }
 }
 
-/// Returns what `GET /images/json` answers for an image.
+/// Returns the entry for an image in the response to `GET /images/json`.
 pub(crate) fn image_summary(local: &Local) -> Value {
     map! {
         "Containers": -1,
@@ -82,7 +82,7 @@ pub(crate) fn image_summary(local: &Local) -> Value {
     }
 }
 
-/// Returns what `GET /volumes/{name}` answers.
+/// Returns the response to `GET /volumes/{name}`.
 pub fn volume(world: &World, host: HostId, one: &Volume) -> Value {
     let mut labels = one.labels.clone();
     if one.is_anonymous {
@@ -104,7 +104,7 @@ pub fn volume(world: &World, host: HostId, one: &Volume) -> Value {
     }
 }
 
-/// Returns what `GET /networks/{id}` answers.
+/// Returns the response to `GET /networks/{id}`.
 pub fn network(world: &World, host: HostId, one: &Network) -> Value {
     let config = one.subnet.as_ref().map(|subnet| {
         let gateway = subnet.split('/').next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Documents: what `inspect` and the API show.
+//! The JSON documents that `docker inspect` and the API return.
 //!
 //! | module | holds |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Nodes, services, tasks, configs, secrets.
+//! The JSON documents for nodes, services, tasks, configs and secrets.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ fn nanoseconds(time: Duration) -> i64 {
     i64::try_from(time.as_nanos()).unwrap_or(i64::MAX)
 }
 
-/// Returns whether a manager can be reached, in docker's words.
+/// Returns whether a manager is `reachable` or `unreachable`.
 pub fn reachability(node: &Node) -> &'static str {
     if node.silent_since.is_some() || node.has_left {
         "unreachable"
@@ -24,7 +24,7 @@ pub fn reachability(node: &Node) -> &'static str {
     }
 }
 
-/// Returns what `GET /nodes/{id}` answers.
+/// Returns the response to `GET /nodes/{id}`.
 pub fn node(world: &World, host: HostId, swarm: &Swarm, node: &Node, now: Duration) -> Value {
     let machine = &world.hosts[node.host.0].hardware;
     let availability = AVAILABILITIES
@@ -164,7 +164,7 @@ fn endpoint(spec: &service::Spec) -> Value {
     }
 }
 
-/// Returns what `GET /services/{id}` answers.
+/// Returns the response to `GET /services/{id}`.
 pub fn service(world: &World, host: HostId, service: &Service) -> Value {
     let wall = |time: Duration| names::timestamp(world.wall(host, time));
     let update = service.update.as_ref().map(|update| {
@@ -194,7 +194,7 @@ pub fn service(world: &World, host: HostId, service: &Service) -> Value {
     }
 }
 
-/// Returns what `GET /tasks/{id}` answers.
+/// Returns the response to `GET /tasks/{id}`.
 pub fn task(world: &World, host: HostId, task: &Task) -> Value {
     let wall = |time: Duration| names::timestamp(world.wall(host, time));
     let desired = match (task.should_run, task.state.is_over()) {
@@ -229,7 +229,7 @@ pub fn task(world: &World, host: HostId, task: &Task) -> Value {
     }
 }
 
-/// Returns what `GET /configs/{id}` or `/secrets/{id}` answers: of a secret, not what it holds.
+/// Returns the response to `GET /configs/{id}` or `GET /secrets/{id}`. The data of a secret is omitted.
 pub fn object(world: &World, host: HostId, kind: Kind, object: &Object) -> Value {
     let wall = names::timestamp(world.wall(host, object.created));
     let mut spec = vec![

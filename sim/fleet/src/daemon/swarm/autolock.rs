@@ -34,7 +34,7 @@ pub fn store_node_keys(world: &mut World, swarm: usize, now: Duration) {
     for host in Vec::from_iter(state.managers().map(|node| node.host)) {
         let mut disk = disk(world, host, now);
         let path = disk.path("swarm/certificates/swarm-node.key");
-        // A manager that has lost its files keeps none.
+        // The write fails if the manager has lost its swarm directory.
         let _ = disk.write(&path, key.as_bytes());
     }
 }

@@ -1,4 +1,4 @@
-//! Init, join, leave.
+//! `docker swarm init`, `join` and `leave`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,31 +20,31 @@ use crate::engine::{Membership, names};
 use crate::ids::HostId;
 use crate::world::World;
 
-/// What an engine that is in a swarm says.
+/// The error of an engine that is already in a swarm.
 const ALREADY: &str = "This node is already part of a swarm. Use \"docker swarm leave\" to leave \
     this swarm and join another one.";
 
-/// What an engine says that could not join in time.
+/// The error for a join that times out.
 const TOO_LATE: &str = "Timeout was reached before node joined. The attempt to join the swarm will \
     continue in the background. Use the \"docker info\" command to see the current swarm state of \
     your node.";
 
-/// How long an engine lets its client wait for a join (`daemon/cluster`, `swarmConnectTimeout`).
+/// The timeout of a join request (`daemon/cluster`, `swarmConnectTimeout`).
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// How long an engine pauses before it tries to join again in the background.
+/// The delay between background join attempts.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// How often it does so here before it is left as it is: pending.
+/// The maximum number of background attempts in the simulation. The node then stays `pending`.
 const TRIES: u32 = 120;
 
-/// From how many nodes on that join at the same time a manager is too busy for some of them.
+/// The number of concurrent joins at which further joins may time out.
 const MANY_JOINS: usize = 4;
 
-/// The port of managers.
+/// The default manager port.
 const PORT: u16 = 2377;
 
-/// Makes a swarm of one manager; returns the id of its node, and how long that took.
+/// Creates a swarm with one manager. Returns the node id and the duration of the operation.
 pub fn init(
     world: &mut World,
     host: HostId,
@@ -132,7 +132,7 @@ fn new_node(
     }
 }
 
-/// Makes an engine a member.
+/// Stores an engine's swarm membership, and adds the swarm networks.
 fn enter(
     world: &mut World,
     swarm: usize,
@@ -172,7 +172,7 @@ fn split_port(text: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Returns the address and the port by which a node is known.
+/// Returns the address and the port that a node advertises.
 fn advertised(world: &World, host: HostId, request: &Request) -> Result<(String, u16), Refusal> {
     let text = request.advertise.as_str();
     if text.is_empty() {
@@ -190,7 +190,7 @@ fn advertised(world: &World, host: HostId, request: &Request) -> Result<(String,
         return Ok((own, port));
     }
     let is_address = name.parse::<std::net::IpAddr>().is_ok();
-    // The engine then listens on its own address, where it has but one.
+    // For a non-local advertise address, the engine listens on the host's address if there is exactly one.
     let has_one = world.hosts[host.0].addresses().count() == 1;
     if is_address && (!request.listen.is_empty() || has_one) {
         return Ok((name.to_owned(), port));
@@ -207,14 +207,13 @@ fn advertised(world: &World, host: HostId, request: &Request) -> Result<(String,
     ))
 }
 
-/// Returns whether an engine is in a swarm, or on its way into one.
+/// Returns whether an engine is in a swarm or is joining one.
 fn is_busy(world: &World, host: HostId) -> bool {
     let engine = world.engine(host);
     engine.membership.is_some() || engine.attempt.is_some()
 }
 
-/// Joins a swarm; returns how long that took, also where it fails. What takes too long goes on in
-/// the background.
+/// Joins a swarm. Returns the duration and the result. A join that times out continues in the background.
 pub fn join(
     world: &mut World,
     host: HostId,
@@ -242,7 +241,7 @@ pub fn join(
     (PATIENCE, Err(Refusal::new(503, TOO_LATE)))
 }
 
-/// Returns whether so many nodes join that some have to wait.
+/// Returns whether enough nodes are joining at once to delay further joins.
 fn has_many_joins(world: &World, swarm: usize, now: Duration) -> bool {
     let nodes = world.swarm(swarm).nodes.values();
     nodes.filter(|node| now < node.ready_at).count() >= MANY_JOINS
@@ -256,7 +255,7 @@ fn go_on_later(world: &mut World, host: HostId, request: &Request, tries: u32, a
     world.engines.queue.put(at, Event::Join { host });
 }
 
-/// Goes on with a join that its client waits for no more.
+/// Retries a join in the background.
 pub(crate) fn go_on(world: &mut World, host: HostId, now: Duration) {
     let Some(Attempt { request, tries }) = world.engine(host).attempt.clone() else {
         return;
@@ -267,7 +266,7 @@ pub(crate) fn go_on(world: &mut World, host: HostId, now: Duration) {
     match find(world, host, &request) {
         Ok(found) => {
             world.engine_mut(host).attempt = None;
-            // Nobody is told how it ends.
+            // No client is waiting for the result.
             let _ = admit(world, host, &request, found, now);
         }
         Err(_) if tries > 1 => go_on_later(world, host, &request, tries - 1, now + PAUSE),
@@ -275,7 +274,7 @@ pub(crate) fn go_on(world: &mut World, host: HostId, now: Duration) {
     }
 }
 
-/// Lets an engine in.
+/// Adds an engine to a swarm as a new node.
 fn admit(
     world: &mut World,
     host: HostId,
@@ -311,7 +310,7 @@ fn admit(
     (took, Ok(()))
 }
 
-/// Finds the swarm to join, and whether as a manager.
+/// Contacts the manager and checks the token. Returns the swarm, and whether the token is a manager token.
 fn find(
     world: &World,
     host: HostId,
@@ -425,7 +424,7 @@ pub fn leave(
     Ok(Duration::from_millis(if is_manager { 1_800 } else { 900 }))
 }
 
-/// Says why a manager is not to leave (dockerd 25.0, `daemon/cluster/cluster.go`).
+/// Returns the error for a manager that leaves without `--force` (dockerd 25.0, `daemon/cluster/cluster.go`).
 fn warning(world: &World, swarm: usize) -> String {
     let managers = world.swarm(swarm).managers();
     let (reachable, unreachable): (Vec<_>, Vec<_>) =

@@ -1,12 +1,12 @@
-//! What swarms do.
+//! The behaviour of swarms.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`raft`] | who takes part, who leads |
+//! | [`raft`] | quorum, leader election and heartbeats |
 //! | [`node`], [`objects`], [`service`] | changing nodes, configs and secrets, services |
-//! | `tasks` | how a task comes to run, and how it ends |
+//! | `tasks` | starting and stopping tasks |
 //! | `schedule` | replacing tasks, and choosing their nodes |
-//! | `reconcile` | which tasks there should be |
+//! | `reconcile` | reconciling tasks with services |
 //! | [`membership`] | joining and leaving |
 //! | [`recovery`] | forcing a new cluster |
 //! | [`autolock`] | the unlock key, and unlocking managers |
@@ -27,10 +27,10 @@ use std::time::Duration;
 use crate::engine::queue::Event;
 use crate::world::World;
 
-/// How long a swarm takes to see that something has changed.
+/// The delay between a change and the reconciliation that it triggers.
 const SOON: Duration = Duration::from_millis(150);
 
-/// Has a swarm look at what should run, soon.
+/// Schedules a reconciliation after a short delay, unless one is pending.
 pub(crate) fn soon(world: &mut World, swarm: usize, now: Duration) {
     let state = world.swarm_mut(swarm);
     if !std::mem::replace(&mut state.is_reconciling, true) {
@@ -38,7 +38,7 @@ pub(crate) fn soon(world: &mut World, swarm: usize, now: Duration) {
     }
 }
 
-/// Has a swarm look at what should run at a time.
+/// Schedules a reconciliation for the time `at`.
 pub(crate) fn at(world: &mut World, swarm: usize, at: Duration) {
     world.engines.queue.put(at, Event::Reconcile { swarm });
 }

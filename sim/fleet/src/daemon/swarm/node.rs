@@ -11,28 +11,27 @@ use crate::engine::swarm::history::Happening;
 use crate::engine::swarm::node::Availability;
 use crate::world::World;
 
-/// For how long managers go on writing to the object of a node that has just come or come back: its
-/// role, its certificate, its status.
+/// How long managers keep updating the role, certificate and status of a node that has just joined or
+/// recovered. Updates from clients may conflict with theirs during this time.
 const RESTLESS: Duration = Duration::from_secs(10);
 
-/// What a manager says where an object was changed between a client's look and its answer.
+/// The error if an object has changed between a client's read and its update.
 const OUT_OF_SEQUENCE: &str = "rpc error: code = Unknown desc = update out of sequence";
 
-/// What is changed about a node.
+/// The changes to apply to a node.
 #[derive(Debug, Clone, Default)]
 pub struct Update {
-    /// Labels that it gets.
+    /// The labels to add.
     pub labels_to_add: Vec<(String, String)>,
-    /// Labels that it loses.
+    /// The keys of the labels to remove.
     pub labels_to_remove: Vec<String>,
-    /// Whether it gets tasks.
+    /// The new availability.
     pub availability: Option<Availability>,
     /// Whether it becomes a manager or a worker.
     pub is_manager: Option<bool>,
 }
 
-/// Changes a node as the docker command does: it reads the node, changes what it has read, and
-/// sends all of it back.
+/// Updates a node as the Docker CLI does, with a read-modify-write that can hit a version conflict.
 pub fn read_and_update(
     world: &mut World,
     swarm: usize,
@@ -44,7 +43,7 @@ pub fn read_and_update(
     update_version(world, swarm, text, version, change, now)
 }
 
-/// Changes a node as somebody knows it who has read this version.
+/// Updates a node, unless it has changed since the client read `version`.
 pub(crate) fn update_version(
     world: &mut World,
     swarm: usize,
@@ -61,7 +60,7 @@ pub(crate) fn update_version(
     update(world, swarm, text, change, now)
 }
 
-/// Changes a node.
+/// Updates a node without a version check.
 pub fn update(
     world: &mut World,
     swarm: usize,
@@ -73,7 +72,7 @@ pub fn update(
     let node = &world.swarm(swarm).nodes[&id];
     for label in &update.labels_to_remove {
         if !node.labels.contains_key(label) {
-            // A message of the client; it ends without a change.
+            // In real Docker, the CLI reports this error, and changes nothing.
             return Err(Refusal::new(
                 400,
                 format!("key {label} doesn't exist in node's labels"),
@@ -104,7 +103,7 @@ pub fn update(
         world.touch(host);
     }
     if !update.labels_to_remove.is_empty() {
-        // Agents of managers wait for a label to go.
+        // MKE agents on managers may be waiting for the removal of a label.
         let managers = world.swarm(swarm).managers().map(|one| one.host);
         for host in managers.collect::<Vec<_>>() {
             world.touch(host);

@@ -1,4 +1,4 @@
-//! Making and removing configs and secrets.
+//! Creates and removes configs and secrets.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::engine::names;
 use crate::engine::swarm::objects::{Kind, Object};
 use crate::world::World;
 
-/// Makes a config or a secret; returns its id.
+/// Creates a config or a secret, and returns its id.
 pub fn create(
     world: &mut World,
     swarm: usize,

@@ -1,7 +1,7 @@
-//! Who leads, and whether there is a quorum.
+//! Quorum, leader election and node heartbeats.
 //!
-//! Nothing here waits: whatever changes who is there has the swarms looked at, and the election that
-//! is found to be due is an event.
+//! Nothing here sleeps or polls. Code that changes the reachability of a node must re-evaluate its swarm,
+//! which schedules an election as an event if one is needed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::engine::swarm::node::SILENCE;
 use crate::ids::HostId;
 use crate::world::World;
 
-/// How long an engine takes from its start until it takes part in its swarm (seen with 25.0).
+/// How long an engine takes to rejoin its swarm after it starts (seen with 25.0).
 pub(crate) const JOINING: Duration = Duration::from_secs(2);
 
-/// What managers without a leader say.
+/// The error of a manager without a leader.
 pub(crate) const NO_LEADER: &str = "rpc error: code = Unknown desc = The swarm does not have a \
     leader. It's possible that too few managers are online. Make sure more than half of the \
     managers are online.";
@@ -31,16 +31,16 @@ pub(crate) const NO_LEADER: &str = "rpc error: code = Unknown desc = The swarm d
 pub(crate) const LOCKED: &str = "Swarm is encrypted and needs to be unlocked before it can be used. \
     Please use \"docker swarm unlock\" to unlock it.";
 
-/// What an engine outside of a swarm says.
+/// The error for a manager command on an engine that is not in a swarm.
 const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm init\" or \
     \"docker swarm join\" to connect this node to swarm and try again.";
 
-/// What a worker says.
+/// The error for a manager command on a worker.
 const NOT_MANAGER: &str = "This node is not a swarm manager. Worker nodes can't be used to view or \
     modify cluster state. Please run this command on a manager node or promote the current node to \
     a manager.";
 
-/// Looks at all swarms: where power, a cable or a way between hosts has come or gone.
+/// Re-evaluates all swarms, for example after a change in power, link state or network partitions.
 pub(crate) fn look(world: &mut World, now: Duration) {
     for swarm in 0..world.engines.swarms.len() {
         if !world.swarm(swarm).nodes.is_empty() {
@@ -49,8 +49,8 @@ pub(crate) fn look(world: &mut World, now: Duration) {
     }
 }
 
-/// Returns whether a look at the swarms would change nothing: whoever changes what they see has
-/// to have them looked at.
+/// Returns whether re-evaluating the swarms would change nothing. If not, some code has changed the
+/// reachability of a node without re-evaluating its swarm.
 pub(crate) fn is_settled(world: &World, now: Duration) -> bool {
     (0..world.engines.swarms.len()).all(|swarm| {
         let present = present(world, swarm, now);
@@ -66,7 +66,7 @@ pub(crate) fn is_settled(world: &World, now: Duration) -> bool {
     })
 }
 
-/// Has a swarm looked at later.
+/// Schedules a re-evaluation of a swarm for the time `at`.
 pub(crate) fn soon(world: &mut World, swarm: usize, at: Duration) {
     world.engines.queue.put(at, Event::Members { swarm });
 }
@@ -87,7 +87,7 @@ pub fn is_locked(world: &World, host: HostId) -> bool {
     membership.is_some_and(|one| one.locked_with.is_some())
 }
 
-/// Returns whether an engine that is in a swarm is still on its way into it.
+/// Returns whether an engine is still rejoining its swarm after a start.
 pub(crate) fn is_pending(world: &World, host: HostId, now: Duration) -> bool {
     let membership = world.engine(host).membership.as_ref();
     membership.is_some_and(|one| now < one.from)
@@ -116,7 +116,7 @@ pub(crate) fn sees_leader(world: &World, swarm: usize, host: HostId) -> bool {
         && !is_locked(world, host)
 }
 
-/// The managers that take part, and those among them that see more than half of all.
+/// The active managers, and those among them that can reach a majority of all managers.
 struct Present {
     all: BTreeSet<String>,
     with_quorum: Vec<String>,
@@ -154,7 +154,7 @@ pub(crate) fn loses_quorum_without(world: &World, swarm: usize, id: &str) -> boo
     alive * 2 <= left.len()
 }
 
-/// Looks at a swarm: who takes part, who leads.
+/// Re-evaluates the leader of a swarm and the reachability of its nodes.
 pub(crate) fn look_at(world: &mut World, swarm: usize, now: Duration) {
     let present = present(world, swarm, now);
     let leads = |id: &String| present.with_quorum.contains(id);
@@ -175,7 +175,7 @@ pub(crate) fn look_at(world: &mut World, swarm: usize, now: Duration) {
     }
 }
 
-/// Goes on with the election of a leader, as far as it has come.
+/// Starts or completes a leader election, or records the loss of quorum.
 fn find_leader(world: &mut World, swarm: usize, present: &Present, now: Duration) {
     let state = world.swarm(swarm);
     let election = state.election;
@@ -184,7 +184,7 @@ fn find_leader(world: &mut World, swarm: usize, present: &Present, now: Duration
         let state = world.swarm_mut(swarm);
         state.leader = None;
         state.election = None;
-        // A swarm whose last manager has left by itself is no more.
+        // If the last manager has left, the swarm is dissolved. That is not a loss of quorum.
         let is_there = state
             .nodes
             .values()
@@ -202,7 +202,7 @@ fn find_leader(world: &mut World, swarm: usize, present: &Present, now: Duration
         Some(_) => {}
         None => {
             let is_alone = world.swarm(swarm).managers().count() == 1;
-            // Raft waits for 10 to 20 of its ticks of a second before a follower stands for election.
+            // A follower starts an election after 10 to 20 Raft ticks of one second each.
             let milliseconds = if is_alone {
                 1_000..1_500
             } else {
@@ -224,7 +224,7 @@ fn elect(world: &mut World, swarm: usize, candidates: &[String], now: Duration) 
     let state = &mut engines.swarms[swarm];
     state.election = None;
     state.leader = candidates.get(place).cloned();
-    // A new leader knows of no node how it is before it reports, or is given up.
+    // A new leader does not know a node's state until the node reports or times out.
     for node in state.nodes.values_mut() {
         let milliseconds = match node.silent_since {
             None => 500..8_000,
@@ -237,7 +237,7 @@ fn elect(world: &mut World, swarm: usize, candidates: &[String], now: Duration) 
     swarm::soon(world, swarm, now);
 }
 
-/// Takes note of which nodes are heard of.
+/// Records the nodes whose heartbeats have stopped or resumed.
 fn hear(world: &mut World, swarm: usize, managers: &BTreeSet<String>, now: Duration) {
     let changes = changes(world, swarm, managers, now);
     if changes.is_empty() {
@@ -255,7 +255,7 @@ fn hear(world: &mut World, swarm: usize, managers: &BTreeSet<String>, now: Durat
     world.touch_swarm(swarm);
 }
 
-/// Returns the nodes that have fallen silent or are heard of again.
+/// Returns the nodes whose heartbeats have stopped (`false`) or resumed (`true`).
 fn changes(
     world: &World,
     swarm: usize,
@@ -305,11 +305,11 @@ fn note_change(state: &mut Swarm, id: &str, is_heard: bool, now: Duration, delay
     state.note(now, id, what);
 }
 
-/// Returns the swarm that an engine manages, where it has a leader.
+/// Returns the index of the swarm that an engine manages.
 ///
 /// # Errors
 ///
-/// Returns what the engine says otherwise.
+/// Returns the engine's error if it is not a manager, is locked, or cannot reach a leader.
 pub fn managed(world: &World, host: HostId) -> Result<usize, Refusal> {
     let Some(membership) = &world.engine(host).membership else {
         return Err(Refusal::new(503, NOT_IN_SWARM));

@@ -1,4 +1,4 @@
-//! Which tasks there should be.
+//! Reconciles the tasks of a swarm with the desired state of its services.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,12 +13,12 @@ use crate::engine::swarm::service::{Service, Task, TaskState, Update};
 use crate::ids::HostId;
 use crate::world::World;
 
-/// Looks at what should run, and sets it going.
+/// Stops unwanted tasks, advances rolling updates, creates missing tasks and prunes old ones.
 pub(crate) fn run(world: &mut World, swarm: usize, now: Duration) {
     let state = world.swarm_mut(swarm);
     state.is_reconciling = false;
     if state.leader.is_none() {
-        // The next leader looks.
+        // The next leader reconciles after its election.
         return;
     }
     receive_reports(world, swarm, now);
@@ -33,7 +33,7 @@ pub(crate) fn run(world: &mut World, swarm: usize, now: Duration) {
             is_forced: true,
             with_volumes: true,
         };
-        // One that is gone already needs no end.
+        // The container may already have been removed.
         let _ = lifecycle::remove(world, host, &container, how, now);
     }
 }
@@ -100,14 +100,14 @@ fn note_outage(state: &mut Swarm, id: &str) {
     }
 }
 
-/// When a task ends that should not run.
+/// When to stop an unwanted task.
 enum End {
     AtOnce,
-    /// A moment after the task of another service that takes its place has begun (seen with Docker 20.10).
+    /// Shortly after the replacing task of another service has started (seen with Docker 20.10).
     Soon,
 }
 
-/// Judges whether a task should end: its service may be gone, or want no tasks on the node any more.
+/// Decides whether and when to stop a task, for example because its service is gone or its node no longer qualifies.
 fn end(state: &Swarm, task: &Task, now: Duration) -> Option<End> {
     if task.state.is_over() || task.lingers.is_some_and(|until| now < until) {
         return None;
@@ -234,7 +234,7 @@ fn set_update(world: &mut World, swarm: usize, service: &Service, update: Update
     }
 }
 
-/// Forgets tasks that are over, but for the last few of each place; returns their containers.
+/// Prunes finished tasks beyond the history limit of each slot. Returns their containers.
 fn forget_old(world: &mut World, swarm: usize) -> Vec<(HostId, String)> {
     let mut containers = Vec::new();
     let state = world.swarm_mut(swarm);

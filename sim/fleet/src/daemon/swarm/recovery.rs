@@ -126,7 +126,7 @@ pub(crate) fn has_lost_store(world: &World, host: HostId) -> bool {
     })
 }
 
-/// Makes a starting engine the node whose files it finds. The swarm has its latest state, because the
+/// Restores a starting engine's membership from its files. The swarm keeps its latest state, because the
 /// files of simulated hosts contain only the node id.
 pub(crate) fn adopt(world: &mut World, host: HostId, now: Duration) {
     let found = disk(world, host, now);

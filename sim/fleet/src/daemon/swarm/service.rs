@@ -1,4 +1,4 @@
-//! Changing the services of a swarm, and taking note of tasks that have ended.
+//! Creates, updates and removes swarm services, and records the exits of their tasks.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ pub(crate) fn engine_stopped(world: &mut World, host: HostId, id: &str, status: 
     }
 }
 
-/// Takes note that the container of a task has ended.
+/// Records that the container of a task has exited.
 pub(crate) fn container_ended(
     world: &mut World,
     host: HostId,
@@ -60,7 +60,7 @@ pub(crate) fn container_ended(
     swarm::soon(world, swarm, now);
 }
 
-/// Makes a service; returns its id.
+/// Creates a service, and returns its id.
 pub fn create(
     world: &mut World,
     swarm: usize,
@@ -97,13 +97,13 @@ pub fn create(
     Ok(id)
 }
 
-/// Returns the name of an image as swarm keeps it: without the registry that needs no name.
+/// Normalises an image reference to the form that swarm stores, without the default registry.
 fn named(image: &str) -> Result<String, Refusal> {
     let reference = Reference::parse(image).map_err(|message| Refusal::new(400, message))?;
     Ok(reference.to_string())
 }
 
-/// Gives a service another specification.
+/// Updates the specification of a service, and returns its id.
 pub fn update(
     world: &mut World,
     swarm: usize,

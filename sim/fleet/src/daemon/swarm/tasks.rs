@@ -1,4 +1,4 @@
-//! How a task comes to run, and how it ends.
+//! Starts and stops swarm tasks on their nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::ids::HostId;
 use crate::process::Signal;
 use crate::world::World;
 
-/// Changes a task; returns what it was.
+/// Sets the state of a task.
 fn change(world: &mut World, swarm: usize, id: &str, state: TaskState, now: Duration) {
     if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) {
         task.state = state;
@@ -23,7 +23,7 @@ fn change(world: &mut World, swarm: usize, id: &str, state: TaskState, now: Dura
     }
 }
 
-/// Returns the host of a task, where its engine takes part.
+/// Returns the host of a task, if its engine is running and reachable in the swarm.
 fn host_of(world: &World, swarm: usize, task: &Task) -> Option<HostId> {
     let node = world.swarm(swarm).nodes.get(task.node.as_ref()?)?;
     let is_member =
@@ -31,7 +31,7 @@ fn host_of(world: &World, swarm: usize, task: &Task) -> Option<HostId> {
     (is_member && node.silent_since.is_none()).then_some(node.host)
 }
 
-/// Lets a task go on: to its image, its container, its process.
+/// Advances a task by one step: pull the image, create the container, or start it.
 pub(crate) fn go_on(world: &mut World, swarm: usize, id: &str, now: Duration) {
     let state = world.swarm(swarm);
     let Some(task) = state.tasks.get(id).cloned() else {
@@ -45,7 +45,7 @@ pub(crate) fn go_on(world: &mut World, swarm: usize, id: &str, now: Duration) {
         return;
     };
     let Some(host) = host_of(world, swarm, &task) else {
-        // Its node is silent: it goes on when that is back.
+        // The node is unreachable. Retry until it recovers.
         later(world, swarm, id, now + Duration::from_secs(2));
         return;
     };
@@ -55,7 +55,7 @@ pub(crate) fn go_on(world: &mut World, swarm: usize, id: &str, now: Duration) {
         TaskState::Starting => {
             change(world, swarm, id, TaskState::Running, now);
             if let Some(container) = task.container.as_deref() {
-                // A container that is gone by now has ended.
+                // The task fails if its container has been removed in the meantime.
                 let started = lifecycle::start(world, host, container, now);
                 if let Err(refusal) = started {
                     fail(world, swarm, id, TaskState::Failed, &refusal, now);
@@ -78,7 +78,7 @@ fn later(world: &mut World, swarm: usize, id: &str, at: Duration) {
     world.engines.queue.put(at, Event::Task { swarm, task });
 }
 
-/// Pulls the image of a task; one that is there will do where that fails.
+/// Moves a task to `preparing` for the duration of the pull. A local image is not pulled again.
 fn prepare(world: &mut World, swarm: usize, host: HostId, task: &Task, now: Duration) {
     let has_image = world.engine(host).images.find(&task.image).is_some();
     let quick = Duration::from_millis(200);
@@ -94,7 +94,7 @@ fn prepare(world: &mut World, swarm: usize, host: HostId, task: &Task, now: Dura
     later(world, swarm, &task.id, now + wait);
 }
 
-/// Makes the container of a task.
+/// Creates the container of a task.
 fn make(
     world: &mut World,
     swarm: usize,
@@ -106,7 +106,7 @@ fn make(
     if world.engine(host).images.find(&task.image).is_none()
         && let Ok(reference) = Reference::parse(&task.image)
     {
-        // Where it cannot be had, the container cannot be made, and that is what is told.
+        // If the pull fails, creating the container fails too, and the task reports that error.
         let _ = pull::at_once(world, host, &reference, None, now);
     }
     let name = task.name(&service.spec.name);
@@ -213,7 +213,7 @@ pub(crate) fn stop(world: &mut World, swarm: usize, id: &str, now: Duration) {
         }
         if !is_gone && !outlives {
             let status = lifecycle::exit_by_term(world, host, container);
-            // What is gone needs no end.
+            // This fails only if the container is already gone.
             let _ = lifecycle::end(world, host, container, status, now);
             let how = lifecycle::Removal {
                 is_forced: true,
@@ -228,7 +228,7 @@ pub(crate) fn stop(world: &mut World, swarm: usize, id: &str, now: Duration) {
     }
 }
 
-/// Asks a container to end; it is gone when it has had its time for that.
+/// Sends SIGTERM to a container, and schedules its removal within the grace period.
 fn end_in_time(world: &mut World, host: HostId, id: &str, now: Duration) {
     container::change(world, host, id, |one| one.state.was_stopped = true);
     let wait = lifecycle::time_to_end(world, host, id, lifecycle::GRACE);
@@ -250,7 +250,7 @@ pub(crate) fn clear_host(world: &mut World, host: HostId, swarm: usize, now: Dur
             is_forced: true,
             with_volumes: true,
         };
-        // It was there a line ago.
+        // A forced removal of a container that was just listed cannot fail.
         let _ = lifecycle::remove(world, host, &container, how, now);
     }
 }
