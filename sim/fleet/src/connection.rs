@@ -1,7 +1,7 @@
-//! The side of the host in a connection.
+//! The host side of a connection.
 //!
-//! It behaves as OpenSSH does without a terminal: when the connection breaks, the processes that were started over it
-//! live on, their standard input ends, and what they write goes nowhere.
+//! This behaves like OpenSSH without a terminal: when a connection drops, its processes keep running, their stdin
+//! reaches EOF, and their output is lost.
 
 mod line;
 pub mod login;
@@ -39,20 +39,20 @@ pub struct Command {
     pub stdout: Box<dyn AsyncRead + Send + Unpin>,
     /// Its standard error.
     pub stderr: Box<dyn AsyncRead + Send + Unpin>,
-    /// How it ends, or why the client will not know.
+    /// Resolves to the exit status, or to the reason why the client receives none.
     pub exit: BoxFuture<'static, Result<Ended, &'static str>>,
 }
 
 /// Why a command was not started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
-    /// The server takes no more sessions over this connection.
+    /// The connection has reached the server's `MaxSessions` limit.
     TooManySessions,
-    /// The connection broke.
+    /// The connection was reset.
     Reset,
 }
 
-/// A connection, as the host has it.
+/// An open connection to a host.
 pub struct Attached {
     fleet: Fleet,
     host: HostId,
@@ -62,7 +62,7 @@ pub struct Attached {
 }
 
 impl Attached {
-    /// Opens a connection to a host that goes through others: it ends with any of them.
+    /// Opens a connection to `host` through the jump hosts in `way`. Disconnecting any of these hosts drops it.
     pub fn open(fleet: &Fleet, host: HostId, way: &[HostId]) -> Self {
         let cut = Cut::default();
         fleet.world(|world| {
@@ -89,7 +89,7 @@ impl Attached {
         self.host
     }
 
-    /// Returns whether it is broken.
+    /// Returns whether the connection has been dropped.
     pub fn is_cut(&self) -> bool {
         self.cut.is_cut()
     }
@@ -99,7 +99,7 @@ impl Attached {
         self.cut.clone()
     }
 
-    /// Breaks it.
+    /// Drops the connection.
     pub fn cut(&self) {
         self.cut.cut();
     }
@@ -108,7 +108,7 @@ impl Attached {
     ///
     /// # Errors
     ///
-    /// Fails where the server takes no more sessions, or a fault breaks the connection.
+    /// Fails if the session limit is reached or a fault drops the connection.
     pub async fn run(&self, line: &str, link: Link) -> Result<Command, Refusal> {
         let most = self.fleet.host(self.host, |host| host.max_sessions);
         if self.sessions.load(Ordering::Relaxed) >= most {
@@ -128,7 +128,7 @@ impl Attached {
         Ok(self.start(asked, pipe(), (number, verdict), link))
     }
 
-    /// Starts what is asked for; `input` is the pipe that it reads.
+    /// Starts a session that reads its stdin from the pipe `input`.
     fn start(
         &self,
         asked: Asked,
@@ -162,7 +162,7 @@ impl Attached {
         tokio::spawn(async move {
             let status = session.run(streams).await;
             sessions.fetch_sub(1, Ordering::Relaxed);
-            // Nobody may be waiting any more.
+            // The receiver may have been dropped.
             let _ = ended.send(status);
         });
         let cut = self.cut.clone();

@@ -1,5 +1,5 @@
-//! The ends of the streams of a command that is run in process: they are gone when their connection
-//! is, and they take the time that bytes take.
+//! The client ends of a command's stdio on an in-process connection. They simulate transfer time and
+//! close when the connection drops.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use crate::cut::Cut;
 use crate::network::Link;
 use crate::stream::{Reader, Writer};
 
-/// An end of a pipe that is gone when its connection is.
+/// A bandwidth-limited pipe end that closes when its connection drops.
 pub(super) struct Line<T> {
     inner: Option<T>,
     cut: Cut,
     meter: Arc<Meter>,
     bandwidth: u64,
-    /// Bytes whose time was not waited for yet.
+    /// Bytes transferred since the last delay.
     owed: u64,
     delay: Option<Pin<Box<Sleep>>>,
 }
@@ -37,7 +37,7 @@ impl<T> Line<T> {
         }
     }
 
-    /// Waits for the time that bytes take; small ones are not worth it.
+    /// Waits for the pending transfer delay, if any. `owe` accumulates short delays into one.
     fn poll_delay(&mut self, context: &mut Context<'_>) -> Poll<()> {
         if let Some(delay) = &mut self.delay {
             if delay.as_mut().poll(context).is_pending() {

@@ -1,4 +1,4 @@
-//! What a login starts.
+//! Starts the login shell of a session.
 
 use std::collections::BTreeSet;
 
@@ -11,31 +11,25 @@ use crate::pam::Given;
 use crate::process::{Ended, Pid};
 use crate::stream::{Reader, Writer};
 
-/// The path that sshd of Debian gives to a user who is not root.
+/// The `PATH` that Debian's sshd sets for non-root users.
 const LOGIN_PATH: &str = "/usr/local/bin:/usr/bin:/bin:/usr/games";
 
-/// What a login starts.
+/// The parameters for starting a login shell.
 #[derive(Debug)]
 pub(crate) struct Login {
-    /// The session of the connection.
     pub(crate) session: u64,
-    /// Who.
     pub(crate) credentials: Credentials,
-    /// The environment.
     pub(crate) environment: Environment,
-    /// What PAM has given to the connection.
+    /// The PAM environment of the connection.
     pub(crate) given: Given,
-    /// What is asked for.
+    /// The command or shell that the client requested.
     pub(crate) asked: Asked,
-    /// Standard input.
     pub(crate) stdin: Reader,
-    /// Standard output.
     pub(crate) stdout: Writer,
-    /// Standard error.
     pub(crate) stderr: Writer,
 }
 
-/// Runs the login shell of a user, as sshd does: a command line, or what comes on its input.
+/// Runs a user's login shell as sshd does: with `-c` and a command line, or reading commands from stdin.
 pub(crate) async fn run_login(fleet: &Fleet, host: HostId, login: Login) -> Ended {
     let passwd = fleet.host(host, |host| host.files.text("/etc/passwd"));
     let passwd = passwd.unwrap_or_default();
@@ -67,7 +61,7 @@ pub(crate) async fn run_login(fleet: &Fleet, host: HostId, login: Login) -> Ende
     }
     environment.extend(fleet.host(host, |host| login.given.for_command(host)));
     if name == "bash" {
-        // Bash counts itself, and takes itself off again where it gives way to another program.
+        // Bash increments `SHLVL`, and decrements it again when it execs another program.
         environment.insert("PWD", home.as_str());
         environment.insert("SHLVL", "0");
     }
@@ -110,13 +104,13 @@ pub async fn run_as_root(fleet: &Fleet, host: HostId, words: &[String]) -> u8 {
     launch.finish().await.status()
 }
 
-/// What somebody who has logged in asks for.
+/// The request that starts a session.
 #[derive(Debug, Clone)]
 pub(crate) enum Asked {
-    /// That a command line is run.
+    /// Run a command line in the login shell.
     Command(String),
-    /// That cmd.exe runs a line, whatever the login shell is: only Windows has that.
+    /// Run a command line in `cmd.exe`, regardless of the login shell. Windows only.
     Cmd(String),
-    /// His login shell.
+    /// Start the login shell without a command.
     Shell,
 }

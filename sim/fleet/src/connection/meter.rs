@@ -1,4 +1,4 @@
-//! Counting what goes over a channel.
+//! Traffic accounting for the channel of a command.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -7,7 +7,7 @@ use crate::handle::Fleet;
 use crate::ids::HostId;
 use crate::traffic::Kind;
 
-/// Counts what goes over a channel.
+/// Counts the bytes and round trips of one command.
 pub(crate) struct Meter {
     fleet: Fleet,
     host: HostId,
@@ -18,7 +18,6 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    /// Makes the meter of a command.
     pub(crate) fn new(fleet: &Fleet, host: HostId, number: u64) -> Self {
         Self {
             fleet: fleet.clone(),
@@ -30,7 +29,7 @@ impl Meter {
         }
     }
 
-    /// Takes note of what was sent to the host.
+    /// Records bytes sent to the host.
     pub(crate) fn sent(&self, bytes: &[u8]) {
         if !self.has_input.swap(true, Ordering::Relaxed)
             && let Some(mark) = mark_of(bytes)
@@ -45,8 +44,7 @@ impl Meter {
         });
     }
 
-    /// Takes note of what the host has sent; returns whether a fault wants the connection to break
-    /// now.
+    /// Records bytes received from the host. Returns whether a fault should drop the connection now.
     pub(crate) fn received(&self, bytes: usize) -> bool {
         if bytes > 0 {
             self.has_output.store(true, Ordering::Relaxed);
@@ -58,7 +56,7 @@ impl Meter {
     }
 }
 
-/// Returns what a mark declares of its command.
+/// Returns the command kind that a marker declares.
 fn kind_of(mark: &str) -> Kind {
     match mark
         .strip_prefix("launchpad-")

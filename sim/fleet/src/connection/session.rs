@@ -1,4 +1,4 @@
-//! One command on a host, whichever connection it came over.
+//! Runs one command on a host, independently of the transport.
 
 use std::time::Duration;
 
@@ -15,43 +15,38 @@ use crate::process::Ended;
 use crate::stream::{Reader, Writer};
 use crate::windows::Shell;
 
-/// How long a command that is to fail waits for the program that it was sent.
+/// How long a command with an injected failure waits for its script on stdin.
 const MARK_LIMIT: Duration = Duration::from_secs(5);
 
 /// The streams of a command.
 pub(crate) struct Streams {
-    /// Standard input.
     pub(crate) stdin: Reader,
-    /// Standard output.
     pub(crate) stdout: Writer,
-    /// Standard error.
     pub(crate) stderr: Writer,
 }
 
-/// One command on its way.
+/// One command to run, with the context of its connection.
 pub(crate) struct Session {
-    /// The fleet.
     pub(crate) fleet: Fleet,
-    /// The host.
     pub(crate) host: HostId,
-    /// Which command of that host, from 1.
+    /// The command's sequence number on the host, from 1.
     pub(crate) number: u64,
-    /// What becomes of it.
+    /// The fault to inject, if any.
     pub(crate) verdict: Option<Verdict>,
-    /// Who has logged in.
+    /// The authenticated user.
     pub(crate) user: String,
-    /// The variables that the connection brings.
+    /// The environment variables set by the connection.
     pub(crate) environment: Environment,
-    /// What PAM has given to the connection.
+    /// The PAM environment of the connection.
     pub(crate) given: Given,
-    /// What is asked for.
+    /// The command or shell that the client requested.
     pub(crate) asked: Asked,
-    /// What breaks the connection.
+    /// The cancellation token of the connection.
     pub(crate) cut: Cut,
 }
 
 impl Session {
-    /// Runs it; returns how it ended, none where nobody will know.
+    /// Runs the command. Returns its exit status, or `None` if a fault keeps that from the client.
     pub(crate) async fn run(self, streams: Streams) -> Option<Ended> {
         let Streams {
             stdin,
@@ -62,8 +57,8 @@ impl Session {
         let before = self.fleet.before_audit(self.host);
         let ended = match &self.verdict {
             Some(Verdict::Fail { status, said }) => {
-                // The program is read for its mark, so that the failure is the command's own.
-                // Who sends none may keep the stream open.
+                // Echo the script's marker, so that the client attributes the failure to the command itself.
+                // The timeout is for clients that send no script and keep stdin open.
                 let program = tokio::time::timeout(MARK_LIMIT, stdin.read_to_end()).await;
                 let program = program.ok().and_then(Result::ok).unwrap_or_default();
                 let mark = mark_of(&program).unwrap_or_default();
@@ -72,7 +67,7 @@ impl Session {
                 } else {
                     format!("{mark} 1\n")
                 };
-                // Nobody may be listening any more.
+                // The client may have disconnected.
                 let _ = stdout.write(opening.as_bytes()).await;
                 let _ = stderr.write(format!("{mark}\n{said}\n").as_bytes()).await;
                 Ended::Code(*status)
@@ -101,7 +96,7 @@ impl Session {
         match first {
             LoginShell::Plain => {}
             LoginShell::Greets => {
-                // Nobody may be listening any more.
+                // The client may have disconnected.
                 let _ = stdout
                     .write(b"Welcome! This is a login shell that greets.\n")
                     .await;
@@ -120,7 +115,7 @@ impl Session {
         if matches!(self.asked, Asked::Shell) && stdout.as_terminal().is_some() {
             for path in ["/run/motd.dynamic", "/etc/motd"] {
                 let text = files.text(path).unwrap_or_default();
-                // Nobody may be listening any more.
+                // The client may have disconnected.
                 let _ = stdout.write(text.as_bytes()).await;
             }
         }
@@ -139,7 +134,7 @@ impl Session {
 }
 
 impl Session {
-    /// Starts what the SSH server of a Windows host starts: cmd.exe, or PowerShell.
+    /// Runs the request on a Windows host, in `cmd.exe` or PowerShell.
     async fn log_in_to_windows(&self, stdin: Reader, stdout: Writer, stderr: Writer) -> Ended {
         let shell = self.fleet.host(self.host, |host| {
             host.windows.as_ref().map(|windows| windows.shell)
@@ -164,7 +159,7 @@ impl Session {
     }
 }
 
-/// Returns the mark of a program: the word that it prints first.
+/// Returns the marker of a script: the `launchpad-…` token that it prints first.
 pub(super) fn mark_of(program: &[u8]) -> Option<&str> {
     let start = std::str::from_utf8(program.get(..program.len().min(200))?).ok()?;
     let at = start.find("launchpad-")?;

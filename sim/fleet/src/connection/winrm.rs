@@ -1,4 +1,4 @@
-//! Windows Remote Management: the service of a host.
+//! The Windows Remote Management (WinRM) service of a host.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -25,26 +25,26 @@ use crate::pipe::Awaited;
 use crate::process::Signal;
 use crate::stream::watched_pipe;
 
-/// Where Windows keeps its accounts. The service needs their passwords.
+/// The Windows account database, from which the service reads passwords.
 const ACCOUNTS: &str = "/C:/Windows/System32/config/SAM";
 
-/// What Windows says of a program that Ctrl-C has ended.
+/// The exit code of a program ended by Ctrl-C (`STATUS_CONTROL_C_EXIT`).
 const INTERRUPTED: u32 = 0xC000_013A;
 
-/// How many bytes are on their way at most.
+/// The maximum number of bytes in flight on a connection.
 const MOST: usize = 256 << 10;
 
-/// Gives the user who logs in to a host a password.
+/// Sets the password of a host's login user.
 pub(crate) fn set_password(host: &mut Host, password: &str, now: Duration) {
     let text = format!("{}:{password}\n", host.login);
     let root = Credentials::root();
     let (directory, _) = crate::files::split(ACCOUNTS);
-    // Nothing of these is in the way; a password that is not there is refused.
+    // These should not fail. If they do, logins with this password are rejected.
     let _ = host.files.make_dirs(directory, 0o755, &root, now);
     let _ = host.files.write(ACCOUNTS, text, 0o600, &root, now);
 }
 
-/// Gives the user who logs in to a host a password, if he has none yet.
+/// Sets the password of a host's login user, unless one is already set.
 pub fn expect_password(fleet: &Fleet, host: HostId, password: &str) {
     let now = fleet.time_of(host);
     fleet.host(host, |host| {
@@ -54,11 +54,11 @@ pub fn expect_password(fleet: &Fleet, host: HostId, password: &str) {
     });
 }
 
-/// The service of a host.
+/// The running WinRM service of a host.
 pub struct Listening {
     remote: Arc<Remote>,
     service: Service,
-    /// The boot that its shells were made in.
+    /// The boot time at the last connection. Remote shells do not survive a reboot.
     booted: AtomicU64,
 }
 
@@ -73,12 +73,12 @@ impl Listening {
         }
     }
 
-    /// Returns what breaks the connections that are made now.
+    /// Returns the cancellation token for new connections.
     pub fn cut(&self) -> Cut {
         self.remote.cut()
     }
 
-    /// Returns a stream to the service, which ends when it is cut.
+    /// Opens a connection to the service. The stream ends if a fault drops the connection.
     pub fn open(&self) -> DuplexStream {
         let booted = self.remote.booted();
         if self.booted.swap(booted, Ordering::Relaxed) != booted {
@@ -104,22 +104,22 @@ impl Listening {
     }
 }
 
-/// A host as its service sees it.
+/// The adapter through which the WinRM service accesses a simulated host.
 pub struct Remote {
     fleet: Fleet,
     host: HostId,
-    /// Whether plain messages and logins with the password are taken.
+    /// Whether unencrypted messages and Basic authentication are allowed.
     pub is_lax: bool,
-    /// Is told when the input of a command is waited for.
+    /// Notified when a command blocks on stdin.
     pub(crate) watch: Option<Arc<dyn Awaited>>,
     cut: Mutex<Cut>,
 }
 
 impl Remote {
-    /// Returns a host that takes encrypted messages only.
+    /// Creates an adapter that only allows encrypted messages.
     pub fn new(fleet: &Fleet, host: HostId) -> Self {
         let cut = Cut::default();
-        // The first connection brings another one.
+        // Start with a cancelled token, so that the first connection creates and registers a new one.
         cut.cut();
         Self {
             fleet: fleet.clone(),
@@ -144,7 +144,7 @@ impl Remote {
         cut.clone()
     }
 
-    /// Starts a command line; returns nothing if the connection breaks first.
+    /// Starts a command line. Returns `None` if the connection drops first.
     fn run(&self, order: &Order) -> Option<Running> {
         let (number, verdict) = self.fleet.before_command(self.host);
         if verdict == Some(Verdict::LoseBefore) {
@@ -154,7 +154,7 @@ impl Remote {
         self.fleet.count(self.host, |traffic| traffic.commands += 1);
         // Commands belong to their shell, which outlives the connections to it.
         let attached = Attached::new(&self.fleet, self.host, Cut::default());
-        // The wire has its own time.
+        // The transport already accounts for network delay.
         let link = Link {
             latency: Duration::ZERO,
             jitter: Duration::ZERO,
@@ -194,7 +194,7 @@ impl Remote {
                     host.processes.signal_session(session, signal, "root");
                 });
                 if stop == Stop::Terminate {
-                    // One that hangs has no process.
+                    // A command hung by a fault has no process to kill.
                     is_stopped.store(true, Ordering::Relaxed);
                     own.cut();
                 }
@@ -245,7 +245,7 @@ impl Machine for Remote {
     async fn start(&self, order: Order) -> Running {
         match self.run(&order) {
             Some(running) => running,
-            // The client is cut off before it hears of it.
+            // The connection has dropped, so the client gets no response.
             None => std::future::pending().await,
         }
     }

@@ -1,4 +1,4 @@
-//! What goes wrong by chance.
+//! Generates random fault events.
 
 use std::time::Duration;
 
@@ -11,21 +11,21 @@ use super::value::{Size, Time};
 use crate::access::TROUBLES;
 use crate::handle::Fleet;
 
-/// Where something happens: at which command that a host is sent, from 1.
+/// The command at which a fault is injected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     /// The host, by name.
     pub host: String,
-    /// The number of the command.
+    /// The command's sequence number on that host, from 1.
     pub command: u64,
 }
 
-/// Steps of a bootstrapper, at which it may fail.
+/// The steps at which a bootstrapper can fail.
 const POINTS: &[&str] = &[
     "started", "checked", "pulled", "stored", "deployed", "finished",
 ];
 
-/// What can happen, how often of a hundred times, and for how many seconds.
+/// Each kind of fault, with its relative weight and its range of durations in seconds.
 const CHANCES: &[(What, u32, (u64, u64))] = &[
     (What::FailCommand, 19, (0, 0)),
     (What::LoseAnswer, 14, (0, 0)),
@@ -48,7 +48,7 @@ const CHANCES: &[(What, u32, (u64, u64))] = &[
     (What::ApiAnswers, 6, (5, 120)),
 ];
 
-/// What an API answers when it is not well: to which path, and with which status.
+/// The paths and HTTP statuses of injected API responses.
 const ANSWERS: &[(&str, u16)] = &[
     ("/_ping", 500),
     ("/_ping", 200),
@@ -58,7 +58,7 @@ const ANSWERS: &[(&str, u16)] = &[
     ("/nodes", 500),
 ];
 
-/// Draws what happens at a place; `others` are hosts that its host may be cut off from.
+/// Generates a random event at `place`. `others` are the candidates for the other side of a partition.
 pub fn draw(rng: &mut SmallRng, fleet: &Fleet, place: Place, others: &[String]) -> EventSpec {
     let chosen = CHANCES.choose_weighted(rng, |(_, weight, _)| *weight);
     // The weights are positive.
@@ -93,7 +93,7 @@ pub fn draw(rng: &mut SmallRng, fleet: &Fleet, place: Place, others: &[String]) 
         }
         _ => {}
     }
-    // There is nothing that it could be cut off from.
+    // Fall back to an sshd restart if the fault needs another host or a site, and there is none.
     let has_none = (what == What::Part && event.from.is_none())
         || (what == What::SiteDown && event.site.is_none());
     if has_none {
@@ -103,10 +103,10 @@ pub fn draw(rng: &mut SmallRng, fleet: &Fleet, place: Place, others: &[String]) 
     event
 }
 
-/// How many commands hosts are sent at least by an apply on bare hosts.
+/// The minimum number of commands that `apply` sends to a fresh host.
 const COMMANDS: u64 = 14;
 
-/// Draws so many events for the hosts of a fleet.
+/// Generates `count` random events for the hosts of a fleet.
 pub(super) fn events(fleet: &Fleet, seed: u64, count: u32) -> Vec<EventSpec> {
     let mut rng = SmallRng::seed_from_u64(seed);
     let names = fleet.world(|world| {

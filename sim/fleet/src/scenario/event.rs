@@ -1,4 +1,4 @@
-//! What goes wrong.
+//! Scenario events, and their conversion to faults.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,50 +13,50 @@ use crate::handle::Fleet;
 use crate::host::ApiAnswer;
 use crate::ids::HostId;
 
-/// Something that goes wrong.
+/// A fault and its trigger, as written in a scenario.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct EventSpec {
-    /// How long after the start.
+    /// Triggers the fault at this time after the start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<Time>,
-    /// At which command that the host is sent, from 1.
+    /// Triggers the fault at the nth command sent to the host, counted from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub command: Option<u64>,
     /// The host, by address or name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// What happens.
+    /// The kind of fault.
     #[serde(rename = "do")]
     pub what: What,
-    /// What is the matter with the way to the host, or with its login.
+    /// The connection or login problem, for `access`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<Trouble>,
-    /// For how long.
+    /// The duration of the fault.
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
-    /// The other host, where two are cut off from each other.
+    /// The other host of a network partition.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// The site.
+    /// The name of the affected external server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub site: Option<String>,
-    /// The exit status of a command that fails, or the status of an answer.
+    /// The exit status for `fail-command`, or the HTTP status for `api-answers`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<u16>,
-    /// The path of the API that is answered for (`/api/clientbundle`).
+    /// The request path for `api-answers` (`/api/clientbundle`).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
-    /// What it says.
+    /// The error message or response body.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    /// After how many bytes a connection breaks.
+    /// The byte limit for `cut-after`, or the bytes per second for `site-slow`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes: Option<Size>,
-    /// How many images a registry hands out.
+    /// The number of pulls that a registry allows before rate limiting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pulls: Option<u32>,
-    /// By how many seconds a clock jumps.
+    /// The size of a clock jump, in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
     /// Where a bootstrapper fails: `started`, `checked`, `pulled`, `stored`, `deployed`, `finished`.
@@ -64,7 +64,7 @@ pub struct EventSpec {
     pub point: Option<String>,
 }
 
-/// What happens.
+/// The kind of fault that an event injects.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[expect(
@@ -106,13 +106,12 @@ pub enum What {
 }
 
 impl EventSpec {
-    /// Returns whether it happens to a command, and not to a host or what is around it.
+    /// Returns whether the event affects a single command, as opposed to a host, the network or a site.
     pub fn is_of_command(&self) -> bool {
         self.verdict().is_some()
     }
 
-    /// Returns whether its time has come: whether so much of the run has passed, or its host was
-    /// sent so many commands.
+    /// Returns whether the run has reached the time or command number that triggers the event.
     pub fn has_come(&self, fleet: &Fleet, start: Duration) -> bool {
         match (self.command, &self.host) {
             (Some(number), Some(name)) => fleet.world(|world| {
@@ -166,7 +165,7 @@ impl EventSpec {
     fn verdict(&self) -> Option<Verdict> {
         Some(match self.what {
             What::FailCommand => Verdict::Fail {
-                // What is greater is refused before it is planned.
+                // `plan` rejects statuses above 255.
                 status: u8::try_from(self.status.unwrap_or(1)).unwrap_or(u8::MAX),
                 said: self
                     .text
@@ -181,7 +180,7 @@ impl EventSpec {
         })
     }
 
-    /// Returns what an API answers: that it is not available, without a word.
+    /// Returns the path and response for `api-answers`. The status defaults to 503.
     fn api_answer(
         &self,
         wrong: &dyn Fn(String) -> ScenarioError,

@@ -1,4 +1,4 @@
-//! Scenarios: what hosts are like and what goes wrong, as YAML.
+//! Scenarios: host properties and faults, described in YAML.
 //!
 //! ```yaml
 //! hosts:
@@ -7,7 +7,7 @@
 //!   disk: 20GB
 //!   latency: 40ms
 //! events:
-//! - at: 2m30s             # after the start; or `command: 12`, the twelfth that the host is sent
+//! - at: 2m30s             # after the start; or `command: 12`, at the host's twelfth command
 //!   host: 10.0.0.3
 //!   do: reboot
 //! - at: 1m
@@ -15,7 +15,7 @@
 //!   site: repos.mirantis.com
 //!   for: 45s
 //! random-events: 2        # and two more, drawn from the seed
-//! workloads:              # pods of users, in the Kubernetes of the cluster
+//! workloads:              # user workloads in the cluster's Kubernetes
 //! - name: web
 //!   replicas: 2
 //!   min-available: 1
@@ -51,38 +51,38 @@ pub use workload::{KindSpec, WorkloadSpec};
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
 pub struct Scenario {
-    /// Where chance comes from, unless the command line says it.
+    /// The random seed. The command line overrides it.
     pub seed: Option<u64>,
-    /// The link of all hosts.
+    /// The default network link of all hosts.
     pub network: Option<LinkSpec>,
-    /// What the SSH servers of all hosts are told.
+    /// The default SSH server settings of all hosts.
     pub ssh: Option<SshSpec>,
-    /// What single hosts are like.
+    /// The properties of individual hosts.
     pub hosts: Vec<HostTraits>,
-    /// What goes wrong.
+    /// The faults to inject.
     pub events: Vec<EventSpec>,
-    /// How much else goes wrong: so many events, drawn from the seed.
+    /// The number of additional random events, generated from the seed.
     pub random_events: u32,
-    /// Which pods the Kubernetes of the cluster runs, besides those of MKE.
+    /// The Kubernetes workloads to run in addition to MKE's own.
     pub workloads: Vec<WorkloadSpec>,
-    /// Positions of its parts in the text.
+    /// The source positions of the entries.
     #[serde(skip)]
     pub places: Places,
 }
 
-/// A link.
+/// The properties of a network link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinkSpec {
-    /// How long a packet takes, one way (`20ms`).
+    /// The one-way latency (`20ms`).
     pub latency: Option<Time>,
-    /// By how much longer it may take (`5ms`); felt at real sockets only.
+    /// The maximum additional latency (`5ms`). Only applies to real sockets.
     pub jitter: Option<Time>,
     /// Bytes per second (`10MB`).
     pub bandwidth: Option<Size>,
 }
 
-/// What a host is like.
+/// The properties of one host.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct HostTraits {
@@ -90,43 +90,43 @@ pub struct HostTraits {
     pub host: String,
     /// Its operating system.
     pub os: Option<String>,
-    /// Its processor: `amd64` or `arm64`.
+    /// The CPU architecture: `amd64` or `arm64`.
     pub architecture: Option<Architecture>,
-    /// What runs its services: `systemd` or `openrc`.
+    /// The init system: `systemd` or `openrc`.
     pub init: Option<InitSpec>,
-    /// What SELinux does, where its system has it.
+    /// The SELinux mode, if the operating system has SELinux.
     pub selinux: Option<SeLinuxSpec>,
     /// Whether it runs in FIPS mode.
     #[serde(default)]
     pub fips: bool,
-    /// Whether it is registered with Red Hat, where its system is RHEL.
+    /// Whether the host is registered with Red Hat. Only applies to RHEL.
     pub subscription: Option<bool>,
-    /// How many bytes its disk holds.
+    /// The disk size.
     pub disk: Option<Size>,
-    /// How much memory it has.
+    /// The memory size.
     pub memory: Option<Size>,
-    /// How many processors it has.
+    /// The number of CPUs.
     pub processors: Option<u32>,
-    /// How long a packet takes, one way.
+    /// The one-way latency.
     pub latency: Option<Time>,
-    /// By how much longer it may take; felt at real sockets only.
+    /// The maximum additional latency. Only applies to real sockets.
     pub jitter: Option<Time>,
     /// Bytes per second.
     pub bandwidth: Option<Size>,
     /// How its login user becomes root: `free`, `password`, `partial`, `doas`, `none`.
     pub sudo: Option<SudoSpec>,
-    /// What is the matter with the way to it, or with its login, from the start.
+    /// Connection or login problems that are present from the start.
     #[serde(default)]
     pub troubles: Vec<Trouble>,
-    /// What its firewall keeps out.
+    /// The ports that its firewall blocks.
     pub firewall: Option<Wall>,
-    /// By how many seconds its clock is ahead.
+    /// The clock offset in seconds; positive if the clock is ahead.
     pub clock: Option<f64>,
-    /// What its SSH server is told, instead of what those of all hosts are.
+    /// SSH server settings that replace the scenario's defaults.
     pub ssh: Option<SshSpec>,
 }
 
-/// The processor of a host.
+/// The CPU architecture of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Architecture {
@@ -137,7 +137,7 @@ pub enum Architecture {
 }
 
 impl Architecture {
-    /// Returns what `uname -m` says.
+    /// Returns the name that `uname -m` prints.
     pub fn machine(self) -> &'static str {
         match self {
             Self::Amd64 => "x86_64",
@@ -146,7 +146,7 @@ impl Architecture {
     }
 }
 
-/// What runs the services of a host.
+/// The init system of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum InitSpec {
@@ -165,15 +165,15 @@ impl From<InitSpec> for Init {
     }
 }
 
-/// What SELinux does.
+/// An SELinux mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SeLinuxSpec {
-    /// It refuses.
+    /// Policy violations are denied.
     Enforcing,
-    /// It warns.
+    /// Policy violations are only logged.
     Permissive,
-    /// It is off.
+    /// SELinux is disabled.
     Disabled,
 }
 
@@ -199,7 +199,7 @@ pub enum SudoSpec {
     Partial,
     /// `doas` without a password.
     Doas,
-    /// Not at all.
+    /// The user cannot become root.
     None,
 }
 
@@ -215,56 +215,56 @@ impl From<SudoSpec> for Sudo {
     }
 }
 
-/// Returns events as the scenario that repeats them.
+/// Returns the YAML of a scenario that reproduces `events`.
 pub fn text_of(events: &[&EventSpec]) -> String {
     #[derive(Serialize)]
     struct Events<'a> {
         events: &'a [&'a EventSpec],
     }
-    // Words and numbers can always be written.
+    // Serialising strings and numbers cannot fail.
     serde_saphyr::to_string(&Events { events }).unwrap_or_default()
 }
 
-/// Why a scenario cannot be played.
+/// An error in parsing or applying a scenario.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScenarioError {
-    /// It cannot be read.
+    /// The YAML cannot be parsed.
     #[error("{message}")]
     Parse {
-        /// Why not.
+        /// The parser's message.
         message: String,
-        /// Where.
+        /// The position of the error, if known.
         position: Option<Position>,
     },
-    /// An event makes no sense.
+    /// An event is invalid.
     #[error("events[{index}]: {message}")]
     Event {
-        /// Which, from 0.
+        /// The index of the event, from 0.
         index: usize,
-        /// Why not.
+        /// The reason.
         message: String,
     },
-    /// The SSH server of a host cannot be told.
+    /// The SSH server settings cannot be applied.
     #[error("ssh: {0}")]
     Ssh(String),
-    /// It names a host that there is not.
+    /// An entry refers to an unknown host.
     #[error("{entry}: no host `{host}`; the hosts are {known}")]
     Host {
-        /// Where.
+        /// The entry.
         entry: Entry,
-        /// The name.
+        /// The unknown name or address.
         host: String,
-        /// Some that there are.
+        /// The names of existing hosts, possibly truncated.
         known: String,
     },
 }
 
 impl Scenario {
-    /// Reads a scenario.
+    /// Parses a scenario.
     ///
     /// # Errors
     ///
-    /// Fails with line and column where it cannot be read.
+    /// Fails with a line and column if the text is not a valid scenario.
     pub fn parse(text: &str) -> Result<Self, ScenarioError> {
         let is_said = |line: &str| !line.trim().is_empty() && !line.trim().starts_with('#');
         if !text.lines().any(is_said) {
@@ -278,7 +278,7 @@ impl Scenario {
         })
     }
 
-    /// Returns where the text has what an error is about.
+    /// Returns the source position that an error refers to.
     pub fn position_of(&self, error: &ScenarioError) -> Option<Position> {
         match error {
             ScenarioError::Parse { position, .. } => *position,
@@ -288,14 +288,14 @@ impl Scenario {
         }
     }
 
-    /// Returns what a host is like, if the scenario says anything of it.
+    /// Returns the first host entry that matches any of `names`.
     pub fn traits_of(&self, names: &[&str]) -> Option<&HostTraits> {
         self.hosts
             .iter()
             .find(|traits| names.contains(&traits.host.as_str()))
     }
 
-    /// Returns it with the events that the seed draws for a fleet, and none left to be drawn.
+    /// Replaces `random_events` with concrete events generated from `seed`.
     #[must_use]
     pub fn drawn(mut self, fleet: &Fleet, seed: u64) -> Self {
         let count = std::mem::take(&mut self.random_events);
@@ -303,18 +303,17 @@ impl Scenario {
         self
     }
 
-    /// Returns the events whose time has not come, where the run began after so much of the time of
-    /// the fleet.
+    /// Returns the events that have not been triggered. `start` is the fleet's elapsed time when the run began.
     pub fn missed(&self, fleet: &Fleet, start: Duration) -> Vec<&EventSpec> {
         let is_missed = |event: &&EventSpec| !event.has_come(fleet, start);
         self.events.iter().filter(is_missed).collect()
     }
 
-    /// Judges whether it can be played on a fleet.
+    /// Validates the scenario against a fleet without applying it.
     ///
     /// # Errors
     ///
-    /// Fails where an event makes no sense or names no host.
+    /// Fails if an event is invalid or a host is unknown.
     pub fn check(&self, fleet: &Fleet) -> Result<(), ScenarioError> {
         for (index, event) in self.events.iter().enumerate() {
             event.plan(fleet, index)?;
@@ -328,11 +327,11 @@ impl Scenario {
         Ok(())
     }
 
-    /// Applies links and clocks, and lets everything go wrong when it should: times count from now.
+    /// Applies the host settings, adds the workloads and schedules the faults. Event times count from now.
     ///
     /// # Errors
     ///
-    /// Fails where an event makes no sense or names no host; then nothing is applied.
+    /// Fails before changing anything if an event is invalid or a host is unknown. Applying SSH settings can also fail.
     pub fn apply(&self, fleet: &Fleet) -> Result<(), ScenarioError> {
         let mut planned = Vec::new();
         for (index, event) in self.events.iter().enumerate() {

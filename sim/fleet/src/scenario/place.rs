@@ -17,7 +17,7 @@ pub struct Position {
     pub column: usize,
 }
 
-/// A part of a scenario.
+/// An entry in one of a scenario's lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Entry {
     /// An event, counted from 0.
@@ -38,7 +38,7 @@ impl fmt::Display for Entry {
     }
 }
 
-/// Positions of the parts of a scenario.
+/// The source positions of a scenario's entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Places {
     events: Vec<Option<Position>>,
@@ -56,7 +56,7 @@ struct Outline {
 }
 
 impl Places {
-    /// Reads them of a text that is a scenario.
+    /// Extracts the positions from a scenario's YAML.
     pub(super) fn of(text: &str) -> Self {
         let outline: Outline = serde_saphyr::from_str(text).unwrap_or_default();
         let all = |entries: Vec<Spanned<IgnoredAny>>| {
@@ -70,7 +70,7 @@ impl Places {
         }
     }
 
-    /// Returns where a part stands; nothing for events that chance has drawn.
+    /// Returns the position of an entry, or `None` for a randomly generated event.
     pub fn at(&self, entry: Entry) -> Option<Position> {
         let (places, index) = match entry {
             Entry::Event(index) => (&self.events, index),
@@ -88,7 +88,7 @@ fn position(location: Location) -> Option<Position> {
     })
 }
 
-/// Returns the error of a text that cannot be read, with its position apart from the message.
+/// Converts a YAML error, keeping its position separate from the message.
 pub(super) fn parse_error(error: &serde_saphyr::Error) -> ScenarioError {
     let message = DefaultMessageFormatter.format_message(error.without_snippet());
     ScenarioError::Parse {

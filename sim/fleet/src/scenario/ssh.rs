@@ -1,4 +1,4 @@
-//! What the SSH servers of hosts are told: keys of a scenario that become a file of the host.
+//! The SSH server settings of a scenario, which are written to an `sshd_config` drop-in on the host.
 
 use std::fmt::Write as _;
 
@@ -10,40 +10,39 @@ use crate::handle::Fleet;
 use crate::host::Host;
 use crate::ids::HostId;
 
-/// Where it is written.
 const PATH: &str = "/etc/ssh/sshd_config.d/10-scenario.conf";
 
-/// What the SSH server of a host is told.
+/// The SSH server settings of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
 pub struct SshSpec {
-    /// How many may be about to log in: `start:rate:full`.
+    /// The limit on concurrent unauthenticated connections: `start:rate:full`.
     pub max_startups: Option<String>,
     /// How many sessions a connection may have.
     pub max_sessions: Option<u64>,
-    /// How long somebody may take to log in.
+    /// The timeout for authentication.
     pub login_grace_time: Option<Time>,
-    /// What is said before anybody has logged in.
+    /// The banner sent before authentication.
     pub banner: Option<String>,
-    /// How somebody may log in.
+    /// The allowed authentication methods.
     pub methods: Vec<Method>,
-    /// The password of the user who logs in; `root` may use one then, too.
+    /// The login user's password. Setting it also enables `PermitRootLogin`.
     pub password: Option<Password>,
-    /// Key exchanges.
+    /// Key exchange algorithms.
     pub kex: Vec<String>,
     /// Ciphers.
     pub ciphers: Vec<String>,
     /// Message authentication codes.
     pub macs: Vec<String>,
-    /// Algorithms of host keys.
+    /// Host key algorithms.
     pub host_key_algorithms: Vec<String>,
-    /// Variables of the client that are taken (`LANG`, `LC_*`).
+    /// The environment variables accepted from the client (`LANG`, `LC_*`).
     pub accept_env: Vec<String>,
-    /// The only command that anybody may run.
+    /// A command that runs in place of the one that the client requests.
     pub force_command: Option<String>,
 }
 
-/// A password, which nothing shows.
+/// A password, redacted in `Debug` output.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(transparent)]
 pub struct Password(String);
@@ -54,7 +53,7 @@ impl std::fmt::Debug for Password {
     }
 }
 
-/// How somebody may log in.
+/// An SSH authentication method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Method {
@@ -67,7 +66,7 @@ pub enum Method {
 }
 
 impl SshSpec {
-    /// Returns it as sshd_config(5) has it.
+    /// Formats the settings in `sshd_config(5)` syntax.
     pub fn text(&self) -> String {
         let mut text = String::from("# Written by the scenario.\n");
         let mut put = |key: &str, value: Option<String>| {
@@ -116,11 +115,11 @@ impl SshSpec {
         text
     }
 
-    /// Lets the server of a host be told so.
+    /// Applies the settings to a host.
     ///
     /// # Errors
     ///
-    /// Fails where the host refuses the file, or the password.
+    /// Fails if a file cannot be written or the password cannot be set.
     pub(super) fn apply(&self, fleet: &Fleet, host: HostId) -> Result<(), String> {
         let now = fleet.time_of(host);
         let written = fleet.host(host, |host| self.write(host, now));

@@ -1,11 +1,11 @@
-//! Times and sizes, as people write them.
+//! Human-readable durations, sizes and amounts.
 
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize, Serializer};
 
-/// A time, as in `250ms`, `2m30s`, `1h`.
+/// A duration, such as `250ms`, `2m30s` or `1h`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub struct Time(pub Duration);
@@ -74,13 +74,13 @@ impl TryFrom<String> for Size {
     }
 }
 
-/// A number of things, as in `2`, or a share of them, as in `50%`.
+/// A count (`2`) or a percentage (`50%`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub enum Amount {
-    /// So many.
+    /// An absolute number.
     Count(usize),
-    /// So many of a hundred.
+    /// A percentage.
     Percent(usize),
 }
 

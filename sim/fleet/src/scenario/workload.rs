@@ -1,4 +1,4 @@
-//! Pods of users, in the Kubernetes of the cluster.
+//! The Kubernetes user workloads of a scenario.
 
 use serde::Deserialize;
 
@@ -7,20 +7,20 @@ use super::{Entry, ScenarioError, find};
 use crate::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
 use crate::handle::Fleet;
 
-/// Something that runs pods, with its disruption budget.
+/// A Kubernetes workload and its disruption budget.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct WorkloadSpec {
-    /// Its name; its pods have it in the label `app`.
+    /// The name, also used as the `app` label of its pods.
     pub name: String,
-    /// Its namespace; `default` without.
+    /// The namespace. Defaults to `default`.
     pub namespace: Option<String>,
-    /// What it is; a ReplicaSet without.
+    /// The kind of workload. Defaults to a ReplicaSet.
     #[serde(default)]
     pub kind: KindSpec,
-    /// How many pods it has; 1 without.
+    /// The number of pods. Defaults to 1.
     pub replicas: Option<usize>,
-    /// The hosts of the first pods, in turn, by address or name.
+    /// The hosts that the initial pods are assigned to in turn, by address or name.
     #[serde(default)]
     pub hosts: Vec<String>,
     /// Whether its pods have data in an `emptyDir`.
@@ -29,22 +29,22 @@ pub struct WorkloadSpec {
     /// Whether its pods share a `ReadWriteOnce` volume.
     #[serde(default)]
     pub shared_volume: bool,
-    /// Whether its pods have a finalizer that nobody removes.
+    /// Whether its pods have a finalizer that is never removed.
     #[serde(default)]
     pub finalizer: bool,
-    /// How long a pod may take to end; 30 s without.
+    /// The termination grace period. Defaults to 30 s.
     pub grace: Option<Time>,
-    /// How long it takes.
+    /// How long a pod actually takes to terminate.
     pub ends_in: Option<Time>,
     /// How long a pod takes to be ready.
     pub starts_in: Option<Time>,
-    /// How many of its pods have to be there (`2`, `50%`).
+    /// The `minAvailable` of the disruption budget (`2`, `50%`).
     pub min_available: Option<Amount>,
-    /// How many of its pods may be missing.
+    /// The `maxUnavailable` of the disruption budget.
     pub max_unavailable: Option<Amount>,
 }
 
-/// What runs pods.
+/// The kind of owner that manages a workload's pods.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[expect(
@@ -62,11 +62,11 @@ pub enum KindSpec {
 }
 
 impl WorkloadSpec {
-    /// Returns what is to run, and what protects it.
+    /// Builds the workload and its disruption budget.
     ///
     /// # Errors
     ///
-    /// Fails where it names a host that there is not.
+    /// Fails if `hosts` contains an unknown host.
     pub(super) fn plan(
         &self,
         fleet: &Fleet,
