@@ -1,8 +1,7 @@
-//! What is outside of the fleet: the package repositories of Mirantis and of the distribution.
+//! Servers outside the fleet: the package repositories of Mirantis and of the distributions.
 //!
-//! Packages, units and the scripts of their maintainers are those of the lab; names and sizes of
-//! archives were recorded there. The version that a channel leads to is the newest one of its line
-//! in the release notes of MCR.
+//! Packages, units and maintainer scripts match the lab, where archive names and sizes were recorded.
+//! A channel provides the newest version of its release series, according to the MCR release notes.
 
 pub(crate) mod index;
 pub(crate) mod rpm;
@@ -32,8 +31,8 @@ const CONTAINERD_POSTINST: &str = include_str!("../data/engine/containerd.io.pos
 
 const CONTAINERD_PRERM: &str = include_str!("../data/engine/containerd.io.prerm");
 
-/// The script of the engine's service for other inits than systemd, and what the scripts of its package
-/// do with it, as debhelper has it (`dh_installinit`).
+/// The engine's init script for hosts without systemd. The maintainer script fragments below manage
+/// it as debhelper's `dh_installinit` does.
 const ENGINE_INIT: &str = include_str!("../data/openrc/docker.sh");
 
 const ENGINE_INIT_POSTINST: &str = r#"
@@ -51,16 +50,16 @@ const ENGINE_INIT_POSTRM: &str = r#"
 if [ "$1" = purge ] && [ ! -d /run/systemd/system ]; then update-rc.d docker remove; fi
 "#;
 
-/// The fingerprint of the key of the repository.
+/// The fingerprint of the repository's signing key.
 const MIRANTIS_KEY: &str = "DD911E995A64A202E85907D6BC14F10B6D085F96";
 
-/// The suites of Ubuntu that there are packages for.
+/// The Ubuntu suites that have packages.
 const SUITES: [&str; 4] = ["focal", "jammy", "noble", "resolute"];
 
-/// The architectures of Debian that there are packages for.
+/// The Debian architectures that have packages.
 const ARCHITECTURES: [&str; 2] = ["amd64", "arm64"];
 
-/// A package that the engine recommends: it comes along, and nothing needs it.
+/// A package that the engine recommends: installed by default, but not required.
 struct Adapter {
     name: &'static str,
     version: &'static str,
@@ -75,7 +74,7 @@ const CRI_DOCKERD: Adapter = Adapter {
     summary: "An adapter between the engine and Kubernetes",
 };
 
-/// The newest version of a line, and the containerd that it comes with.
+/// Each release series, with its newest version and the matching containerd version.
 const LINES: &[(&str, &str, &str)] = &[
     ("20.10", "20.10.24", "1.6.20"),
     ("23.0", "23.0.17", "1.6.36"),
@@ -84,18 +83,18 @@ const LINES: &[(&str, &str, &str)] = &[
     ("29.0", "29.0.4", "2.1.5"),
 ];
 
-/// The line of channels that name none (`stable`, `test`).
+/// The release series of channels without a version (`stable`, `test`).
 const NEWEST: &str = "25.0";
 
 /// A package of the distribution.
 struct Known {
     name: &'static str,
     version: &'static str,
-    /// Bytes to fetch.
+    /// The download size in bytes.
     size: u64,
-    /// Bytes installed.
+    /// The installed size in bytes.
     installed: u64,
-    /// What it brings: a program, or a library.
+    /// The program or library that the package installs.
     file: &'static str,
     depends: &'static [&'static str],
 }
@@ -198,7 +197,7 @@ const ARCHIVE: &[Known] = &[
 ];
 
 impl Fleet {
-    /// Lets a name lead to one of several hosts, as a load balancer does.
+    /// Adds a DNS name that resolves to one of several hosts, like a load balancer.
     pub fn balance(&self, name: &str, hosts: Vec<HostId>) {
         self.world(|world| {
             world.network.has_dns = true;
@@ -235,7 +234,7 @@ impl Fleet {
         self.add_archive_at("archive.example.com");
     }
 
-    /// Adds a copy of the archive of the distribution on another site.
+    /// Adds a mirror of the distribution's archive on `site`.
     pub fn add_archive_at(&self, site: &str) {
         self.add_site(site, BTreeMap::new());
         let packages: Vec<Arc<Package>> = ARCHIVE.iter().map(archive_package).collect();
@@ -255,15 +254,15 @@ impl Fleet {
         self.add_rpm_archive_at(site);
     }
 
-    /// Adds the channels of all lines to the repository of the engine at a base address (`repoURL`), as
-    /// a cluster that is upgraded needs more than its own.
+    /// Adds the stable channel of every release series to the engine repository at `base` (`repoURL`).
+    /// Upgrades need more than one channel.
     pub fn add_engine_channels(&self, base: &str) {
         for (line, ..) in LINES {
             self.add_engine_repository(base, &format!("stable-{line}"));
         }
     }
 
-    /// Adds the repository of the engine at a base address (`repoURL`), with a channel.
+    /// Adds a channel to the engine repository at the URL `base` (`repoURL`).
     pub fn add_engine_repository(&self, base: &str, channel: &str) {
         self.add_rpm_engine_repositories(base, channel);
         self.add_windows_packages(base, channel);
@@ -300,8 +299,8 @@ impl Fleet {
     }
 }
 
-/// Returns whether the vendor has packages of a channel for a system: a suite of Ubuntu, or the tag of
-/// rpm packages (`el9`). As its tests noted it on 2026-11-03.
+/// Returns whether the vendor publishes a channel for `system`, which is an Ubuntu suite or an RPM
+/// dist tag (`el9`). Based on the vendor's tests as of 2026-11-03.
 pub fn is_offered(channel: &str, system: &str) -> bool {
     let (version, _) = versions_of(channel);
     let mut numbers = version.split('.').map(|part| part.parse().unwrap_or(0));
@@ -314,9 +313,9 @@ pub fn is_offered(channel: &str, system: &str) -> bool {
     }
 }
 
-/// Returns the versions of the engine and of containerd that a channel leads to.
+/// Returns the engine and containerd versions that a channel provides.
 pub fn versions_of(channel: &str) -> (String, &'static str) {
-    // Packages that meet FIPS are in a directory below the channel (`stable-29.2.1/fips`).
+    // FIPS packages are in a subdirectory of the channel (`stable-29.2.1/fips`).
     let channel = channel.split('/').next().unwrap_or(channel);
     let wanted = channel.split('-').find(|part| {
         part.contains('.')

@@ -1,7 +1,6 @@
-//! Operating systems as data: what a host is before anybody has touched it.
+//! Operating system profiles: the files, packages and units of a freshly installed host.
 //!
-//! The form of the data is described at the top of `data/ubuntu-22.04.txt`, with where it comes
-//! from.
+//! The header of `data/ubuntu-22.04.txt` describes the format and origin of the data.
 
 pub mod release;
 
@@ -17,13 +16,13 @@ use release::{Kernel, Place, Release, Tools};
 
 const UBUNTU_22_04: &str = include_str!("../data/ubuntu-22.04.txt");
 
-/// What is known of the packages of the base system; its form is described at its top.
+/// Metadata of the base system's packages. The file's header describes the format.
 const PACKAGES: &str = include_str!("../data/debian-12-packages.txt");
 
-/// What Ubuntu 26.04 has otherwise.
+/// How Ubuntu 26.04 differs from 22.04.
 const UBUNTU_26_04: &str = include_str!("../data/ubuntu-26.04.txt");
 
-/// What is known of its packages.
+/// Metadata of the Ubuntu 26.04 packages.
 const PACKAGES_26_04: &str = include_str!("../data/ubuntu-26.04-packages.txt");
 
 /// Returns the summaries of packages, and their paths.
@@ -46,40 +45,40 @@ fn package_facts(data: &'static str) -> BTreeMap<&'static str, (&'static str, Pa
     facts
 }
 
-/// The profile that a host has if nobody asks for another.
+/// The default profile.
 pub const DEFAULT: &str = "ubuntu-22.04";
 
-/// What RHEL and its children have otherwise.
+/// How RHEL and its derivatives differ from Ubuntu 22.04.
 const EL: &str = include_str!("../data/el.txt");
 
-/// What SLES has otherwise than those.
+/// How SLES differs from RHEL.
 const SLES: &str = include_str!("../data/sles.txt");
 
-/// What a host is made of.
+/// The hardware and kernel settings of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hardware {
-    /// How many processors it has.
+    /// The number of CPUs.
     pub processors: u32,
-    /// How many KiB of memory it has.
+    /// The memory size in KiB.
     pub memory_kib: u64,
     /// Its kernel.
     pub kernel: Kernel,
-    /// How many files a process may open at most.
+    /// The limit on open files per process.
     pub open_files: u32,
-    /// What `uname -m` says.
+    /// The architecture, as printed by `uname -m`.
     pub machine: String,
-    /// The name of the host in the kernel.
+    /// The kernel's host name.
     pub host_name: String,
 }
 
-/// What a host is before anybody has touched it.
+/// The state of a freshly installed operating system.
 #[derive(Debug, Clone)]
 pub struct Profile {
     /// Its name (`ubuntu-22.04`).
     pub name: &'static str,
     /// Its family.
     pub family: Family,
-    /// The code name (`jammy`); empty where it has none.
+    /// The code name (`jammy`); empty if there is none.
     pub codename: &'static str,
     /// Its kernel.
     pub kernel: Kernel,
@@ -89,13 +88,13 @@ pub struct Profile {
     pub packages: Packages,
     /// Its units.
     pub systemd: Systemd,
-    /// The incorrect lines and paths of its data. A test checks that there are none.
+    /// The data lines and paths that failed to load. A test checks that there are none.
     pub bad: Vec<String>,
 }
 
 impl Profile {
-    /// Reads a profile for a machine (`x86_64`); `None` where there is none of that name. `now` is
-    /// the time since 1970 at which its files were written.
+    /// Loads a profile for an architecture (`x86_64`). Returns `None` if the name is unknown. `now` is
+    /// the modification time of its files, as Unix time.
     pub fn read(name: &str, machine: &str, now: Duration) -> Option<Self> {
         let release = release::find(name)?;
         let mut profile = Self {
@@ -152,8 +151,8 @@ impl Profile {
     }
 }
 
-/// Reads the data of a profile, line by line. The data is ours: a line that makes no sense is
-/// found by a test, not by a user.
+/// Parses profile data. The data is built in, so invalid lines are collected for a test instead of
+/// being reported to the user.
 struct Reader<'a> {
     profile: &'a mut Profile,
     now: Duration,
@@ -189,7 +188,7 @@ impl<'a> Reader<'a> {
             };
             lines.filter_map(parse).collect::<BTreeMap<String, u32>>()
         };
-        // Data that names none means those of what it adds to.
+        // Data that defines no users or groups inherits them from the base profile.
         for (known, path) in [
             (&mut self.users, "/etc/passwd"),
             (&mut self.groups, "/etc/group"),
@@ -327,7 +326,7 @@ impl<'a> Reader<'a> {
             return Some(());
         }
         if files.exists(path) || files.stat(path, Follow::No, &root).is_ok() {
-            // Data that is read later takes the place of what was there.
+            // Later entries replace earlier ones.
             files.remove_file(path, &root, self.now).ok()?;
         }
         let (parent, _) = crate::files::split(path);
@@ -339,7 +338,7 @@ impl<'a> Reader<'a> {
             .ok()
     }
 
-    /// Removes what a pattern fits: a path, whose last part may have wildcards.
+    /// Removes the paths that match `pattern`. Only the last component may contain wildcards.
     fn remove(&mut self, pattern: &str) {
         let root = Credentials::root();
         let (directory, last) = crate::files::split(pattern);
@@ -356,7 +355,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Writes what the release says of itself, and its packages.
+    /// Adds the release's `os-release` file, repository configuration and RPM packages.
     fn finish(&mut self, release: &Release) {
         if !release.text.is_empty() {
             self.text("/usr/lib/os-release", 0o644, release.text.clone());
@@ -386,7 +385,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Adds what the kernel shows, and devices.
+    /// Adds `/proc` files and device nodes.
     fn add_kernel(&mut self) {
         let live = [
             ("/proc/uptime", Live::Uptime),

@@ -1,4 +1,4 @@
-//! The lists of packages that the servers of repositories have.
+//! The package indexes that APT and RPM repositories serve.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -9,7 +9,7 @@ use crate::packages::rpm::version::Evr;
 use crate::packages::{Package, Repository};
 use crate::web::Url;
 
-/// Returns the list that a server has at an address.
+/// Returns the index file at `url`, if there is one.
 pub(crate) fn page(repositories: &[Repository], url: &Url) -> Option<Vec<u8>> {
     let address = url.path.split('?').next()?;
     if !address.contains("/repodata/") && !address.contains("/Packages") {
@@ -52,7 +52,7 @@ fn of_apt(path: &str, suite: &str, repository: &Repository) -> Option<Vec<u8>> {
     }
 }
 
-/// As createrepo_c writes them.
+/// Returns RPM repository metadata in the format of `createrepo_c`.
 fn of_rpm(path: &str, packages: &[Arc<Package>]) -> Option<Vec<u8>> {
     match path {
         "repodata/repomd.xml" => Some(

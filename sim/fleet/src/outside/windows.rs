@@ -1,4 +1,4 @@
-//! What the vendor's servers have for Windows.
+//! The vendor's downloads for Windows.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,11 @@ use crate::handle::Fleet;
 use crate::web::Url;
 use crate::windows::INSTALLER;
 
-/// Where the installer is.
+/// The site that serves the installer.
 const SITE: &str = "get.mirantis.com";
 
 impl Fleet {
-    /// Adds the packages of a channel for Windows below a base address (`repoURL`), and the installer.
+    /// Adds the installer, and a channel's Windows packages under the URL `base` (`repoURL`).
     pub(super) fn add_windows_packages(&self, base: &str, channel: &str) {
         let Some(parsed) = Url::parse(base.trim_end_matches('/')) else {
             return;

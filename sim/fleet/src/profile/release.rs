@@ -1,4 +1,4 @@
-//! The systems that there are: what os-release says, kernels, and which packages they have.
+//! The simulated OS releases, with their `os-release` files, kernels and packages.
 
 use crate::packages::rpm::relation;
 use crate::packages::{DISTRIBUTION_KEY, Package, PackageFile};
@@ -9,12 +9,12 @@ const EL_PACKAGES: &str = include_str!("../../data/el-packages.txt");
 
 const SLES_PACKAGES: &str = include_str!("../../data/sles-packages.txt");
 
-/// A family of systems.
+/// An operating system family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Family {
     /// Ubuntu: apt and dpkg.
     Debian,
-    /// RHEL and its children: dnf and rpm.
+    /// RHEL and its derivatives: dnf and rpm.
     El,
     /// SLES: zypper and rpm.
     Sles,
@@ -31,7 +31,7 @@ impl Family {
         }
     }
 
-    /// Returns the program that moves files for SFTP.
+    /// Returns the path of the SFTP server program.
     pub fn sftp_server(self) -> &'static str {
         match self {
             Self::Debian => "/usr/lib/openssh/sftp-server",
@@ -42,30 +42,30 @@ impl Family {
     }
 }
 
-/// Whose coreutils and sudo a system has. Its files hold the programs that these are; nothing else asks.
+/// The coreutils and sudo implementations of a release. This only selects the executables in its file tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tools {
     /// GNU coreutils, and the sudo of sudo.ws.
     Gnu,
-    /// Those of uutils but for a few, and sudo-rs: `data/ubuntu-26.04.txt`.
+    /// uutils coreutils (with a few exceptions) and sudo-rs; see `data/ubuntu-26.04.txt`.
     Rust,
 }
 
-/// The kernel of a host, and what engines find in it.
+/// The kernel of a host, and the features that the engine detects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Kernel {
-    /// What `uname -r` says.
+    /// The output of `uname -r`.
     pub release: String,
-    /// What `uname -v` says.
+    /// The output of `uname -v`.
     pub build: String,
-    /// The version of its control groups.
+    /// The cgroup version.
     pub cgroups: u8,
     /// Whether it has AppArmor.
     pub has_apparmor: bool,
 }
 
 impl Default for Kernel {
-    /// That of Ubuntu 22.04.
+    /// Returns the kernel of Ubuntu 22.04.
     fn default() -> Self {
         Self {
             release: "5.15.0-125-generic".to_owned(),
@@ -76,29 +76,29 @@ impl Default for Kernel {
     }
 }
 
-/// A system.
+/// An operating system release.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Release {
     /// Its name (`rocky-9`).
     pub name: &'static str,
     /// Its family.
     pub family: Family,
-    /// Its code name; empty where it has none.
+    /// Its code name; empty if there is none.
     pub codename: &'static str,
     /// Its kernel.
     pub kernel: Kernel,
-    /// Whose coreutils and sudo it has.
+    /// Its coreutils and sudo implementations.
     pub tools: Tools,
-    /// Which column of the packages of its family it has: its major version.
+    /// The major version, which selects a column in the family's package table.
     pub column: &'static str,
-    /// How versions of its packages end (`el9`).
+    /// The dist tag of its packages (`el9`).
     pub dist: &'static str,
-    /// What os-release says; empty for the one that the data of files has.
+    /// The content of `os-release`; empty to keep the file from the profile data.
     pub text: String,
 }
 
 impl Release {
-    /// Returns a value of os-release.
+    /// Looks up a key in `os-release`.
     pub fn value(&self, key: &str) -> Option<&str> {
         let mut lines = self.text.lines().filter_map(|line| line.split_once('='));
         let found = lines.find(|(name, _)| *name == key);
@@ -106,13 +106,13 @@ impl Release {
     }
 }
 
-/// Returns the names of all systems.
+/// Returns the names of all releases.
 pub fn names() -> impl Iterator<Item = &'static str> {
     let lines = RELEASES.lines().filter_map(|line| line.strip_prefix("s "));
     lines.filter_map(|line| line.split(' ').next())
 }
 
-/// Returns a system; `sles-15` is the newest service pack of SLES 15.
+/// Finds a release by name. `sles-15` selects the newest service pack of SLES 15.
 pub fn find(name: &str) -> Option<Release> {
     let exact = names().find(|known| *known == name);
     let of_it = |known: &&'static str| {
@@ -158,16 +158,16 @@ pub fn find(name: &str) -> Option<Release> {
     Some(release)
 }
 
-/// Where a package of a system is.
+/// Whether a package is preinstalled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Place {
-    /// On every host.
+    /// Installed on every host.
     Host,
     /// In the repositories only.
     Repository,
 }
 
-/// Returns the packages of a system of rpm, for a machine.
+/// Returns the packages of an RPM-based release for an architecture.
 pub fn packages(release: &Release, machine: &str) -> Vec<(Place, Package)> {
     let data = match release.family {
         Family::Debian | Family::Windows => return Vec::new(),
@@ -209,8 +209,7 @@ pub fn packages(release: &Release, machine: &str) -> Vec<(Place, Package)> {
     all
 }
 
-/// Returns the package with those modules of the kernel that few need: since EL 10, the ones of iptables
-/// (`xt_*`) are among them.
+/// Returns `kernel-modules-extra`, which contains the iptables modules (`xt_*`) since EL 10.
 fn more_modules(release: &Release, machine: &str) -> Option<Package> {
     let kernel = &release.kernel.release;
     let version = kernel.strip_suffix(".x86_64")?;
@@ -246,7 +245,7 @@ fn package(
     };
     let version = format!("{version}.{}", release.dist);
     let vendor = vendor(release);
-    // As large as packages of a base system are, so that what they take can be said.
+    // An arbitrary but plausible size, for package managers to report.
     let size = 40_000 + 7_919 * name.len() as u64;
     Some(Package {
         summary: words.next().unwrap_or_default().to_owned(),
@@ -268,7 +267,7 @@ fn vendor(release: &Release) -> &'static str {
     }
 }
 
-/// Returns the package that says which system it is.
+/// Returns the package that identifies the release, such as `redhat-release`.
 fn own_package(release: &Release, machine: &str) -> Package {
     let version = release.value("VERSION_ID").unwrap_or_default();
     let id = release.name.split('-').next().unwrap_or_default();
@@ -299,7 +298,7 @@ fn own_package(release: &Release, machine: &str) -> Package {
     package
 }
 
-/// Writes the files by which a host knows the repositories of its distribution, and their macros.
+/// Writes the distribution's repository configuration, release files and RPM macros.
 pub(crate) fn configure(release: &Release, write: &mut dyn FnMut(&str, String)) {
     let pretty = release.value("NAME").unwrap_or_default().to_owned();
     let id = release.value("ID").unwrap_or_default().to_owned();
