@@ -1,4 +1,4 @@
-//! The way to a host and its login, where they are not what they should be.
+//! Faults that affect connecting to a host or logging in to it.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,7 +6,7 @@ use crate::accounts;
 use crate::files::Mount;
 use crate::host::{Host, LoginShell, Sshd, SudoRequirement};
 
-/// What is the matter with the way to a host, or with its login.
+/// A connection or login problem of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[expect(
@@ -31,7 +31,7 @@ pub enum Trouble {
     NoForwarding,
 }
 
-/// All of them.
+/// Every kind of access problem.
 pub const TROUBLES: &[Trouble] = &[
     Trouble::Refused,
     Trouble::Filtered,
@@ -51,7 +51,7 @@ pub const TROUBLES: &[Trouble] = &[
 ];
 
 impl Trouble {
-    /// Returns whether a run comes through in spite of it.
+    /// Returns whether a run is expected to succeed despite this problem.
     pub fn is_harmless(self) -> bool {
         matches!(
             self,
@@ -64,7 +64,7 @@ impl Trouble {
         )
     }
 
-    /// Returns whether new connections meet it, and not those that there are.
+    /// Returns the sshd state that causes this problem, if the problem only affects new connections.
     pub(crate) fn is_of_sshd(self) -> Option<Sshd> {
         Some(match self {
             Self::Refused => Sshd::Down,
@@ -109,7 +109,7 @@ fn shell(is_there: bool, shell: LoginShell) -> LoginShell {
     if is_there { shell } else { LoginShell::Plain }
 }
 
-/// Mounts the file system of a directory once more, with other options; or takes that away.
+/// Mounts the file system under `point` again with `options`, or removes that mount if `is_there` is false.
 fn mount(host: &mut Host, point: &str, options: &str, is_there: bool) {
     if !is_there {
         let is_ours = |mount: &Mount| mount.point == point && mount.options == options;

@@ -1,4 +1,4 @@
-//! Users and groups: `/etc/passwd` and `/etc/group` of the file tree are the truth.
+//! Users and groups, read from `/etc/passwd` and `/etc/group` in a host's file tree.
 
 use crate::files::{Credentials, Files};
 
@@ -7,11 +7,11 @@ use crate::files::{Credentials, Files};
 pub struct Account {
     /// The name.
     pub name: String,
-    /// The id of the user.
+    /// The UID.
     pub uid: u32,
-    /// The id of the first group.
+    /// The GID of the primary group.
     pub gid: u32,
-    /// The full name and what else is there.
+    /// The GECOS field: the full name and other details.
     pub comment: String,
     /// The home directory.
     pub home: String,
@@ -24,9 +24,9 @@ pub struct Account {
 pub struct Group {
     /// The name.
     pub name: String,
-    /// The id.
+    /// The GID.
     pub gid: u32,
-    /// The names of its members, but for those whose first group it is.
+    /// The users that have this as a supplementary group.
     pub members: Vec<String>,
 }
 
@@ -68,7 +68,7 @@ pub fn groups(files: &Files) -> Vec<Group> {
     text.lines().filter_map(parse).collect()
 }
 
-/// Returns the account with a name.
+/// Looks up an account by name.
 pub fn account(files: &Files, name: &str) -> Option<Account> {
     let mut accounts = accounts(files).into_iter();
     accounts
@@ -76,7 +76,7 @@ pub fn account(files: &Files, name: &str) -> Option<Account> {
         .or_else(|| of_windows(files, name))
 }
 
-/// Windows has a directory for each user.
+/// Looks up a Windows account, which exists if its profile directory does.
 fn of_windows(files: &Files, name: &str) -> Option<Account> {
     let home = format!("/C:/Users/{name}");
     (!name.is_empty() && files.exists(&home)).then(|| Account {
@@ -89,12 +89,12 @@ fn of_windows(files: &Files, name: &str) -> Option<Account> {
     })
 }
 
-/// Returns the group with a name.
+/// Looks up a group by name.
 pub fn group(files: &Files, name: &str) -> Option<Group> {
     groups(files).into_iter().find(|one| one.name == name)
 }
 
-/// Returns what the processes of a user run with.
+/// Returns the UID and groups that a user's processes run with.
 pub fn credentials(files: &Files, name: &str) -> Option<Credentials> {
     let account = account(files, name)?;
     let further = groups(files)

@@ -27,7 +27,7 @@ pub enum Sudo {
     Partial,
     /// `doas` without a password; no `sudo`.
     Doas,
-    /// Not at all.
+    /// The user cannot become root.
     None,
 }
 
@@ -36,41 +36,41 @@ pub enum Sudo {
 pub struct HostSpec {
     /// Its host name.
     pub name: String,
-    /// Further names by which DNS knows it.
+    /// Additional DNS names.
     pub aliases: Vec<String>,
     /// The operating system, one of [`crate::profile::names`].
     pub profile: String,
-    /// Its interfaces: name, address, length of the prefix. The first is the way out.
+    /// Interface name, address and prefix length. The first entry gets the default route.
     pub addresses: Vec<(String, IpAddr, u8)>,
-    /// Who logs in; made where the profile has no such user.
+    /// The login user, created if the profile does not have it.
     pub login: String,
     /// How that user becomes root.
     pub sudo: Sudo,
-    /// Who else logs in, without ever becoming root: users of a bastion.
+    /// Additional login users without root access, such as the users of a bastion.
     pub guests: Vec<String>,
-    /// How many processors it has.
+    /// The number of CPUs.
     pub processors: u32,
-    /// How many KiB of memory it has.
+    /// The memory size in KiB.
     pub memory_kib: u64,
-    /// How many bytes its disk holds.
+    /// The disk size in bytes.
     pub disk: u64,
-    /// Its kernel; that of its profile without.
+    /// The kernel. Defaults to the profile's kernel.
     pub kernel: Option<Kernel>,
-    /// What `uname -m` says.
+    /// The architecture, as printed by `uname -m`.
     pub machine: String,
-    /// What runs its services.
+    /// The init system.
     pub init: Init,
-    /// Whether SELinux is enforcing, permissive or disabled; as the profile has it without.
+    /// The SELinux mode. Defaults to the profile's mode.
     pub selinux: Option<SeLinux>,
     /// Whether it runs in FIPS mode.
     pub is_fips: bool,
-    /// Whether it is registered with Red Hat; of no other system.
+    /// Whether the host is registered with Red Hat. Only applies to RHEL.
     pub is_registered: bool,
-    /// Whether it is a container: a system in one, as the lab's hosts are.
+    /// Whether the host is itself a container, like the lab's hosts.
     pub is_container: bool,
-    /// How many files a process may open at most.
+    /// The limit on open files per process.
     pub open_files: u32,
-    /// Further file systems.
+    /// Additional mounts.
     pub mounts: Vec<Mount>,
 }
 
@@ -107,25 +107,25 @@ pub enum BuildError {
     /// There is no such profile.
     #[error("there is no profile `{wanted}`; there are {known}")]
     Profile {
-        /// What was asked for.
+        /// The requested profile.
         wanted: String,
-        /// What there is.
+        /// The available profiles.
         known: String,
     },
-    /// Its system has no OpenRC.
+    /// OpenRC is not available for the profile.
     #[error("there is no OpenRC for `{profile}`; Ubuntu has it")]
     OpenRc {
         /// The profile.
         profile: String,
     },
-    /// Two hosts have one address.
+    /// Two hosts have the same address.
     #[error("the address {address} belongs to two hosts, {one} and {other}")]
     Address {
         /// The address.
         address: IpAddr,
-        /// One of them.
+        /// The existing host.
         one: String,
-        /// The other.
+        /// The new host.
         other: String,
     },
 }
@@ -135,10 +135,10 @@ impl Fleet {
     ///
     /// # Errors
     ///
-    /// Fails where there is no such profile, or the address is taken.
+    /// Fails if the profile is unknown or lacks the init system, or if an address is already in use.
     pub fn add_host(&self, spec: &HostSpec) -> Result<HostId, BuildError> {
         let now = self.epoch();
-        // Files of an operating system are older than the fleet.
+        // The operating system's files predate the fleet.
         let written = now.saturating_sub(Duration::from_secs(30 * 86_400));
         let profile = self.profile(&spec.profile, &spec.machine, written);
         let profile = profile.ok_or_else(|| BuildError::Profile {
@@ -238,7 +238,7 @@ fn build(spec: &HostSpec, profile: &Profile, written: Duration, rng: &mut impl r
     host
 }
 
-/// Makes a host what one with Windows is.
+/// Finishes building a Windows host.
 fn windows(mut host: Host, spec: &HostSpec, written: Duration) -> Host {
     let release = release::find(&spec.profile);
     let value = |key: &str| release.as_ref().and_then(|release| release.value(key));
@@ -256,9 +256,9 @@ fn windows(mut host: Host, spec: &HostSpec, written: Duration) -> Host {
     }
     host.files.change_mount("/", |mount| mount.size = spec.disk);
     let home = format!("/C:/Users/{}", spec.login);
-    // Its SSH server keeps its keys where others do: that is on no drive, and nothing on the host sees it.
+    // Host keys are in `/etc/ssh`, as on Linux. That path is on no drive, so Windows programs cannot see it.
     for directory in [&home, "/etc/ssh"] {
-        // Nothing of these is a file.
+        // Cannot fail: no component of these paths is a file.
         let _ = host
             .files
             .make_dirs(directory, 0o755, &Credentials::root(), written);
@@ -266,8 +266,7 @@ fn windows(mut host: Host, spec: &HostSpec, written: Duration) -> Host {
     host
 }
 
-/// Makes a host what a container is: an engine outside of it has made its root, and has mounted
-/// three of its files.
+/// Gives a host the mounts of a container: an overlay root and the three files that Docker bind-mounts.
 fn contain(host: &mut Host) {
     host.files.change_mount("/", |mount| {
         mount.device = "overlay".to_owned();
@@ -286,7 +285,7 @@ fn contain(host: &mut Host) {
     }
 }
 
-/// Gives a host what runs its services.
+/// Sets up the init system.
 fn init(host: &mut Host, init: Init, written: Duration) {
     match init {
         Init::Systemd => add_processes(host, written),
@@ -313,7 +312,7 @@ fn add_processes(host: &mut Host, started: Duration) {
 
 fn put(host: &mut Host, path: &str, mode: u32, text: String, written: Duration) {
     let root = Credentials::root();
-    // A profile has all directories that are written to here; its test makes sure.
+    // Cannot fail: a test checks that every profile has the parent directories.
     let _ = host.files.write(path, text, mode, &root, written);
 }
 
@@ -335,7 +334,7 @@ fn interfaces(spec: &HostSpec, rng: &mut impl rand::Rng) -> Vec<Interface> {
             continue;
         }
         let bytes: [u8; 4] = rng.random();
-        // The engine makes hardware addresses of addresses.
+        // Docker derives a container's MAC address from its IPv4 address.
         let (maker, bytes) = match address {
             IpAddr::V4(four) if spec.is_container => ("02:42", four.octets()),
             _ => ("52:54", bytes),
@@ -385,10 +384,10 @@ fn routes(spec: &HostSpec) -> Vec<Route> {
     routes
 }
 
-/// The id of the first user who logs in besides the login user.
+/// The UID of the first additional login user.
 const FIRST_GUEST: u32 = 1001;
 
-/// Makes a user where there is none of that name.
+/// Creates a user unless it already exists.
 fn add_user(host: &mut Host, name: &str, id: u32, written: Duration) {
     if crate::accounts::account(&host.files, name).is_some() {
         return;
@@ -397,7 +396,7 @@ fn add_user(host: &mut Host, name: &str, id: u32, written: Duration) {
     let user = format!("{name}:x:{id}:{id}::/home/{name}:/bin/bash\n");
     let group = format!("{name}:x:{id}:\n");
     let home = format!("/home/{name}");
-    // Directories and files of every profile; see `put`.
+    // Cannot fail: every profile has these paths; see `put`.
     let files = &mut host.files;
     let _ = files.append("/etc/passwd", user.as_bytes(), 0o644, &root, written);
     let _ = files.append("/etc/group", group.as_bytes(), 0o644, &root, written);
@@ -405,7 +404,7 @@ fn add_user(host: &mut Host, name: &str, id: u32, written: Duration) {
     let _ = files.set_owner(&home, Some(id), Some(id), Follow::Yes, &root);
 }
 
-/// Makes the login user, and the rules by which it becomes root.
+/// Creates the login user and its sudo or doas rules.
 fn add_login(host: &mut Host, spec: &HostSpec, written: Duration) {
     let root = Credentials::root();
     let name = &spec.login;
@@ -437,7 +436,7 @@ fn add_login(host: &mut Host, spec: &HostSpec, written: Duration) {
         );
     }
     if spec.sudo == Sudo::Doas {
-        // There is no sudo where there is doas.
+        // Hosts with doas have no sudo.
         let _ = host.files.remove_file("/usr/bin/sudo", &root, written);
         let content = Content::Program("doas".into());
         let kind = Kind::File(content);
@@ -454,7 +453,7 @@ fn add_login(host: &mut Host, spec: &HostSpec, written: Duration) {
     }
 }
 
-/// Returns a random id in the form of `/proc/sys/kernel/random/uuid`.
+/// Returns a random UUID in the format of `/proc/sys/kernel/random/uuid`.
 pub(crate) fn uuid(rng: &mut impl rand::Rng) -> String {
     let bits: u128 = rng.random();
     let text = format!("{bits:032x}");
@@ -468,7 +467,7 @@ pub(crate) fn uuid(rng: &mut impl rand::Rng) -> String {
     )
 }
 
-/// Brings a new host into the state that its specification names.
+/// Applies the SELinux mode, FIPS mode, Red Hat registration and release-specific differences to a new host.
 pub(crate) fn set_up_el(host: &mut Host, spec: &HostSpec, profile: &Profile, now: Duration) {
     let root = Credentials::root();
     if let Some(mode) = spec.selinux.filter(|_| host.family == Family::El) {
@@ -483,7 +482,7 @@ pub(crate) fn set_up_el(host: &mut Host, spec: &HostSpec, profile: &Profile, now
             false => format!("{line}\n"),
         });
         let text: String = lines.collect();
-        // Directories of every profile of this family; its test makes sure.
+        // Cannot fail: a test checks that every profile of this family has the directory.
         let _ = host.files.write(CONFIG, text, 0o644, &root, now);
         boot(host, now);
     }
@@ -493,7 +492,7 @@ pub(crate) fn set_up_el(host: &mut Host, spec: &HostSpec, profile: &Profile, now
         let _ = host.files.write(path, "1\n", 0o644, &root, now);
     }
     if profile.name.starts_with("sles-12") {
-        // It came with systemd 230; SLES 12 SP5 has 228.
+        // This program was added in systemd 230; SLES 12 SP5 has 228.
         let path = "/usr/bin/systemd-socket-activate";
         let _ = host.files.remove_file(path, &root, now);
     }

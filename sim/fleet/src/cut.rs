@@ -1,4 +1,4 @@
-//! What breaks a connection.
+//! The signal that drops a connection.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use crate::wakers::Wakers;
 
-/// A connection that can be cut; shared by all that hangs on it.
+/// A cancellation token for a connection, shared by its sessions and streams.
 #[derive(Debug, Clone, Default)]
 pub struct Cut(Arc<CutState>);
 
@@ -21,24 +21,24 @@ impl Cut {
         self.0.wakers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns whether both are the same.
+    /// Returns whether both tokens belong to the same connection.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// Cuts it.
+    /// Drops the connection and wakes all waiting tasks.
     pub fn cut(&self) {
         self.0.is_cut.store(true, Ordering::Relaxed);
         let mut wakers = std::mem::take(&mut *self.wakers());
         wakers.wake();
     }
 
-    /// Returns whether it is cut.
+    /// Returns whether the connection has been dropped.
     pub fn is_cut(&self) -> bool {
         self.0.is_cut.load(Ordering::Relaxed)
     }
 
-    /// Returns whether it is cut; wakes the task when it will be.
+    /// Returns whether the connection has been dropped. If not, registers the task to be woken when it is.
     pub fn poll(&self, context: &Context<'_>) -> bool {
         if self.is_cut() {
             return true;
@@ -47,7 +47,7 @@ impl Cut {
         false
     }
 
-    /// Waits until it is cut.
+    /// Waits until the connection is dropped.
     pub async fn happens(&self) {
         std::future::poll_fn(|context| {
             if self.poll(context) {

@@ -1,4 +1,4 @@
-//! Times as text, in UTC.
+//! Formatting and parsing of dates (in UTC) and intervals.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub fn format(format: &str, time: Duration) -> Option<String> {
     Some(text)
 }
 
-/// Reads a time: `@seconds`, `now`, ISO 8601, and `2 hours ago`.
+/// Parses a time: `@seconds`, `now`, ISO 8601, or a relative time such as `2 hours ago`.
 pub fn parse(text: &str, now: Duration) -> Option<Duration> {
     let text = text.trim();
     if let Some(seconds) = text.strip_prefix('@') {
@@ -63,7 +63,7 @@ pub fn parse(text: &str, now: Duration) -> Option<Duration> {
     if let Some(time) = relative(text, now) {
         return Some(time);
     }
-    // A date, and a way from there: `2024-01-01 +1 day`.
+    // A date with an offset: `2024-01-01 +1 day`.
     if let Some((date, way)) = text.split_once(" +").or_else(|| text.split_once(" -"))
         && let Some(date) = parse(date, now)
     {
@@ -115,7 +115,7 @@ fn relative(text: &str, now: Duration) -> Option<Duration> {
     }
 }
 
-/// Reads `5`, `0.5`, `2m`, `1h`, `infinity`, which is the longest time there is.
+/// Parses an interval such as `5`, `0.5`, `2m` or `1h`. `infinity` yields `Duration::MAX`.
 pub fn parse_interval(text: &str) -> Option<Duration> {
     if matches!(text, "infinity" | "inf") {
         return Some(Duration::MAX);

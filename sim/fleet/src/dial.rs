@@ -1,4 +1,4 @@
-//! Connections and datagrams from hosts to ports of others, as far as the first packet goes.
+//! TCP connections and UDP datagrams between hosts. Reachability is only checked for a connection's first packet.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -16,15 +16,15 @@ use crate::pipe::{Sink, WriteError};
 use crate::port::{Port, Protocol, Socket, Wall};
 use crate::stream::Writer;
 
-/// How long Linux tries to connect where nothing answers: `net.ipv4.tcp_syn_retries` is 6.
+/// The connect timeout of Linux, with `net.ipv4.tcp_syn_retries` at 6.
 const SYN_RETRIES: Duration = Duration::from_secs(130);
 
-/// How many bytes of a connection are under way.
+/// The maximum number of bytes in flight on a connection.
 const WINDOW: usize = 256 << 10;
 
-/// Where nodes of a swarm gossip.
+/// The gossip port of swarm nodes.
 const GOSSIP: u16 = 7946;
-/// Where the kernel takes the packets of overlay networks.
+/// The VXLAN port of overlay networks.
 const OVERLAY: u16 = 4789;
 
 /// Sends a datagram with each write.
@@ -46,20 +46,20 @@ impl Sink for Datagrams {
 }
 
 impl Fleet {
-    /// Gives the firewall of a host other rules.
+    /// Replaces the firewall rules of a host.
     pub fn set_wall(&self, host: HostId, wall: Wall) {
         self.host(host, |host| {
             host.ports.wall = wall;
-            // An engine adds its own when it looks next.
+            // The engine adds its own rules again on its next update.
             host.firewall = firewall::of_host(host);
         });
     }
 
-    /// Opens a connection from a host to a port, and closes it.
+    /// Probes a TCP port from a host by opening a connection and closing it.
     ///
     /// # Errors
     ///
-    /// Fails where there is none, as late as on a real host.
+    /// Fails if the port is unreachable or closed, after the same delay as on a real host.
     pub async fn knock(&self, from: HostId, address: &str, number: u16) -> Result<(), Barred> {
         let protocol = Protocol::Tcp;
         let port = Port { number, protocol };
@@ -83,11 +83,11 @@ impl Fleet {
         }
     }
 
-    /// Opens a connection from a host to a program of another that takes bytes.
+    /// Opens a TCP stream from a host to a listening program.
     ///
     /// # Errors
     ///
-    /// Fails if there is none, as late as on a real host.
+    /// Fails if the port is unreachable or closed, after the same delay as on a real host.
     pub async fn connect(
         &self,
         from: HostId,
@@ -104,11 +104,11 @@ impl Fleet {
         Ok(near)
     }
 
-    /// Returns what sends a datagram from a host to a port with each write.
+    /// Returns a writer that sends each write from a host as one UDP datagram.
     ///
     /// # Errors
     ///
-    /// Fails where the host knows no way.
+    /// Fails if the name does not resolve or there is no route.
     pub fn datagrams(&self, from: HostId, address: &str, port: u16) -> Result<Writer, Barred> {
         if let Err(barred @ (Barred::NoName | Barred::NoRoute)) =
             self.world(|world| world.route(from, address))
@@ -123,7 +123,7 @@ impl Fleet {
         }))
     }
 
-    /// Opens a socket on a host; `None` where the port is in use.
+    /// Opens a listening socket on a host. Returns `None` if the port is in use.
     pub fn listen(&self, host: HostId, port: Port) -> Option<Arc<Socket>> {
         let is_in_swarm = || self.host(host, |host| host.engine.membership.is_some());
         let of_swarm = [GOSSIP, OVERLAY].contains(&port.number);
@@ -143,7 +143,7 @@ impl Fleet {
         }
     }
 
-    /// Sends a datagram from a host to a port; nobody learns whether it arrives.
+    /// Sends a UDP datagram. Delivery failures are not reported.
     fn send(&self, from: HostId, address: &str, number: u16, datagram: Bytes) {
         let protocol = Protocol::Udp;
         let port = Port { number, protocol };
@@ -154,7 +154,7 @@ impl Fleet {
         }
     }
 
-    /// The same for a connection: where nothing answers, the host tries for as long as Linux does.
+    /// Like `way_to`, but waits for the connect timeout if packets are dropped.
     async fn try_way_to(
         &self,
         from: HostId,
@@ -168,7 +168,7 @@ impl Fleet {
         found
     }
 
-    /// Returns the host whose port packets get to; none for a site outside of the fleet.
+    /// Applies routing and firewall rules. Returns the destination host, or `None` for an external site.
     fn way_to(&self, from: HostId, address: &str, port: Port) -> Result<Option<HostId>, Barred> {
         self.world(|world| match world.route(from, address)? {
             Place::Here => Ok(Some(from)),

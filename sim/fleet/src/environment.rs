@@ -1,8 +1,8 @@
-//! Environments: variables of processes, in the order in which they stand in memory.
+//! Environment variables of processes, in `environ` order.
 
 use std::sync::Arc;
 
-/// The variables of a process; cheap to clone, as every process hands them on.
+/// The environment of a process. Cheap to clone, because every child process inherits it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Environment(Arc<Vec<Pair>>);
 
@@ -10,7 +10,7 @@ pub struct Environment(Arc<Vec<Pair>>);
 type Pair = (Arc<str>, Arc<str>);
 
 impl Environment {
-    /// Makes an environment of variables no two of which have one name.
+    /// Creates an environment from variables whose names must be unique.
     pub fn of_distinct(pairs: Vec<Pair>) -> Self {
         Self(Arc::new(pairs))
     }
@@ -21,7 +21,7 @@ impl Environment {
         found.map(|(_, value)| &**value)
     }
 
-    /// Sets a variable: one that is there stays in its place.
+    /// Sets a variable. An existing variable keeps its position.
     pub fn insert(&mut self, name: impl Into<Arc<str>>, value: impl Into<Arc<str>>) {
         let (name, value) = (name.into(), value.into());
         let all = Arc::make_mut(&mut self.0);
@@ -31,7 +31,7 @@ impl Environment {
         }
     }
 
-    /// Sets a variable, unless it is there.
+    /// Sets a variable unless it is already set.
     pub fn insert_new(&mut self, name: &str, value: &str) {
         if self.get(name).is_none() {
             Arc::make_mut(&mut self.0).push((name.into(), value.into()));
@@ -48,7 +48,7 @@ impl Environment {
         *self = Self::default();
     }
 
-    /// Keeps the variables whose names are wanted.
+    /// Keeps only the variables whose names satisfy the predicate.
     pub fn retain(&mut self, mut is_wanted: impl FnMut(&str) -> bool) {
         Arc::make_mut(&mut self.0).retain(|(name, _)| is_wanted(name));
     }

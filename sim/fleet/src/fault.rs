@@ -1,4 +1,4 @@
-//! What goes wrong, and when, as data. [`strike`](crate::strike) lets it happen.
+//! Definitions of faults and their triggers. [`strike`](crate::strike) injects them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,116 +10,116 @@ use crate::host::ApiAnswer;
 use crate::ids::HostId;
 use crate::traffic::{Kind, Sent};
 
-/// What becomes of a command.
+/// A fault that affects a single command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// The connection breaks before the host has read it.
+    /// The connection drops before the host receives the command.
     LoseBefore,
-    /// It is carried out; the connection breaks before anybody knows.
+    /// The command runs, but the connection drops before its exit status is sent.
     LoseAfter,
-    /// The connection breaks when the host has sent so many bytes.
+    /// The connection drops after the host has sent this many bytes.
     CutAfter(u64),
-    /// It fails without having done anything.
+    /// The command fails without any effect.
     Fail {
         /// Its exit status.
         status: u8,
-        /// What it says on standard error.
+        /// The message on stderr.
         said: String,
     },
-    /// It does nothing, for ever.
+    /// The command hangs without any effect.
     Hang,
 }
 
-/// Something that happens to a host or to what is around it.
+/// A fault that affects a host, the network or an external site.
+///
+/// A `Duration` is how long the fault lasts. With `None`, it lasts until it is undone.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Blow {
-    /// The SSH server restarts: its connections break, new ones come through.
+    /// The SSH server restarts: existing connections drop, new ones succeed.
     RestartSshd,
-    /// All connections break.
+    /// All connections to the host drop.
     Cut,
-    /// The host boots anew.
+    /// The host reboots.
     Reboot,
-    /// The host loses its power, for so long; for ever without.
+    /// The host loses power.
     PowerOff(Option<Duration>),
-    /// The host does nothing, for so long; for ever without.
+    /// The host freezes, like a paused virtual machine.
     Freeze(Option<Duration>),
-    /// The disk is full, for so long; for ever without.
+    /// The root file system is full.
     FillDisk(Option<Duration>),
-    /// The way to the host, or its login, is not what it was, for so long; for ever without.
+    /// The host has a connection or login problem.
     Access(Trouble, Option<Duration>),
-    /// Somebody holds the locks of the package manager, for so long.
+    /// Another process holds the package manager's locks.
     LockPackages(Duration),
     /// The engine is killed; systemd starts it again.
     KillEngine,
-    /// The engine is killed, and does not start again for so long; for ever without.
+    /// The engine is killed and fails to restart.
     BreakEngine(Option<Duration>),
-    /// The engine takes connections and answers nothing, for so long; for ever without.
+    /// The engine accepts connections but never responds.
     HangEngine(Option<Duration>),
-    /// The clock jumps by so many seconds.
+    /// The clock jumps by this many seconds.
     SkewClock(f64),
-    /// The cable is out, for so long; for ever without.
+    /// The network cable is unplugged.
     Unplug(Option<Duration>),
-    /// A site is down, for so long; for ever without.
+    /// A site refuses connections.
     SiteDown(String, Option<Duration>),
-    /// A site lets packets vanish, for so long; for ever without.
+    /// A site drops all packets.
     SiteSilent(String, Option<Duration>),
-    /// A site sends so many bytes a second.
+    /// A site's bandwidth is limited to this many bytes per second.
     SiteSlow(String, u64),
-    /// A registry hands out so many images, and says then that these were too many, for so long; for ever
-    /// without.
+    /// A registry allows this many pulls, then responds with a rate limit error.
     SiteLimits(String, u32, Option<Duration>),
-    /// The certificate of a site is signed by an authority that hosts have to be told about.
+    /// A site's certificate is signed by a private CA, which hosts do not trust by default.
     SiteOwnAuthority(String),
     /// A site signs its packages with another key.
     SiteBadSignature(String),
-    /// Two hosts do not reach each other, for so long; for ever without.
+    /// A network partition separates two hosts.
     Part(HostId, HostId, Option<Duration>),
-    /// The next run of the bootstrapper fails: flags of the fake MKE (`UCP_SIM_…`).
+    /// The next bootstrapper run fails, as specified by these variables of the fake MKE (`UCP_SIM_…`).
     Bootstrapper(BTreeMap<String, String>),
-    /// Somebody else begins a run at the same time: he takes the lock of the cluster.
+    /// A concurrent run by another operator takes the cluster lock.
     SecondOperator(Duration),
-    /// The API of MKE on the host answers requests to a path with this, for so long; for ever
-    /// without.
+    /// The MKE API on the host returns a fixed response for a path.
     ApiAnswers(String, ApiAnswer, Option<Duration>),
-    /// The blows that have struck the host and still last are ended.
+    /// Ends the active faults of the host.
     Undo,
 }
 
-/// When something goes wrong.
+/// The trigger of a fault.
 #[derive(Debug, Clone, PartialEq)]
 pub enum When {
-    /// So long after the start of the fleet.
+    /// At this time since the start of the fleet.
     At(Duration),
-    /// When a host is sent its command of this number, from 1.
+    /// When the host is sent its nth command, counted from 1.
     Command(HostId, u64),
 }
 
-/// A blow that has struck a host.
+/// The record of an injected fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Struck {
     /// The host.
     pub host: HostId,
-    /// When the blow ended, as time since the start of the fleet; `None` while it lasts.
+    /// When the fault ended, as time since the start of the fleet; `None` while it is active.
     pub ended: Option<Duration>,
 }
 
-/// What goes wrong at commands, and what has been sent so far.
+/// The faults that commands will trigger, and the log of commands sent so far.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
     pub(crate) verdicts: BTreeMap<(HostId, u64), Verdict>,
     pub(crate) blows: BTreeMap<(HostId, u64), Vec<(HostId, Blow)>>,
-    /// Who waits for a command.
+    /// The channels to notify when a command is sent.
     pub(crate) waiting: BTreeMap<(HostId, u64), Vec<oneshot::Sender<()>>>,
     pub(crate) counts: BTreeMap<HostId, u64>,
     pub(crate) kinds: BTreeMap<(HostId, u64), Kind>,
-    /// Commands that were sent, in their order.
+    /// The commands sent so far, in order.
     pub(crate) sent: Vec<Sent>,
     /// The index in `sent` of each command, by host and number.
     pub(crate) positions: BTreeMap<(HostId, u64), usize>,
 }
 
 impl Faults {
-    /// Returns what was noted of a command, the latest of this number.
+    /// Returns the most recent record with this host and command number.
     pub(crate) fn sent(&mut self, host: HostId, number: u64) -> Option<&mut Sent> {
         let index = *self.positions.get(&(host, number))?;
         self.sent.get_mut(index)
@@ -130,7 +130,7 @@ impl Faults {
         self.counts.get(&host).copied().unwrap_or(0)
     }
 
-    /// Returns whether a command runs on a host that may change it.
+    /// Returns whether a mutating command is running on the host.
     pub(crate) fn is_changing(&self, host: HostId) -> bool {
         let mut running = self.sent.iter().filter(|one| one.ended.is_none());
         running.any(|one| one.host == host && one.kind == Kind::Change)

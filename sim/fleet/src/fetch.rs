@@ -1,4 +1,4 @@
-//! Fetching pages over HTTP from a host: from sites, and from what listens on other hosts.
+//! HTTP requests from a host to external sites and to servers in the fleet.
 
 use crate::handle::Fleet;
 use crate::ids::HostId;
@@ -7,11 +7,11 @@ use crate::outside;
 use crate::web::{Page, Request, Unfetched, Url};
 use crate::world::World;
 
-/// Fetches an address from a host, without its time.
+/// Sends an HTTP request from a host. The caller accounts for the transfer time.
 ///
 /// # Errors
 ///
-/// Fails where nothing comes back.
+/// Fails if there is no HTTP response.
 pub async fn fetch(
     fleet: &Fleet,
     from: HostId,
@@ -26,11 +26,11 @@ pub async fn fetch(
     }
 }
 
-/// Returns what a site answers.
+/// Returns a site's response to a request.
 ///
 /// # Errors
 ///
-/// Fails where there is no such site.
+/// Fails if the site does not exist.
 pub(crate) fn page_of(
     world: &mut World,
     name: &str,

@@ -1,7 +1,7 @@
-//! The file tree of a host. Trees share what they have in common: a clone costs nothing, and two
-//! trees that come from one are compared quickly.
+//! The file tree of a host. Trees are copy-on-write and share unchanged nodes, so cloning a tree and
+//! comparing it with its clone are cheap.
 //!
-//! Paths are absolute. Whoever acts names the rights it acts with; user 0 may do everything.
+//! Paths are absolute. Operations take the caller's credentials; UID 0 bypasses permission checks.
 
 mod archive;
 mod change;
@@ -27,16 +27,16 @@ use std::time::Duration;
 pub struct Credentials {
     /// The name of the account.
     pub user: String,
-    /// The id of the user.
+    /// The UID.
     pub uid: u32,
-    /// The id of the first group.
+    /// The GID of the primary group.
     pub gid: u32,
-    /// The ids of all groups.
+    /// The GIDs of all groups.
     pub groups: Vec<u32>,
 }
 
 impl Credentials {
-    /// Returns the rights of root.
+    /// Returns the credentials of root.
     pub fn root() -> Self {
         Self {
             user: "root".to_owned(),
@@ -50,22 +50,22 @@ impl Credentials {
 /// A mounted file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount {
-    /// Where it is mounted.
+    /// The mount point.
     pub point: String,
     /// The device (`/dev/vda`, `tmpfs`).
     pub device: String,
-    /// Its kind (`ext4`, `tmpfs`).
+    /// The file system type (`ext4`, `tmpfs`).
     pub kind: String,
     /// Its options (`rw,relatime`).
     pub options: String,
-    /// How many bytes it can hold.
+    /// The capacity in bytes.
     pub size: u64,
     /// How many bytes are in use.
     pub used: u64,
 }
 
 impl Mount {
-    /// Returns whether it has an option.
+    /// Returns whether a mount option is set.
     pub fn has(&self, option: &str) -> bool {
         self.options.split(',').any(|one| one == option)
     }
@@ -81,7 +81,7 @@ impl Mount {
 pub struct Files {
     root: Arc<Node>,
     mounts: Arc<Vec<Mount>>,
-    /// The paths of what has several names, by its number.
+    /// The paths of hard-linked files, by inode number.
     linked: Arc<BTreeMap<u64, Vec<String>>>,
     next_inode: u64,
 }
@@ -93,7 +93,7 @@ impl Default for Files {
 }
 
 impl Files {
-    /// Makes a tree with a root directory and one file system of 100 GB.
+    /// Creates a tree with a root directory and one file system of 100 GiB.
     pub fn new() -> Self {
         Self {
             root: Arc::new(Node::directory(0o755, 0, 0, Duration::ZERO, 2)),
@@ -110,7 +110,7 @@ impl Files {
         }
     }
 
-    /// Counts what is made from now on from a number.
+    /// Sets the next inode number to allocate.
     pub(crate) fn number_from(&mut self, inode: u64) {
         self.next_inode = inode;
     }
@@ -120,12 +120,12 @@ impl Files {
         &self.mounts
     }
 
-    /// Mounts a file system; what is below the point stays visible.
+    /// Mounts a file system. Existing files under the mount point stay visible.
     pub fn mount(&mut self, mount: Mount) {
         Arc::make_mut(&mut self.mounts).push(mount);
     }
 
-    /// Takes the last file system at a point away; returns whether there was one.
+    /// Removes the most recent mount at `point`. Returns whether there was one.
     pub fn unmount(&mut self, point: &str) -> bool {
         let found = self.mounts.iter().rposition(|mount| mount.point == point);
         if let Some(index) = found {
@@ -140,7 +140,7 @@ impl Files {
             .and_then(|index| self.mounts.get(index))
     }
 
-    /// Changes the file system that a path is on: its size, its options.
+    /// Modifies the mount that contains `path`, for example its size or options.
     pub fn change_mount(&mut self, path: &str, change: impl FnOnce(&mut Mount)) {
         if let Some(index) = self.mount_index(path)
             && let Some(mount) = Arc::make_mut(&mut self.mounts).get_mut(index)
@@ -164,7 +164,7 @@ impl Files {
     }
 }
 
-/// Returns the path without `.`, `..` and doubled slashes, symbolic links left alone.
+/// Removes `.`, `..` and repeated slashes from a path, without resolving symlinks.
 pub fn normalise(path: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
     for part in path.split('/') {
@@ -179,7 +179,7 @@ pub fn normalise(path: &str) -> String {
     format!("/{}", parts.join("/"))
 }
 
-/// Returns the directory and the last part of a normalised path.
+/// Splits a normalised path into its directory and file name.
 pub fn split(path: &str) -> (&str, &str) {
     match path.rsplit_once('/') {
         Some(("", name)) => ("/", name),

@@ -1,7 +1,7 @@
-//! The handle of the fleet, and the seam to what runs on its hosts.
+//! The fleet handle, and the interface to the programs that run on its hosts.
 //!
 //! The world is behind one lock that is never held across an `await`. The shell, the programs and the
-//! service manager are a crate above this one: [`Userland`] starts them, and a [`Launch`] says what with.
+//! service manager are in a crate that depends on this one: [`Userland`] starts them from a [`Launch`].
 
 mod checkpoint;
 
@@ -31,7 +31,7 @@ use crate::stream::{Reader, Writer};
 use crate::traffic::{Kind, Traffic};
 use crate::world::{NotSimulated, World};
 
-/// A handle of the fleet; cheap to clone.
+/// A handle to the fleet; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Fleet {
     inner: Arc<Inner>,
@@ -44,14 +44,13 @@ struct Inner {
     started: Instant,
     /// The time that had elapsed at `started`. It is zero unless the fleet comes from a checkpoint.
     age: Duration,
-    /// Seconds since 1970 at the start.
+    /// The Unix time at which the fleet started.
     epoch: Duration,
     userland: &'static dyn Userland,
 }
 
 impl Fleet {
-    /// Makes a fleet without hosts. `epoch` is the time since 1970 at which it starts, `userland` what
-    /// will run on the hosts.
+    /// Creates an empty fleet that starts at the Unix time `epoch`. `userland` provides the hosts' programs.
     pub fn new(seed: u64, epoch: Duration, userland: &'static dyn Userland) -> Self {
         Self {
             inner: Arc::new(Inner {
@@ -86,49 +85,47 @@ impl Fleet {
         }
     }
 
-    /// Returns what runs on the hosts.
     pub(crate) fn userland(&self) -> &'static dyn Userland {
         self.inner.userland
     }
 
-    /// Keeps the command line of each program that is started from now on, as everybody on a host can
-    /// read it.
+    /// Starts recording the command line of every new program, as any user on the host could see it.
     pub fn keep_command_lines(&self) {
         self.world(|world| world.command_lines = Some(Vec::new()));
     }
 
-    /// Returns the command lines that were kept.
+    /// Returns the recorded command lines.
     pub fn command_lines(&self) -> Vec<Vec<String>> {
         self.world(|world| world.command_lines.clone().unwrap_or_default())
     }
 
-    /// Does something with the world, while nobody else does.
+    /// Calls `work` with the world locked.
     pub fn world<T>(&self, work: impl FnOnce(&mut World) -> T) -> T {
         work(&mut self.lock())
     }
 
-    /// Returns the world; nobody else gets it until that is dropped.
+    /// Locks the world until the guard is dropped.
     pub(crate) fn lock(&self) -> MutexGuard<'_, World> {
         let world = self.inner.world.lock();
         world.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does something with a host or with one in a container, while nobody else does.
+    /// Calls `work` on a host or a container's nested host, with the world locked.
     pub fn host<T>(&self, host: HostId, work: impl FnOnce(&mut Host) -> T) -> T {
         self.world(|world| world.with_host(host, work))
     }
 
-    /// Returns where chance comes from.
+    /// Returns the random seed.
     pub fn seed(&self) -> u64 {
         self.inner.seed
     }
 
-    /// Returns the time since 1970 at which the fleet started.
+    /// Returns the Unix time at which the fleet started.
     pub fn epoch(&self) -> Duration {
         self.inner.epoch
     }
 
-    /// Returns a profile, read once; `None` where there is none of that name.
+    /// Returns a profile, loading and caching it on first use. Returns `None` if the name is unknown.
     pub(crate) fn profile(&self, name: &str, machine: &str, written: Duration) -> Option<Profile> {
         self.world(|world| {
             let key = format!("{name} {machine}");
@@ -145,7 +142,7 @@ impl Fleet {
         self.inner.age + self.inner.started.elapsed()
     }
 
-    /// Returns the time since 1970, by the clock of a host.
+    /// Returns the Unix time on a host's clock, including its skew.
     pub fn time_of(&self, host: HostId) -> Duration {
         let skew = self.host(host, |host| host.clock_skew);
         let now = self.inner.epoch + self.elapsed();
@@ -156,7 +153,7 @@ impl Fleet {
         }
     }
 
-    /// Takes note of something that is not simulated.
+    /// Records the use of a feature that is not simulated.
     pub fn note_not_simulated(&self, host: HostId, program: &str, what: &str) {
         self.world(|world| {
             let outside = world.outside_of(host);
@@ -171,12 +168,12 @@ impl Fleet {
         });
     }
 
-    /// Returns everything that was asked for and is not simulated.
+    /// Returns the recorded uses of features that are not simulated.
     pub fn not_simulated(&self) -> Vec<NotSimulated> {
         self.world(|world| world.not_simulated.clone())
     }
 
-    /// Breaks all connections to a host.
+    /// Drops all connections to a host.
     pub fn cut_connections(&self, host: HostId) {
         let cuts = self.world(|world| {
             let found = world.connections.iter().filter(|(of, _)| *of == host);
@@ -187,7 +184,7 @@ impl Fleet {
         }
     }
 
-    /// Breaks all connections.
+    /// Drops all connections to all hosts.
     pub fn cut_all_connections(&self) {
         let cuts = self.world(|world| {
             let all = world.connections.iter();
@@ -198,27 +195,27 @@ impl Fleet {
         }
     }
 
-    /// Counts something that goes to or comes from a host.
+    /// Updates the traffic counters of a host.
     pub fn count(&self, host: HostId, change: impl FnOnce(&mut Traffic)) {
         self.world(|world| change(world.traffic.entry(host).or_default()));
     }
 
-    /// Takes note that a host was changed by something else than a command that only looks.
+    /// Records that a host may have changed, so that the audit does not blame a concurrent read-only command.
     pub(crate) fn note_change(&self, host: HostId) {
         self.world(|world| *world.changing.entry(host).or_default() += 1);
     }
 
-    /// Returns what was declared of the command that a session stands for.
+    /// Returns the declared kind of a session's command.
     pub fn kind_of(&self, session: u64) -> Kind {
         let (host, number) = command_of(session);
         self.world(|world| world.faults.kind(host, number))
     }
 }
 
-/// Everything that runs on a host.
+/// The shell, programs and service manager that run on a host.
 pub trait Userland: fmt::Debug + Send + Sync {
-    /// Runs what a file holds as a program, in a process that is there already. Returns how it ended,
-    /// and how much time it has used and not waited for.
+    /// Runs the program `image` in an existing process. Returns its exit status and the virtual time
+    /// that it has consumed but not yet slept.
     fn run(
         &self,
         launch: Launch,
@@ -230,32 +227,32 @@ pub trait Userland: fmt::Debug + Send + Sync {
     /// Starts the services of a host that has just booted.
     fn boot<'a>(&'a self, fleet: &'a Fleet, host: HostId) -> BoxFuture<'a, ()>;
 
-    /// Kills the engine of a host, which may come back by itself.
+    /// Kills the engine of a host. The service manager may restart it.
     fn kill_engine<'a>(&'a self, fleet: &'a Fleet, host: HostId) -> BoxFuture<'a, ()>;
 }
 
-/// Everything that a program is started with.
+/// The parameters for starting a program.
 #[derive(Debug, Clone)]
 pub struct Launch {
     /// The fleet.
     pub fleet: Fleet,
     /// The host.
     pub host: HostId,
-    /// Who starts it.
+    /// The PID of the parent.
     pub parent: Pid,
     /// The session that it belongs to.
     pub session: u64,
-    /// The file.
+    /// The path of the executable.
     pub path: String,
-    /// Its arguments; the first is the name that it is called by.
+    /// The arguments, including `argv[0]`.
     pub arguments: Vec<String>,
     /// Its environment.
     pub environment: Environment,
     /// Its working directory.
     pub directory: String,
-    /// Who runs it.
+    /// The user and groups to run as.
     pub credentials: Credentials,
-    /// The bits that new files do not get.
+    /// The file mode creation mask.
     pub umask: u32,
     /// Standard input.
     pub stdin: Reader,
@@ -263,6 +260,6 @@ pub struct Launch {
     pub stdout: Writer,
     /// Standard error.
     pub stderr: Writer,
-    /// The signals that it ignores from the start.
+    /// The signals that are initially ignored.
     pub ignored: BTreeSet<Signal>,
 }

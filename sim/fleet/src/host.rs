@@ -1,4 +1,4 @@
-//! One host: everything that it is.
+//! The complete state of one host.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,63 +15,63 @@ use crate::profile::{Family, Hardware};
 use crate::systemd::Systemd;
 use crate::windows::Windows;
 
-/// Whether a host runs.
+/// The power state of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Power {
-    /// It runs.
+    /// Running.
     On,
-    /// It is booting; nothing of it answers.
+    /// Booting, and not yet reachable.
     Booting,
-    /// It is off, or frozen.
+    /// Powered off.
     Off,
-    /// It does nothing, and its connections stay: a virtual machine that was paused.
+    /// Unresponsive with its connections still open, like a paused virtual machine.
     Frozen,
 }
 
-/// What runs the services of a host: process 1.
+/// The init system of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Init {
     /// systemd.
     #[default]
     Systemd,
-    /// OpenRC, started by the init of System V.
+    /// OpenRC, started by SysV init.
     OpenRc,
     /// The Service Control Manager of Windows.
     Windows,
 }
 
-/// How the SSH server of a host meets new connections.
+/// How a host's SSH server responds to new connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sshd {
-    /// It takes them.
+    /// Connections are accepted.
     Up,
-    /// Nothing listens.
+    /// Connections are refused.
     Down,
-    /// It closes them before anybody has logged in.
+    /// Connections are closed before authentication.
     Resets,
-    /// It takes them and says nothing.
+    /// Connections are accepted, but the server never responds.
     Silent,
-    /// It knows none of the keys.
+    /// All client keys are rejected.
     Rejects,
-    /// Packets to it vanish: a firewall.
+    /// A firewall drops the packets.
     Filtered,
-    /// It shows another key than before.
+    /// The server presents a different host key.
     OtherKey,
 }
 
-/// What the login shell of a host does before it does what it is told.
+/// What the login shell does before it runs a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum LoginShell {
     /// Nothing.
     #[default]
     Plain,
-    /// It greets on both outputs.
+    /// Prints messages to stdout and stderr.
     Greets,
-    /// It ends.
+    /// Exits without running the command.
     Ends,
 }
 
-/// What sudo wants of everybody, whatever the rules say.
+/// A requirement that sudo imposes on all users, regardless of the sudoers rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SudoRequirement {
     /// A password.
@@ -85,11 +85,11 @@ pub enum SudoRequirement {
 pub struct Route {
     /// `default` or a network.
     pub destination: String,
-    /// The gateway, where there is one.
+    /// The gateway, if any.
     pub gateway: Option<IpAddr>,
     /// The interface.
     pub interface: String,
-    /// The address that packets leave with.
+    /// The source address of outgoing packets.
     pub source: Option<IpAddr>,
 }
 
@@ -98,23 +98,23 @@ pub struct Route {
 pub struct Host {
     /// Its name in the fleet, and its host name.
     pub name: String,
-    /// Further names by which DNS knows it.
+    /// Additional DNS names.
     pub aliases: Vec<String>,
-    /// Who logs in.
+    /// The login user.
     pub login: String,
-    /// Who else logs in.
+    /// Additional login users.
     pub guests: Vec<String>,
     /// Its file tree; cheap to clone.
     pub files: Files,
-    /// Its file tree before anybody has touched it: what is below `/run` is made again by a boot.
+    /// The initial file tree, from which `/run` is restored on reboot.
     pub(crate) fresh: Files,
     /// Its processes.
     pub processes: Processes,
     /// Its container engine (state of docker: containers, images, volumes, membership).
     pub engine: Engine,
-    /// What runs its services.
+    /// The init system.
     pub init: Init,
-    /// Its service manager, where that is systemd; else nothing is known to it.
+    /// The state of systemd; empty with other init systems.
     pub systemd: Systemd,
     /// Its packages.
     pub packages: Packages,
@@ -124,37 +124,37 @@ pub struct Host {
     pub routes: Vec<Route>,
     /// The rules of its firewall, as `iptables-save` prints them.
     pub firewall: String,
-    /// What its programs listen on, and what its firewall keeps out.
+    /// The listening sockets and blocked ports.
     pub ports: Ports,
-    /// The family of its system.
+    /// The operating system family.
     pub family: Family,
-    /// What it has because it has Windows.
+    /// Windows-specific state; `None` on Linux.
     pub windows: Option<Windows>,
-    /// What it is made of.
+    /// The CPUs, memory and kernel.
     pub hardware: Hardware,
-    /// Whether it is a container: a system in one, as the lab's hosts are.
+    /// Whether the host is itself a container, like the lab's hosts.
     pub is_container: bool,
-    /// By how many seconds its clock is ahead.
+    /// The clock offset in seconds; positive if the clock is ahead.
     pub clock_skew: f64,
-    /// When it was booted, as seconds since the start of the fleet; negative for before that.
+    /// The time of the last boot, in seconds since the start of the fleet; may be negative.
     pub booted: f64,
     /// The id of this boot.
     pub boot_id: String,
-    /// Whether it runs.
+    /// The power state.
     pub power: Power,
-    /// How its SSH server meets new connections.
+    /// How the SSH server responds to new connections.
     pub sshd: Sshd,
-    /// What its login shell does first.
+    /// The startup behaviour of the login shell.
     pub login_shell: LoginShell,
-    /// What its sudo wants, besides its rules.
+    /// A requirement of sudo in addition to the sudoers rules.
     pub sudo_requires: Option<SudoRequirement>,
     /// How many sessions its SSH server allows on one connection (`MaxSessions`).
     pub max_sessions: u64,
-    /// What the API of MKE answers here in place of the truth, by path.
+    /// Injected responses of the MKE API, by path.
     pub(crate) api_answers: BTreeMap<String, ApiAnswer>,
     /// Whether its SSH server forwards connections.
     pub forwards: bool,
-    /// Whether its cable is plugged in.
+    /// Whether the network cable is plugged in.
     pub has_cable: bool,
     /// The link between it and the machine that launchpad runs on.
     pub link: Link,
@@ -163,7 +163,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// Makes a host with nothing on it, not even a directory.
+    /// Creates a host with an empty file tree and no software.
     pub fn blank(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -208,12 +208,12 @@ impl Host {
         }
     }
 
-    /// Returns its first address that is neither the loopback one nor that of a bridge.
+    /// Returns the host's first address, excluding loopback and virtual interfaces.
     pub fn address(&self) -> Option<IpAddr> {
         self.addresses().next()
     }
 
-    /// Returns its addresses but the loopback one and those of bridges.
+    /// Returns the host's addresses, excluding loopback and virtual interfaces.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> + '_ {
         let real = self.interfaces.iter().filter(|one| !one.is_virtual);
         let addresses = real.flat_map(|one| &one.addresses);
@@ -221,23 +221,23 @@ impl Host {
         addresses.filter(|address| !address.is_loopback())
     }
 
-    /// Returns whether an address is its own.
+    /// Returns whether any interface has this address.
     pub fn has_address(&self, address: IpAddr) -> bool {
         let mut all = self.interfaces.iter().flat_map(|one| &one.addresses);
         all.any(|(one, _)| *one == address)
     }
 
-    /// Returns whether packets get in and out.
+    /// Returns whether the host is connected to the network.
     pub fn is_connected(&self) -> bool {
         self.has_cable
     }
 
-    /// Returns whether it runs and does things.
+    /// Returns whether the host is running: not off, booting or frozen.
     pub fn is_up(&self) -> bool {
         self.power == Power::On
     }
 
-    /// Returns the name of the host: what `/proc/sys/kernel/hostname` says.
+    /// Returns the host name, as in `/proc/sys/kernel/hostname`.
     pub fn host_name(&self) -> &str {
         &self.hardware.host_name
     }
@@ -263,19 +263,19 @@ impl Host {
     pub fn has_containerd(&self) -> bool {
         match self.init {
             Init::Systemd => self.systemd.is_active("containerd.service"),
-            // The engine has started one of its own.
+            // dockerd starts its own containerd.
             Init::OpenRc | Init::Windows => self.engine.is_running,
         }
     }
 
-    /// Returns whether a service of Windows runs.
+    /// Returns whether a Windows service is running.
     pub fn runs_service(&self, name: &str) -> bool {
         let services = self.windows.as_ref().map(|windows| &windows.services);
         let service = services.and_then(|services| services.get(name));
         service.is_some_and(|service| service.is_running)
     }
 
-    /// Returns how many bytes are free where a path is.
+    /// Returns the free bytes on the file system that contains `path`.
     pub fn disk_free(&self, path: &str) -> u64 {
         let mount = self.files.mount_of(path);
         mount.map_or(0, crate::files::Mount::free)
@@ -283,7 +283,7 @@ impl Host {
 }
 
 impl Host {
-    /// Adds an interface, in the order of their numbers.
+    /// Adds an interface, keeping the list sorted by index.
     pub(crate) fn add_interface(&mut self, interface: Interface, now: Duration) {
         self.show_interface(&interface, now);
         let number = interface.index;
@@ -292,7 +292,7 @@ impl Host {
         self.interfaces.insert(place, interface);
     }
 
-    /// Shows an interface as the kernel does, below `/sys`.
+    /// Creates the entries of an interface in `/sys/class/net`.
     pub(crate) fn show_interface(&mut self, interface: &Interface, now: Duration) {
         let root = Credentials::root();
         let path = format!("/sys/class/net/{}", interface.name);
@@ -301,7 +301,7 @@ impl Host {
         } else {
             "up"
         };
-        // The directory above is part of every profile.
+        // Cannot fail: every profile has the parent directory.
         let _ = self.files.make_dirs(&path, 0o755, &root, now);
         for (name, text) in [
             ("operstate", format!("{state}\n")),
@@ -314,13 +314,13 @@ impl Host {
         }
     }
 
-    /// Takes an interface that software has made away; returns whether it was there.
+    /// Removes a virtual interface and its routes. Returns whether it existed.
     pub fn remove_interface(&mut self, name: &str) -> bool {
         let before = self.interfaces.len();
         self.interfaces.retain(|one| one.name != name);
         self.routes.retain(|route| route.interface != name);
         let path = format!("/sys/class/net/{name}");
-        // The kernel shows what is there; a path that is gone already is as good.
+        // The sysfs entry may already be gone.
         let _ = self
             .files
             .remove_tree(&path, &Credentials::root(), Duration::ZERO);
@@ -328,7 +328,7 @@ impl Host {
     }
 }
 
-/// What an API answers, whatever is asked.
+/// A fixed HTTP response, injected in place of the API's own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiAnswer {
     /// The status.

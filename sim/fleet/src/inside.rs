@@ -1,7 +1,7 @@
-//! Hosts in containers: each container with programs is a small host of its own, with its files,
-//! its processes and its name. Only what is mounted it has in common with the host outside.
+//! Nested hosts: a container that runs programs is modelled as a small host with its own files,
+//! processes and host name. It shares only its mounts with the outer host.
 //!
-//! They are no hosts of the fleet: nobody finds them on the network, and they are not listed.
+//! Nested hosts are not listed in the fleet and cannot be reached over the network.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,39 +11,38 @@ use crate::host::Host;
 use crate::ids::HostId;
 use crate::process::{Pid, Signal};
 
-/// The first place of a host in a container: no fleet has as many hosts.
+/// The start of the ID range of nested hosts, far above the size of any fleet.
 const FIRST: usize = 1 << 40;
 
-/// All hosts in containers.
+/// The nested hosts of all containers.
 #[derive(Debug, Clone, Default)]
 pub struct Insides {
     all: BTreeMap<HostId, Inside>,
-    /// How many there ever were.
+    /// The number created so far, including removed ones.
     made: usize,
 }
 
-/// A host in a container.
+/// The nested host of one container.
 #[derive(Debug, Clone)]
 pub(crate) struct Inside {
-    /// The host that it is on; itself if it is gone.
+    /// The outer host, or the nested host's own ID if it has been removed.
     outside: HostId,
     pub(crate) host: Box<Host>,
     shared: Vec<Shared>,
 }
 
-/// A path that both have.
+/// A bind mount from the outer host into a container.
 #[derive(Debug, Clone)]
 pub(crate) struct Shared {
-    /// Where it is outside, without links.
+    /// The canonical path on the outer host.
     pub(crate) source: String,
-    /// Where it is inside, without links.
+    /// The canonical path in the container.
     pub(crate) target: String,
-    /// What was there when somebody looked last.
+    /// The node as of the last synchronisation.
     seen: Option<Arc<Node>>,
 }
 
 impl Shared {
-    /// Shares a path with another one.
     pub(crate) fn new(source: String, target: String) -> Self {
         Self {
             source,
@@ -52,7 +51,7 @@ impl Shared {
         }
     }
 
-    /// Lets the inside see what is outside.
+    /// Propagates changes from the outer host to the container.
     fn bring_in(&mut self, inside: &mut Files, outside: &Files) {
         let now = outside.shared_node(&self.source);
         let is_same = |seen: &Arc<Node>, now: &Arc<Node>| Arc::ptr_eq(seen, now);
@@ -62,12 +61,12 @@ impl Shared {
                 inside.share_node(&self.target, Arc::clone(&now));
                 self.seen = Some(now);
             }
-            // What is gone outside is still mounted.
+            // A deleted source stays mounted.
             (_, None) => {}
         }
     }
 
-    /// Lets the outside see what has changed inside.
+    /// Propagates changes from the container to the outer host.
     fn bring_out(&mut self, inside: &Files, outside: &mut Files) {
         let Some(now) = inside.shared_node(&self.target) else {
             return;
@@ -84,15 +83,14 @@ impl Shared {
 }
 
 impl Insides {
-    /// Returns whether no container has a host in it.
     pub(crate) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    /// Adds a host in a container of another one.
+    /// Adds a nested host that runs on `outside`.
     pub(crate) fn add(&mut self, outside: HostId, mut host: Host, shared: Vec<Shared>) -> HostId {
         self.made += 1;
-        // Numbers of files are those of one host, whoever has made them.
+        // Use a separate inode range, because files reach the outer host through bind mounts.
         host.files.number_from(1 << 24 | (self.made as u64) << 32);
         let id = HostId(FIRST + self.made);
         let inside = Inside {
@@ -104,27 +102,27 @@ impl Insides {
         id
     }
 
-    /// Returns whether the first process of a host does something of its own about a signal.
+    /// Returns whether PID 1 of a nested host has a handler for `signal`.
     pub(crate) fn catches(&self, id: HostId, signal: Signal) -> bool {
         let inside = self.all.get(&id);
         let first = inside.and_then(|inside| inside.host.processes.all().get(&Pid(1)));
         first.is_some_and(|process| process.control.catches(signal))
     }
 
-    /// Returns whether a host is one in a container.
+    /// Returns whether `id` is in the range of nested hosts.
     pub(crate) fn has(id: HostId) -> bool {
         id.0 >= FIRST
     }
 
-    /// Returns the host that a host in a container is on; any other is its own.
+    /// Returns the outer host of a nested host, or `id` itself for any other host.
     pub(crate) fn outside_of(&self, id: HostId) -> HostId {
         self.all.get(&id).map_or(id, |inside| inside.outside)
     }
 
-    /// Takes a host in a container, which sees what is outside now.
+    /// Takes a nested host out of the map and updates its bind mounts from the outer host.
     pub(crate) fn take(&mut self, hosts: &[Host], id: HostId) -> Inside {
         let Some(mut inside) = self.all.remove(&id) else {
-            // It is gone, and the last of its processes does not know yet.
+            // The container is gone, but one of its processes has not been stopped yet.
             return Inside {
                 outside: id,
                 host: Box::new(Host::blank("gone")),
@@ -138,7 +136,7 @@ impl Insides {
         inside
     }
 
-    /// Puts a host in a container back; the outside sees what has changed.
+    /// Puts a nested host back and propagates changes in its bind mounts to the outer host.
     pub(crate) fn put_back(&mut self, hosts: &mut [Host], id: HostId, mut inside: Inside) {
         if inside.outside == id {
             return;
@@ -150,12 +148,12 @@ impl Insides {
         self.all.insert(id, inside);
     }
 
-    /// Returns how many there are.
+    /// Returns the number of nested hosts.
     pub fn count(&self) -> usize {
         self.all.len()
     }
 
-    /// Removes a host in a container. What still runs there ends.
+    /// Removes a nested host and kills its processes.
     pub(crate) fn remove(&mut self, id: HostId) {
         if let Some(mut inside) = self.all.remove(&id) {
             inside.host.processes.kill_all();
@@ -164,7 +162,7 @@ impl Insides {
 }
 
 impl Files {
-    /// Returns what is at a path without links, to be shared with another tree.
+    /// Returns the node at a canonical path, for sharing with another tree.
     fn shared_node(&self, path: &str) -> Option<Arc<Node>> {
         let (directory, name) = crate::files::split(path);
         let parent = self
@@ -176,7 +174,7 @@ impl Files {
         }
     }
 
-    /// Takes over what another tree has at a path, where that is more than an empty directory.
+    /// Places the directory `there` of `other` at `path`. Does nothing unless it is a non-empty directory.
     pub(crate) fn share_from(&mut self, path: &str, other: &Self, there: &str) {
         let node = other.shared_node(there);
         let is_empty = |node: &Arc<Node>| match &node.kind {
@@ -188,13 +186,13 @@ impl Files {
         }
     }
 
-    /// Lets a path without links lead to what another tree has.
+    /// Places a node of another tree at a canonical path.
     fn share_node(&mut self, path: &str, node: Arc<Node>) {
         let before = self.node(path, Follow::No, &Credentials::root());
         let before = before.map_or(0, Node::blocks);
         let after = node.blocks();
         if self.place(path, node).is_ok() {
-            // Room was checked where it was taken.
+            // Free space was already checked when the other tree was written.
             let _ = self.account(path, before, after);
         }
     }

@@ -13,15 +13,14 @@ use crate::ids::HostId;
 use crate::process::{Birth, Child, Control, Ended, Pid, Signal};
 use crate::stream::{Reader, Writer};
 
-/// What it takes to make a process and to load a program.
+/// The time needed to create a process and load a program.
 const START: Duration = Duration::from_millis(1);
 
-/// Where programs are looked for without `PATH`.
+/// The search path if `PATH` is unset.
 pub const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 impl Launch {
-    /// Returns what starts a program as the service manager does: as root, with nothing to read
-    /// and nobody to listen.
+    /// Prepares to start a program as the service manager does: as root, with stdio on `/dev/null`.
     pub fn of_root(fleet: &Fleet, host: HostId, path: String, arguments: Vec<String>) -> Self {
         Self {
             fleet: fleet.clone(),
@@ -41,14 +40,14 @@ impl Launch {
         }
     }
 
-    /// Runs it as a process of its own, for as long as it takes.
+    /// Runs the program in a new process and waits for it to exit.
     pub async fn finish(self) -> Ended {
         let (ended, owed) = self.start().wait().await;
         tokio::time::sleep(owed).await;
         ended
     }
 
-    /// Starts it as a process of its own.
+    /// Starts the program in a new process.
     pub fn start(self) -> Child {
         let birth = Birth {
             parent: self.parent,
@@ -63,7 +62,7 @@ impl Launch {
         })
     }
 
-    /// Runs it in a process that is there already, as `exec` does.
+    /// Runs the program in an existing process, like `exec`.
     pub async fn become_process(self, pid: Pid, control: Arc<Control>) -> (Ended, Duration) {
         let mut launch = self;
         control.set_dispositions(BTreeSet::new(), launch.ignored.clone());
@@ -103,7 +102,7 @@ impl Launch {
     }
 }
 
-/// Says that a process has ended, whatever happens to its task.
+/// A guard that reports the exit of a process, even if its task is cancelled or panics.
 struct Obituary {
     fleet: Fleet,
     host: HostId,
@@ -120,7 +119,8 @@ impl Drop for Obituary {
     }
 }
 
-/// Starts a process; `make` gets its id and its control, and says how it ends and what it owes.
+/// Spawns a process that runs the future from `make`. The future returns the exit status and the
+/// virtual time that the process has consumed but not yet slept.
 pub fn start<F>(
     fleet: &Fleet,
     host: HostId,
@@ -147,7 +147,7 @@ fn drive(fleet: &Fleet, host: HostId, child: Child, work: BoxFuture<'static, (En
         ended: (Ended::Signal(Signal::KILL), Duration::ZERO),
     };
     tokio::spawn(async move {
-        // All of it, to be dropped here.
+        // Move the whole guard into the task, not just the field used below.
         let mut obituary = obituary;
         let result = control.drive(work).await;
         obituary.ended = match result {
@@ -157,7 +157,7 @@ fn drive(fleet: &Fleet, host: HostId, child: Child, work: BoxFuture<'static, (En
     });
 }
 
-/// What a file holds that can be run.
+/// The content of an executable file.
 enum Image {
     Program(String),
     /// The interpreter, and its argument.
@@ -183,7 +183,7 @@ fn script_of(start: &[u8]) -> Image {
 ///
 /// # Errors
 ///
-/// Fails with 127 where there is none, and with 126 where there is one that may not be run.
+/// Fails with status 127 if the program is not found, or 126 if it is not executable.
 pub fn find_executable(
     fleet: &Fleet,
     host: HostId,
@@ -201,7 +201,7 @@ pub fn find_executable(
 ///
 /// # Errors
 ///
-/// Fails as [`find_executable`].
+/// See [`find_executable`].
 pub(crate) fn search(
     files: &Files,
     name: &str,
@@ -232,7 +232,7 @@ pub(crate) fn search(
 
 /// Returns whether a path leads to a file system that is mounted `noexec`.
 fn forbids_programs(files: &Files, path: &str, who: &Credentials) -> bool {
-    // Nearly no host has one.
+    // Fast path: few hosts have such a mount.
     if !files.mounts().iter().any(|mount| mount.has("noexec")) {
         return false;
     }

@@ -1,4 +1,4 @@
-//! Starting command lines on Windows hosts, whichever way they came.
+//! Runs command lines on Windows hosts, for both SSH and WinRM.
 
 use crate::environment::Environment;
 use crate::files::Credentials;
@@ -11,13 +11,13 @@ use crate::windows::Shell;
 /// A command line, with the streams of its process.
 #[derive(Debug, Clone)]
 pub struct CommandLine {
-    /// Who runs it.
+    /// The user to run as.
     pub user: String,
-    /// What starts it.
+    /// The shell that interprets the line.
     pub shell: Shell,
-    /// The line; without one, the shell is interactive.
+    /// The command line, or `None` for an interactive shell.
     pub line: Option<String>,
-    /// The variables that it gets besides those of the machine.
+    /// Variables in addition to the machine environment.
     pub environment: Environment,
     /// The session that it belongs to, 0 for none.
     pub session: u64,
@@ -30,7 +30,7 @@ pub struct CommandLine {
 }
 
 impl Fleet {
-    /// Runs a command line on a Windows host to its end.
+    /// Runs a command line on a Windows host and waits for it to exit.
     pub async fn run_line(&self, host: HostId, command: CommandLine) -> Ended {
         let variables = self.host(host, |host| {
             let windows = host.windows.as_ref()?;

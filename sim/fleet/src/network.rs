@@ -1,4 +1,4 @@
-//! The network as data: interfaces of hosts, links, sites outside of the fleet.
+//! The data model of the network: interfaces, links and sites (servers outside the fleet).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -13,26 +13,26 @@ pub struct Interface {
     pub name: String,
     /// Its index.
     pub index: u32,
-    /// Its hardware address.
+    /// The MAC address.
     pub mac: String,
-    /// Its addresses, with the length of their prefix.
+    /// The addresses, each with its prefix length.
     pub addresses: Vec<(IpAddr, u8)>,
-    /// Its greatest packet.
+    /// The MTU in bytes.
     pub mtu: u32,
     /// Whether it is up.
     pub is_up: bool,
-    /// The index of its other end, where it is one end of a pair.
+    /// The index of the peer, if this is one end of a veth pair.
     pub peer: Option<u32>,
-    /// Whether software on the host has made it: bridges of engines, and what hangs on them.
+    /// Whether the interface is virtual, such as a Docker bridge or a veth attached to one.
     pub is_virtual: bool,
 }
 
-/// What a host, or the machine that launchpad runs on, is connected by.
+/// The network link of a host, or of the machine that launchpad runs on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Link {
-    /// How long a packet takes, one way.
+    /// The one-way latency.
     pub latency: Duration,
-    /// By how much longer it may take. Only real sockets have it.
+    /// The maximum additional latency. Only applies to real sockets.
     pub jitter: Duration,
     /// Bytes per second.
     pub bandwidth: u64,
@@ -49,7 +49,7 @@ impl Default for Link {
 }
 
 impl Link {
-    /// Returns what two links, one behind the other, are together.
+    /// Combines two links in series.
     pub fn then(self, next: Self) -> Self {
         Self {
             latency: self.latency + next.latency,
@@ -59,16 +59,16 @@ impl Link {
     }
 }
 
-/// How a site behaves: a package repository, a registry, any server outside of the fleet.
+/// The availability of a site, such as a package repository or a registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Condition {
-    /// It answers.
+    /// The site responds normally.
     Up,
-    /// Nothing listens.
+    /// Connections are refused.
     Down,
-    /// Packets vanish.
+    /// Packets are dropped.
     Silent,
-    /// It answers all requests with this status.
+    /// Every request gets this HTTP status.
     Status(u16),
 }
 
@@ -77,34 +77,34 @@ pub enum Condition {
 pub struct Site {
     /// Its address.
     pub address: IpAddr,
-    /// How it behaves.
+    /// Its availability.
     pub condition: Condition,
     /// Bytes per second that it sends to one client.
     pub bandwidth: u64,
-    /// Whether its certificate is signed by an authority that hosts know.
+    /// Whether its certificate is signed by a CA that hosts trust.
     pub is_trusted: bool,
-    /// What it serves: text by path.
+    /// The response bodies, by path.
     pub pages: BTreeMap<String, String>,
 }
 
-/// Everything between hosts.
+/// The network that connects hosts and sites.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Network {
     /// Sites by name.
     pub sites: BTreeMap<String, Site>,
-    /// Pairs of hosts that do not reach each other, the lower number first.
+    /// Partitioned pairs of hosts, with the lower ID first.
     pub cut: BTreeSet<(HostId, HostId)>,
-    /// Hosts that reach no site.
+    /// Hosts without internet access. The only sites that they can reach are proxies.
     pub without_outside: BTreeSet<HostId>,
-    /// Whether names of sites resolve.
+    /// Whether DNS is available.
     pub has_dns: bool,
-    /// Sites that fetch for others.
+    /// The sites that are HTTP proxies.
     pub proxies: BTreeSet<String>,
-    /// Names that lead to one of several hosts, the first that is up.
+    /// Load balancer names. Each resolves to the first of its hosts that is up.
     pub balanced: BTreeMap<String, Vec<HostId>>,
 }
 
-/// Where a name or an address leads.
+/// The destination of a name or an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Place {
     /// The host itself.
@@ -115,26 +115,26 @@ pub enum Place {
     Site(String),
 }
 
-/// Why something cannot be reached.
+/// Why a destination is unreachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Barred {
     /// The name does not resolve.
     NoName,
-    /// There is no way to the address.
+    /// There is no route to the address.
     NoRoute,
-    /// Nothing answers.
+    /// Packets are dropped, so connecting times out.
     Silent,
-    /// Nothing listens.
+    /// The connection is refused.
     Refused,
 }
 
 impl Network {
-    /// Returns whether two hosts reach each other, as far as cables go.
+    /// Returns `true` unless a partition separates the two hosts.
     pub fn connects(&self, one: HostId, other: HostId) -> bool {
         one == other || !self.cut.contains(&(one.min(other), one.max(other)))
     }
 
-    /// Cuts the way between two hosts, or mends it.
+    /// Creates or heals a partition between two hosts.
     pub fn set_cut(&mut self, one: HostId, other: HostId, is_cut: bool) {
         let pair = (one.min(other), one.max(other));
         if is_cut {

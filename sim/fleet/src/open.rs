@@ -10,36 +10,36 @@ use crate::ids::HostId;
 use crate::pipe::{Sink, WriteError};
 use crate::stream::{Reader, Writer};
 
-/// Who opens, and where.
+/// Opens files on a host on behalf of a user.
 #[derive(Debug, Clone, Copy)]
 pub struct Opener<'a> {
     /// The fleet.
     pub fleet: &'a Fleet,
     /// The host.
     pub host: HostId,
-    /// Who opens.
+    /// The credentials for permission checks.
     pub who: &'a Credentials,
-    /// The bits that new files do not get.
+    /// The file mode creation mask.
     pub umask: u32,
 }
 
 /// How a file is opened for writing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// What it holds goes.
+    /// Discard the existing content (`O_TRUNC`).
     Truncate,
-    /// It must not be there yet.
+    /// Fail if the file exists (`O_EXCL`).
     New,
-    /// What is written goes behind what it holds.
+    /// Write after the existing content (`O_APPEND`).
     Append,
 }
 
-/// What was opened.
+/// The result of opening a path.
 #[derive(Debug, Clone)]
 pub enum Opened<T> {
     /// A stream.
     Stream(T),
-    /// A name of a descriptor that the process has (`/dev/stdout`).
+    /// The path refers to one of the process's file descriptors, as `/dev/stdout` does.
     Descriptor(u32),
 }
 
@@ -127,7 +127,7 @@ impl Opener<'_> {
         })
     }
 
-    /// Reads what a file holds.
+    /// Reads the content of a file.
     ///
     /// # Errors
     ///
@@ -145,7 +145,7 @@ impl Opener<'_> {
     }
 }
 
-/// A file that is open for writing, at its end.
+/// A file that is open for appending.
 #[derive(Debug)]
 struct OpenFile {
     fleet: Fleet,
@@ -156,7 +156,7 @@ struct OpenFile {
 }
 
 impl Sink for OpenFile {
-    /// Writes at the end. A file that was removed or replaced since takes what nobody will see.
+    /// Appends to the file. Discards the data if the file has been removed or replaced since it was opened.
     fn poll_write(&self, _: &Context<'_>, bytes: &[u8]) -> Poll<Result<usize, WriteError>> {
         let now = self.fleet.time_of(self.host);
         let root = Credentials::root();
@@ -171,7 +171,7 @@ impl Sink for OpenFile {
         Poll::Ready(written.map(|()| bytes.len()).map_err(WriteError::Errno))
     }
 
-    /// Lets an empty file hold a content.
+    /// Sets the content without copying it, if the file is empty.
     fn take(&self, content: &Content) -> Result<bool, WriteError> {
         let now = self.fleet.time_of(self.host);
         let root = Credentials::root();
@@ -188,17 +188,17 @@ impl Sink for OpenFile {
     }
 }
 
-/// Reads what a file holds, whoever may read it; `now` is the time since the start of the fleet.
+/// Reads a file without permission checks. `now` is the time since the start of the fleet.
 ///
 /// # Errors
 ///
-/// Fails where it is no file.
+/// Fails if `path` is not a file.
 pub fn content_now(host: &Host, path: &str, now: Duration) -> Result<Content, Errno> {
     let content = host.files.read(path, &Credentials::root())?;
     Ok(shown(host, &content, now))
 }
 
-/// Returns the descriptor that a path is a name of.
+/// Returns the file descriptor that a path such as `/dev/fd/3` refers to.
 fn descriptor_of(path: &str) -> Option<u32> {
     let number = path
         .strip_prefix("/dev/fd/")
@@ -211,7 +211,7 @@ fn descriptor_of(path: &str) -> Option<u32> {
     }
 }
 
-/// Returns the mounts as `proc(5)` has them; the first one is what the others hang on.
+/// Formats `mountinfo` as in `proc(5)`. The first mount is the parent of all others.
 fn mount_info(host: &Host) -> String {
     let line = |(at, mount): (usize, &Mount)| {
         let parent = if at == 0 { 1 } else { 25 };
@@ -229,7 +229,7 @@ fn mount_info(host: &Host) -> String {
     host.files.mounts().iter().enumerate().map(line).collect()
 }
 
-/// Returns what a content is at this moment.
+/// Generates the current content of a `/proc` file. Other content is returned unchanged.
 fn shown(host: &Host, content: &Content, now: Duration) -> Content {
     match content {
         Content::Live(Live::HostName) => Content::from(format!("{}\n", host.host_name())),

@@ -1,6 +1,6 @@
-//! OpenRC: services are scripts in `/etc/init.d`, runlevels are directories of links, and what runs
-//! is noted in `/run/openrc`. All of it is files of the host; the programs in `program::openrc` work
-//! on them. What they say is held against Debian 12 (`testing/conformance`, state `openrc`).
+//! OpenRC state, stored entirely in a host's files: service scripts in `/etc/init.d`, runlevels as
+//! directories of symlinks, and runtime state in `/run/openrc`. The programs in `program::openrc` use these
+//! files. Their output is checked against Debian 12 (`testing/conformance`, state `openrc`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ const FUNCTIONS: &str = include_str!("../data/openrc/init-functions.sh");
 const SSH: &str = include_str!("../data/openrc/ssh.sh");
 const CRON: &str = include_str!("../data/openrc/cron.sh");
 
-/// Where scripts of services are.
+/// The directory of service scripts.
 pub const SCRIPTS: &str = "/etc/init.d";
-/// What runs scripts that are openrc-run's own.
+/// The shell script that runs native `openrc-run` services.
 pub const RUNNER: &str = "/lib/rc/sh/openrc-run.sh";
 /// The runlevels that a boot goes through.
 pub const BOOT: [&str; 3] = ["sysinit", "boot", "default"];
@@ -29,7 +29,7 @@ const STARTED: &str = "/run/openrc/started";
 const DEPENDENCIES: &str = "/run/openrc/deptree";
 const LEVEL: &str = "/run/openrc/softlevel";
 
-/// Programs of the packages that are not there: systemd's.
+/// The systemd programs, which OpenRC hosts lack.
 const OF_SYSTEMD: &[&str] = &[
     "busctl",
     "hostnamectl",
@@ -41,7 +41,7 @@ const OF_SYSTEMD: &[&str] = &[
     "timedatectl",
 ];
 
-/// Programs that are there instead.
+/// The programs that OpenRC hosts have instead.
 const OF_OPENRC: &[&str] = &[
     "/usr/sbin/openrc",
     "/usr/sbin/openrc-run",
@@ -65,8 +65,7 @@ const PACKAGES: &[(&str, &str)] = &[
     ("sysvinit-core", "3.06-4"),
 ];
 
-/// Returns the runlevels with their services, in the order in which those are started; `-` are
-/// those of none.
+/// Returns each runlevel with its services in start order. `-` lists the services without a runlevel.
 fn table() -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
     let lines = SERVICES.lines().filter(|line| !line.starts_with('#'));
     lines.filter_map(|line| {
@@ -75,7 +74,7 @@ fn table() -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
     })
 }
 
-/// Makes a host that was built for systemd one that OpenRC has booted.
+/// Converts a newly built systemd host into one booted by OpenRC.
 pub(crate) fn furnish(host: &mut Host, written: Duration) {
     host.init = Init::OpenRc;
     host.systemd = Systemd::default();
@@ -90,7 +89,7 @@ pub(crate) fn furnish(host: &mut Host, written: Duration) {
             });
             let is_its = OF_SYSTEMD.contains(&&*name) || name.starts_with("systemd");
             if is_its || is_link_to_it {
-                // What a profile has can be removed; its test makes sure.
+                // Cannot fail for the files of a profile; a test checks this.
                 let _ = files.remove_file(&path, &root, written);
             }
         }
@@ -149,14 +148,14 @@ fn add_scripts(files: &mut Files, written: Duration) {
     }
 }
 
-/// A service of the distribution whose work is done.
+/// Returns a no-op script that stands in for a service of the distribution.
 fn silent(name: &str) -> String {
     format!(
         "#!/bin/sh\n### BEGIN INIT INFO\n# Provides:          {name}\n### END INIT INFO\nexit 0\n"
     )
 }
 
-/// Adds what a boot leaves in `/run`.
+/// Creates the runtime state of a booted host.
 fn add_state(files: &mut Files, written: Duration) {
     let root = Credentials::root();
     make_state(files, written);
@@ -176,7 +175,7 @@ fn add_state(files: &mut Files, written: Duration) {
     }
 }
 
-/// Makes the directories in which is noted what runs.
+/// Creates the state directories in `/run/openrc` and the dependency cache.
 pub fn make_state(files: &mut Files, now: Duration) {
     let root = Credentials::root();
     for name in [
@@ -193,7 +192,7 @@ pub fn make_state(files: &mut Files, now: Duration) {
         "tmp",
         "wasinactive",
     ] {
-        // On a disk that is full there is no state.
+        // If the disk is full, no state is stored.
         let _ = files.make_dirs(&format!("/run/openrc/{name}"), 0o755, &root, now);
     }
     learn(files, now);
@@ -243,7 +242,7 @@ pub fn level(files: &Files) -> String {
 
 /// Sets the current runlevel.
 pub fn set_level(files: &mut Files, level: &str, now: Duration) {
-    // On a disk that is full it stays the one before.
+    // If the disk is full, the previous runlevel remains.
     let _ = files.write(LEVEL, level.to_owned(), 0o644, &Credentials::root(), now);
 }
 
@@ -268,14 +267,14 @@ pub fn members(files: &Files, level: &str) -> Vec<String> {
     names
 }
 
-/// Returns whether a service is in a runlevel; its script need not be there.
+/// Returns whether a service is in a runlevel, even if its script is missing.
 pub fn is_member(files: &Files, level: &str, name: &str) -> bool {
     let root = Credentials::root();
     let link = format!("/etc/runlevels/{level}/{name}");
     files.stat(&link, Follow::No, &root).is_ok()
 }
 
-/// Returns whether a service counts as started.
+/// Returns whether a service is marked as started.
 pub fn is_started(files: &Files, name: &str) -> bool {
     let root = Credentials::root();
     files
@@ -283,25 +282,25 @@ pub fn is_started(files: &Files, name: &str) -> bool {
         .is_ok()
 }
 
-/// Returns the services that count as started.
+/// Returns the services that are marked as started.
 pub fn started(files: &Files) -> Vec<String> {
     files
         .list(STARTED, &Credentials::root())
         .unwrap_or_default()
 }
 
-/// Lets a service count as started, or not.
+/// Marks a service as started or stopped.
 pub fn set_started(files: &mut Files, name: &str, is_started: bool, now: Duration) {
     let root = Credentials::root();
     let path = format!("{STARTED}/{name}");
-    // It may be so already.
+    // The service may already be in that state.
     let _ = match is_started {
         true => files.link_symbolic(&format!("{SCRIPTS}/{name}"), &path, &root, now),
         false => files.remove_file(&path, &root, now),
     };
 }
 
-/// Returns when scripts or settings were changed last.
+/// Returns the latest modification time of the service scripts and configuration.
 fn changed(files: &Files) -> Duration {
     let root = Credentials::root();
     let mut newest = Duration::ZERO;
@@ -317,8 +316,7 @@ fn changed(files: &Files) -> Duration {
     newest
 }
 
-/// Reads anew which service depends on which, where scripts or settings are younger than what is
-/// known; returns whether it did.
+/// Refreshes the dependency cache if scripts or configuration are newer. Returns whether it was refreshed.
 pub fn learn(files: &mut Files, now: Duration) -> bool {
     let root = Credentials::root();
     let newest = changed(files);
@@ -331,19 +329,19 @@ pub fn learn(files: &mut Files, now: Duration) -> bool {
     true
 }
 
-/// Which services a service wants before it.
+/// The dependencies of a service.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Depends {
-    /// Those that it does not start without.
+    /// Required services (`need`).
     pub needs: Vec<String>,
-    /// Those that are started before it, where they are there.
+    /// Optional services, started first if they exist (`want`, `use`).
     pub wants: Vec<String>,
-    /// Those that come first where both are started.
+    /// Services that only affect the start order (`after`).
     pub(crate) after: Vec<String>,
 }
 
 impl Depends {
-    /// Reads what `depend` of a script says.
+    /// Parses the declarations of a script's `depend` function.
     pub fn read(text: &str) -> Self {
         let mut depends = Self::default();
         for line in text.lines() {
@@ -360,8 +358,8 @@ impl Depends {
     }
 }
 
-/// Puts services into the order in which they are started: those of the distribution as they are
-/// there, others behind what they depend on.
+/// Sorts services into start order. The distribution's services keep their recorded order; other
+/// services follow their dependencies.
 pub fn in_order(mut names: Vec<String>, depends: &BTreeMap<String, Depends>) -> Vec<String> {
     let known: Vec<&str> = table().flat_map(|(_, names)| names).collect();
     let place = |name: &String| known.iter().position(|one| one == name);

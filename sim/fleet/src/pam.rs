@@ -1,32 +1,30 @@
-//! What PAM adds to the environment of a login: the lines of `/etc/environment`, as `pam_env(8)`
-//! reads them.
+//! The variables that `pam_env(8)` adds to a login from `/etc/environment`.
 
 use std::sync::Arc;
 
 use crate::host::Host;
 use crate::profile::Family;
 
-/// Where the lines are.
 const PATH: &str = "/etc/environment";
 
 /// A variable and its value.
 type Pair = (String, String);
 
-/// What PAM has given to a connection.
+/// The PAM environment of a connection, or `None` if it is read again for each command.
 #[derive(Debug, Clone)]
 pub(crate) struct Given(Option<Arc<[Pair]>>);
 
 impl Given {
-    /// Returns what a connection gets when somebody has logged in.
+    /// Captures the PAM environment at login.
     ///
-    /// Debian and Ubuntu have `session required pam_env.so`, and sshd opens the session of PAM once
-    /// a connection: a later change of the file is seen by the next connection only. RHEL and SLES
-    /// have `auth required pam_env.so`, whose part in the session is done for each command.
+    /// Debian and Ubuntu use `session required pam_env.so`, and sshd opens the PAM session once per
+    /// connection, so changes to the file only affect new connections. RHEL and SLES use
+    /// `auth required pam_env.so`, which sets the variables for each command.
     pub(crate) fn at_login(host: &Host) -> Self {
         Self((host.family == Family::Debian).then(|| variables(host).into()))
     }
 
-    /// Returns the variables of a command over the connection.
+    /// Returns the variables for a new command on this connection.
     pub(crate) fn for_command(&self, host: &Host) -> Vec<Pair> {
         match &self.0 {
             Some(pairs) => pairs.to_vec(),
@@ -35,14 +33,14 @@ impl Given {
     }
 }
 
-/// Returns the variables as the file says them now.
+/// Reads the current variables from `/etc/environment`.
 pub fn variables(host: &Host) -> Vec<Pair> {
     let text = host.files.text(PATH).unwrap_or_default();
     read(&text, longest_line(host))
 }
 
-/// Returns how many bytes of a line are read: the module had a buffer of 1024 bytes up to
-/// Linux-PAM 1.3, and has one of 8192 since.
+/// Returns the maximum line length. The buffer of `pam_env` has 1024 bytes up to Linux-PAM 1.3, and
+/// 8192 bytes in later versions.
 fn longest_line(host: &Host) -> usize {
     let packages = ["libpam-modules", "pam"].into_iter();
     let found = packages.filter_map(|name| host.packages.get(name)).next();
@@ -55,7 +53,7 @@ fn longest_line(host: &Host) -> usize {
     }
 }
 
-/// Returns the variables of a text. Of a longer line, what follows `longest` bytes counts as the next line.
+/// Parses an environment file. Lines are split after `longest` bytes, and the rest is parsed as a new line.
 pub fn read(text: &str, longest: usize) -> Vec<Pair> {
     let mut found: Vec<Pair> = Vec::new();
     for line in whole_lines(text, longest) {
@@ -75,8 +73,8 @@ pub fn read(text: &str, longest: usize) -> Vec<Pair> {
     found
 }
 
-/// Returns the lines without comments: a `#` begins one anywhere, a backslash at the end joins the
-/// next line, and what is too long goes on as a line of its own.
+/// Returns the logical lines. A `#` starts a comment anywhere, a trailing backslash continues the
+/// line, and overlong lines are split.
 fn whole_lines(text: &str, longest: usize) -> Vec<String> {
     let mut lines = Vec::new();
     let mut open = String::new();
@@ -97,7 +95,7 @@ fn whole_lines(text: &str, longest: usize) -> Vec<String> {
     lines
 }
 
-/// Cuts a line into what fits into the buffer of the module.
+/// Splits a line into chunks that fit the buffer of `pam_env`.
 fn pieces(line: &str, longest: usize) -> Vec<String> {
     let pieces = line.as_bytes().chunks(longest);
     pieces
@@ -105,7 +103,7 @@ fn pieces(line: &str, longest: usize) -> Vec<String> {
         .collect()
 }
 
-/// Takes quotes off as the module does: of a value that begins with one, that at the end goes, too.
+/// Strips quotes like `pam_env`: a trailing quote is only removed if there is a leading one.
 fn unquoted(value: &str) -> String {
     let Some(rest) = value.strip_prefix(['"', '\'']) else {
         return value.to_owned();

@@ -1,6 +1,6 @@
-//! Patterns of `case`, of expansions and of file names.
+//! Glob patterns, as used in `case`, parameter expansion and pathname expansion.
 
-/// One thing that a pattern asks for.
+/// One element of a pattern: `*`, `?`, a literal or a bracket expression.
 #[derive(Debug, Clone, PartialEq)]
 enum Item {
     Any,
@@ -13,7 +13,7 @@ enum Item {
     },
 }
 
-/// A pattern.
+/// A parsed glob pattern.
 #[derive(Debug, Clone)]
 pub struct Pattern(Vec<Item>);
 
@@ -22,7 +22,7 @@ const CLASSES: &[&str] = &[
     "cntrl", "xdigit",
 ];
 
-/// Returns whether a character belongs to a class of POSIX.
+/// Returns whether a character belongs to a POSIX character class.
 pub fn is_in_class(one: char, class: &str) -> bool {
     match class {
         "alpha" => one.is_alphabetic(),
@@ -41,13 +41,13 @@ pub fn is_in_class(one: char, class: &str) -> bool {
     }
 }
 
-/// Returns whether a text fits a pattern.
+/// Returns whether `text` matches a glob pattern.
 pub fn fits(pattern: &str, text: &str) -> bool {
     Pattern::new(pattern).matches(text)
 }
 
 impl Pattern {
-    /// Reads a pattern in which a backslash makes the next character plain.
+    /// Parses a pattern. A backslash escapes the next character.
     pub fn new(text: &str) -> Self {
         let all: Vec<char> = text.chars().collect();
         let mut items = Vec::with_capacity(all.len());
@@ -78,7 +78,7 @@ impl Pattern {
         Self(items)
     }
 
-    /// Returns whether it fits a whole text.
+    /// Returns whether the pattern matches all of `text`.
     pub fn matches(&self, text: &str) -> bool {
         let items = &self.0;
         let mut at = 0;
@@ -98,7 +98,7 @@ impl Pattern {
                     rest = next;
                 }
                 (_, _) => match &mut back {
-                    // The star takes one character more.
+                    // Backtrack: the last `*` consumes one more character.
                     Some((start, from)) => {
                         if from.next().is_none() {
                             return false;
@@ -112,7 +112,7 @@ impl Pattern {
         }
     }
 
-    /// Returns the length of a prefix that fits.
+    /// Returns the length of the shortest or longest matching prefix.
     pub fn prefix(&self, text: &str, is_longest: bool) -> Option<usize> {
         let ends = text
             .char_indices()
@@ -120,17 +120,17 @@ impl Pattern {
         reach(self.0.iter(), 0, ends, is_longest)
     }
 
-    /// Returns the start of a suffix that fits.
+    /// Returns the offset of the shortest or longest matching suffix.
     pub fn suffix(&self, text: &str, is_longest: bool) -> Option<usize> {
         let starts = text.char_indices().rev().map(|(at, one)| (one, at));
         reach(self.0.iter().rev(), text.len(), starts, is_longest)
     }
 }
 
-/// Returns how far some items reach from `start`, over characters that each lead to a place.
+/// Returns the offset at which a match from `start` ends. `steps` yields each character and the offset past it.
 ///
-/// All ways are followed at once: scripts cut long texts line by line, and trying each length on
-/// its own would take the square of the time.
+/// Tracks all alternatives at once, like an NFA. Scripts split long texts line by line, and trying
+/// each length separately would take quadratic time.
 fn reach<'a>(
     items: impl Iterator<Item = &'a Item>,
     start: usize,
@@ -139,7 +139,7 @@ fn reach<'a>(
 ) -> Option<usize> {
     let items: Vec<&Item> = items.collect();
     let is_star = |at: usize| items.get(at) == Some(&&Item::Any);
-    // Places among the items where a way stands; a star may also take nothing.
+    // `ways` holds the active states as indices into `items`. A `*` may also match the empty string.
     let arrive = |ways: &mut Vec<usize>, at: usize| {
         for place in at..=at + usize::from(is_star(at)) {
             if !ways.contains(&place) {
@@ -189,7 +189,7 @@ impl Item {
     }
 }
 
-/// Reads what follows `[`; returns the place behind `]`.
+/// Parses a bracket expression, starting after `[`. Returns it and the index after `]`.
 fn set(all: &[char], start: usize) -> Option<(Item, usize)> {
     let mut at = start;
     let is_negated = matches!(all.get(at), Some('!' | '^'));

@@ -1,6 +1,6 @@
-//! Pipes: bytes on their way from one process to another.
+//! Pipes between processes.
 //!
-//! A reader sees the end when the last writer is gone; a writer is refused when the last reader is.
+//! Reads return EOF once the last writer is dropped. Writes fail once the last reader is dropped.
 
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,18 +14,18 @@ use crate::wakers::Wakers;
 /// How many bytes a pipe holds, as on Linux.
 pub const CAPACITY: usize = 64 << 10;
 
-/// Is told when a process begins to wait for input from outside of the fleet, and when it no longer does.
+/// An observer that is notified when a process starts or stops waiting for input from outside the fleet.
 pub trait Awaited: Debug + Send + Sync {
-    /// Takes note of it.
+    /// Records whether the process is waiting.
     fn set(&self, is_awaited: bool);
 }
 
-/// Something that takes bytes: the end of a pipe, a terminal, an open file, a device.
+/// A destination for writes: a pipe, a terminal, an open file or a device.
 pub(crate) trait Sink: Debug + Send + Sync {
-    /// Takes some bytes and returns how many, or has the task woken when there is room.
+    /// Writes some bytes and returns the count, or registers the task to be woken when there is space.
     fn poll_write(&self, context: &Context<'_>, bytes: &[u8]) -> Poll<Result<usize, WriteError>>;
 
-    /// Takes a content by reference, without its bytes; returns whether that is possible.
+    /// Stores file content by reference instead of copying its bytes. Returns `false` if that is not possible.
     fn take(&self, _: &Content) -> Result<bool, WriteError> {
         Ok(false)
     }
@@ -34,15 +34,15 @@ pub(crate) trait Sink: Debug + Send + Sync {
 /// Why a write failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriteError {
-    /// Nobody reads.
+    /// The pipe has no reader (`EPIPE`).
     Broken,
     /// The descriptor is closed.
     Closed,
-    /// The file system refused.
+    /// The file system returned an error.
     Errno(Errno),
 }
 
-/// Makes a pipe; `watch` is told when its reader waits.
+/// Creates a pipe. `watch` is notified when the reader blocks or resumes.
 pub(crate) fn ends(watch: Option<Arc<dyn Awaited>>) -> (WriteEnd, ReadEnd) {
     let channel = Arc::new(Channel {
         state: Mutex::default(),
@@ -62,13 +62,13 @@ struct State {
     bytes: BytesMut,
     has_no_reader: bool,
     has_no_writer: bool,
-    /// Whether somebody waits for more; known where it is watched.
+    /// Whether a reader is blocked. Only tracked if the pipe has an observer.
     is_awaited: bool,
     wakers: Wakers,
 }
 
 impl State {
-    /// Takes at most `most` bytes. An empty pipe keeps no memory: thousands are open while hosts work.
+    /// Removes up to `most` bytes. A drained pipe frees its buffer, because thousands can be open at once.
     fn take(&mut self, most: usize) -> BytesMut {
         match self.bytes.len() <= most {
             true => std::mem::take(&mut self.bytes),
@@ -82,8 +82,8 @@ impl Channel {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes note of whether somebody waits for more. Who does not any more is woken before: a clock
-    /// that may jump then must find that there is something to do.
+    /// Notifies the observer of whether a reader is blocked. Wake the reader before passing `false`: the
+    /// virtual clock may then skip ahead unless it finds a runnable task.
     fn set_awaited(&self, state: &mut State, is_awaited: bool) {
         if let Some(watch) = &self.watch
             && state.is_awaited != is_awaited
@@ -94,7 +94,6 @@ impl Channel {
     }
 }
 
-/// The end that is read from.
 #[derive(Debug)]
 pub(crate) struct ReadEnd(Arc<Channel>);
 
@@ -108,7 +107,7 @@ impl Drop for ReadEnd {
 }
 
 impl ReadEnd {
-    /// Takes at most `most` bytes; none at the end.
+    /// Reads up to `most` bytes. An empty result means EOF.
     pub(crate) fn poll_read(&self, context: &Context<'_>, most: usize) -> Poll<Bytes> {
         let mut state = self.0.state();
         if !state.bytes.is_empty() {
@@ -124,8 +123,8 @@ impl ReadEnd {
         Poll::Pending
     }
 
-    /// Takes what is there up to the end of the line; `None` where one has to wait or nothing is
-    /// left, else whether the line is complete.
+    /// Moves buffered bytes to `line`, up to and including a newline. Returns whether the line is
+    /// complete, or `None` if the buffer is empty.
     pub(crate) fn take_line(&self, line: &mut Vec<u8>) -> Option<bool> {
         let mut state = self.0.state();
         if state.bytes.is_empty() {
@@ -139,7 +138,6 @@ impl ReadEnd {
     }
 }
 
-/// The end that is written to.
 #[derive(Debug)]
 pub(crate) struct WriteEnd(Arc<Channel>);
 

@@ -1,5 +1,4 @@
-//! Ports of a host: what its programs listen on, and what its firewall keeps out. Those of the engine are
-//! not here.
+//! The listening sockets and firewall rules of a host, excluding the container engine's ports.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -13,25 +12,25 @@ use tokio::io::DuplexStream;
 
 use crate::wakers::Wakers;
 
-/// How many connections or datagrams wait for a program: `net.core.somaxconn`.
+/// The maximum number of queued connections or datagrams (`net.core.somaxconn`).
 const QUEUE: usize = 4096;
 
-/// What travels to a port.
+/// A transport protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
-    /// Connections.
+    /// TCP.
     Tcp,
-    /// Datagrams.
+    /// UDP.
     Udp,
 }
 
-/// A port, as `2377/tcp`.
+/// A port and its protocol, such as `2377/tcp`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(try_from = "String")]
 pub struct Port {
     /// Its number.
     pub number: u16,
-    /// What travels to it.
+    /// Its protocol.
     pub protocol: Protocol,
 }
 
@@ -69,18 +68,18 @@ impl TryFrom<String> for Port {
     }
 }
 
-/// What a firewall keeps out, and how.
+/// The ports that a firewall blocks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Wall {
-    /// What vanishes.
+    /// Ports whose packets are silently dropped.
     pub drop: Vec<Port>,
-    /// What is answered with "administratively prohibited", as firewalld does.
+    /// Ports that are rejected with ICMP "administratively prohibited", as firewalld does.
     pub reject: Vec<Port>,
 }
 
 impl Wall {
-    /// Returns whether a port is closed.
+    /// Returns whether a port is blocked.
     pub(crate) fn keeps_out(&self, port: Port) -> bool {
         self.drop.contains(&port) || self.reject.contains(&port)
     }
@@ -107,13 +106,13 @@ impl Wall {
 /// The ports of a host.
 #[derive(Debug, Clone, Default)]
 pub struct Ports {
-    /// What the firewall keeps out.
+    /// The firewall rules.
     pub wall: Wall,
     sockets: Vec<(Port, Weak<Socket>)>,
 }
 
 impl Ports {
-    /// Opens a socket; it is there as long as what is returned. `None` where the port is in use.
+    /// Binds a socket, which stays open until its last `Arc` is dropped. Returns `None` if the port is in use.
     pub fn open(&mut self, port: Port) -> Option<Arc<Socket>> {
         if self.at(port).is_some() {
             return None;
@@ -138,20 +137,20 @@ impl Ports {
     }
 }
 
-/// An open socket with what has come: datagrams, or an empty one for each connection.
+/// A listening socket and its receive queue. A TCP probe is queued as an empty datagram.
 #[derive(Debug, Default)]
 pub struct Socket(Mutex<Inbox>);
 
 #[derive(Debug, Default)]
 struct Inbox {
     waiting: VecDeque<Bytes>,
-    /// Connections that carry bytes.
+    /// TCP streams that have not been accepted yet.
     streams: VecDeque<DuplexStream>,
     wakers: Wakers,
 }
 
 impl Socket {
-    /// Puts something into the queue; where that is full, it is lost.
+    /// Queues a datagram, or drops it if the queue is full.
     pub(crate) fn deliver(&self, datagram: Bytes) {
         let mut inbox = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if inbox.waiting.len() < QUEUE {
@@ -160,14 +159,14 @@ impl Socket {
         inbox.wakers.wake();
     }
 
-    /// Puts a connection that carries bytes into the queue.
+    /// Queues an incoming TCP stream.
     pub(crate) fn connect(&self, stream: DuplexStream) {
         let mut inbox = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         inbox.streams.push_back(stream);
         inbox.wakers.wake();
     }
 
-    /// Waits for a connection that carries bytes, and takes it.
+    /// Waits for an incoming TCP stream and returns it.
     pub async fn accept(&self) -> DuplexStream {
         std::future::poll_fn(|context| {
             let mut inbox = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -182,7 +181,7 @@ impl Socket {
         .await
     }
 
-    /// Waits until something has come, and leaves it there.
+    /// Waits until a datagram or a probe is queued, without consuming it.
     pub async fn readable(&self) {
         std::future::poll_fn(|context| {
             let mut inbox = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -197,7 +196,7 @@ impl Socket {
         .await;
     }
 
-    /// Takes a datagram; what of it is longer than `most` is lost.
+    /// Receives a datagram, truncated to `most` bytes.
     pub(crate) fn poll_read(&self, context: &Context<'_>, most: usize) -> Poll<Bytes> {
         let mut inbox = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match inbox.waiting.pop_front() {

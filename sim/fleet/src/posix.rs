@@ -1,4 +1,4 @@
-//! Regular expressions of POSIX, as those of the `regex` crate.
+//! Translates POSIX regular expressions to the syntax of the `regex` crate.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -6,35 +6,35 @@ use std::sync::Arc;
 
 use regex::bytes::{Regex, RegexBuilder};
 
-/// How many compiled expressions a thread keeps.
+/// The capacity of each thread's regex cache.
 const KEPT: usize = 256;
 
 thread_local! {
-    /// Compiled expressions, by what they were made of. Thousands of hosts run the same scripts, and
-    /// an expression takes longer to compile, and more memory, than the files that it is used on.
-    /// They are shared: each clone would have working memory of its own.
+    /// Compiled regexes, by pattern and case flag. Thousands of hosts run the same scripts, and compiling
+    /// a regex costs more time and memory than processing its input. Entries are in an `Arc` because each
+    /// clone of a `Regex` would have its own scratch memory.
     static COMPILED: RefCell<BTreeMap<(String, bool), Arc<Regex>>> = const { RefCell::new(BTreeMap::new()) };
 }
 
-/// How an expression is written.
+/// A regular expression dialect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Syntax {
-    /// Basic, as `grep` and `sed` read it.
+    /// Basic, as in `grep` and `sed`.
     Basic,
-    /// Extended, as `grep -E`, `sed -E` and `awk` read it.
+    /// Extended, as in `grep -E`, `sed -E` and `awk`.
     Extended,
-    /// That of Perl, as `grep -P` reads it.
+    /// Perl-compatible, as in `grep -P`.
     Perl,
-    /// No expression at all.
+    /// A literal string.
     Fixed,
 }
 
 /// Why an expression cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wrong {
-    /// It is not simulated.
+    /// The expression uses a feature that is not simulated.
     NotSimulated(&'static str),
-    /// It is wrong.
+    /// The expression is invalid.
     Invalid,
 }
 
@@ -42,7 +42,7 @@ pub enum Wrong {
 ///
 /// # Errors
 ///
-/// Fails where it is wrong or not simulated.
+/// Fails if the expression is invalid or not simulated.
 pub fn compile(text: &str, syntax: Syntax, ignores_case: bool) -> Result<Arc<Regex>, Wrong> {
     let translated = match syntax {
         Syntax::Fixed => regex::escape(text),
@@ -52,11 +52,11 @@ pub fn compile(text: &str, syntax: Syntax, ignores_case: bool) -> Result<Arc<Reg
     build(&translated, ignores_case)
 }
 
-/// Compiles what is translated.
+/// Compiles an already translated expression, using the cache.
 ///
 /// # Errors
 ///
-/// Fails where it is wrong.
+/// Fails if the expression is invalid.
 pub fn build(translated: &str, ignores_case: bool) -> Result<Arc<Regex>, Wrong> {
     let key = (translated.to_owned(), ignores_case);
     if let Some(regex) = COMPILED.with_borrow(|kept| kept.get(&key).cloned()) {
@@ -76,11 +76,11 @@ pub fn build(translated: &str, ignores_case: bool) -> Result<Arc<Regex>, Wrong> 
     Ok(regex)
 }
 
-/// Takes an expression of Perl as it is: what the `regex` crate knows of them means the same there.
+/// Returns a Perl expression unchanged: the subset that the `regex` crate supports has the same meaning.
 ///
 /// # Errors
 ///
-/// Fails where it is not simulated, as looking around and back is not.
+/// Fails on unsupported syntax, such as look-around and backreferences.
 pub fn perl(text: &str) -> Result<String, Wrong> {
     match Regex::new(text) {
         Ok(_) => Ok(text.to_owned()),
@@ -88,16 +88,16 @@ pub fn perl(text: &str) -> Result<String, Wrong> {
     }
 }
 
-/// Translates an expression.
+/// Translates a basic or extended expression to `regex` syntax.
 ///
 /// # Errors
 ///
-/// Fails where it is wrong or not simulated.
+/// Fails if the expression is invalid or not simulated.
 pub fn translate(text: &str, is_extended: bool) -> Result<String, Wrong> {
     let all: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len() + 8);
     let mut at = 0;
-    // Whether a repetition has nothing to repeat, and whether `^` is an anchor.
+    // At the start of a subexpression, `*` is a literal and `^` is an anchor.
     let mut is_start = true;
     while let Some(one) = all.get(at).copied() {
         at += 1;
@@ -139,7 +139,7 @@ fn push_plain(one: char, out: &mut String) {
     out.push_str(&regex::escape(one.encode_utf8(&mut buffer)));
 }
 
-/// Translates what follows a backslash; returns whether a repetition has nothing to repeat then.
+/// Translates the character after a backslash. Returns whether it starts a subexpression.
 fn escaped(next: char, is_extended: bool, out: &mut String) -> Result<bool, Wrong> {
     match next {
         '(' | '|' if !is_extended => {
@@ -163,7 +163,7 @@ fn escaped(next: char, is_extended: bool, out: &mut String) -> Result<bool, Wron
     Ok(false)
 }
 
-/// Translates what follows `[`; returns the place behind `]`.
+/// Translates a bracket expression, starting after `[`. Returns the index after `]`.
 fn bracket(all: &[char], start: usize, out: &mut String) -> Result<usize, Wrong> {
     let mut at = start;
     out.push('[');

@@ -1,4 +1,4 @@
-//! Power and boots of hosts.
+//! Powering hosts off and on.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::host::{Init, Power};
 use crate::ids::HostId;
 
 impl Fleet {
-    /// Takes the power of a host away: everything that runs on it is gone, without a word.
+    /// Cuts the power of a host, killing all processes without a clean shutdown.
     pub fn power_off(&self, host: HostId) {
         let now = self.time_of(host);
         crate::daemon::seam::lose_power(self, host);
@@ -21,7 +21,7 @@ impl Fleet {
             let root = Credentials::root();
             for directory in ["/run", "/tmp", "/dev/shm"] {
                 for name in host.files.list(directory, &root).unwrap_or_default() {
-                    // A mounted directory is emptied by the next of these.
+                    // Errors are ignored: the entry may be or contain a mount point.
                     let _ = host
                         .files
                         .remove_tree(&format!("{directory}/{name}"), &root, now);
@@ -33,7 +33,7 @@ impl Fleet {
                     Kind::Directory(_) => Kind::Directory(BTreeMap::new()),
                     other => other.clone(),
                 };
-                // Parents come first; what is there already stays.
+                // Parent directories are visited first. Existing entries are kept.
                 if host
                     .files
                     .make_node(path, kind, node.mode, &root, now)
@@ -67,7 +67,7 @@ impl Fleet {
         self.host(host, |host| host.systemd.is_booting = false);
     }
 
-    /// Boots a host anew.
+    /// Power-cycles a host.
     pub async fn reboot(&self, host: HostId) {
         self.power_off(host);
         self.power_on(host).await;

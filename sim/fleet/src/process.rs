@@ -1,7 +1,7 @@
 //! Processes and their signals.
 //!
-//! A process is a task that is raced against its control: a signal that ends it drops the task,
-//! and with it the ends of the pipes that it held.
+//! A process is a task whose signal state is checked on every poll. A fatal signal drops the task's
+//! future, which closes its pipes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
@@ -28,28 +28,28 @@ pub const SIGNALS: &[&str] = &[
 ];
 
 impl Signal {
-    /// The terminal is gone.
+    /// The terminal hung up.
     pub const HUP: Self = Self(1);
     /// Ctrl-C.
     pub const INT: Self = Self(2);
     /// Ctrl-\.
     pub const QUIT: Self = Self(3);
-    /// The end, whatever the process does about others.
+    /// Kills the process; cannot be caught or ignored.
     pub const KILL: Self = Self(9);
-    /// Nobody reads what is written.
+    /// A write to a pipe without a reader.
     pub const PIPE: Self = Self(13);
-    /// A request to end.
+    /// A request to terminate.
     pub const TERM: Self = Self(15);
-    /// Go on.
+    /// Resumes a stopped process.
     pub const CONT: Self = Self(18);
-    /// Stop, whatever the process does about others.
+    /// Stops the process; cannot be caught or ignored.
     pub(crate) const STOP: Self = Self(19);
     /// Ctrl-Z.
     pub const TSTP: Self = Self(20);
-    /// The terminal has another size.
+    /// The terminal was resized.
     pub(crate) const WINCH: Self = Self(28);
 
-    /// Returns the signal with a name (with or without `SIG`) or a number.
+    /// Parses a signal number or name, with or without `SIG`.
     pub fn parse(text: &str) -> Option<Self> {
         if let Ok(number) = text.parse::<u8>() {
             return (number <= 64).then_some(Self(number));
@@ -66,7 +66,7 @@ impl Signal {
         SIGNALS.get(at).copied().unwrap_or("0")
     }
 
-    /// Returns what a shell says of a process that it ended.
+    /// Returns the message that a shell prints when this signal kills a process.
     pub fn description(self) -> &'static str {
         match self.name() {
             "HUP" => "Hangup",
@@ -92,19 +92,19 @@ impl Signal {
     }
 }
 
-/// How a process ended.
+/// The exit status of a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
-    /// By itself, with this status.
+    /// Exited with this code.
     Code(u8),
-    /// By itself on Windows, where a status is larger.
+    /// Exited with this 32-bit Windows code.
     Long(u32),
-    /// By a signal.
+    /// Killed by a signal.
     Signal(Signal),
 }
 
 impl Ended {
-    /// Returns its status; `None` if a signal ended it.
+    /// Returns the exit code, or `None` if a signal killed the process.
     pub fn code(self) -> Option<u32> {
         match self {
             Self::Code(code) => Some(u32::from(code)),
@@ -117,7 +117,7 @@ impl Ended {
     pub fn status(self) -> u8 {
         match self {
             Self::Code(code) => code,
-            // The host keeps the whole; a byte of it must not say that all is well.
+            // Saturate, because truncating a Windows code to one byte could turn a failure into 0.
             Self::Long(code) => u8::try_from(code).unwrap_or(u8::MAX),
             Self::Signal(signal) => signal.0.saturating_add(128),
         }
@@ -128,7 +128,7 @@ impl Ended {
 struct State {
     killed: Option<Signal>,
     is_stopped: bool,
-    /// Whether it is the first process of a container: what it does not catch does nothing.
+    /// Whether this is PID 1 of a container, which ignores signals that it has no handler for.
     is_first: bool,
     pending: VecDeque<Signal>,
     ignored: BTreeSet<Signal>,
@@ -137,7 +137,7 @@ struct State {
     wakers: Wakers,
 }
 
-/// What a process is steered by.
+/// The shared signal state and exit status of a process.
 #[derive(Debug, Default)]
 pub struct Control {
     state: Mutex<State>,
@@ -202,17 +202,17 @@ impl Control {
         self.state().pending.pop_front()
     }
 
-    /// Returns whether a signal that is caught waits.
+    /// Returns whether a caught signal is pending.
     pub fn has_pending(&self) -> bool {
         !self.state().pending.is_empty()
     }
 
-    /// Returns the next signal that was caught, and leaves it.
+    /// Returns the next pending signal without removing it.
     pub fn first_pending(&self) -> Option<Signal> {
         self.state().pending.front().copied()
     }
 
-    /// Waits until a signal that is caught arrives.
+    /// Waits until a caught signal is pending.
     pub async fn interrupted(&self) {
         std::future::poll_fn(|context| {
             let mut state = self.state();
@@ -225,7 +225,7 @@ impl Control {
         .await;
     }
 
-    /// Waits for the end; returns how it was, and the time that is owed.
+    /// Waits for the process to exit. Returns its status and the virtual time consumed but not yet slept.
     pub(crate) async fn ended(&self) -> (Ended, Duration) {
         std::future::poll_fn(|context| {
             let mut state = self.state();
@@ -238,7 +238,7 @@ impl Control {
         .await
     }
 
-    /// Does the work of the process until a signal ends it.
+    /// Runs `work` until it completes or a signal kills the process.
     pub(crate) fn drive<F: Future>(
         &self,
         work: F,
@@ -249,7 +249,7 @@ impl Control {
         }
     }
 
-    /// Tells those who wait that the process has ended.
+    /// Records the exit status and wakes the waiting tasks.
     pub(crate) fn finish(&self, ended: Ended, owed: Duration) {
         self.change(|state| {
             state.ended.get_or_insert((ended, owed));
@@ -257,7 +257,7 @@ impl Control {
     }
 }
 
-/// A future that a signal ends.
+/// A future that signals can pause or cancel.
 struct Controlled<'a, F> {
     control: &'a Control,
     inner: Pin<Box<F>>,
@@ -278,7 +278,7 @@ impl<F: Future> Future for Controlled<'_, F> {
             }
         }
         let result = self.inner.as_mut().poll(context);
-        // What it did to itself counts at once.
+        // A fatal signal that the process sent to itself takes effect immediately.
         if result.is_pending() {
             let state = self.control.state();
             if let Some(signal) = state.killed {
@@ -289,20 +289,20 @@ impl<F: Future> Future for Controlled<'_, F> {
     }
 }
 
-/// What is known of a process from outside.
+/// An entry in the process table.
 #[derive(Debug, Clone)]
 pub struct Process {
-    /// Its parent; 1 where that has ended.
+    /// The PID of the parent, or 1 if the parent has exited.
     pub parent: Pid,
-    /// The session of the connection that it came from; 0 for what the system started.
+    /// The ID of the login session, or 0 for system processes.
     pub session: u64,
-    /// Who runs it.
+    /// The user that it runs as.
     pub user: String,
     /// Its command line.
     pub command: Vec<String>,
-    /// When it started: time since 1970 by the clock of its host.
+    /// The start time, as Unix time on the host's clock.
     pub started: Duration,
-    /// What it is steered by.
+    /// Its signal state and exit status.
     pub control: Arc<Control>,
 }
 
@@ -331,7 +331,7 @@ impl Processes {
         &self.table
     }
 
-    /// Gives each process a control of its own. A clone shares them with the original.
+    /// Deep-copies the `Control` of each process, which a cloned table otherwise shares with the original.
     pub(crate) fn unshare(&mut self) {
         for process in self.table.values_mut() {
             let state = Mutex::new(process.control.state().clone());
@@ -339,19 +339,19 @@ impl Processes {
         }
     }
 
-    /// Adds a process that no task stands for: what the system runs. It ends when it is killed.
+    /// Adds a system process that is only a table entry, with no task behind it.
     pub fn add_resident(&mut self, pid: Option<Pid>, process: Process) -> Pid {
         let pid = pid.unwrap_or_else(|| self.next());
         self.table.insert(pid, process);
         pid
     }
 
-    /// Takes a number for a process that ends at once.
+    /// Allocates a PID for a short-lived process, without adding a table entry.
     pub fn take_number(&mut self) -> u32 {
         self.next().0
     }
 
-    /// Removes a process that no task stands for.
+    /// Removes a process that has no task behind it.
     pub fn remove(&mut self, pid: Pid) {
         self.table.remove(&pid);
     }
@@ -367,11 +367,11 @@ impl Processes {
         }
     }
 
-    /// Delivers a signal to a process, where the user may do so.
+    /// Sends a signal to a process on behalf of `user`.
     ///
     /// # Errors
     ///
-    /// Fails with the text of the C library.
+    /// Returns the `strerror` text if the process does not exist or the user lacks permission.
     pub fn kill(&mut self, pid: Pid, signal: Signal, user: &str) -> Result<(), &'static str> {
         let Some(process) = self.table.get(&pid) else {
             return Err("No such process");
@@ -383,12 +383,11 @@ impl Processes {
         Ok(())
     }
 
-    /// Delivers a signal to a process group, by the id of its leader: the processes of a session
-    /// are one.
+    /// Sends a signal to the process group of `leader`. Each session is a single process group.
     ///
     /// # Errors
     ///
-    /// Fails with the text of the C library where none of them is left.
+    /// Returns the `strerror` text if the group is empty or the user may not signal any member.
     pub fn kill_group(
         &mut self,
         leader: Pid,
@@ -422,7 +421,7 @@ impl Processes {
         Ok(())
     }
 
-    /// Delivers a signal to all processes of a session that a user may send one to.
+    /// Sends a signal to every process of a session that `user` has permission to signal.
     pub(crate) fn signal_session(&mut self, session: u64, signal: Signal, user: &str) {
         let may = |process: &&Process| user == "root" || process.user == user;
         let members = self.table.values();
@@ -432,7 +431,7 @@ impl Processes {
         }
     }
 
-    /// Lets the next process be number 1: that of a container that starts.
+    /// Kills all processes and resets the table, so that a container's first process gets PID 1.
     pub(crate) fn start_with_one(&mut self) {
         self.kill_all();
         self.table.clear();
@@ -440,7 +439,7 @@ impl Processes {
         self.last = 0;
     }
 
-    /// Returns the service that runs a program.
+    /// Finds the system process that runs `program`.
     pub fn of_program(&self, program: &str) -> Option<(Pid, &Process)> {
         let mut found = self.table.iter().filter(|(_, process)| {
             process.session == 0 && process.command.first().is_some_and(|one| one == program)
@@ -456,7 +455,7 @@ impl Processes {
         self.table.retain(|pid, _| pid.0 == 1);
     }
 
-    /// Lets a process begin.
+    /// Allocates a PID and adds a process to the table.
     pub(crate) fn begin(&mut self, birth: Birth, started: Duration) -> Child {
         let pid = self.next();
         let control = Arc::new(Control::default());
@@ -464,7 +463,7 @@ impl Processes {
             state.ignored = birth.ignored;
             state.is_first = pid.0 == 1;
         });
-        // What sshd starts leads the process group of all that comes from it.
+        // The first process of a session becomes its process group leader, as under sshd.
         if birth.session != 0 {
             self.leaders.entry(birth.session).or_insert(pid);
         }
@@ -480,7 +479,7 @@ impl Processes {
         Child { pid, control }
     }
 
-    /// Takes a process off the list that has ended; its children go to the first process.
+    /// Removes an exited process from the table and reparents its children to PID 1.
     pub(crate) fn end(&mut self, child: &Child) {
         let found = self.table.get(&child.pid);
         if !found.is_some_and(|process| Arc::ptr_eq(&process.control, &child.control)) {
@@ -504,33 +503,33 @@ impl Processes {
     }
 }
 
-/// A process that was started.
+/// A handle to a spawned process.
 #[derive(Debug, Clone)]
 pub struct Child {
-    /// Its id.
+    /// Its PID.
     pub pid: Pid,
-    /// What it is steered by.
+    /// Its signal state and exit status.
     pub control: Arc<Control>,
 }
 
 impl Child {
-    /// Waits for the end; returns how it was, and the time that is owed.
+    /// Waits for the process to exit. Returns its status and the virtual time consumed but not yet slept.
     pub async fn wait(&self) -> (Ended, Duration) {
         self.control.ended().await
     }
 }
 
-/// What is known of a process before it starts.
+/// The initial attributes of a new process.
 #[derive(Debug, Clone)]
 pub struct Birth {
-    /// Who starts it.
+    /// The PID of the parent.
     pub parent: Pid,
     /// The session that it belongs to.
     pub session: u64,
-    /// Who runs it.
+    /// The user to run as.
     pub user: String,
     /// Its command line.
     pub command: Vec<String>,
-    /// The signals that it ignores from the start.
+    /// The signals that are initially ignored.
     pub ignored: BTreeSet<Signal>,
 }

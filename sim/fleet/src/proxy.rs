@@ -1,4 +1,4 @@
-//! Proxies: which one a client takes, by the rules of libcurl, and what a proxy answers.
+//! HTTP proxies: proxy selection by libcurl's rules, and the proxy server itself.
 
 use std::net::IpAddr;
 
@@ -10,19 +10,19 @@ use crate::network::{self, Condition, Place};
 use crate::web::{Page, Request, Unfetched, Url};
 use crate::world::World;
 
-/// The port of a proxy that is named without one.
+/// The default proxy port.
 const PORT: u16 = 1080;
 
-/// What a command line says about proxies; it counts more than the environment.
+/// Proxy options from the command line, which override the environment.
 #[derive(Debug, Clone, Default)]
 pub struct Said {
     /// `--proxy`: the proxy; empty for none.
     pub proxy: Option<String>,
-    /// `--noproxy`: hosts that are reached without it.
+    /// `--noproxy`: hosts that bypass the proxy.
     pub noproxy: Option<String>,
 }
 
-/// Returns the proxy for an address; `None` where the client asks by itself.
+/// Returns the proxy for a URL, or `None` for a direct connection.
 pub fn choose(url: &Url, said: &Said, environment: &Environment) -> Option<Url> {
     let variable = |name: &str| environment.get(name).filter(|value| !value.is_empty());
     let without = said.noproxy.as_deref();
@@ -31,7 +31,7 @@ pub fn choose(url: &Url, said: &Said, environment: &Environment) -> Option<Url> 
         return None;
     }
     let own = format!("{}_proxy", url.scheme);
-    // A server that runs programs sets HTTP_PROXY from a header of its client: nobody reads it.
+    // Uppercase `HTTP_PROXY` is ignored, because CGI servers set it from a request header.
     let upper = (url.scheme != "http").then(|| own.to_uppercase());
     let of_scheme = || variable(&own).or_else(|| variable(upper.as_deref()?));
     let of_all = || variable("all_proxy").or_else(|| variable("ALL_PROXY"));
@@ -49,8 +49,8 @@ pub fn choose(url: &Url, said: &Said, environment: &Environment) -> Option<Url> 
     Some(proxy)
 }
 
-/// Returns whether a host is in a list such as that of `NO_PROXY`: names with all that is below
-/// them, addresses, networks, or `*`.
+/// Returns whether a host matches a `NO_PROXY` list. Entries are domains (including their
+/// subdomains), IP addresses, CIDR ranges, or `*`.
 fn is_listed(host: &str, list: &str) -> bool {
     if list.trim() == "*" {
         return true;
@@ -71,11 +71,11 @@ fn is_listed(host: &str, list: &str) -> bool {
     })
 }
 
-/// Fetches an address through a proxy; the inner error is the status with which the proxy refuses.
+/// Fetches a URL through a proxy. The inner error is the HTTP status of the proxy's own error response.
 ///
 /// # Errors
 ///
-/// Fails where no proxy answers.
+/// Fails if the proxy is unreachable.
 pub fn fetch(
     fleet: &Fleet,
     from: HostId,
@@ -92,7 +92,7 @@ pub fn fetch(
     })
 }
 
-/// What a proxy does: it is outside of the fleet, and its loopback is its own.
+/// Forwards a request. The proxy is outside the fleet, so it cannot reach hosts or their loopback addresses.
 fn pass_on(world: &mut World, url: &Url, request: &Request<'_>) -> Result<Page, u16> {
     let address = url.host.parse::<IpAddr>().ok();
     let mut sites = world.network.sites.iter();
@@ -110,8 +110,8 @@ fn pass_on(world: &mut World, url: &Url, request: &Request<'_>) -> Result<Page, 
 }
 
 impl Fleet {
-    /// Adds a proxy outside of the fleet, by what variables such as `HTTPS_PROXY` say. It reaches all
-    /// sites, also for hosts that reach none.
+    /// Adds an external proxy at `url`, given as in `HTTPS_PROXY`. It provides access to all sites, even
+    /// for hosts without internet access.
     pub fn add_proxy(&self, url: &str) {
         let Some(Url { host, .. }) = Url::parse(url) else {
             return;

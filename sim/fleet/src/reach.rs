@@ -1,21 +1,21 @@
-//! Whether a host answers, and how its SSH server meets a new connection.
+//! Whether a host is reachable, and how its SSH server responds to a new connection.
 
 use crate::host::{Host, Init, Power, Sshd};
 
-/// What the listener of a host depends on. Whoever changes a host is compared before and after.
+/// The host state that affects its listener. It is compared before and after each access to detect changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Reach {
     power: Power,
     has_cable: bool,
     sshd: Sshd,
-    /// Whether the server runs, and since when.
+    /// The start time and PID of sshd, if it is running.
     server: Option<(u64, u32)>,
-    /// When it was booted.
+    /// The boot time, as the bits of an `f64`.
     booted: u64,
 }
 
 impl Reach {
-    /// Returns that of a host.
+    /// Captures the current state of a host.
     pub(crate) fn of(host: &Host) -> Self {
         let server = match host.init {
             Init::Systemd => {
@@ -38,17 +38,17 @@ impl Reach {
         }
     }
 
-    /// Returns whether bytes get in and out.
+    /// Returns whether the host is running and connected to the network.
     pub(crate) fn is_open(&self) -> bool {
         self.power == Power::On && self.has_cable
     }
 
-    /// Returns whether connections from another boot are unknown to it.
+    /// Returns whether the host has rebooted since `before`, losing its connections.
     pub(crate) fn forgets(&self, before: &Self) -> bool {
         self.booted != before.booted
     }
 
-    /// Returns how somebody is met who comes now.
+    /// Returns how the host responds to a new connection.
     pub(crate) fn reception(&self) -> Reception {
         if !self.is_open() || self.sshd == Sshd::Filtered {
             return Reception::Vanishes;
@@ -66,28 +66,28 @@ impl Reach {
     }
 }
 
-/// How somebody is met.
+/// The outcome of a connection attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reception {
-    /// The server talks to him.
+    /// The server accepts the connection and starts the SSH handshake.
     Welcome(Behaviour),
-    /// Nothing listens.
+    /// The connection is refused.
     Refused,
-    /// His packets vanish.
+    /// Packets are dropped.
     Vanishes,
-    /// He is taken, and thrown out.
+    /// The connection is accepted, then reset.
     Reset,
-    /// He is taken, and nobody says anything.
+    /// The connection is accepted, but the server never responds.
     Silence,
 }
 
-/// How a server behaves that talks.
+/// How the server behaves during the SSH handshake.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Behaviour {
-    /// As it should.
+    /// Behaves normally.
     Plain,
-    /// It knows none of the keys.
+    /// Rejects all client keys.
     KnowsNobody,
-    /// It shows another key than before.
+    /// Presents a different host key.
     OtherKey,
 }

@@ -1,4 +1,4 @@
-//! Names and routes: which host or site an address leads to from a host.
+//! Name resolution and routing from a host to other hosts and external sites.
 
 use std::net::IpAddr;
 
@@ -7,7 +7,7 @@ use crate::ids::HostId;
 use crate::network::{Barred, Condition, Place};
 use crate::world::World;
 
-/// How many hosts are named to somebody who has named one that there is not.
+/// The maximum number of hosts listed in an unknown-host error.
 const MOST_NAMED: usize = 12;
 
 impl World {
@@ -41,8 +41,8 @@ impl World {
         other.and_then(Host::address).or_else(site)
     }
 
-    /// Returns the host that has a name: the whole of it, else its first label. So `m1.one.lab` and
-    /// `m1.two.lab` may be two hosts.
+    /// Finds a host by its full name or an alias, falling back to the first label of `name`.
+    /// `m1.one.lab` and `m1.two.lab` can therefore be different hosts.
     pub fn host_named(&self, name: &str) -> Option<HostId> {
         let mut hosts = self.hosts.iter();
         let is_whole =
@@ -53,7 +53,7 @@ impl World {
         found.map(HostId)
     }
 
-    /// Returns the host that an address or a name leads to, whatever is in between.
+    /// Finds a host by address or name, regardless of reachability.
     pub fn host_at(&self, address: &str) -> Option<HostId> {
         match address.parse() {
             Ok(address) => self.owner_of(address),
@@ -76,7 +76,7 @@ impl World {
             .find(has_it)
     }
 
-    /// Names the hosts for somebody who has named one that there is not; not all of many.
+    /// Lists host names for an unknown-host error, truncating a long list.
     pub fn some_hosts(&self) -> String {
         let names = self.hosts.iter().map(|host| host.name.as_str());
         let named: Vec<&str> = names.take(MOST_NAMED).collect();
@@ -86,15 +86,15 @@ impl World {
         }
     }
 
-    /// Returns where an address leads from a host, if packets get there.
+    /// Resolves a name or address on the host `from`, and returns the destination.
     ///
     /// # Errors
     ///
-    /// Fails where they do not.
+    /// Fails if the name does not resolve or the destination is unreachable.
     pub fn route(&self, from: HostId, name: &str) -> Result<Place, Barred> {
         let address = self.resolve(from, name).ok_or(Barred::NoName)?;
         let source = self.hosts.get(from.0).ok_or(Barred::NoRoute)?;
-        // A copy of a served fleet has the addresses of its listeners, which all hosts can use.
+        // In a copy of a served fleet, hosts have their listeners' loopback addresses, which all hosts can reach.
         let is_unassigned = || self.owner_of(address).is_none();
         if source.has_address(address) || address.is_loopback() && is_unassigned() {
             return Ok(Place::Here);

@@ -1,5 +1,5 @@
-//! SELinux, as far as scripts see it: what it does now is in `/sys/fs/selinux/enforce`, what it does
-//! after a boot in `/etc/selinux/config`.
+//! SELinux as scripts see it: the current mode in `/sys/fs/selinux/enforce`, and the mode for the
+//! next boot in `/etc/selinux/config`.
 
 use std::time::Duration;
 
@@ -7,18 +7,18 @@ use crate::files::Credentials;
 use crate::host::Host;
 use crate::profile::Family;
 
-/// The file that says what it does now.
+/// The file that holds the current mode.
 pub const NOW: &str = "/sys/fs/selinux/enforce";
 
 pub(crate) const CONFIG: &str = "/etc/selinux/config";
 
-/// Returns whether it enforces its rules; `None` if it is off.
+/// Returns whether SELinux is enforcing, or `None` if it is disabled.
 pub fn is_enforcing(host: &Host) -> Option<bool> {
     let text = host.files.text(NOW)?;
     Some(text.trim() == "1")
 }
 
-/// Returns what it does after a boot: `enforcing`, `permissive`, `disabled`.
+/// Returns the mode for the next boot: `enforcing`, `permissive` or `disabled`.
 pub fn configured(host: &Host) -> String {
     let text = host.files.text(CONFIG).unwrap_or_default();
     let mut lines = text.lines().rev();
@@ -26,7 +26,7 @@ pub fn configured(host: &Host) -> String {
     found.unwrap_or("disabled").trim().to_owned()
 }
 
-/// What a boot makes of the configuration.
+/// Applies the configured mode at boot.
 pub(crate) fn boot(host: &mut Host, now: Duration) {
     if host.family != Family::El {
         return;
@@ -37,20 +37,20 @@ pub(crate) fn boot(host: &mut Host, now: Duration) {
         _ => None,
     };
     let root = Credentials::root();
-    // The kernel writes these itself; there is nothing that could refuse it.
+    // Errors are ignored: on a real host, the kernel provides this file.
     let _ = match value {
         Some(value) => host.files.write(NOW, value, 0o644, &root, now),
         None => host.files.remove_file(NOW, &root, now),
     };
 }
 
-/// What SELinux does.
+/// An SELinux mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SeLinux {
-    /// It refuses.
+    /// Policy violations are denied.
     Enforcing,
-    /// It warns.
+    /// Policy violations are only logged.
     Permissive,
-    /// It is off.
+    /// SELinux is disabled.
     Disabled,
 }

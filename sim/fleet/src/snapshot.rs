@@ -1,5 +1,5 @@
-//! What a host is at one moment, as lines that can be compared: without times, ids and whatever
-//! else differs between two runs that came to the same.
+//! Snapshots of host state as comparable lines of text. They omit timestamps, IDs and other details
+//! that differ between runs with the same result.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +14,8 @@ use crate::packages::Packages;
 use crate::traffic::Kind as Declared;
 use crate::world::{Breach, World};
 
-/// Directories whose content is not compared: what the kernel shows, logs, caches, and what the
-/// engine keeps, which is compared as engines tell it.
+/// Excluded directories: kernel file systems, logs, caches and the engine's data. Engine state is
+/// compared by its containers, images and other objects instead.
 const LEFT_OUT: &[&str] = &[
     "/proc",
     "/sys",
@@ -38,7 +38,7 @@ const LEFT_OUT: &[&str] = &[
     "/var/lib/systemd",
 ];
 
-/// Files that are there or not, whatever is in them.
+/// Files whose content is not compared.
 const ONLY_THERE: &[&str] = &[
     "/run/launchpad/last-run",
     "/etc/machine-id",
@@ -48,11 +48,11 @@ const ONLY_THERE: &[&str] = &[
     "/run/sshd.pid",
 ];
 
-/// What a host is: a line of text under each name.
+/// The state of a host: a one-line description of each file, package or other object, by name.
 pub type Snapshot = BTreeMap<String, String>;
 
 impl Fleet {
-    /// Returns what a host is now.
+    /// Takes a snapshot of a host.
     pub fn snapshot(&self, host: HostId) -> Snapshot {
         crate::daemon::clock::enter(self, |world, _| {
             let mut all = Snapshot::new();
@@ -63,7 +63,7 @@ impl Fleet {
         })
     }
 
-    /// Returns what all hosts are now: names with that of their host in front.
+    /// Takes a snapshot of all hosts. Keys are prefixed with the host name.
     pub fn snapshots(&self) -> Snapshot {
         let names = self.world(|world| {
             world
@@ -80,17 +80,17 @@ impl Fleet {
         all
     }
 
-    /// Lets every command that was declared to only look be checked.
+    /// Enables the audit, which checks that commands declared read-only change no files or packages.
     pub fn audit(&self) {
         self.world(|world| world.audits = true);
     }
 
-    /// Returns the commands that were declared to only look, and did not.
+    /// Returns the commands that were declared read-only but changed their host.
     pub fn breaches(&self) -> Vec<Breach> {
         self.world(|world| world.breaches.clone())
     }
 
-    /// Takes note of what a host is before a command, where somebody wants to know.
+    /// Captures the state of a host before a command, if the audit is enabled.
     pub(crate) fn before_audit(&self, host: HostId) -> Option<(Files, Packages, u64)> {
         self.world(|world| {
             let changes = *world.changing.entry(host).or_default();
@@ -100,7 +100,7 @@ impl Fleet {
         })
     }
 
-    /// Compares a host with what it was before a command.
+    /// Records a violation if a read-only command has changed its host.
     pub(crate) fn after_audit(
         &self,
         host: HostId,
@@ -122,7 +122,7 @@ impl Fleet {
             if declared != Declared::Read || !is_alone || is_same {
                 return;
             }
-            // A change that has not ended may have written something already.
+            // A mutating command that is still running may have caused the difference.
             if world.faults.is_changing(host) {
                 return;
             }
@@ -150,7 +150,7 @@ impl Fleet {
     }
 }
 
-/// Returns how two snapshots differ, a line each.
+/// Returns one line for each difference between two snapshots.
 pub fn differences(before: &Snapshot, after: &Snapshot) -> Vec<String> {
     let mut found = Vec::new();
     for (key, value) in before {
@@ -213,7 +213,7 @@ fn add_system(host: &Host, all: &mut Snapshot) {
             all.insert(format!("unit {name}"), value);
         }
     }
-    // Ends of pairs come and go with containers, which have lines of their own.
+    // Skip veth interfaces: they belong to containers, which have their own entries.
     let named = host.interfaces.iter();
     for interface in named.filter(|one| !one.name.starts_with("veth")) {
         all.insert(format!("interface {}", interface.name), String::new());
@@ -227,7 +227,7 @@ fn add_engine(world: &World, host: HostId, all: &mut Snapshot) {
     }
     all.insert("engine".to_owned(), engine.version.clone());
     for one in engine.containers.values() {
-        // The name of a task ends with its number and its id.
+        // Strip the slot number and ID from the name of a swarm task.
         let name = one.name.split('.').next().unwrap_or_default();
         let state = if one.state.status.is_alive() {
             "alive"

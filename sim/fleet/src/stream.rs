@@ -1,6 +1,6 @@
-//! Streams of processes: what a descriptor reads from or writes to.
+//! The readers and writers behind the file descriptors of a process.
 //!
-//! Handles are cheap clones of one open end.
+//! Clones are cheap and refer to the same open stream, as with `dup`.
 
 use std::io;
 use std::pin::Pin;
@@ -15,27 +15,27 @@ use crate::pipe::{self, Awaited, ReadEnd, Sink, WriteError};
 use crate::port::Socket;
 use crate::terminal::Terminal;
 
-/// How much is read from a file at a time.
+/// The chunk size for file I/O.
 const PIECE: usize = 64 << 10;
 
-/// A byte stream in both directions.
+/// A bidirectional byte stream.
 pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
-/// Makes a pipe.
+/// Creates a pipe.
 pub fn pipe() -> (Writer, Reader) {
     watched_pipe(None)
 }
 
-/// Makes a pipe whose reader is watched.
+/// Creates a pipe that notifies `watch` when its reader blocks or resumes.
 pub(crate) fn watched_pipe(watch: Option<Arc<dyn Awaited>>) -> (Writer, Reader) {
     let (writer, reader) = pipe::ends(watch);
     (Writer::new(writer), Reader(Source::Pipe(Arc::new(reader))))
 }
 
-/// Returns the whole lines of what is left from before and a piece that has come, and leaves the rest
-/// for the next one; where the piece is the end, all of it.
+/// Appends `piece` to the buffer `left`, then removes and returns all complete lines. An empty `piece`
+/// means EOF and drains the buffer.
 pub fn take_lines(left: &mut Vec<u8>, piece: &[u8]) -> String {
     left.extend_from_slice(piece);
     let end = match piece.is_empty() {
@@ -68,17 +68,17 @@ enum Source {
     Socket(Arc<Socket>),
 }
 
-/// Where a process reads from.
+/// An input stream of a process.
 #[derive(Debug, Clone)]
 pub struct Reader(Source);
 
 impl Reader {
-    /// Returns a reader that is at its end.
+    /// Returns a reader that is always at EOF, like `/dev/null`.
     pub fn null() -> Self {
         Self(Source::Null)
     }
 
-    /// Returns a reader without an end.
+    /// Returns an endless reader of zero bytes, like `/dev/zero`.
     pub(crate) fn zero() -> Self {
         Self(Source::Zero)
     }
@@ -93,7 +93,7 @@ impl Reader {
         Self(Source::Directory)
     }
 
-    /// Returns a reader of what a file holds now.
+    /// Returns a reader over fixed content.
     pub fn content(content: impl Into<Content>) -> Self {
         Self(Source::File(Arc::new(OpenFile {
             content: content.into(),
@@ -106,12 +106,12 @@ impl Reader {
         matches!(self.0, Source::File(_))
     }
 
-    /// Returns a reader of what is typed at a terminal.
+    /// Returns a reader of terminal input.
     pub(crate) fn terminal(terminal: Arc<Terminal>) -> Self {
         Self(Source::Terminal(terminal))
     }
 
-    /// Returns a reader of the datagrams that a socket gets.
+    /// Returns a reader of the datagrams that a socket receives.
     pub fn socket(socket: Arc<Socket>) -> Self {
         Self(Source::Socket(socket))
     }
@@ -129,7 +129,7 @@ impl Reader {
         matches!(self.0, Source::Directory)
     }
 
-    /// Returns the content of the file, where it is one that was not read from yet.
+    /// Returns the whole content if this is a file at offset 0.
     pub fn whole_content(&self) -> Option<Content> {
         match &self.0 {
             Source::File(file) => {
@@ -158,20 +158,20 @@ impl Reader {
         }
     }
 
-    /// Reads what is there, at least one byte and at most `most`; nothing at the end.
+    /// Waits for data and reads up to `most` bytes. An empty result means EOF.
     ///
     /// # Errors
     ///
-    /// Fails where the descriptor is closed or a directory; the text is that of the C library.
+    /// Fails with the `strerror` text if the descriptor is closed or is a directory.
     pub async fn read(&self, most: usize) -> io::Result<Bytes> {
         std::future::poll_fn(|context| self.poll_bytes(context, most)).await
     }
 
-    /// Reads to the end.
+    /// Reads until EOF.
     ///
     /// # Errors
     ///
-    /// Fails where the descriptor is closed or a directory.
+    /// Fails if the descriptor is closed or is a directory.
     pub async fn read_to_end(&self) -> io::Result<Vec<u8>> {
         let mut pieces = Vec::new();
         loop {
@@ -183,11 +183,11 @@ impl Reader {
         }
     }
 
-    /// Reads a line with its end; nothing at the end. Takes no byte that follows.
+    /// Reads one line, including its newline, without reading ahead. An empty result means EOF.
     ///
     /// # Errors
     ///
-    /// Fails where the descriptor is closed or a directory.
+    /// Fails if the descriptor is closed or is a directory.
     pub async fn read_line(&self) -> io::Result<Vec<u8>> {
         let mut line = Vec::new();
         loop {
@@ -222,7 +222,7 @@ impl AsyncRead for Reader {
     }
 }
 
-/// What takes bytes without a process or a file behind it.
+/// A stateless sink: `/dev/null`, `/dev/full` or a closed descriptor.
 #[derive(Debug)]
 enum Device {
     Null,
@@ -240,18 +240,17 @@ impl Sink for Device {
     }
 }
 
-/// Where a process writes to.
+/// An output stream of a process.
 #[derive(Debug, Clone)]
 pub struct Writer {
     sink: Arc<dyn Sink>,
     /// The terminal that it writes to.
     terminal: Option<Arc<Terminal>>,
-    /// Whether programs write what they write to a terminal.
+    /// Whether programs treat this stream as a terminal (`isatty`).
     is_terminal: bool,
 }
 
 impl Writer {
-    /// Returns a writer to something that takes bytes.
     pub(crate) fn new(sink: impl Sink + 'static) -> Self {
         Self {
             sink: Arc::new(sink),
@@ -260,12 +259,12 @@ impl Writer {
         }
     }
 
-    /// Returns a writer that forgets.
+    /// Returns a writer that discards all data, like `/dev/null`.
     pub fn null() -> Self {
         Self::new(Device::Null)
     }
 
-    /// Returns a writer that is always full.
+    /// Returns a writer that fails with `ENOSPC`, like `/dev/full`.
     pub(crate) fn full() -> Self {
         Self::new(Device::Full)
     }
@@ -289,7 +288,7 @@ impl Writer {
         self.terminal.as_ref()
     }
 
-    /// Returns it as the end of a terminal.
+    /// Makes this writer appear to programs as a terminal.
     pub fn of_terminal(self) -> Self {
         Self {
             is_terminal: true,
@@ -297,16 +296,16 @@ impl Writer {
         }
     }
 
-    /// Returns whether it is the end of a terminal.
+    /// Returns whether this writer appears as a terminal, like `isatty`.
     pub fn is_terminal(&self) -> bool {
         self.is_terminal
     }
 
-    /// Writes a content as a whole: by reference where it is all that is in a file, else its bytes.
+    /// Writes all of `content`: by reference if the destination is an empty file, otherwise by copying.
     ///
     /// # Errors
     ///
-    /// Fails as [`Writer::write`].
+    /// See [`Writer::write`].
     pub async fn write_content(&self, content: &Content) -> Result<(), WriteError> {
         if self.sink.take(content)? {
             return Ok(());
@@ -319,11 +318,11 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes everything, waiting for room.
+    /// Writes all bytes, waiting for buffer space if necessary.
     ///
     /// # Errors
     ///
-    /// Fails where nobody reads, the descriptor is closed, or the file system refuses.
+    /// Fails on a broken pipe, a closed descriptor or a file system error.
     pub async fn write(&self, mut bytes: &[u8]) -> Result<(), WriteError> {
         while !bytes.is_empty() {
             let done = std::future::poll_fn(|context| self.sink.poll_write(context, bytes)).await?;

@@ -1,4 +1,4 @@
-//! Letting things go wrong: commands that fail, and what happens to hosts and to the network.
+//! Fault injection for commands, hosts and the network.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -18,16 +18,16 @@ use crate::traffic::{Kind, Sent};
 use crate::undo::End;
 
 impl Fleet {
-    /// Lets a host have a trouble, or be rid of it.
+    /// Sets or clears an access problem on a host.
     pub fn trouble(&self, host: HostId, trouble: Trouble, is_there: bool) {
         self.host(host, |host| set(host, trouble, is_there));
-        // What keeps new connections out is seen where the old ones are gone.
+        // These problems only affect new connections, so force clients to reconnect.
         if is_there && trouble.is_of_sshd().is_some() {
             self.cut_connections(host);
         }
     }
 
-    /// Rids all hosts of all troubles.
+    /// Clears all access problems on all hosts.
     pub fn end_troubles(&self) {
         let count = self.world(|world| world.hosts.len());
         for host in (0..count).map(HostId) {
@@ -39,12 +39,12 @@ impl Fleet {
 }
 
 impl Fleet {
-    /// Lets a command go wrong: the one of this number that a host is sent, from 1.
+    /// Schedules a fault for the nth command sent to a host, counted from 1.
     pub fn plan_verdict(&self, host: HostId, number: u64, verdict: Verdict) {
         self.world(|world| world.faults.verdicts.insert((host, number), verdict));
     }
 
-    /// Lets something happen to a host.
+    /// Schedules a fault on a host.
     pub fn plan_blow(&self, host: HostId, when: When, blow: Blow) {
         match when {
             When::At(at) => {
@@ -61,7 +61,7 @@ impl Fleet {
         }
     }
 
-    /// Returns what is told when a host is sent its command of this number, from 1.
+    /// Returns a receiver that completes when the host is sent its nth command, counted from 1.
     pub fn when_sent(&self, host: HostId, number: u64) -> oneshot::Receiver<()> {
         let (sender, receiver) = oneshot::channel();
         self.world(|world| {
@@ -71,12 +71,12 @@ impl Fleet {
         receiver
     }
 
-    /// Lets the next bootstrappers go wrong: flags of the fake MKE (`UCP_SIM_…`).
+    /// Sets the fault variables of the fake MKE (`UCP_SIM_…`) for subsequent bootstrapper runs.
     pub fn set_bootstrapper_faults(&self, variables: BTreeMap<String, String>) {
         self.world(|world| world.engines.faults = variables);
     }
 
-    /// Forgets everything that was to go wrong and has not yet.
+    /// Cancels the faults and notifications that are waiting for a command.
     pub fn forget_faults(&self) {
         self.world(|world| {
             world.faults.verdicts.clear();
@@ -85,12 +85,12 @@ impl Fleet {
         });
     }
 
-    /// Returns all commands that were sent, in their order.
+    /// Returns all commands sent so far, in order.
     pub fn sent(&self) -> Vec<Sent> {
         self.world(|world| world.faults.sent.clone())
     }
 
-    /// Counts a command that is about to be sent; returns its number and what becomes of it.
+    /// Counts a new command and injects the faults that it triggers. Returns its number and its own fault, if any.
     pub(crate) fn before_command(&self, host: HostId) -> (u64, Option<Verdict>) {
         let (number, verdict, blows) = self.world(|world| {
             let count = world.faults.counts.entry(host).or_default();
@@ -108,7 +108,7 @@ impl Fleet {
                 .remove(&(host, number))
                 .unwrap_or_default()
             {
-                // Nobody has to wait any more.
+                // The receiver may have been dropped.
                 let _ = waiting.send(());
             }
             (number, verdict, blows)
@@ -144,7 +144,7 @@ impl Fleet {
         });
     }
 
-    /// Takes note of what a command was declared to be.
+    /// Records the declared kind of a command.
     pub(crate) fn command_is(&self, host: HostId, number: u64, kind: Kind) {
         self.world(|world| {
             world.faults.kinds.insert((host, number), kind);
@@ -154,7 +154,7 @@ impl Fleet {
         });
     }
 
-    /// Forgets what was sent and counted so far.
+    /// Resets the command log and the traffic counters.
     pub fn forget_counts(&self) {
         self.world(|world| {
             world.traffic.clear();
@@ -176,8 +176,8 @@ impl Fleet {
         result
     }
 
-    /// Returns whether a program that is not simulated is taken to succeed without effect: where a
-    /// hook of the user calls it, and a rehearsal may assume so. Takes note of it then.
+    /// Returns whether an unsimulated program is assumed to succeed without effect, and records it if so.
+    /// This only applies to user hooks, and only if enabled with `set_assumes`.
     pub fn takes_for_done(&self, host: HostId, session: u64, program: &str) -> bool {
         let assumes = self.world(|world| world.assumes);
         if !assumes || self.kind_of(session) != Kind::User {
@@ -187,7 +187,7 @@ impl Fleet {
         true
     }
 
-    /// Lets hooks of users ask for what is not simulated: it is taken to succeed without effect.
+    /// Sets whether unsimulated programs in user hooks are assumed to succeed without effect.
     pub fn set_assumes(&self, assumes: bool) {
         self.world(|world| world.assumes = assumes);
     }
@@ -204,9 +204,9 @@ impl Fleet {
 }
 
 impl Fleet {
-    /// Lets something happen now, and waits until it is over.
+    /// Injects a fault now and waits until it ends.
     pub async fn strike(&self, host: HostId, blow: Blow) {
-        // What a blow changes on a host is no command's doing.
+        // The audit must not blame a command for changes made by the fault.
         self.note_change(host);
         let index = self.world(|world| {
             world.struck.push(Struck { host, ended: None });
@@ -226,7 +226,7 @@ impl Fleet {
                 self.reboot(host).await;
             }
             Blow::PowerOff(time) => {
-                // Connections stay until somebody notices.
+                // A power loss does not close connections.
                 self.power_off(host);
                 // `undo` starts the host itself.
                 if time.is_some() && self.after(host, time).await == End::InTime {
@@ -413,7 +413,7 @@ impl Fleet {
         });
     }
 
-    /// Another operator holds the lock of the cluster on a host, and sends heartbeats.
+    /// Simulates another operator's run, which holds the cluster lock on a host and sends heartbeats.
     async fn take_lock(&self, host: HostId, time: Duration) {
         let root = Credentials::root();
         let end = self.elapsed() + time;
@@ -448,7 +448,7 @@ impl Fleet {
                 .text(&format!("{lock}/record"))
                 .is_some_and(|text| text == record)
             {
-                // It was there a moment ago.
+                // Cannot fail: the lock record was just read.
                 let _ = host.files.remove_tree(lock, &root, now);
             }
         });

@@ -1,7 +1,7 @@
-//! Terminals: what is between who types and what reads, as the line discipline of Linux has it.
+//! Pseudo-terminals with the Linux line discipline.
 //!
-//! What is typed is echoed and edited line by line, or handed on as it comes; some keys are signals.
-//! What is written gets a carriage return before each line end.
+//! Input is echoed, and either edited line by line (canonical mode) or passed on immediately. Some
+//! control characters raise signals. In output, LF becomes CRLF.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -17,12 +17,12 @@ use crate::pipe::{Awaited, Sink, WriteError};
 use crate::process::Signal;
 use crate::wakers::Wakers;
 
-/// How long a line may get, as on Linux.
+/// The maximum length of an input line, as on Linux.
 const LONGEST_LINE: usize = 4095;
-/// How much output waits to be shown.
+/// The size of the output buffer.
 const CAPACITY: usize = 64 << 10;
 
-/// A key that does something: its name, as `stty` has it, and what it is before anybody changes it.
+/// The control characters: their `stty` names and default values.
 pub const KEYS: [(&str, u8); 8] = [
     ("intr", 3),
     ("quit", 28),
@@ -34,26 +34,26 @@ pub const KEYS: [(&str, u8); 8] = [
     ("lnext", 22),
 ];
 
-/// What a terminal does with what goes through it.
+/// The termios settings of a terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Modes {
-    /// Lines are edited before they are handed on.
+    /// Canonical mode: input is edited and delivered line by line.
     pub icanon: bool,
-    /// What is typed is shown.
+    /// Input is echoed.
     pub echo: bool,
     /// Erased characters are taken off the screen.
     pub echoe: bool,
-    /// The line end is shown, whether the rest is or not.
+    /// Newlines are echoed even if `echo` is off.
     pub echonl: bool,
-    /// Keys are signals.
+    /// The `intr`, `quit` and `susp` characters raise signals.
     pub isig: bool,
-    /// A carriage return that is typed is a line end.
+    /// CR is translated to LF in input.
     pub icrnl: bool,
-    /// Output is changed at all.
+    /// Output processing is enabled.
     pub opost: bool,
-    /// Line ends get a carriage return.
+    /// LF is translated to CRLF in output.
     pub onlcr: bool,
-    /// The keys, in the order of [`KEYS`]; 0 for none.
+    /// The control characters, in the order of [`KEYS`]; 0 disables one.
     pub keys: [u8; 8],
 }
 
@@ -89,7 +89,7 @@ pub struct Size {
     pub columns: u32,
 }
 
-/// Delivers a signal to what runs in a terminal.
+/// Sends a signal to the processes attached to a terminal.
 type Deliver = Box<dyn Fn(Signal) + Send + Sync>;
 
 /// A terminal of a session.
@@ -111,13 +111,13 @@ impl fmt::Debug for Terminal {
 struct State {
     modes: Modes,
     size: Size,
-    /// The line that is edited.
+    /// The line being edited.
     line: Vec<u8>,
-    /// What can be read; an empty piece is the end of the input, once.
+    /// Input that is ready to be read. An empty chunk makes one read return EOF.
     input: VecDeque<Bytes>,
-    /// What is to be shown.
+    /// Output that has not been sent to the client yet.
     output: BytesMut,
-    /// The next key is taken as it is.
+    /// Whether the next byte is literal, because it follows `lnext`.
     is_literal: bool,
     is_hung_up: bool,
     is_awaited: bool,
@@ -125,7 +125,7 @@ struct State {
 }
 
 impl State {
-    /// Shows a key that was typed.
+    /// Echoes an input byte, using caret notation for control characters.
     fn echo(&mut self, byte: u8) {
         match byte {
             b'\n' if self.modes.echo || self.modes.echonl => self.show(b"\n"),
@@ -137,7 +137,7 @@ impl State {
         }
     }
 
-    /// Shows what is written.
+    /// Appends to the output buffer, translating newlines if enabled.
     fn show(&mut self, bytes: &[u8]) {
         for byte in bytes {
             if *byte == b'\n' && self.modes.opost && self.modes.onlcr {
@@ -149,7 +149,7 @@ impl State {
 
     /// Takes the last character off the line; returns whether there was one.
     fn erase(&mut self) -> bool {
-        // The bytes of a character that has more than one go together.
+        // Erase all bytes of a UTF-8 character together.
         let mut last = self.line.pop();
         let mut wide = last;
         while wide.is_some_and(|byte| byte & 0xc0 == 0x80) {
@@ -170,13 +170,13 @@ impl State {
         last.is_some()
     }
 
-    /// Hands the line on.
+    /// Makes the current line available to readers.
     fn enter(&mut self) {
         let line = std::mem::take(&mut self.line);
         self.input.push_back(line.into());
     }
 
-    /// Takes a key; returns the signal that it is.
+    /// Processes an input byte. Returns the signal that it raises, if any.
     fn take(&mut self, byte: u8) -> Option<Signal> {
         let byte = match byte {
             b'\r' if self.modes.icrnl => b'\n',
@@ -235,7 +235,7 @@ impl State {
 
     fn add(&mut self, byte: u8) {
         if byte != b'\n' && self.line.len() >= LONGEST_LINE {
-            // It rings.
+            // The line is full: ring the bell.
             self.output.extend_from_slice(b"\x07");
             return;
         }
@@ -248,7 +248,7 @@ impl State {
 }
 
 impl Terminal {
-    /// Makes the terminal of a session. `deliver` gets the signals that its keys are.
+    /// Creates the terminal of a session. `deliver` is called with each signal that the terminal raises.
     pub fn new(
         deliver: Deliver,
         name: String,
@@ -270,12 +270,12 @@ impl Terminal {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes it, and wakes everybody.
+    /// Modifies the state and wakes all waiting tasks.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state();
         let result = change(&mut state);
         state.wakers.wake();
-        // Not before the others are awake: see `pipe`.
+        // This must come after waking the tasks; see `set_awaited` in `pipe`.
         if !state.input.is_empty() || state.is_hung_up {
             self.set_awaited(&mut state, false);
         }
@@ -291,7 +291,7 @@ impl Terminal {
         }
     }
 
-    /// Takes what somebody has typed.
+    /// Processes keyboard input.
     pub fn type_in(&self, bytes: &[u8]) {
         for byte in bytes {
             if let Some(signal) = self.change(|state| state.take(*byte)) {
@@ -300,7 +300,7 @@ impl Terminal {
         }
     }
 
-    /// Changes its size, and tells what runs in it.
+    /// Sets the window size, and sends `SIGWINCH` if it changed.
     pub fn resize(&self, size: Size) {
         let is_other = self.change(|state| std::mem::replace(&mut state.size, size) != size);
         if is_other {
@@ -313,15 +313,15 @@ impl Terminal {
         self.state().size
     }
 
-    /// Returns what it does.
+    /// Returns the termios settings.
     pub fn modes(&self) -> Modes {
         self.state().modes
     }
 
-    /// Changes what it does.
+    /// Replaces the termios settings.
     pub fn set_modes(&self, modes: Modes) {
         self.change(|state| {
-            // What was typed so far can be read as it is.
+            // Leaving canonical mode makes the unfinished line readable.
             if state.modes.icanon && !modes.icanon && !state.line.is_empty() {
                 state.enter();
             }
@@ -329,7 +329,7 @@ impl Terminal {
         });
     }
 
-    /// Whoever looked at it is gone.
+    /// Marks the client as disconnected, and sends `SIGHUP` and `SIGCONT` the first time.
     pub(crate) fn hang_up(&self) {
         let was_there = self.change(|state| !std::mem::replace(&mut state.is_hung_up, true));
         if was_there {
@@ -338,7 +338,7 @@ impl Terminal {
         }
     }
 
-    /// Returns what is to be shown, as soon as there is some.
+    /// Waits for output and drains it.
     pub(crate) fn shown(&self) -> impl Future<Output = Bytes> + '_ {
         std::future::poll_fn(|context| {
             let mut state = self.state();
@@ -354,12 +354,12 @@ impl Terminal {
         })
     }
 
-    /// Returns what is left to be shown.
+    /// Drains the remaining output without waiting.
     pub fn rest(&self) -> Bytes {
         self.change(|state| state.output.split().freeze())
     }
 
-    /// Returns up to `most` bytes of what can be read; an empty piece is the end of the input.
+    /// Reads up to `most` bytes of input. An empty result means EOF.
     pub fn poll_read(&self, context: &Context<'_>, most: usize) -> Poll<io::Result<Bytes>> {
         let mut state = self.state();
         if state.is_hung_up {

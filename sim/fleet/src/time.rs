@@ -1,11 +1,10 @@
-//! What things cost, in virtual time: medians that were measured on the lab's hosts.
+//! The virtual duration of operations: medians measured on the lab's hosts.
 
 use std::time::Duration;
 
-/// What is done, and how many milliseconds it takes.
+/// Operations and their durations in milliseconds.
 ///
-/// Measured on 2026-11-25 on hosts of the lab (2 processors), without the time of the connection.
-/// What differs from real machines is said beside it.
+/// Measured on 2026-11-25 on lab hosts with 2 CPUs, excluding connection overhead.
 const COSTS: &[(&str, u64)] = &[
     ("handshake", 150),
     ("sudo", 7),
@@ -25,7 +24,7 @@ const COSTS: &[(&str, u64)] = &[
     ("gpg", 3),
 ];
 
-/// Returns what something costs.
+/// Returns the duration of an operation, or 1 ms if it is not listed.
 pub fn of(what: &str) -> Duration {
     let found = COSTS.iter().find(|(name, _)| *name == what);
     Duration::from_millis(found.map_or(1, |(_, cost)| *cost))

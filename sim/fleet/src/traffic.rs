@@ -1,10 +1,10 @@
-//! What hosts were sent and what they have sent: commands, connections, bytes.
+//! Records of each host's traffic: commands, connections and bytes.
 
 use std::time::Duration;
 
 use crate::ids::HostId;
 
-/// What a host has sent and received.
+/// The traffic counters of a host.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Traffic {
     /// Connections that were made.
@@ -18,36 +18,36 @@ pub struct Traffic {
     pub sent: u64,
     /// Bytes that the host has sent.
     pub received: u64,
-    /// Streams that were opened to addresses (`direct-tcpip`).
+    /// Forwarded TCP connections (`direct-tcpip`).
     pub dials: u64,
 }
 
-/// One command that a host was sent.
+/// The record of a command sent to a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sent {
     /// The host.
     pub host: HostId,
-    /// Which command of that host, from 1.
+    /// The command's sequence number on that host, from 1.
     pub number: u64,
     /// When it began, as time since the start of the fleet.
     pub started: Duration,
-    /// When it ended; none where it runs still.
+    /// When it ended; `None` while it is running.
     pub ended: Option<Duration>,
-    /// What was declared of it, as the mark says: it reads, it changes, it is the user's.
+    /// The kind that the command's marker declares.
     pub kind: Kind,
-    /// The exit status; none where there was none, or it runs still.
+    /// The exit code; `None` if the command is still running or ended without one.
     pub status: Option<u32>,
 }
 
-/// What was declared of a command.
+/// The declared kind of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// It only looks.
+    /// A read-only command.
     Read,
-    /// It may change something.
+    /// A command that may change the host.
     Change,
-    /// It is the text of the user.
+    /// A user-supplied command, such as a hook.
     User,
-    /// Nothing is known of it.
+    /// No kind was declared.
     Unknown,
 }

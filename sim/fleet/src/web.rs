@@ -1,24 +1,24 @@
-//! Addresses, requests and pages of HTTP.
+//! URLs, HTTP requests and HTTP responses.
 
 use std::time::Duration;
 
 use crate::network::Barred;
 
-/// An address, taken apart.
+/// A parsed URL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Url {
     /// `http` or `https`.
     pub scheme: String,
     /// The name or address of the host.
     pub host: String,
-    /// The port, also where the text has none.
+    /// The port, or the scheme's default port.
     pub port: u16,
     /// The path with its query.
     pub(crate) path: String,
 }
 
 impl Url {
-    /// Takes an address apart; without a scheme it is one of HTTP.
+    /// Parses a URL. The scheme defaults to `http`.
     pub fn parse(text: &str) -> Option<Self> {
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
@@ -56,31 +56,31 @@ impl Url {
     }
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {
     /// The status.
     pub status: u16,
     /// The body.
     pub body: Vec<u8>,
-    /// Bytes per second.
+    /// The transfer rate in bytes per second.
     pub bandwidth: u64,
-    /// Whether the certificate leads to an authority that the host knows; of HTTP: yes.
+    /// Whether the certificate chains to a CA that the host trusts. Always `true` for plain HTTP.
     pub is_trusted: bool,
 }
 
-/// Why nothing came back.
+/// Why a request got no response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unfetched {
     /// The name does not resolve.
     NoName,
-    /// Nothing listens.
+    /// The connection is refused.
     Refused,
-    /// Nothing answers.
+    /// The server does not respond.
     Silent,
-    /// There is no way there.
+    /// There is no route to the server.
     NoRoute,
-    /// What answers speaks no TLS, or no HTTP.
+    /// The server does not speak the expected protocol (TLS or HTTP).
     Garbled,
 }
 
@@ -95,23 +95,23 @@ impl From<Barred> for Unfetched {
     }
 }
 
-/// A request.
+/// An HTTP request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request<'a> {
     /// The method.
     pub method: &'a str,
-    /// The header `Authorization`.
+    /// The `Authorization` header.
     pub authorization: Option<&'a str>,
-    /// The header `X-Registry-Auth`, with which clients pass a login to an engine.
+    /// The `X-Registry-Auth` header, which passes registry credentials to an engine.
     pub registry_auth: Option<&'a str>,
-    /// The header `Content-Type`.
+    /// The `Content-Type` header.
     pub content_type: Option<&'a str>,
     /// The body.
     pub body: &'a [u8],
 }
 
 impl Request<'_> {
-    /// A request without anything but an address.
+    /// A `GET` request without headers or a body.
     pub const GET: Self = Self {
         method: "GET",
         authorization: None,

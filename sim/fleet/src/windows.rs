@@ -1,31 +1,31 @@
-//! What only Windows hosts have: paths with drives and without case, services, the environment of the machine,
-//! features.
+//! Windows-specific host state: case-insensitive paths with drive letters, services, the machine
+//! environment and optional features.
 //!
-//! Their files are in the same tree as those of other hosts: `C:\Users` is at `/C:/Users`.
+//! Windows hosts use the same kind of file tree as Linux hosts: `C:\Users` is stored as `/C:/Users`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::files::{Content, Credentials, Files};
 
-/// What the service of the engine is called.
+/// The name of the engine's service.
 pub const ENGINE_SERVICE: &str = "docker";
 
-/// Where the engine keeps its data unless it is told otherwise.
+/// The engine's default data directory.
 pub const DATA_ROOT: &str = r"C:\ProgramData\docker";
 
-/// Where it reads its settings.
+/// The engine's configuration file.
 pub const DAEMON_JSON: &str = r"C:\ProgramData\docker\config\daemon.json";
 
-/// Where its programs are.
+/// The engine's installation directory.
 pub const ENGINE_PROGRAMS: &str = r"C:\Program Files\Docker";
 
-/// The vendor's installer: it is known by its text, and what it does is written down for it.
+/// A placeholder for the vendor's installer. The simulation recognises this text and emulates the installer.
 pub const INSTALLER: &str = "# The simulated installer of Mirantis Container Runtime for Windows.\n#\n# What it does is \
                              not in its text.\n[CmdletBinding()]\nparam([switch]$Uninstall, [switch]$Offline, \
                              [switch]$DownloadOnly, [string]$OfflinePackagesPath)\n";
 
-/// Returns the newest version of a package (`docker`) that an index of the vendor's server names.
+/// Returns the newest version of a package (`docker`) in an index from the vendor's server.
 pub fn newest_package(index: &str, package: &str) -> Option<String> {
     let names = index.split('"').filter_map(|name| {
         let name = name.strip_prefix(package)?;
@@ -36,7 +36,7 @@ pub fn newest_package(index: &str, package: &str) -> Option<String> {
     names.max().map(|(_, version)| version.to_owned())
 }
 
-/// What sshd starts for a login: cmd.exe, or what `DefaultShell` names in the registry.
+/// The login shell that sshd starts: `cmd.exe`, unless the registry value `DefaultShell` overrides it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Shell {
     /// `cmd.exe`.
@@ -46,22 +46,22 @@ pub enum Shell {
     PowerShell,
 }
 
-/// The feature that containers need (`Containers`).
+/// The state of the Windows feature `Containers`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Feature {
-    /// It is off.
+    /// Disabled.
     #[default]
     Off,
-    /// It is on after the next boot.
+    /// Enabled after the next reboot.
     Pending,
-    /// It is on.
+    /// Enabled.
     On,
 }
 
 /// A service.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Service {
-    /// What it is called where people read it.
+    /// The display name.
     pub display_name: String,
     /// Whether it runs.
     pub is_running: bool,
@@ -69,20 +69,20 @@ pub struct Service {
     pub is_automatic: bool,
 }
 
-/// What a host has because it has Windows.
+/// The Windows-specific state of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Windows {
-    /// Its name (`Microsoft Windows Server 2019 Datacenter`).
+    /// The product name (`Microsoft Windows Server 2019 Datacenter`).
     pub caption: String,
     /// Its version (`10.0.17763`).
     pub version: String,
-    /// What logins get.
+    /// The login shell.
     pub shell: Shell,
     /// Whether sessions have the rights of an administrator.
     pub is_administrator: bool,
-    /// Whether its SSH server says in its name that it is on Windows.
+    /// Whether the SSH server's identification string mentions Windows.
     pub names_itself: bool,
-    /// The variables of the machine.
+    /// The machine-wide environment variables.
     pub environment: BTreeMap<String, String>,
     /// Its services, by name.
     pub services: BTreeMap<String, Service>,
@@ -90,12 +90,12 @@ pub struct Windows {
     pub containers: Feature,
     /// The version of the engine that is installed.
     pub engine: Option<String>,
-    /// What runs when the host is booted: names of scheduled tasks.
+    /// The names of the scheduled tasks that run at boot.
     pub boot_tasks: Vec<String>,
 }
 
 impl Windows {
-    /// Returns a bare host of a release.
+    /// Returns the state of a fresh installation.
     pub(crate) fn new(caption: &str, version: &str) -> Self {
         let path = r"C:\Windows\system32;C:\Windows;C:\Windows\System32\WindowsPowerShell\v1.0\";
         let environment = [
@@ -151,12 +151,12 @@ const PROGRAMS: &[&str] = &[
     "WindowsPowerShell/v1.0/powershell.exe",
 ];
 
-/// Returns the files of a bare host.
+/// Returns the file tree of a fresh installation.
 pub(crate) fn tree(written: Duration) -> Files {
     let mut files = Files::new();
     let root = Credentials::root();
     for directory in DIRECTORIES {
-        // Nothing of these is a file.
+        // Cannot fail: no component of these paths is a file.
         let _ = files.make_dirs(directory, 0o755, &root, written);
     }
     for program in PROGRAMS {
@@ -169,16 +169,16 @@ pub(crate) fn tree(written: Duration) -> Files {
     files
 }
 
-/// Adds a program, which is known by its name.
+/// Adds an executable. Its file name selects the simulated program.
 pub fn add_program(files: &mut Files, path: &str, written: Duration) {
     let name = path.rsplit('/').next().unwrap_or_default();
     let content = Content::Program(name.into());
-    // A directory that is missing is a mistake of the caller, and found by whoever starts the program.
+    // A missing directory is a bug in the caller, which shows when the program is started.
     let _ = files.write(path, content, 0o755, &Credentials::root(), written);
 }
 
-/// Returns where the tree has what Windows calls `path`: `/` and `\` are one, and letters have no case. What is not there
-/// keeps its spelling.
+/// Converts a Windows path to a path in the file tree. Accepts `/` and `\` as separators and ignores
+/// case. Components that do not exist keep their spelling.
 pub fn place_of(files: &Files, path: &str) -> String {
     let mut place = String::new();
     for part in path.split(['\\', '/']).filter(|part| !part.is_empty()) {
@@ -198,7 +198,7 @@ pub fn place_of(files: &Files, path: &str) -> String {
     place
 }
 
-/// Returns what Windows calls a place in the tree.
+/// Converts a path in the file tree to a Windows path.
 pub fn path_of(place: &str) -> String {
     let path = place.trim_start_matches('/').replace('/', "\\");
     match path.len() {

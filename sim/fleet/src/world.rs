@@ -1,4 +1,4 @@
-//! Everything that there is: all hosts and what is between them.
+//! The complete state of the simulation: all hosts and the network between them.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -21,86 +21,86 @@ use crate::profile::Profile;
 use crate::reach::Reach;
 use crate::traffic::Traffic;
 
-/// Everything that there is.
+/// The complete state of the simulation.
 #[derive(Debug)]
 pub struct World {
-    /// The hosts, in the order in which they were made.
+    /// The hosts, in creation order.
     pub hosts: Vec<Host>,
     /// The host that was created with each address. It may have lost the address since.
     pub(crate) first_owners: BTreeMap<IpAddr, HostId>,
-    /// Hosts in containers.
+    /// The nested hosts of containers.
     pub insides: Insides,
-    /// What is between them.
+    /// The network.
     pub network: Network,
     /// Package repositories outside of the fleet.
     pub repositories: Vec<Repository>,
-    /// Whether what is not simulated is assumed where a user's hook asks for it: a package that
-    /// nobody knows is one of the distribution, a program succeeds without effect.
+    /// Whether user hooks may use unsimulated features. If so, unknown packages are assumed to exist in
+    /// the distribution, and unknown programs to succeed without effect.
     pub assumes: bool,
-    /// What goes wrong.
+    /// Scheduled faults and the command log.
     pub(crate) faults: Faults,
-    /// All blows so far.
+    /// All faults injected so far.
     pub struck: Vec<Struck>,
-    /// The blows that wait for their end, oldest first. Sending ends one early.
+    /// The active faults, oldest first. Sending on a channel ends its fault early.
     pub(crate) lasting: Vec<(HostId, oneshot::Sender<()>)>,
-    /// Connections, with what cuts them.
+    /// The cancellation token of each connection.
     pub(crate) connections: Vec<(HostId, Cut)>,
-    /// Is told when the way to a host changes, where hosts listen.
+    /// Notifies the listeners, if any, when the reachability of a host changes.
     pub(crate) ways: Option<watch::Sender<u64>>,
-    /// What hosts have sent and received.
+    /// The traffic counters of each host.
     pub traffic: BTreeMap<HostId, Traffic>,
-    /// Whether commands that only look are checked.
+    /// Whether read-only commands are audited.
     pub(crate) audits: bool,
-    /// Those that did not.
+    /// The read-only commands that changed their host.
     pub(crate) breaches: Vec<Breach>,
-    /// How many commands that may change something have ended on a host.
+    /// A counter per host, incremented by faults and by the end of each command that is not read-only.
     pub(crate) changing: BTreeMap<HostId, u64>,
-    /// What all engines share: swarms, registries.
+    /// State shared by all engines, such as swarms and registries.
     pub engines: Engines,
-    /// Where chance comes from.
+    /// The seeded random number generator.
     pub rng: SmallRng,
-    /// What was asked for and is not simulated.
+    /// The recorded uses of features that are not simulated.
     pub(crate) not_simulated: Vec<NotSimulated>,
-    /// The command line of each program that was started, where they are kept.
+    /// The command line of each started program, if recording is enabled.
     pub(crate) command_lines: Option<Vec<Vec<String>>>,
-    /// Profiles that were read.
+    /// The cache of loaded profiles.
     pub(crate) profiles: BTreeMap<String, Profile>,
 }
 
-/// Something that a host was asked for and that is not simulated.
+/// A use of a feature that is not simulated.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NotSimulated {
     /// The name of the host.
     pub host: String,
-    /// The program, or the construct of the shell.
+    /// The program or shell construct.
     pub program: String,
-    /// What of it is not known.
+    /// A description of the unsupported feature.
     pub what: String,
 }
 
-/// A command that was declared to only look, and did not.
+/// A command that was declared read-only but changed its host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Breach {
     /// The host.
     pub host: String,
-    /// Which command of that host, from 1.
+    /// The command's sequence number on that host, from 1.
     pub number: u64,
     /// What it changed.
     pub changes: Vec<String>,
 }
 
-/// A host while somebody does something with it.
+/// The state kept for the duration of a `with_host` call.
 enum Visit {
-    /// It is one of the fleet; with how it was reached before, if somebody watches that.
+    /// A host of the fleet, with its previous reachability if listeners are watching.
     Fleet(Option<Reach>),
-    /// It is in a container.
+    /// The nested host of a container.
     Container(Inside),
 }
 
 impl World {
-    /// Does something with a host, or with one in a container.
+    /// Calls `work` on a host or on a container's nested host.
     ///
-    /// It is called from hundreds of places, and each has a copy: what does not depend on `work` is elsewhere.
+    /// This is monomorphised for hundreds of callers, so the non-generic code is in `begin` and `end`.
     pub fn with_host<T>(&mut self, id: HostId, work: impl FnOnce(&mut Host) -> T) -> T {
         let mut visit = self.begin(id);
         let result = work(match &mut visit {
@@ -131,18 +131,18 @@ impl World {
         }
     }
 
-    /// Returns the host of the fleet that a host is, or is in.
+    /// Returns the outer host of a nested host, or `id` itself for any other host.
     pub(crate) fn outside_of(&self, id: HostId) -> HostId {
         self.insides.outside_of(id)
     }
 
-    /// Returns how the engine of a version was built.
+    /// Returns the build information of an engine version.
     pub fn build(&self, version: &str) -> Build {
         let known = self.engines.builds.get(version).cloned();
         known.unwrap_or_else(|| Build::of(version))
     }
 
-    /// Returns the oldest version of the API that the engine of a host speaks.
+    /// Returns the minimum API version of a host's engine.
     pub(crate) fn least_api(&self, host: HostId) -> String {
         let engine = self.engine(host);
         let set = engine.settings.least_api.clone();
@@ -159,17 +159,17 @@ impl World {
         &mut self.hosts[host.0].engine
     }
 
-    /// Returns a time since 1970 by the clock of a host, from one since the start of the fleet.
+    /// Converts a time since the start of the fleet to Unix time on a host's clock.
     pub fn wall(&self, host: HostId, time: Duration) -> Duration {
         shifted(self.engines.epoch + time, self.hosts[host.0].clock_skew)
     }
 
-    /// Takes note that something has changed that the agents of a host look at.
+    /// Marks a host as changed, so that its agents check their state again.
     pub fn touch(&mut self, host: HostId) {
         self.engines.touched.insert(host, true);
     }
 
-    /// Takes note of something that is not simulated.
+    /// Records the use of a feature that is not simulated.
     pub(crate) fn note_not_simulated(&mut self, host: HostId, program: &str, what: &str) {
         let one = NotSimulated {
             host: self.hosts[host.0].name.clone(),
@@ -191,7 +191,7 @@ impl World {
         &mut self.engines.swarms[swarm]
     }
 
-    /// Takes note that something has changed that the agents of all members look at.
+    /// Marks all nodes of a swarm as changed, so that their agents check their state again.
     pub(crate) fn touch_swarm(&mut self, swarm: usize) {
         for node in self.engines.swarms[swarm].nodes.values() {
             self.engines.touched.entry(node.host).or_insert(false);
@@ -199,7 +199,7 @@ impl World {
     }
 }
 
-/// Moves a time by seconds, not below nothing.
+/// Adds a signed number of seconds to a time, saturating at zero.
 fn shifted(time: Duration, seconds: f64) -> Duration {
     if seconds < 0.0 {
         time.saturating_sub(Duration::from_secs_f64(-seconds))
