@@ -210,11 +210,12 @@ mod tests {
             "/var/../etc/x",
             "/var/lib",
             "/home",
-            "relative/../../../../../../etc",
+            "relative/../../etc",
         ] {
             let guard = PRUNE.split("remove() {").next().unwrap();
             let refused = Command::new("/bin/sh")
                 .args(["-c", guard, "sh", directory])
+                .current_dir("/var")
                 .output();
             assert!(!refused.unwrap().status.success(), "{directory}");
         }

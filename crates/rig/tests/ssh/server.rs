@@ -254,7 +254,7 @@ fn spawn(dir: &Path, port: u16, settings: &str) -> Child {
         "{settings}\nPort {port}\nListenAddress 127.0.0.1\nHostKey {home}/host_ed25519\n\
          HostKey {home}/host_rsa\nAuthorizedKeysFile {home}/authorized\nStrictModes no\n\
          UsePAM no\nPidFile {home}/sshd.pid\nPasswordAuthentication no\nKbdInteractiveAuthentication no\n\
-         PermitRootLogin yes\nPrintMotd no\nLogLevel ERROR\n{NO_RC}\n"
+         PermitRootLogin yes\nPrintMotd no\nLogLevel ERROR\nPermitUserRC no\n{NO_RC}\n"
     );
     let config = dir.join("sshd_config");
     fs::write(&config, text).unwrap();

@@ -106,7 +106,7 @@ fn write_settings(home: &Path, port: u16, settings: &str) {
     let text = format!(
         "{settings}\nPort {port}\nListenAddress 127.0.0.1\nHostKey {path}/host\n\
          AuthorizedKeysFile {path}/authorized\nStrictModes no\nUsePAM no\nPidFile {path}/sshd.pid\n\
-         PermitRootLogin yes\nPrintMotd no\nPrintLastLog no\nLogLevel ERROR\nSetEnv SHLVL=2\n"
+         PermitRootLogin yes\nPrintMotd no\nPrintLastLog no\nLogLevel ERROR\nPermitUserRC no\nSetEnv SHLVL=2\n"
     );
     fs::write(home.join("sshd_config"), text).unwrap();
 }

@@ -420,7 +420,7 @@ fn compare(case: &Case) -> Result<(), TestCaseError> {
     let place = directory.path().display().to_string();
     for (index, lines) in case.files.iter().enumerate() {
         let text = lines.join("\n").replace("DIR", &place);
-        std::fs::write(directory.path().join(index.to_string()), text + "\n").unwrap();
+        super::tests::write_config(directory.path().join(index.to_string()), text + "\n");
     }
     let user = output_of("id", "-un");
     let variables = BTreeMap::from([("HOME".to_owned(), place.clone())]);

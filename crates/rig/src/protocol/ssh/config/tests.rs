@@ -42,6 +42,13 @@ fn read_as(
     resolve(&[Arc::new(document)], &query)
 }
 
+/// Writes a file that only its owner can change, whatever the umask.
+pub(super) fn write_config(path: impl AsRef<Path>, text: impl AsRef<[u8]>) {
+    use std::os::unix::fs::PermissionsExt;
+    std::fs::write(&path, text).unwrap();
+    std::fs::set_permissions(path, PermissionsExt::from_mode(0o644)).unwrap();
+}
+
 fn files(paths: &[&str]) -> Option<Vec<PathBuf>> {
     Some(paths.iter().map(PathBuf::from).collect())
 }
@@ -163,8 +170,8 @@ fn includes_are_scoped_to_the_enclosing_block() {
     let directory = tempfile::tempdir().unwrap();
     let include = directory.path().join("conf.d");
     std::fs::create_dir(&include).unwrap();
-    std::fs::write(include.join("10-a.conf"), "Port 1\nHost db\nUser db\n").unwrap();
-    std::fs::write(include.join("20-b.conf"), "Port 2\nUser b\n").unwrap();
+    write_config(include.join("10-a.conf"), "Port 1\nHost db\nUser db\n");
+    write_config(include.join("20-b.conf"), "Port 2\nUser b\n");
     let mut world = Fake::default();
     let place = include.display().to_string();
     world.variables.insert("CONF".into(), place);
@@ -182,7 +189,7 @@ fn includes_are_scoped_to_the_enclosing_block() {
 fn recursive_include_is_an_error() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("config");
-    std::fs::write(&path, format!("Include {}\n", path.display())).unwrap();
+    write_config(&path, format!("Include {}\n", path.display()));
 
     let error = read(&format!("Include {}\n", path.display()), "h").unwrap_err();
 
@@ -364,7 +371,7 @@ fn expands_tokens_in_include_paths() {
     let home = tempfile::tempdir().unwrap();
     let place = home.path().display();
     for (name, port) in [("web.conf", 1), ("db.conf", 2), ("deploy", 3)] {
-        std::fs::write(home.path().join(name), format!("Port {port}\n")).unwrap();
+        write_config(home.path().join(name), format!("Port {port}\n"));
     }
     let port = |text: &str, alias: &str| read(text, alias).unwrap().port;
 
