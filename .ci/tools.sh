@@ -21,7 +21,7 @@ install_packages() {
     sudo=
     if [ "$(id -u)" != 0 ]; then
         if ! sudo -n true 2>/dev/null; then
-            say "run: sudo apt-get install $*"
+            say "tools are missing. Install them, then run this again: sudo apt-get update && sudo apt-get install $*"
             exit 1
         fi
         sudo="sudo -n"
@@ -39,50 +39,50 @@ has_rust() {
     [ -n "$have" ] && [ "$(printf '%s\n' "$(rust_version)" "$have" | sort -V | head -n 1)" = "$(rust_version)" ]
 }
 
+# usage: need_rust PACKAGE...
+# Installs Rust and these packages. A user who may not install them learns of all of them at once.
 need_rust() {
     PATH=$PATH:$HOME/.cargo/bin
     export PATH
-    has_rust && return 0
-    if ! command -v rustup >/dev/null && command -v apt-get >/dev/null; then
-        refresh_packages
-        if apt-cache show rustup >/dev/null 2>&1; then
-            install_packages rustup
+    advice="install Rust $(rust_version) or newer with rustup (https://rustup.rs), then run this again"
+    if ! has_rust && ! command -v rustup >/dev/null; then
+        if command -v apt-get >/dev/null && refresh_packages && apt-cache show rustup >/dev/null 2>&1; then
+            set -- "$@" rustup
+        else
+            say "$advice"
+            [ $# = 0 ] || install_packages "$@"
+            exit 1
         fi
     fi
-    if command -v rustup >/dev/null; then
-        say "installing Rust $(rust_version)"
-        rustup toolchain install "$(rust_version)" --profile default >/dev/null
-        RUSTUP_TOOLCHAIN=$(rust_version)
-        export RUSTUP_TOOLCHAIN
-        has_rust && return 0
-    fi
-    say "install Rust $(rust_version) or newer with rustup (https://rustup.rs), then run this again"
+    [ $# = 0 ] || install_packages "$@"
+    has_rust && return 0
+    say "installing Rust $(rust_version)"
+    rustup toolchain install "$(rust_version)" --profile default >/dev/null
+    RUSTUP_TOOLCHAIN=$(rust_version)
+    export RUSTUP_TOOLCHAIN
+    has_rust && return 0
+    say "$advice"
     exit 1
 }
 
+# usage: need_build PROGRAM:PACKAGE...
+# Installs what a build needs, and the packages of these programs.
 need_build() {
     missing=
-    command -v cc >/dev/null || missing="$missing build-essential"
+    for tool in cc:build-essential "$@"; do
+        command -v "${tool%:*}" >/dev/null || missing="$missing ${tool#*:}"
+    done
     # Cargo and pip download over HTTPS.
     [ -e /etc/ssl/certs/ca-certificates.crt ] || ! command -v apt-get >/dev/null || missing="$missing ca-certificates"
     # shellcheck disable=SC2086
-    [ -z "$missing" ] || install_packages $missing
-    need_rust
+    need_rust $missing
 }
 
+# The tests of SSH run a private sshd, an agent and the stock client, with keys from openssl, terminals from script, and
+# python3 as a ProxyCommand. Other tests open backups with gpg, and list the repository with git.
 need_tests() {
-    need_build
-    missing=
-    # The tests of SSH run a private sshd, an agent, and the stock client.
-    [ -x /usr/sbin/sshd ] || missing="$missing openssh-server"
-    command -v ssh-keygen >/dev/null || missing="$missing openssh-client"
-    # It is the ProxyCommand in the tests of logins.
-    command -v python3 >/dev/null || missing="$missing python3"
-    # A test opens backups with it.
-    command -v gpg >/dev/null || missing="$missing gnupg"
-    command -v pgrep >/dev/null || missing="$missing procps"
-    # shellcheck disable=SC2086
-    [ -z "$missing" ] || install_packages $missing
+    need_build /usr/sbin/sshd:openssh-server ssh-keygen:openssh-client openssl:openssl script:bsdutils python3:python3 \
+        pgrep:procps gpg:gnupg git:git
 }
 
 # Installs a command of cargo that is missing.
@@ -101,7 +101,6 @@ need_clients() {
     for program in rsync curl; do
         command -v "$program" >/dev/null || missing="$missing $program"
     done
-    command -v script >/dev/null || missing="$missing bsdutils"
     # shellcheck disable=SC2086
     [ -z "$missing" ] || install_packages $missing
     need_python_tools clients testing/lab/src/client/requirements.txt
@@ -189,7 +188,6 @@ need_platform_tools() {
     need_packaging
     missing=
     command -v file >/dev/null || missing="$missing file"
-    command -v git >/dev/null || missing="$missing git"
     case $1 in
         windows)
             need_mingw
@@ -213,3 +211,6 @@ need_platform_tools() {
 build_as_tested() {
     cargo build --quiet --profile test --workspace --bins --tests
 }
+
+# Prints the variable that names cargo's runner of tests. Cargo splits its value at spaces, so use a relative path.
+runner_variable() { echo "CARGO_TARGET_$(rustc --print host-tuple | tr a-z- A-Z_)_RUNNER"; }

@@ -69,11 +69,18 @@ fn root() -> PathBuf {
 }
 
 /// Returns the files that git tracks, or `None` outside a checkout.
-fn tracked_files() -> Option<Vec<PathBuf>> {
-    let mut git = std::process::Command::new("git");
-    let output = git.args(["ls-files", "-z"]).current_dir(root()).output();
-    let names = String::from_utf8(output.ok()?.stdout).unwrap();
-    (!names.is_empty()).then(|| names.split_terminator('\0').map(PathBuf::from).collect())
+pub(crate) fn tracked_files() -> Option<Vec<PathBuf>> {
+    root().join(".git").exists().then(|| {
+        // The checkout may belong to another user.
+        let output = std::process::Command::new("git")
+            .args(["-c", "safe.directory=*", "ls-files", "-z"])
+            .current_dir(root())
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let names = String::from_utf8(output.stdout).unwrap();
+        names.split_terminator('\0').map(PathBuf::from).collect()
+    })
 }
 
 /// Lists the source files of all crates. This is the fallback for source archives without git data.
@@ -465,6 +472,29 @@ fn stages_cover_only_paths_that_exist() {
     paths.retain(|path| !root().join(path).exists());
 
     assert_eq!(paths, [""; 0]);
+}
+
+#[test]
+fn code_that_acts_on_hosts_selects_the_seeds_and_the_lab() {
+    let text = std::fs::read_to_string(root().join(".ci/stages")).unwrap();
+    let (mut stage, mut covered) = ("", Vec::new());
+    for line in text.lines() {
+        if let Some(prefixes) = line.strip_prefix("    covers ") {
+            covered.extend(prefixes.split(' ').map(|prefix| (stage, prefix)));
+        } else if !line.starts_with(' ') {
+            stage = line;
+        }
+    }
+
+    for name in ["backups", "configurer", "phase", "product", "rig"] {
+        let sources = format!("crates/{name}/src/");
+        for kind in ["seeds", "lab-"] {
+            let selects = |(stage, prefix): &(&str, &str)| {
+                stage.starts_with(kind) && sources.starts_with(prefix)
+            };
+            assert!(covered.iter().any(selects), "{sources} selects no `{kind}`");
+        }
+    }
 }
 
 #[test]

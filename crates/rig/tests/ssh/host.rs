@@ -116,7 +116,7 @@ async fn streamed_output_does_not_grow_memory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: ./dev check full large-output"]
+#[ignore = "streams 1 GiB: ./dev check full large-output"]
 async fn a_gigabyte_of_output_does_not_grow_memory() {
     stream_in_bounded_memory(1 << 30).await;
 }

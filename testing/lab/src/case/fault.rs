@@ -138,7 +138,7 @@ END
     },
     Fault {
         name: "replicas-replaced-in-roll",
-        case: "maintenance",
+        case: "hard/reboots",
         moment: "clients-started",
         about: "both replicas are replaced at once during the reboots",
         sign: "3 workers were silent",

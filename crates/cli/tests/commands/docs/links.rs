@@ -1,6 +1,5 @@
 //! Checks the relative links and anchors of all Markdown files.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use regex::Regex;
@@ -39,13 +38,10 @@ fn missing_files_and_anchors_do_not_resolve() {
 
 /// Returns the Markdown files that git tracks. Outside a checkout, returns the README.
 fn pages() -> Vec<PathBuf> {
-    let mut git = std::process::Command::new("git");
-    let listed = git.args(["ls-files", "*.md"]).current_dir(root()).output();
-    let names = String::from_utf8(listed.map(|one| one.stdout).unwrap_or_default()).unwrap();
-    let names: BTreeSet<_> = names.lines().chain(["README.md"]).collect();
+    let mut names = crate::tidy::tracked_files().unwrap_or_else(|| vec!["README.md".into()]);
     // A tracked file may have been deleted.
-    let names = names.into_iter().filter(|name| root().join(name).exists());
-    names.map(PathBuf::from).collect()
+    names.retain(|name| name.extension() == Some("md".as_ref()) && root().join(name).exists());
+    names
 }
 
 /// Returns the lines outside code blocks, numbered from 1.

@@ -8,8 +8,7 @@ use crate::testing::{self, Ran};
 fn real(script: &str) -> Ran {
     let directory = tempfile::tempdir().unwrap();
     let output = Command::new("/usr/bin/sh")
-        .arg0_sh()
-        .args(["-c", script])
+        .args(["-c", "umask 022; exec sh -c \"$0\"", script])
         .env_clear()
         .env("PATH", "/usr/bin:/bin")
         .env("HOME", "/root")
@@ -25,17 +24,6 @@ fn real(script: &str) -> Ran {
         stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
         stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
         status: u8::try_from(code.unwrap_or(128 + signal)).unwrap(),
-    }
-}
-
-trait NamedSh {
-    fn arg0_sh(&mut self) -> &mut Self;
-}
-
-impl NamedSh for Command {
-    fn arg0_sh(&mut self) -> &mut Self {
-        use std::os::unix::process::CommandExt as _;
-        self.arg0("sh")
     }
 }
 
@@ -83,8 +71,18 @@ async fn programs_do_what_the_real_ones_do() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "needs root"]
+async fn owners_and_ids_match_the_real_programs() {
+    compare(include_str!("root.txt")).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn no_script_is_recognised_by_its_text() {
-    let tables = [include_str!("language.txt"), include_str!("programs.txt")];
+    let tables = [
+        include_str!("language.txt"),
+        include_str!("programs.txt"),
+        include_str!("root.txt"),
+    ];
     let mut wrong = Vec::new();
     for script in tables.into_iter().flat_map(cases) {
         // Skip scripts whose output has line numbers, traces, PIDs or random names, which mutation may change.
