@@ -37,7 +37,7 @@ pub struct Record {
     /// The host directory that contains both files.
     pub backup_path: String,
     /// The state of the backup.
-    pub backup_state: Progress,
+    pub backup_state: BackupState,
     /// The name of the host that it was made on.
     pub node_location: String,
     /// The error message of a failed backup.
@@ -53,7 +53,7 @@ pub struct Record {
 /// The state of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub enum Progress {
+pub enum BackupState {
     /// The backup is running.
     InProgress,
     /// The backup succeeded.
@@ -89,13 +89,13 @@ impl Record {
     pub fn is_recent(&self, time: Duration) -> bool {
         // Times in this form compare as text.
         let oldest = timestamp(time.saturating_sub(RECENT).as_secs());
-        self.backup_state == Progress::Success && self.completed_at >= oldest
+        self.backup_state == BackupState::Success && self.completed_at >= oldest
     }
 
     /// Returns whether the backup is running at the given Unix time.
-    pub fn goes_on(&self, time: Duration) -> bool {
+    pub fn is_running(&self, time: Duration) -> bool {
         let oldest = timestamp(time.saturating_sub(LONGEST).as_secs());
-        self.backup_state == Progress::InProgress && self.created_at >= oldest
+        self.backup_state == BackupState::InProgress && self.created_at >= oldest
     }
 }
 

@@ -30,7 +30,7 @@ impl fmt::Debug for Entry {
 
 /// The user and the cluster endpoint that a bundle is generated for.
 #[derive(Debug, Clone)]
-pub struct Owner<'a> {
+pub struct BundleParams<'a> {
     /// The name of the user.
     pub username: &'a str,
     /// The name or address by which the user has reached the controllers.
@@ -45,8 +45,8 @@ pub struct Owner<'a> {
 
 /// Returns the files of a bundle, with the names and order seen in MKE 3.2 and 3.3. There are no
 /// directory entries.
-pub fn entries(owner: &Owner<'_>) -> Vec<Entry> {
-    let Owner { ca, identity, .. } = owner;
+pub fn entries(owner: &BundleParams<'_>) -> Vec<Entry> {
+    let BundleParams { ca, identity, .. } = owner;
     let (ca, certificate, key) = (*ca, identity.certificate.as_str(), identity.key.as_str());
     let public = public_key(identity).unwrap_or_default();
     let (shell, power_shell, command) = environments(owner);
@@ -92,14 +92,14 @@ fn public_key(identity: &Identity) -> Option<String> {
 }
 
 /// Returns the name that the kubeconfig uses for the cluster, the user and the context.
-fn name(owner: &Owner<'_>) -> String {
+fn name(owner: &BundleParams<'_>) -> String {
     format!("ucp_{}:{KUBE_PORT}_{}", owner.host, owner.username)
 }
 
 /// Returns `env.sh`, `env.ps1` and `env.cmd`, which point `docker` and `kubectl` at the cluster when
 /// run in the bundle's directory.
-fn environments(owner: &Owner<'_>) -> (String, String, String) {
-    let Owner { host, port, .. } = owner;
+fn environments(owner: &BundleParams<'_>) -> (String, String, String) {
+    let BundleParams { host, port, .. } = owner;
     let name = name(owner);
     let shell = format!(
         "export DOCKER_TLS_VERIFY=1\nexport COMPOSE_TLS_VERSION=TLSv1_2\n\
@@ -125,7 +125,7 @@ fn environments(owner: &Owner<'_>) -> (String, String, String) {
     (shell, power_shell, command)
 }
 
-fn kube(owner: &Owner<'_>) -> String {
+fn kube(owner: &BundleParams<'_>) -> String {
     let name = name(owner);
     let inside = |text: &str| BASE64_STANDARD.encode(text);
     format!(
@@ -143,8 +143,8 @@ fn kube(owner: &Owner<'_>) -> String {
 }
 
 /// Returns the `meta.json` of a Docker context.
-fn context(owner: &Owner<'_>) -> String {
-    let Owner { host, port, .. } = owner;
+fn context(owner: &BundleParams<'_>) -> String {
+    let BundleParams { host, port, .. } = owner;
     json!({
         "Name": name(owner),
         "Metadata": { "StackOrchestrator": "all" },

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use crate::flags::{Environment, FAULTS, Flag, Flags, Takes};
+use crate::flags::{Arity, Environment, FAULTS, Flag, Flags};
 use crate::msr;
 use crate::msr::task::{TASKS, Task};
 use crate::quirk::Quirk;
 
 /// The inputs of a process other than its command line.
 #[derive(Debug, Clone)]
-pub struct World {
+pub struct ProcessContext {
     /// The name of the image that its container runs from.
     pub image: String,
     /// Its environment.
@@ -330,7 +330,7 @@ pub fn asks_for_help(arguments: &[String]) -> bool {
 /// Lists the flags of an operation, in the layout of the vendor's command reference.
 fn options(operation: Operation, environment: &Environment) -> Usage {
     let line = |flag: &Flag| {
-        let value = if flag.takes == Takes::Nothing {
+        let value = if flag.arity == Arity::Nothing {
             ""
         } else {
             " value"

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::backup::{self, Record};
-use crate::bundle::{self, Owner};
+use crate::bundle::{self, BundleParams};
 use crate::command::Seed;
-use crate::engine::{Action, ContainerSpec, Identity, Refusal, Swarm, View};
+use crate::engine::{Action, ContainerSpec, EngineError, Identity, Swarm, View};
 use crate::http::{Answer, Body, Request};
 use crate::image::Release;
 use crate::kubernetes::{self, Call};
@@ -20,7 +20,7 @@ use crate::state::ClusterState;
 
 /// The configuration of a controller.
 #[derive(Debug, Clone)]
-pub struct Site {
+pub struct ControllerConfig {
     /// The state of the cluster.
     pub state: ClusterState,
     /// The server certificate and its key.
@@ -34,7 +34,7 @@ pub struct Site {
 /// The API of one manager.
 #[derive(Debug, Clone)]
 pub struct Controller {
-    site: Site,
+    site: ControllerConfig,
     seed: Seed,
     /// The number of tokens and ids created so far.
     serial: u64,
@@ -47,34 +47,34 @@ pub enum Handling {
     /// Send this response.
     Answer(Answer),
     /// Run this query first.
-    Ask(Question),
+    Ask(Query),
 }
 
 /// A query that the adapter must run before the controller can respond. Each variant names its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Question {
-    /// Reads the node's swarm membership: [`Told::Swarm`].
+pub enum Query {
+    /// Reads the node's swarm membership: [`QueryResult::Swarm`].
     Health,
-    /// Sends a GET request for this path to the engine: [`Told::Engine`].
+    /// Sends a GET request for this path to the engine: [`QueryResult::Engine`].
     Engine(String),
-    /// Forwards a Docker client's request, whose path starts with an API version, to the engine: [`Told::Engine`].
+    /// Forwards a Docker client's request, whose path starts with an API version, to the engine: [`QueryResult::Engine`].
     Forward(Box<Request>),
     /// Issues a client certificate. The value is the request's `Host` header:
-    /// [`Told::Identity`].
+    /// [`QueryResult::Identity`].
     Certificate(Option<String>),
-    /// Runs the container that creates the backup with this id: [`Told::Done`].
+    /// Runs the container that creates the backup with this id: [`QueryResult::Done`].
     Backup(String, Box<ContainerSpec>),
-    /// Reads [`Part::Configs`], for all backups or the one with this id: [`Told::View`].
+    /// Reads [`ViewSection::Configs`], for all backups or the one with this id: [`QueryResult::View`].
     ///
-    /// [`Part::Configs`]: crate::engine::Part::Configs
+    /// [`ViewSection::Configs`]: crate::engine::Part::Configs
     Backups(Option<String>),
-    /// Passes the request to the cluster's Kubernetes: [`Told::Kubernetes`].
+    /// Passes the request to the cluster's Kubernetes: [`QueryResult::Kubernetes`].
     Kubernetes(Box<Call>),
 }
 
 /// The result of a query.
 #[derive(Debug, Clone)]
-pub enum Told {
+pub enum QueryResult {
     /// The node's swarm membership.
     Swarm(Swarm),
     /// The engine's response, which is forwarded unchanged.
@@ -93,7 +93,7 @@ pub enum Told {
     /// The query succeeded without a value.
     Done,
     /// The query failed.
-    Refused(Refusal),
+    Refused(EngineError),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -143,7 +143,7 @@ enum Access {
 
 impl Controller {
     /// Creates a controller. The seed makes session tokens unpredictable.
-    pub fn new(site: Site, seed: Seed) -> Self {
+    pub fn new(site: ControllerConfig, seed: Seed) -> Self {
         Self {
             site,
             seed,
@@ -174,10 +174,10 @@ impl Controller {
                 request: request.clone(),
                 release: Release::of(&self.site.image).tag,
             };
-            return Handling::Ask(Question::Kubernetes(Box::new(call)));
+            return Handling::Ask(Query::Kubernetes(Box::new(call)));
         }
         if is_versioned(&request.path) {
-            return Handling::Ask(Question::Forward(Box::new(request.clone())));
+            return Handling::Ask(Query::Forward(Box::new(request.clone())));
         }
         let Some((path, methods, _, route)) = route else {
             return Handling::Answer(Answer::text(404, "404 page not found\n"));
@@ -188,46 +188,48 @@ impl Controller {
             return Handling::Answer(answer);
         }
         match route {
-            Route::Ping => Handling::Ask(Question::Health),
+            Route::Ping => Handling::Ask(Query::Health),
             Route::Ca => Handling::Answer(Answer::text(200, self.site.ca.as_str())),
             Route::Login => Handling::Answer(self.log_in(&request.body)),
             Route::Logout => {
                 self.sessions.end(token(request));
                 Handling::Answer(Answer::text(204, ""))
             }
-            Route::Bundle => Handling::Ask(Question::Certificate(request.host.clone())),
+            Route::Bundle => Handling::Ask(Query::Certificate(request.host.clone())),
             Route::Backup => self.back_up(&request.body),
-            Route::Backups => Handling::Ask(Question::Backups(None)),
-            Route::OneBackup => Handling::Ask(Question::Backups(backup.map(str::to_owned))),
+            Route::Backups => Handling::Ask(Query::Backups(None)),
+            Route::OneBackup => Handling::Ask(Query::Backups(backup.map(str::to_owned))),
             Route::Engine => {
                 let query = request.query.iter().map(|query| format!("?{query}"));
                 let path = std::iter::once((*path).to_owned()).chain(query).collect();
-                Handling::Ask(Question::Engine(path))
+                Handling::Ask(Query::Engine(path))
             }
         }
     }
 
     /// Builds the response from the result of a query.
-    pub fn finish(&self, question: &Question, told: Told) -> Answer {
+    pub fn finish(&self, question: &Query, told: QueryResult) -> Answer {
         match (question, told) {
-            (Question::Health, Told::Swarm(swarm)) => health(&swarm),
-            (Question::Health, Told::Refused(refusal)) => {
+            (Query::Health, QueryResult::Swarm(swarm)) => health(&swarm),
+            (Query::Health, QueryResult::Refused(refusal)) => {
                 Answer::text(500, format!("the engine does not answer: {refusal}\n"))
             }
-            (Question::Engine(_) | Question::Forward(_), Told::Engine { status, body }) => {
+            (Query::Engine(_) | Query::Forward(_), QueryResult::Engine { status, body }) => {
                 Answer::with(status, Body::Json(body))
             }
-            (Question::Certificate(host), Told::Identity(identity)) => {
+            (Query::Certificate(host), QueryResult::Identity(identity)) => {
                 self.bundle(host.as_deref(), &identity)
             }
             // The documentation mentions an id, but not the format of the response.
-            (Question::Backup(id, _), Told::Done) => Answer::json(200, &json!({ "id": id })),
-            (Question::Backup(..), Told::Refused(refusal)) => {
+            (Query::Backup(id, _), QueryResult::Done) => Answer::json(200, &json!({ "id": id })),
+            (Query::Backup(..), QueryResult::Refused(refusal)) => {
                 Answer::error(500, "INTERNAL", &refusal.to_string())
             }
-            (Question::Backups(id), Told::View(view)) => backups(&view, id.as_deref()),
-            (Question::Kubernetes(_), Told::Kubernetes(answer)) => answer,
-            (_, Told::Refused(refusal)) => Answer::error(503, "UNAVAILABLE", &refusal.to_string()),
+            (Query::Backups(id), QueryResult::View(view)) => backups(&view, id.as_deref()),
+            (Query::Kubernetes(_), QueryResult::Kubernetes(answer)) => answer,
+            (_, QueryResult::Refused(refusal)) => {
+                Answer::error(503, "UNAVAILABLE", &refusal.to_string())
+            }
             (_, told) => Answer::error(500, "INTERNAL", &format!("not what was asked: {told:?}")),
         }
     }
@@ -298,7 +300,7 @@ impl Controller {
             uses_host_network: false,
             removes_itself: true,
         };
-        Handling::Ask(Question::Backup(id, Box::new(container)))
+        Handling::Ask(Query::Backup(id, Box::new(container)))
     }
 
     /// Returns whether a request is authenticated by a client certificate, or by a token from any controller.
@@ -333,7 +335,7 @@ impl Controller {
             .rsplit_once(':')
             .and_then(|(host, port)| Some((host, port.parse().ok()?)));
         let (host, port) = parts.unwrap_or((host, 443));
-        let entries = bundle::entries(&Owner {
+        let entries = bundle::entries(&BundleParams {
             username: &state.username,
             host,
             port,

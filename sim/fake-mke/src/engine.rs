@@ -9,7 +9,7 @@ pub const HOLD_LABEL: &str = "com.docker.ucp.upgrade-hold";
 
 /// A section of the view. The adapter reads only the requested sections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part {
+pub enum ViewSection {
     /// [`View::swarm`] and [`View::host_name`].
     Swarm,
     /// [`View::nodes`]; managers only.
@@ -277,14 +277,14 @@ pub enum Reply {
 
 /// The error of a failed action or read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
+pub struct EngineError {
     /// The HTTP status, or `None` if the engine did not respond.
     pub status: Option<u16>,
     /// The error message.
     pub message: String,
 }
 
-impl Refusal {
+impl EngineError {
     /// Creates an error for a request that got no response.
     pub fn unanswered(message: impl Into<String>) -> Self {
         Self {
@@ -307,7 +307,7 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for EngineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.status {
             Some(status) => write!(f, "{} (status {status})", self.message),

@@ -8,7 +8,7 @@ use std::fmt;
 
 /// How many values a flag takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Takes {
+pub enum Arity {
     /// None: the flag is boolean.
     Nothing,
     /// One value; the last occurrence wins.
@@ -25,7 +25,7 @@ pub struct Flag {
     /// A short name.
     pub short: Option<&'static str>,
     /// How many values it takes.
-    pub takes: Takes,
+    pub arity: Arity,
     /// The environment variable that is read if the flag is absent.
     pub variable: Option<&'static str>,
 }
@@ -33,24 +33,24 @@ pub struct Flag {
 impl Flag {
     /// Defines a boolean flag.
     pub const fn switch(name: &'static str) -> Self {
-        Self::of(name, Takes::Nothing)
+        Self::of(name, Arity::Nothing)
     }
 
     /// Defines a flag with one value.
     pub const fn one(name: &'static str) -> Self {
-        Self::of(name, Takes::One)
+        Self::of(name, Arity::One)
     }
 
     /// Defines a repeatable flag.
     pub const fn many(name: &'static str) -> Self {
-        Self::of(name, Takes::Many)
+        Self::of(name, Arity::Many)
     }
 
-    const fn of(name: &'static str, takes: Takes) -> Self {
+    const fn of(name: &'static str, arity: Arity) -> Self {
         Self {
             name,
             short: None,
-            takes,
+            arity,
             variable: None,
         }
     }
@@ -70,25 +70,25 @@ impl Flag {
 
 /// A parse error, with the message of Go's `flag` package.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Misuse(pub String);
+pub struct FlagError(pub String);
 
 /// The message prefix for an unknown flag.
 const UNKNOWN: &str = "flag provided but not defined: -";
 
-impl Misuse {
+impl FlagError {
     /// Returns the unknown flag, if one caused the error.
     pub fn unknown_flag(&self) -> Option<&str> {
         self.0.strip_prefix(UNKNOWN)
     }
 }
 
-impl fmt::Display for Misuse {
+impl fmt::Display for FlagError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl std::error::Error for Misuse {}
+impl std::error::Error for FlagError {}
 
 /// The flags of one command line; their values are never printed.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl Flags {
         known: &[Flag],
         arguments: &[String],
         environment: &Environment,
-    ) -> Result<Self, Misuse> {
+    ) -> Result<Self, FlagError> {
         let mut flags = Self::default();
         let mut rest = arguments.iter();
         while let Some(argument) = rest.next() {
@@ -118,14 +118,14 @@ impl Flags {
             let flag = known
                 .iter()
                 .find(|flag| flag.name == name || flag.short == Some(name))
-                .ok_or_else(|| Misuse(format!("{UNKNOWN}{name}")))?;
-            let value = match (flag.takes, value) {
-                (Takes::Nothing, None) => "true".to_owned(),
-                (Takes::Nothing, Some(value)) => truth(name, value)?.to_string(),
-                (Takes::One | Takes::Many, Some(value)) => value.to_owned(),
-                (Takes::One | Takes::Many, None) => rest
+                .ok_or_else(|| FlagError(format!("{UNKNOWN}{name}")))?;
+            let value = match (flag.arity, value) {
+                (Arity::Nothing, None) => "true".to_owned(),
+                (Arity::Nothing, Some(value)) => truth(name, value)?.to_string(),
+                (Arity::One | Arity::Many, Some(value)) => value.to_owned(),
+                (Arity::One | Arity::Many, None) => rest
                     .next()
-                    .ok_or_else(|| Misuse(format!("flag needs an argument: -{name}")))?
+                    .ok_or_else(|| FlagError(format!("flag needs an argument: -{name}")))?
                     .clone(),
             };
             flags.add(flag, value);
@@ -136,7 +136,7 @@ impl Flags {
 
     fn add(&mut self, flag: &Flag, value: String) {
         let values = self.0.entry(flag.name).or_default();
-        if flag.takes != Takes::Many {
+        if flag.arity != Arity::Many {
             values.clear();
         }
         values.push(value);
@@ -146,13 +146,13 @@ impl Flags {
         &mut self,
         known: &[Flag],
         environment: &Environment,
-    ) -> Result<(), Misuse> {
+    ) -> Result<(), FlagError> {
         for flag in known {
             let value = flag.variable.and_then(|name| environment.value(name));
             if let Some(value) = value.filter(|_| !self.0.contains_key(flag.name)) {
-                let value = match flag.takes {
-                    Takes::Nothing => truth(flag.name, value)?.to_string(),
-                    Takes::One | Takes::Many => value.to_owned(),
+                let value = match flag.arity {
+                    Arity::Nothing => truth(flag.name, value)?.to_string(),
+                    Arity::One | Arity::Many => value.to_owned(),
                 };
                 self.add(flag, value);
             }
@@ -182,9 +182,9 @@ impl Flags {
 }
 
 /// Splits an argument into the flag name, without dashes, and the value after `=`.
-fn split(argument: &str) -> Result<(&str, Option<&str>), Misuse> {
+fn split(argument: &str) -> Result<(&str, Option<&str>), FlagError> {
     let Some(name) = argument.strip_prefix('-').filter(|name| !name.is_empty()) else {
-        return Err(Misuse("unexpected argument behind the flags".to_owned()));
+        return Err(FlagError("unexpected argument behind the flags".to_owned()));
     };
     let name = name.strip_prefix('-').unwrap_or(name);
     let (name, value) = match name.split_once('=') {
@@ -192,16 +192,16 @@ fn split(argument: &str) -> Result<(&str, Option<&str>), Misuse> {
         None => (name, None),
     };
     if name.is_empty() || name.starts_with('-') {
-        return Err(Misuse(format!("bad flag syntax: {argument}")));
+        return Err(FlagError(format!("bad flag syntax: {argument}")));
     }
     Ok((name, value))
 }
 
-fn truth(name: &str, value: &str) -> Result<bool, Misuse> {
+fn truth(name: &str, value: &str) -> Result<bool, FlagError> {
     match value {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-        _ => Err(Misuse(format!(
+        _ => Err(FlagError(format!(
             "invalid boolean value {value:?} for -{name}: parse error"
         ))),
     }

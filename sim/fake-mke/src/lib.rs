@@ -22,7 +22,7 @@
 //! | [`flags`] | the parser for the bootstrapper's command line |
 //! | [`machine`] | the state machine, driven step by step |
 //! | [`mailbox`] | the messages between the machine and its adapter |
-//! | `stage` | the context of an operation |
+//! | `context` | the context of an operation |
 //! | [`engine`] | the observed state of an engine, and the actions that it supports |
 //! | `operation` | one file per operation: install, upgrade, uninstall-ucp, … |
 //! | [`fault`] | faults that tests can inject |
@@ -67,6 +67,7 @@ pub mod backup;
 pub mod bundle;
 pub mod certificate;
 pub mod command;
+pub mod context;
 pub mod controller;
 pub mod engine;
 pub mod fault;
@@ -83,11 +84,10 @@ mod operation;
 pub mod password;
 pub mod quirk;
 pub mod sessions;
-pub mod stage;
 pub mod state;
 pub mod wire;
 
-pub use command::{Command, World};
+pub use command::{Command, ProcessContext};
 pub use flags::Environment;
 pub use machine::{Machine, Step};
 pub use mailbox::{Input, Next};

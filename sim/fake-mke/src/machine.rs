@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use crate::command::{Command, Operation, World};
+use crate::command::{Command, Operation, ProcessContext};
 use crate::log::{Format, Line};
 use crate::mailbox::{End, Input, Mailbox, Next};
 use crate::operation;
@@ -35,13 +35,13 @@ pub struct Machine {
 #[derive(Clone)]
 struct History {
     command: Command,
-    world: World,
+    world: ProcessContext,
     inputs: Vec<(Duration, Input)>,
 }
 
 impl Machine {
     /// Sets up an operation; nothing happens before the first step.
-    pub fn new(command: Command, world: World) -> Self {
+    pub fn new(command: Command, world: ProcessContext) -> Self {
         let format = if command.flags.has("jsonlog") {
             Format::Json
         } else if matches!(command.operation, Operation::Msr(_)) {
@@ -60,7 +60,7 @@ impl Machine {
     }
 
     /// Like [`new`](Self::new), but keeps all inputs for [`try_clone`](Self::try_clone).
-    pub fn with_history(command: Command, world: World) -> Self {
+    pub fn with_history(command: Command, world: ProcessContext) -> Self {
         let machine = Self::new(command.clone(), world.clone());
         let inputs = Vec::new();
         Self {

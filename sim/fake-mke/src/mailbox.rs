@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
-use crate::controller::Site;
-use crate::engine::{Action, Part, Refusal, Reply, View};
+use crate::controller::ControllerConfig;
+use crate::engine::{Action, EngineError, Reply, View, ViewSection};
 use crate::log::{Level, Line};
 
 /// The final request of an operation.
@@ -22,7 +22,7 @@ pub enum Input {
     /// The result of [`Next::Do`].
     Done(Reply),
     /// The read or the action failed.
-    Refused(Refusal),
+    Refused(EngineError),
 }
 
 /// What the adapter must do next.
@@ -33,12 +33,12 @@ pub enum Next {
         /// How long to wait.
         after: Duration,
         /// The sections to read; empty for a plain sleep.
-        parts: Vec<Part>,
+        parts: Vec<ViewSection>,
     },
     /// Execute an action.
     Do(Action),
     /// Serve the controller's API until a signal arrives.
-    Serve(Box<Site>),
+    Serve(Box<ControllerConfig>),
     /// Serve the API of an MSR replica ([`msr::status`](crate::msr::status)) until a signal arrives.
     Answer,
     /// Sleep until a signal arrives.
@@ -126,7 +126,11 @@ impl Mailbox {
     }
 
     /// Waits, then reads the engine's state.
-    pub(crate) async fn look(&self, after: Duration, parts: &[Part]) -> Result<View, Refusal> {
+    pub(crate) async fn look(
+        &self,
+        after: Duration,
+        parts: &[ViewSection],
+    ) -> Result<View, EngineError> {
         let parts = parts.to_vec();
         match self.ask(Next::Look { after, parts }).await {
             Input::Seen(view) => Ok(*view),
@@ -136,7 +140,7 @@ impl Mailbox {
     }
 
     /// Executes an action through the adapter.
-    pub(crate) async fn act(&self, action: Action) -> Result<Reply, Refusal> {
+    pub(crate) async fn act(&self, action: Action) -> Result<Reply, EngineError> {
         match self.ask(Next::Do(action)).await {
             Input::Done(reply) => Ok(reply),
             Input::Refused(refusal) => Err(refusal),
@@ -146,6 +150,6 @@ impl Mailbox {
 }
 
 /// Returns the error for an input that does not match the request.
-pub(crate) fn out_of_turn() -> Refusal {
-    Refusal::unanswered("the answer does not belong to what was asked")
+pub(crate) fn out_of_turn() -> EngineError {
+    EngineError::unanswered("the answer does not belong to what was asked")
 }

@@ -91,7 +91,7 @@ pub(crate) fn derive(seed: Seed, purpose: &str) -> [u8; 32] {
 }
 
 /// Generates a password from the seed.
-pub fn make_up(seed: Seed) -> String {
+pub fn generate_password(seed: Seed) -> String {
     let random = derive(seed, "password");
     BASE64_STANDARD
         .encode(random)

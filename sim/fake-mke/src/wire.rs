@@ -14,7 +14,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
 
 use crate::bundle::Entry;
-use crate::controller::Site;
+use crate::controller::ControllerConfig;
 use crate::engine::Identity;
 use crate::http::{Answer, Body, Request};
 
@@ -26,7 +26,7 @@ pub const LARGEST: usize = 1 << 20;
 /// # Errors
 ///
 /// Fails if a certificate or key is invalid.
-pub fn tls(site: &Site) -> Result<ServerConfig, String> {
+pub fn tls(site: &ControllerConfig) -> Result<ServerConfig, String> {
     let (certificates, key) = read(&site.server)?;
     let mut roots = RootCertStore::empty();
     let authority = &site.state.authority.certificate;

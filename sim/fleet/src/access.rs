@@ -13,7 +13,7 @@ use crate::host::{Host, LoginShell, Sshd, SudoRequirement};
     missing_docs,
     reason = "contributing/scenarios.md describes each of them"
 )]
-pub enum Trouble {
+pub enum AccessFault {
     Refused,
     Filtered,
     Reset,
@@ -32,25 +32,25 @@ pub enum Trouble {
 }
 
 /// Every kind of access problem.
-pub const TROUBLES: &[Trouble] = &[
-    Trouble::Refused,
-    Trouble::Filtered,
-    Trouble::Reset,
-    Trouble::Silent,
-    Trouble::LoginRefused,
-    Trouble::HostKeyChanged,
-    Trouble::SudoPassword,
-    Trouble::Requiretty,
-    Trouble::ShellGreets,
-    Trouble::ShellEnds,
-    Trouble::OneSession,
-    Trouble::TwoSessions,
-    Trouble::ReadOnlyHome,
-    Trouble::NoexecTmp,
-    Trouble::NoForwarding,
+pub const ACCESS_FAULTS: &[AccessFault] = &[
+    AccessFault::Refused,
+    AccessFault::Filtered,
+    AccessFault::Reset,
+    AccessFault::Silent,
+    AccessFault::LoginRefused,
+    AccessFault::HostKeyChanged,
+    AccessFault::SudoPassword,
+    AccessFault::Requiretty,
+    AccessFault::ShellGreets,
+    AccessFault::ShellEnds,
+    AccessFault::OneSession,
+    AccessFault::TwoSessions,
+    AccessFault::ReadOnlyHome,
+    AccessFault::NoexecTmp,
+    AccessFault::NoForwarding,
 ];
 
-impl Trouble {
+impl AccessFault {
     /// Returns whether a run is expected to succeed despite this problem.
     pub fn is_harmless(self) -> bool {
         matches!(
@@ -65,7 +65,7 @@ impl Trouble {
     }
 
     /// Returns the sshd state that causes this problem, if the problem only affects new connections.
-    pub(crate) fn is_of_sshd(self) -> Option<Sshd> {
+    pub(crate) fn sshd_state(self) -> Option<Sshd> {
         Some(match self {
             Self::Refused => Sshd::Down,
             Self::Filtered => Sshd::Filtered,
@@ -78,8 +78,8 @@ impl Trouble {
     }
 }
 
-pub(crate) fn set(host: &mut Host, trouble: Trouble, is_there: bool) {
-    if let Some(sshd) = trouble.is_of_sshd() {
+pub(crate) fn set(host: &mut Host, trouble: AccessFault, is_there: bool) {
+    if let Some(sshd) = trouble.sshd_state() {
         if is_there {
             host.sshd = sshd;
         } else if host.sshd == sshd {
@@ -88,19 +88,23 @@ pub(crate) fn set(host: &mut Host, trouble: Trouble, is_there: bool) {
         return;
     }
     match trouble {
-        Trouble::SudoPassword => host.sudo_requires = is_there.then_some(SudoRequirement::Password),
-        Trouble::Requiretty => host.sudo_requires = is_there.then_some(SudoRequirement::Terminal),
-        Trouble::ShellGreets => host.login_shell = shell(is_there, LoginShell::Greets),
-        Trouble::ShellEnds => host.login_shell = shell(is_there, LoginShell::Ends),
-        Trouble::OneSession => host.max_sessions = if is_there { 1 } else { 10 },
-        Trouble::TwoSessions => host.max_sessions = if is_there { 2 } else { 10 },
-        Trouble::NoForwarding => host.forwards = !is_there,
-        Trouble::ReadOnlyHome => {
+        AccessFault::SudoPassword => {
+            host.sudo_requires = is_there.then_some(SudoRequirement::Password)
+        }
+        AccessFault::Requiretty => {
+            host.sudo_requires = is_there.then_some(SudoRequirement::Terminal)
+        }
+        AccessFault::ShellGreets => host.login_shell = shell(is_there, LoginShell::Greets),
+        AccessFault::ShellEnds => host.login_shell = shell(is_there, LoginShell::Ends),
+        AccessFault::OneSession => host.max_sessions = if is_there { 1 } else { 10 },
+        AccessFault::TwoSessions => host.max_sessions = if is_there { 2 } else { 10 },
+        AccessFault::NoForwarding => host.forwards = !is_there,
+        AccessFault::ReadOnlyHome => {
             if let Some(account) = accounts::account(&host.files, &host.login) {
                 mount(host, &account.home, "ro,relatime", is_there);
             }
         }
-        Trouble::NoexecTmp => mount(host, "/tmp", "rw,noexec,relatime", is_there),
+        AccessFault::NoexecTmp => mount(host, "/tmp", "rw,noexec,relatime", is_there),
         _ => {}
     }
 }

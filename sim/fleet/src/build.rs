@@ -289,7 +289,7 @@ fn contain(host: &mut Host) {
 fn init(host: &mut Host, init: Init, written: Duration) {
     match init {
         Init::Systemd => add_processes(host, written),
-        Init::OpenRc => crate::openrc::furnish(host, written),
+        Init::OpenRc => crate::openrc::install(host, written),
         Init::Windows => {}
     }
 }

@@ -3,10 +3,10 @@
 //! This behaves like OpenSSH without a terminal: when a connection drops, its processes keep running, their stdin
 //! reaches EOF, and their output is lost.
 
-mod line;
 pub mod login;
 mod meter;
 pub(crate) mod session;
+mod throttled_pipe;
 pub mod winrm;
 
 use std::sync::Arc;
@@ -17,19 +17,19 @@ use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
 
-use crate::cut::Cut;
+use crate::disconnect::DisconnectToken;
 use crate::environment::Environment;
-use crate::fault::Verdict;
+use crate::fault::CommandFault;
 use crate::handle::Fleet;
 use crate::ids::HostId;
 use crate::network::Link;
-use crate::pam::Given;
-use crate::process::Ended;
+use crate::pam::PamEnvironment;
+use crate::process::ProcessExit;
 use crate::stream::{Reader, Writer, pipe};
-use line::Line;
-use login::Asked;
+use login::SessionRequest;
 pub(crate) use meter::Meter;
 use session::{Session, Streams};
+use throttled_pipe::ThrottledPipe;
 
 /// A command that runs on a host.
 pub struct Command {
@@ -40,12 +40,12 @@ pub struct Command {
     /// Its standard error.
     pub stderr: Box<dyn AsyncRead + Send + Unpin>,
     /// Resolves to the exit status, or to the reason why the client receives none.
-    pub exit: BoxFuture<'static, Result<Ended, &'static str>>,
+    pub exit: BoxFuture<'static, Result<ProcessExit, &'static str>>,
 }
 
 /// Why a command was not started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Refusal {
+pub enum SessionError {
     /// The connection has reached the server's `MaxSessions` limit.
     TooManySessions,
     /// The connection was reset.
@@ -53,18 +53,18 @@ pub enum Refusal {
 }
 
 /// An open connection to a host.
-pub struct Attached {
+pub struct HostConnection {
     fleet: Fleet,
     host: HostId,
-    given: Given,
-    cut: Cut,
+    given: PamEnvironment,
+    cut: DisconnectToken,
     sessions: Arc<AtomicU64>,
 }
 
-impl Attached {
+impl HostConnection {
     /// Opens a connection to `host` through the jump hosts in `way`. Disconnecting any of these hosts drops it.
     pub fn open(fleet: &Fleet, host: HostId, way: &[HostId]) -> Self {
-        let cut = Cut::default();
+        let cut = DisconnectToken::default();
         fleet.world(|world| {
             for of in way.iter().chain([&host]) {
                 world.connections.push((*of, cut.clone()));
@@ -74,11 +74,11 @@ impl Attached {
         Self::new(fleet, host, cut)
     }
 
-    fn new(fleet: &Fleet, host: HostId, cut: Cut) -> Self {
+    fn new(fleet: &Fleet, host: HostId, cut: DisconnectToken) -> Self {
         Self {
             fleet: fleet.clone(),
             host,
-            given: fleet.host(host, |host| Given::at_login(host)),
+            given: fleet.host(host, |host| PamEnvironment::at_login(host)),
             cut,
             sessions: Arc::default(),
         }
@@ -95,7 +95,7 @@ impl Attached {
     }
 
     /// Returns the signal that is set when the connection breaks.
-    pub fn signal(&self) -> Cut {
+    pub fn signal(&self) -> DisconnectToken {
         self.cut.clone()
     }
 
@@ -109,31 +109,31 @@ impl Attached {
     /// # Errors
     ///
     /// Fails if the session limit is reached or a fault drops the connection.
-    pub async fn run(&self, line: &str, link: Link) -> Result<Command, Refusal> {
+    pub async fn run(&self, line: &str, link: Link) -> Result<Command, SessionError> {
         let most = self.fleet.host(self.host, |host| host.max_sessions);
         if self.sessions.load(Ordering::Relaxed) >= most {
-            return Err(Refusal::TooManySessions);
+            return Err(SessionError::TooManySessions);
         }
         tokio::time::sleep(link.latency * 2).await;
         let (number, verdict) = self.fleet.before_command(self.host);
-        if verdict == Some(Verdict::LoseBefore) {
+        if verdict == Some(CommandFault::LoseBefore) {
             self.cut.cut();
-            return Err(Refusal::Reset);
+            return Err(SessionError::Reset);
         }
         self.fleet.count(self.host, |traffic| {
             traffic.commands += 1;
             traffic.round_trips += 1;
         });
-        let asked = Asked::Command(line.to_owned());
+        let asked = SessionRequest::Command(line.to_owned());
         Ok(self.start(asked, pipe(), (number, verdict), link))
     }
 
     /// Starts a session that reads its stdin from the pipe `input`.
     fn start(
         &self,
-        asked: Asked,
+        asked: SessionRequest,
         input: (Writer, Reader),
-        (number, verdict): (u64, Option<Verdict>),
+        (number, verdict): (u64, Option<CommandFault>),
         link: Link,
     ) -> Command {
         let (stdin_writer, stdin_reader) = input;
@@ -174,7 +174,7 @@ impl Attached {
             };
             tokio::select! {
                 biased;
-                () = cut.happens() => Err("connection reset by peer"),
+                () = cut.wait() => Err("connection reset by peer"),
                 status = ended => match status {
                     Ok(Some(ended)) => Ok(ended),
                     Ok(None) | Err(_) => Err("the channel was closed without a status"),
@@ -182,9 +182,9 @@ impl Attached {
             }
         };
         Command {
-            stdin: Box::new(Line::new(stdin_writer, &self.cut, &meter, link)),
-            stdout: Box::new(Line::new(stdout_reader, &self.cut, &meter, link)),
-            stderr: Box::new(Line::new(stderr_reader, &self.cut, &meter, link)),
+            stdin: Box::new(ThrottledPipe::new(stdin_writer, &self.cut, &meter, link)),
+            stdout: Box::new(ThrottledPipe::new(stdout_reader, &self.cut, &meter, link)),
+            stderr: Box::new(ThrottledPipe::new(stderr_reader, &self.cut, &meter, link)),
             exit: exit.boxed(),
         }
     }

@@ -11,9 +11,9 @@ use crate::daemon::firewall;
 use crate::daemon::seam::listening;
 use crate::handle::Fleet;
 use crate::ids::HostId;
-use crate::network::{Barred, Place};
+use crate::network::{Destination, Unreachable};
 use crate::pipe::{Sink, WriteError};
-use crate::port::{Port, Protocol, Socket, Wall};
+use crate::port::{Firewall, Port, Protocol, Socket};
 use crate::stream::Writer;
 
 /// The connect timeout of Linux, with `net.ipv4.tcp_syn_retries` at 6.
@@ -47,9 +47,9 @@ impl Sink for Datagrams {
 
 impl Fleet {
     /// Replaces the firewall rules of a host.
-    pub fn set_wall(&self, host: HostId, wall: Wall) {
+    pub fn set_firewall(&self, host: HostId, firewall: Firewall) {
         self.host(host, |host| {
-            host.ports.wall = wall;
+            host.ports.firewall = firewall;
             // The engine adds its own rules again on its next update.
             host.firewall = firewall::of_host(host);
         });
@@ -60,7 +60,12 @@ impl Fleet {
     /// # Errors
     ///
     /// Fails if the port is unreachable or closed, after the same delay as on a real host.
-    pub async fn knock(&self, from: HostId, address: &str, number: u16) -> Result<(), Barred> {
+    pub async fn probe_port(
+        &self,
+        from: HostId,
+        address: &str,
+        number: u16,
+    ) -> Result<(), Unreachable> {
         let protocol = Protocol::Tcp;
         let port = Port { number, protocol };
         let listens = match self.try_way_to(from, address, port).await? {
@@ -79,7 +84,7 @@ impl Fleet {
         if listens {
             Ok(())
         } else {
-            Err(Barred::Refused)
+            Err(Unreachable::Refused)
         }
     }
 
@@ -93,14 +98,14 @@ impl Fleet {
         from: HostId,
         address: &str,
         number: u16,
-    ) -> Result<DuplexStream, Barred> {
+    ) -> Result<DuplexStream, Unreachable> {
         let protocol = Protocol::Tcp;
         let port = Port { number, protocol };
         let host = self.try_way_to(from, address, port).await?;
-        let host = host.ok_or(Barred::Refused)?;
+        let host = host.ok_or(Unreachable::Refused)?;
         let socket = self.host(host, |host| host.ports.at(port));
         let (near, far) = tokio::io::duplex(WINDOW);
-        socket.ok_or(Barred::Refused)?.connect(far);
+        socket.ok_or(Unreachable::Refused)?.connect(far);
         Ok(near)
     }
 
@@ -109,8 +114,8 @@ impl Fleet {
     /// # Errors
     ///
     /// Fails if the name does not resolve or there is no route.
-    pub fn datagrams(&self, from: HostId, address: &str, port: u16) -> Result<Writer, Barred> {
-        if let Err(barred @ (Barred::NoName | Barred::NoRoute)) =
+    pub fn datagrams(&self, from: HostId, address: &str, port: u16) -> Result<Writer, Unreachable> {
+        if let Err(barred @ (Unreachable::NoName | Unreachable::NoRoute)) =
             self.world(|world| world.route(from, address))
         {
             return Err(barred);
@@ -160,29 +165,34 @@ impl Fleet {
         from: HostId,
         address: &str,
         port: Port,
-    ) -> Result<Option<HostId>, Barred> {
+    ) -> Result<Option<HostId>, Unreachable> {
         let found = self.way_to(from, address, port);
-        if found == Err(Barred::Silent) {
+        if found == Err(Unreachable::Silent) {
             tokio::time::sleep(SYN_RETRIES).await;
         }
         found
     }
 
     /// Applies routing and firewall rules. Returns the destination host, or `None` for an external site.
-    fn way_to(&self, from: HostId, address: &str, port: Port) -> Result<Option<HostId>, Barred> {
+    fn way_to(
+        &self,
+        from: HostId,
+        address: &str,
+        port: Port,
+    ) -> Result<Option<HostId>, Unreachable> {
         self.world(|world| match world.route(from, address)? {
-            Place::Here => Ok(Some(from)),
-            Place::Host(host) => {
-                let wall = &world.hosts[host.0].ports.wall;
-                if wall.drop.contains(&port) {
-                    Err(Barred::Silent)
-                } else if wall.reject.contains(&port) {
-                    Err(Barred::NoRoute)
+            Destination::Here => Ok(Some(from)),
+            Destination::Host(host) => {
+                let firewall = &world.hosts[host.0].ports.firewall;
+                if firewall.drop.contains(&port) {
+                    Err(Unreachable::Silent)
+                } else if firewall.reject.contains(&port) {
+                    Err(Unreachable::NoRoute)
                 } else {
                     Ok(Some(host))
                 }
             }
-            Place::Site(_) => Ok(None),
+            Destination::Site(_) => Ok(None),
         })
     }
 }

@@ -1,18 +1,18 @@
-//! Definitions of faults and their triggers. [`strike`](crate::strike) injects them.
+//! Definitions of faults and their triggers. [`inject`](crate::inject) injects them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use crate::access::Trouble;
-use crate::host::ApiAnswer;
+use crate::access::AccessFault;
+use crate::host::ApiResponse;
 use crate::ids::HostId;
-use crate::traffic::{Kind, Sent};
+use crate::traffic::{CommandRecord, Kind};
 
 /// A fault that affects a single command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Verdict {
+pub enum CommandFault {
     /// The connection drops before the host receives the command.
     LoseBefore,
     /// The command runs, but the connection drops before its exit status is sent.
@@ -34,7 +34,7 @@ pub enum Verdict {
 ///
 /// A `Duration` is how long the fault lasts. With `None`, it lasts until it is undone.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Blow {
+pub enum Fault {
     /// The SSH server restarts: existing connections drop, new ones succeed.
     RestartSshd,
     /// All connections to the host drop.
@@ -48,7 +48,7 @@ pub enum Blow {
     /// The root file system is full.
     FillDisk(Option<Duration>),
     /// The host has a connection or login problem.
-    Access(Trouble, Option<Duration>),
+    Access(AccessFault, Option<Duration>),
     /// Another process holds the package manager's locks.
     LockPackages(Duration),
     /// The engine is killed; systemd starts it again.
@@ -74,20 +74,20 @@ pub enum Blow {
     /// A site signs its packages with another key.
     SiteBadSignature(String),
     /// A network partition separates two hosts.
-    Part(HostId, HostId, Option<Duration>),
+    Partition(HostId, HostId, Option<Duration>),
     /// The next bootstrapper run fails, as specified by these variables of the fake MKE (`UCP_SIM_…`).
     Bootstrapper(BTreeMap<String, String>),
     /// A concurrent run by another operator takes the cluster lock.
     SecondOperator(Duration),
     /// The MKE API on the host returns a fixed response for a path.
-    ApiAnswers(String, ApiAnswer, Option<Duration>),
+    ApiAnswers(String, ApiResponse, Option<Duration>),
     /// Ends the active faults of the host.
     Undo,
 }
 
 /// The trigger of a fault.
 #[derive(Debug, Clone, PartialEq)]
-pub enum When {
+pub enum Trigger {
     /// At this time since the start of the fleet.
     At(Duration),
     /// When the host is sent its nth command, counted from 1.
@@ -96,7 +96,7 @@ pub enum When {
 
 /// The record of an injected fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Struck {
+pub struct InjectedFault {
     /// The host.
     pub host: HostId,
     /// When the fault ended, as time since the start of the fleet; `None` while it is active.
@@ -106,21 +106,21 @@ pub struct Struck {
 /// The faults that commands will trigger, and the log of commands sent so far.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
-    pub(crate) verdicts: BTreeMap<(HostId, u64), Verdict>,
-    pub(crate) blows: BTreeMap<(HostId, u64), Vec<(HostId, Blow)>>,
+    pub(crate) verdicts: BTreeMap<(HostId, u64), CommandFault>,
+    pub(crate) scheduled: BTreeMap<(HostId, u64), Vec<(HostId, Fault)>>,
     /// The channels to notify when a command is sent.
     pub(crate) waiting: BTreeMap<(HostId, u64), Vec<oneshot::Sender<()>>>,
     pub(crate) counts: BTreeMap<HostId, u64>,
     pub(crate) kinds: BTreeMap<(HostId, u64), Kind>,
     /// The commands sent so far, in order.
-    pub(crate) sent: Vec<Sent>,
+    pub(crate) sent: Vec<CommandRecord>,
     /// The index in `sent` of each command, by host and number.
     pub(crate) positions: BTreeMap<(HostId, u64), usize>,
 }
 
 impl Faults {
     /// Returns the most recent record with this host and command number.
-    pub(crate) fn sent(&mut self, host: HostId, number: u64) -> Option<&mut Sent> {
+    pub(crate) fn sent(&mut self, host: HostId, number: u64) -> Option<&mut CommandRecord> {
         let index = *self.positions.get(&(host, number))?;
         self.sent.get_mut(index)
     }

@@ -2,9 +2,9 @@
 
 use crate::handle::Fleet;
 use crate::ids::HostId;
-use crate::network::{Condition, Place};
+use crate::network::{Condition, Destination};
 use crate::outside;
-use crate::web::{Page, Request, Unfetched, Url};
+use crate::web::{FetchError, HttpResponse, Request, Url};
 use crate::world::World;
 
 /// Sends an HTTP request from a host. The caller accounts for the transfer time.
@@ -17,12 +17,12 @@ pub async fn fetch(
     from: HostId,
     url: &Url,
     request: &Request<'_>,
-) -> Result<Page, Unfetched> {
+) -> Result<HttpResponse, FetchError> {
     let place = fleet.world(|world| world.route(from, &url.host))?;
     match place {
-        Place::Site(name) => fleet.world(|world| page_of(world, &name, url, request)),
-        Place::Here => crate::daemon::seam::fetch(fleet, from, url, request).await,
-        Place::Host(other) => crate::daemon::seam::fetch(fleet, other, url, request).await,
+        Destination::Site(name) => fleet.world(|world| page_of(world, &name, url, request)),
+        Destination::Here => crate::daemon::seam::fetch(fleet, from, url, request).await,
+        Destination::Host(other) => crate::daemon::seam::fetch(fleet, other, url, request).await,
     }
 }
 
@@ -36,11 +36,11 @@ pub(crate) fn page_of(
     name: &str,
     url: &Url,
     request: &Request<'_>,
-) -> Result<Page, Unfetched> {
-    let site = world.network.sites.get(name).ok_or(Unfetched::Refused)?;
+) -> Result<HttpResponse, FetchError> {
+    let site = world.network.sites.get(name).ok_or(FetchError::Refused)?;
     let (bandwidth, is_trusted) = (site.bandwidth, site.is_trusted || url.scheme == "http");
     if let Condition::Status(status) = site.condition {
-        return Ok(Page {
+        return Ok(HttpResponse {
             status,
             body: Vec::new(),
             bandwidth,
@@ -51,7 +51,7 @@ pub(crate) fn page_of(
     let path = url.path.split('?').next().unwrap_or_default();
     if path.starts_with("/v2/") && world.engines.registries.get(name).is_some() {
         let (status, body) = world.engines.registries.respond(name, url, request);
-        return Ok(Page {
+        return Ok(HttpResponse {
             status,
             body,
             bandwidth,
@@ -60,7 +60,7 @@ pub(crate) fn page_of(
     }
     let page = site.pages.get(path).map(|text| text.clone().into_bytes());
     let page = page.or_else(|| outside::index::page(&world.repositories, url));
-    Ok(Page {
+    Ok(HttpResponse {
         status: if page.is_some() { 200 } else { 404 },
         body: page.unwrap_or_default(),
         bandwidth,

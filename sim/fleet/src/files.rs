@@ -8,13 +8,13 @@ mod change;
 mod content;
 mod errno;
 mod link;
-mod look;
+mod lookup;
 mod node;
 
 pub use archive::{Archive, BadArchive, Member, MemberKind};
 pub use content::{Content, Live};
 pub use errno::Errno;
-pub use look::Follow;
+pub use lookup::Follow;
 pub(crate) use node::DEVICES;
 pub use node::{Device, Kind, Node, Stat};
 

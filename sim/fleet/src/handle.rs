@@ -16,16 +16,16 @@ use rand::rngs::SmallRng;
 use tokio::time::Instant;
 
 pub use self::checkpoint::Checkpoint;
-use crate::cut::Cut;
+use crate::disconnect::DisconnectToken;
 use crate::engine::Engines;
 use crate::environment::Environment;
 use crate::fault::Faults;
 use crate::files::Credentials;
 use crate::host::Host;
 use crate::ids::{HostId, command_of};
-use crate::inside::Insides;
+use crate::nested::NestedHosts;
 use crate::network::Network;
-use crate::process::{Control, Ended, Pid, Signal};
+use crate::process::{Control, Pid, ProcessExit, Signal};
 use crate::profile::Profile;
 use crate::stream::{Reader, Writer};
 use crate::traffic::{Kind, Traffic};
@@ -56,18 +56,18 @@ impl Fleet {
             inner: Arc::new(Inner {
                 world: Mutex::new(World {
                     hosts: Vec::new(),
-                    insides: Insides::default(),
+                    nested_hosts: NestedHosts::default(),
                     network: Network::default(),
                     repositories: Vec::new(),
                     assumes: false,
                     faults: Faults::default(),
-                    struck: Vec::new(),
+                    injected: Vec::new(),
                     lasting: Vec::new(),
                     connections: Vec::new(),
                     ways: None,
                     traffic: BTreeMap::new(),
                     audits: false,
-                    breaches: Vec::new(),
+                    violations: Vec::new(),
                     changing: BTreeMap::new(),
                     engines: Engines::default(),
                     rng: SmallRng::seed_from_u64(seed),
@@ -177,7 +177,9 @@ impl Fleet {
     pub fn cut_connections(&self, host: HostId) {
         let cuts = self.world(|world| {
             let found = world.connections.iter().filter(|(of, _)| *of == host);
-            found.map(|(_, cut)| cut.clone()).collect::<Vec<Cut>>()
+            found
+                .map(|(_, cut)| cut.clone())
+                .collect::<Vec<DisconnectToken>>()
         });
         for cut in cuts {
             cut.cut();
@@ -188,7 +190,8 @@ impl Fleet {
     pub fn cut_all_connections(&self) {
         let cuts = self.world(|world| {
             let all = world.connections.iter();
-            all.map(|(_, cut)| cut.clone()).collect::<Vec<Cut>>()
+            all.map(|(_, cut)| cut.clone())
+                .collect::<Vec<DisconnectToken>>()
         });
         for cut in cuts {
             cut.cut();
@@ -222,7 +225,7 @@ pub trait Userland: fmt::Debug + Send + Sync {
         image: String,
         pid: Pid,
         control: Arc<Control>,
-    ) -> BoxFuture<'static, (Ended, Duration)>;
+    ) -> BoxFuture<'static, (ProcessExit, Duration)>;
 
     /// Starts the services of a host that has just booted.
     fn boot<'a>(&'a self, fleet: &'a Fleet, host: HostId) -> BoxFuture<'a, ()>;

@@ -151,7 +151,7 @@ pub struct Host {
     /// How many sessions its SSH server allows on one connection (`MaxSessions`).
     pub max_sessions: u64,
     /// Injected responses of the MKE API, by path.
-    pub(crate) api_answers: BTreeMap<String, ApiAnswer>,
+    pub(crate) api_answers: BTreeMap<String, ApiResponse>,
     /// Whether its SSH server forwards connections.
     pub forwards: bool,
     /// Whether the network cable is plugged in.
@@ -330,7 +330,7 @@ impl Host {
 
 /// A fixed HTTP response, injected in place of the API's own.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ApiAnswer {
+pub struct ApiResponse {
     /// The status.
     pub status: u16,
     /// The body.

@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use crate::files::{Content, Credentials, Errno, Files, Follow};
 use crate::handle::{Fleet, Launch};
 use crate::ids::HostId;
-use crate::process::{Birth, Child, Control, Ended, Pid, Signal};
+use crate::process::{Child, Control, Pid, ProcessExit, ProcessSpec, Signal};
 use crate::stream::{Reader, Writer};
 
 /// The time needed to create a process and load a program.
@@ -41,7 +41,7 @@ impl Launch {
     }
 
     /// Runs the program in a new process and waits for it to exit.
-    pub async fn finish(self) -> Ended {
+    pub async fn finish(self) -> ProcessExit {
         let (ended, owed) = self.start().wait().await;
         tokio::time::sleep(owed).await;
         ended
@@ -49,7 +49,7 @@ impl Launch {
 
     /// Starts the program in a new process.
     pub fn start(self) -> Child {
-        let birth = Birth {
+        let spec = ProcessSpec {
             parent: self.parent,
             session: self.session,
             user: self.credentials.user.clone(),
@@ -57,13 +57,13 @@ impl Launch {
             ignored: self.ignored.clone(),
         };
         let fleet = self.fleet.clone();
-        start(&fleet, self.host, birth, |pid, control| {
+        start(&fleet, self.host, spec, |pid, control| {
             self.become_process(pid, control)
         })
     }
 
     /// Runs the program in an existing process, like `exec`.
-    pub async fn become_process(self, pid: Pid, control: Arc<Control>) -> (Ended, Duration) {
+    pub async fn become_process(self, pid: Pid, control: Arc<Control>) -> (ProcessExit, Duration) {
         let mut launch = self;
         control.set_dispositions(BTreeSet::new(), launch.ignored.clone());
         for _ in 0..5 {
@@ -87,7 +87,7 @@ impl Launch {
                 }
             }
         }
-        (Ended::Code(126), START)
+        (ProcessExit::Code(126), START)
     }
 
     fn image(&self) -> Image {
@@ -103,14 +103,14 @@ impl Launch {
 }
 
 /// A guard that reports the exit of a process, even if its task is cancelled or panics.
-struct Obituary {
+struct ExitGuard {
     fleet: Fleet,
     host: HostId,
     child: Child,
-    ended: (Ended, Duration),
+    ended: (ProcessExit, Duration),
 }
 
-impl Drop for Obituary {
+impl Drop for ExitGuard {
     fn drop(&mut self) {
         self.fleet
             .host(self.host, |host| host.processes.end(&self.child));
@@ -124,35 +124,40 @@ impl Drop for Obituary {
 pub fn start<F>(
     fleet: &Fleet,
     host: HostId,
-    birth: Birth,
+    spec: ProcessSpec,
     make: impl FnOnce(Pid, Arc<Control>) -> F,
 ) -> Child
 where
-    F: Future<Output = (Ended, Duration)> + Send + 'static,
+    F: Future<Output = (ProcessExit, Duration)> + Send + 'static,
 {
     let started = fleet.time_of(host);
-    let child = fleet.host(host, |host| host.processes.begin(birth, started));
+    let child = fleet.host(host, |host| host.processes.begin(spec, started));
     let control = Arc::clone(&child.control);
     let work = Box::pin(make(child.pid, Arc::clone(&control)));
     drive(fleet, host, child.clone(), work);
     child
 }
 
-fn drive(fleet: &Fleet, host: HostId, child: Child, work: BoxFuture<'static, (Ended, Duration)>) {
+fn drive(
+    fleet: &Fleet,
+    host: HostId,
+    child: Child,
+    work: BoxFuture<'static, (ProcessExit, Duration)>,
+) {
     let control = Arc::clone(&child.control);
-    let obituary = Obituary {
+    let guard = ExitGuard {
         fleet: fleet.clone(),
         host,
         child,
-        ended: (Ended::Signal(Signal::KILL), Duration::ZERO),
+        ended: (ProcessExit::Signal(Signal::KILL), Duration::ZERO),
     };
     tokio::spawn(async move {
         // Move the whole guard into the task, not just the field used below.
-        let mut obituary = obituary;
+        let mut guard = guard;
         let result = control.drive(work).await;
-        obituary.ended = match result {
+        guard.ended = match result {
             Ok(ended) => ended,
-            Err(signal) => (Ended::Signal(signal), Duration::ZERO),
+            Err(signal) => (ProcessExit::Signal(signal), Duration::ZERO),
         };
     });
 }

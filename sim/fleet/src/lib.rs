@@ -27,13 +27,13 @@
 //! | [`port`] | listening ports and firewall rules |
 //! | [`pipe`], [`terminal`], [`stream`] | byte streams between processes |
 //! | [`network`], [`web`] | interfaces, links and sites; URLs and HTTP requests |
-//! | [`cut`], [`traffic`] | connection failures; a record of the traffic of each host |
+//! | [`disconnect`], [`traffic`] | connection failures; a record of the traffic of each host |
 //! | [`windows`] | Windows-specific host state |
 //! | [`profile`] | operating system definitions |
 //! | [`engine`] | the data model of container engines, registries and swarms |
 //! | [`host`] | the complete state of one host |
-//! | [`openrc`], [`pam`], [`selinux`], [`access`], [`reach`] | host subsystems that consist of files and settings |
-//! | [`inside`] | hosts in containers |
+//! | [`openrc`], [`pam`], [`selinux`], [`access`], [`reachability`] | host subsystems that consist of files and settings |
+//! | [`nested`] | hosts in containers |
 //! | [`fault`] | fault definitions and their triggers |
 //! | [`world`] | all hosts and the network between them |
 //! | [`handle`] | the handle to the world, and the interface to the programs on its hosts |
@@ -47,7 +47,7 @@
 //! | [`fetch`], [`proxy`] | HTTP requests from hosts, directly or through proxies |
 //! | [`connection`] | the host side of a connection |
 //! | [`snapshot`] | host state as comparable lines of text |
-//! | `undo`, [`strike`], [`power`] | the end of faults; fault injection; power and reboots |
+//! | `undo`, [`inject`], [`power`] | the end of faults; fault injection; power and reboots |
 //! | [`scenario`] | host properties and faults, as YAML |
 //! | [`listener`] | real SSH sockets for external clients |
 
@@ -55,10 +55,10 @@ pub mod access;
 pub mod accounts;
 pub mod build;
 pub mod connection;
-pub mod cut;
 pub mod daemon;
 pub mod date;
 pub mod dial;
+pub mod disconnect;
 pub mod engine;
 pub mod environment;
 pub mod fault;
@@ -67,10 +67,11 @@ pub mod files;
 pub mod handle;
 pub mod host;
 pub mod ids;
-pub mod inside;
+pub mod inject;
 pub mod launch;
 pub mod listener;
 pub mod logon;
+pub mod nested;
 pub mod network;
 pub mod open;
 pub mod openrc;
@@ -85,13 +86,12 @@ pub mod power;
 pub mod process;
 pub mod profile;
 pub mod proxy;
-pub mod reach;
+pub mod reachability;
 pub mod route;
 pub mod scenario;
 pub mod selinux;
 pub mod snapshot;
 pub mod stream;
-pub mod strike;
 pub mod systemd;
 pub mod terminal;
 pub mod time;

@@ -4,7 +4,7 @@ use crate::environment::Environment;
 use crate::files::Credentials;
 use crate::handle::{Fleet, Launch};
 use crate::ids::HostId;
-use crate::process::Ended;
+use crate::process::ProcessExit;
 use crate::stream::{Reader, Writer};
 use crate::windows::Shell;
 
@@ -31,13 +31,13 @@ pub struct CommandLine {
 
 impl Fleet {
     /// Runs a command line on a Windows host and waits for it to exit.
-    pub async fn run_line(&self, host: HostId, command: CommandLine) -> Ended {
+    pub async fn run_line(&self, host: HostId, command: CommandLine) -> ProcessExit {
         let variables = self.host(host, |host| {
             let windows = host.windows.as_ref()?;
             Some(windows.environment.clone())
         });
         let Some(variables) = variables else {
-            return Ended::Code(1);
+            return ProcessExit::Code(1);
         };
         let (path, flag) = match command.shell {
             Shell::Cmd => ("/C:/Windows/System32/cmd.exe", "/c"),

@@ -106,7 +106,7 @@ pub struct Network {
 
 /// The destination of a name or an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum Destination {
     /// The host itself.
     Here,
     /// Another host.
@@ -117,7 +117,7 @@ pub enum Place {
 
 /// Why a destination is unreachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Barred {
+pub enum Unreachable {
     /// The name does not resolve.
     NoName,
     /// There is no route to the address.

@@ -75,7 +75,7 @@ fn table() -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
 }
 
 /// Converts a newly built systemd host into one booted by OpenRC.
-pub(crate) fn furnish(host: &mut Host, written: Duration) {
+pub(crate) fn install(host: &mut Host, written: Duration) {
     host.init = Init::OpenRc;
     host.systemd = Systemd::default();
     let root = Credentials::root();

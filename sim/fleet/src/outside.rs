@@ -342,7 +342,7 @@ fn archive_package(row: &Known) -> Arc<Package> {
         installed_size: row.installed,
         section: if is_library { "libs" } else { "utils" }.to_owned(),
         depends: depends.collect(),
-        is_for_each: is_library,
+        is_multi_arch: is_library,
         files: vec![match is_library {
             true => PackageFile::Text(row.file.to_owned(), 0o644, String::new()),
             false => PackageFile::Program(row.file.to_owned()),

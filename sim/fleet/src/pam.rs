@@ -12,9 +12,9 @@ type Pair = (String, String);
 
 /// The PAM environment of a connection, or `None` if it is read again for each command.
 #[derive(Debug, Clone)]
-pub(crate) struct Given(Option<Arc<[Pair]>>);
+pub(crate) struct PamEnvironment(Option<Arc<[Pair]>>);
 
-impl Given {
+impl PamEnvironment {
     /// Captures the PAM environment at login.
     ///
     /// Debian and Ubuntu use `session required pam_env.so`, and sshd opens the PAM session once per

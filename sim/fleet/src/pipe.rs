@@ -15,7 +15,7 @@ use crate::wakers::Wakers;
 pub const CAPACITY: usize = 64 << 10;
 
 /// An observer that is notified when a process starts or stops waiting for input from outside the fleet.
-pub trait Awaited: Debug + Send + Sync {
+pub trait InputObserver: Debug + Send + Sync {
     /// Records whether the process is waiting.
     fn set(&self, is_awaited: bool);
 }
@@ -43,7 +43,7 @@ pub enum WriteError {
 }
 
 /// Creates a pipe. `watch` is notified when the reader blocks or resumes.
-pub(crate) fn ends(watch: Option<Arc<dyn Awaited>>) -> (WriteEnd, ReadEnd) {
+pub(crate) fn ends(watch: Option<Arc<dyn InputObserver>>) -> (WriteEnd, ReadEnd) {
     let channel = Arc::new(Channel {
         state: Mutex::default(),
         watch,
@@ -54,7 +54,7 @@ pub(crate) fn ends(watch: Option<Arc<dyn Awaited>>) -> (WriteEnd, ReadEnd) {
 #[derive(Debug)]
 struct Channel {
     state: Mutex<State>,
-    watch: Option<Arc<dyn Awaited>>,
+    watch: Option<Arc<dyn InputObserver>>,
 }
 
 #[derive(Debug, Default)]

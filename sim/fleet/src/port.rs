@@ -71,16 +71,16 @@ impl TryFrom<String> for Port {
 /// The ports that a firewall blocks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Wall {
+pub struct Firewall {
     /// Ports whose packets are silently dropped.
     pub drop: Vec<Port>,
     /// Ports that are rejected with ICMP "administratively prohibited", as firewalld does.
     pub reject: Vec<Port>,
 }
 
-impl Wall {
+impl Firewall {
     /// Returns whether a port is blocked.
-    pub(crate) fn keeps_out(&self, port: Port) -> bool {
+    pub(crate) fn blocks(&self, port: Port) -> bool {
         self.drop.contains(&port) || self.reject.contains(&port)
     }
 
@@ -107,7 +107,7 @@ impl Wall {
 #[derive(Debug, Clone, Default)]
 pub struct Ports {
     /// The firewall rules.
-    pub wall: Wall,
+    pub firewall: Firewall,
     sockets: Vec<(Port, Weak<Socket>)>,
 }
 

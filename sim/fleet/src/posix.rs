@@ -31,7 +31,7 @@ pub enum Syntax {
 
 /// Why an expression cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wrong {
+pub enum RegexError {
     /// The expression uses a feature that is not simulated.
     NotSimulated(&'static str),
     /// The expression is invalid.
@@ -43,7 +43,7 @@ pub enum Wrong {
 /// # Errors
 ///
 /// Fails if the expression is invalid or not simulated.
-pub fn compile(text: &str, syntax: Syntax, ignores_case: bool) -> Result<Arc<Regex>, Wrong> {
+pub fn compile(text: &str, syntax: Syntax, ignores_case: bool) -> Result<Arc<Regex>, RegexError> {
     let translated = match syntax {
         Syntax::Fixed => regex::escape(text),
         Syntax::Perl => perl(text)?,
@@ -57,7 +57,7 @@ pub fn compile(text: &str, syntax: Syntax, ignores_case: bool) -> Result<Arc<Reg
 /// # Errors
 ///
 /// Fails if the expression is invalid.
-pub fn build(translated: &str, ignores_case: bool) -> Result<Arc<Regex>, Wrong> {
+pub fn build(translated: &str, ignores_case: bool) -> Result<Arc<Regex>, RegexError> {
     let key = (translated.to_owned(), ignores_case);
     if let Some(regex) = COMPILED.with_borrow(|kept| kept.get(&key).cloned()) {
         return Ok(regex);
@@ -66,7 +66,7 @@ pub fn build(translated: &str, ignores_case: bool) -> Result<Arc<Regex>, Wrong> 
         .case_insensitive(ignores_case)
         .unicode(true)
         .build();
-    let regex = Arc::new(built.ok().ok_or(Wrong::Invalid)?);
+    let regex = Arc::new(built.ok().ok_or(RegexError::Invalid)?);
     COMPILED.with_borrow_mut(|kept| {
         if kept.len() >= KEPT {
             kept.clear();
@@ -81,10 +81,10 @@ pub fn build(translated: &str, ignores_case: bool) -> Result<Arc<Regex>, Wrong> 
 /// # Errors
 ///
 /// Fails on unsupported syntax, such as look-around and backreferences.
-pub fn perl(text: &str) -> Result<String, Wrong> {
+pub fn perl(text: &str) -> Result<String, RegexError> {
     match Regex::new(text) {
         Ok(_) => Ok(text.to_owned()),
-        Err(_) => Err(Wrong::NotSimulated("this expression of Perl")),
+        Err(_) => Err(RegexError::NotSimulated("this expression of Perl")),
     }
 }
 
@@ -93,7 +93,7 @@ pub fn perl(text: &str) -> Result<String, Wrong> {
 /// # Errors
 ///
 /// Fails if the expression is invalid or not simulated.
-pub fn translate(text: &str, is_extended: bool) -> Result<String, Wrong> {
+pub fn translate(text: &str, is_extended: bool) -> Result<String, RegexError> {
     let all: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len() + 8);
     let mut at = 0;
@@ -104,7 +104,7 @@ pub fn translate(text: &str, is_extended: bool) -> Result<String, Wrong> {
         let was_start = std::mem::replace(&mut is_start, false);
         match one {
             '\\' => {
-                let next = *all.get(at).ok_or(Wrong::Invalid)?;
+                let next = *all.get(at).ok_or(RegexError::Invalid)?;
                 at += 1;
                 is_start = escaped(next, is_extended, &mut out)?;
             }
@@ -140,14 +140,14 @@ fn push_plain(one: char, out: &mut String) {
 }
 
 /// Translates the character after a backslash. Returns whether it starts a subexpression.
-fn escaped(next: char, is_extended: bool, out: &mut String) -> Result<bool, Wrong> {
+fn escaped(next: char, is_extended: bool, out: &mut String) -> Result<bool, RegexError> {
     match next {
         '(' | '|' if !is_extended => {
             out.push(next);
             return Ok(true);
         }
         ')' | '{' | '}' | '+' | '?' if !is_extended => out.push(next),
-        '1'..='9' => return Err(Wrong::NotSimulated("back-references in expressions")),
+        '1'..='9' => return Err(RegexError::NotSimulated("back-references in expressions")),
         'w' => out.push_str("[0-9A-Za-z_]"),
         'W' => out.push_str("[^0-9A-Za-z_]"),
         's' | 'S' | 'b' | 'B' => {
@@ -164,7 +164,7 @@ fn escaped(next: char, is_extended: bool, out: &mut String) -> Result<bool, Wron
 }
 
 /// Translates a bracket expression, starting after `[`. Returns the index after `]`.
-fn bracket(all: &[char], start: usize, out: &mut String) -> Result<usize, Wrong> {
+fn bracket(all: &[char], start: usize, out: &mut String) -> Result<usize, RegexError> {
     let mut at = start;
     out.push('[');
     if all.get(at) == Some(&'^') {
@@ -173,20 +173,20 @@ fn bracket(all: &[char], start: usize, out: &mut String) -> Result<usize, Wrong>
     }
     let first = at;
     loop {
-        let one = *all.get(at).ok_or(Wrong::Invalid)?;
+        let one = *all.get(at).ok_or(RegexError::Invalid)?;
         if one == ']' && at > first {
             out.push(']');
             return Ok(at + 1);
         }
         if one == '[' && matches!(all.get(at + 1), Some(':' | '.' | '=')) {
             if all.get(at + 1) != Some(&':') {
-                return Err(Wrong::NotSimulated("collating elements"));
+                return Err(RegexError::NotSimulated("collating elements"));
             }
             let rest = &all[at..];
             let end = rest
                 .windows(2)
                 .position(|pair| pair == [':', ']'])
-                .ok_or(Wrong::Invalid)?;
+                .ok_or(RegexError::Invalid)?;
             let class: String = rest[..end + 2].iter().collect();
             out.push_str(&class);
             at += end + 2;

@@ -94,7 +94,7 @@ impl Signal {
 
 /// The exit status of a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ended {
+pub enum ProcessExit {
     /// Exited with this code.
     Code(u8),
     /// Exited with this 32-bit Windows code.
@@ -103,7 +103,7 @@ pub enum Ended {
     Signal(Signal),
 }
 
-impl Ended {
+impl ProcessExit {
     /// Returns the exit code, or `None` if a signal killed the process.
     pub fn code(self) -> Option<u32> {
         match self {
@@ -133,7 +133,7 @@ struct State {
     pending: VecDeque<Signal>,
     ignored: BTreeSet<Signal>,
     caught: BTreeSet<Signal>,
-    ended: Option<(Ended, Duration)>,
+    ended: Option<(ProcessExit, Duration)>,
     wakers: Wakers,
 }
 
@@ -226,7 +226,7 @@ impl Control {
     }
 
     /// Waits for the process to exit. Returns its status and the virtual time consumed but not yet slept.
-    pub(crate) async fn ended(&self) -> (Ended, Duration) {
+    pub(crate) async fn ended(&self) -> (ProcessExit, Duration) {
         std::future::poll_fn(|context| {
             let mut state = self.state();
             if let Some(ended) = state.ended {
@@ -250,7 +250,7 @@ impl Control {
     }
 
     /// Records the exit status and wakes the waiting tasks.
-    pub(crate) fn finish(&self, ended: Ended, owed: Duration) {
+    pub(crate) fn finish(&self, ended: ProcessExit, owed: Duration) {
         self.change(|state| {
             state.ended.get_or_insert((ended, owed));
         });
@@ -456,22 +456,22 @@ impl Processes {
     }
 
     /// Allocates a PID and adds a process to the table.
-    pub(crate) fn begin(&mut self, birth: Birth, started: Duration) -> Child {
+    pub(crate) fn begin(&mut self, spec: ProcessSpec, started: Duration) -> Child {
         let pid = self.next();
         let control = Arc::new(Control::default());
         control.change(|state| {
-            state.ignored = birth.ignored;
+            state.ignored = spec.ignored;
             state.is_first = pid.0 == 1;
         });
         // The first process of a session becomes its process group leader, as under sshd.
-        if birth.session != 0 {
-            self.leaders.entry(birth.session).or_insert(pid);
+        if spec.session != 0 {
+            self.leaders.entry(spec.session).or_insert(pid);
         }
         let process = Process {
-            parent: birth.parent,
-            session: birth.session,
-            user: birth.user,
-            command: birth.command,
+            parent: spec.parent,
+            session: spec.session,
+            user: spec.user,
+            command: spec.command,
             started,
             control: Arc::clone(&control),
         };
@@ -514,14 +514,14 @@ pub struct Child {
 
 impl Child {
     /// Waits for the process to exit. Returns its status and the virtual time consumed but not yet slept.
-    pub async fn wait(&self) -> (Ended, Duration) {
+    pub async fn wait(&self) -> (ProcessExit, Duration) {
         self.control.ended().await
     }
 }
 
 /// The initial attributes of a new process.
 #[derive(Debug, Clone)]
-pub struct Birth {
+pub struct ProcessSpec {
     /// The PID of the parent.
     pub parent: Pid,
     /// The session that it belongs to.

@@ -12,7 +12,7 @@ use crate::files::{Content, Credentials, DEVICES, Files, Follow, Kind, Live, Mou
 use crate::packages::{Installed, Package, Packages, Paths};
 use crate::systemd::{Active, Load, Systemd, Unit, UnitState};
 pub use release::{Family, names};
-use release::{Kernel, Place, Release, Tools};
+use release::{Kernel, PackageLocation, Release, Tools};
 
 const UBUNTU_22_04: &str = include_str!("../data/ubuntu-22.04.txt");
 
@@ -368,7 +368,7 @@ impl<'a> Reader<'a> {
         }
         self.profile.packages.keys = vec![crate::packages::DISTRIBUTION_KEY.to_owned()];
         for (place, package) in release::packages(release, &self.machine) {
-            if place == Place::Host {
+            if place == PackageLocation::Host {
                 self.profile
                     .packages
                     .set(Installed::new(Arc::new(package), self.now));

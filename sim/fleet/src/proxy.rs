@@ -6,8 +6,8 @@ use crate::environment::Environment;
 use crate::fetch;
 use crate::handle::Fleet;
 use crate::ids::HostId;
-use crate::network::{self, Condition, Place};
-use crate::web::{Page, Request, Unfetched, Url};
+use crate::network::{self, Condition, Destination};
+use crate::web::{FetchError, HttpResponse, Request, Url};
 use crate::world::World;
 
 /// The default proxy port.
@@ -15,7 +15,7 @@ const PORT: u16 = 1080;
 
 /// Proxy options from the command line, which override the environment.
 #[derive(Debug, Clone, Default)]
-pub struct Said {
+pub struct ProxyOptions {
     /// `--proxy`: the proxy; empty for none.
     pub proxy: Option<String>,
     /// `--noproxy`: hosts that bypass the proxy.
@@ -23,9 +23,9 @@ pub struct Said {
 }
 
 /// Returns the proxy for a URL, or `None` for a direct connection.
-pub fn choose(url: &Url, said: &Said, environment: &Environment) -> Option<Url> {
+pub fn choose(url: &Url, options: &ProxyOptions, environment: &Environment) -> Option<Url> {
     let variable = |name: &str| environment.get(name).filter(|value| !value.is_empty());
-    let without = said.noproxy.as_deref();
+    let without = options.noproxy.as_deref();
     let without = without.or_else(|| variable("no_proxy").or_else(|| variable("NO_PROXY")));
     if is_listed(&url.host, without.unwrap_or_default()) {
         return None;
@@ -35,7 +35,7 @@ pub fn choose(url: &Url, said: &Said, environment: &Environment) -> Option<Url> 
     let upper = (url.scheme != "http").then(|| own.to_uppercase());
     let of_scheme = || variable(&own).or_else(|| variable(upper.as_deref()?));
     let of_all = || variable("all_proxy").or_else(|| variable("ALL_PROXY"));
-    let found = said
+    let found = options
         .proxy
         .as_deref()
         .or_else(|| of_scheme().or_else(of_all));
@@ -82,18 +82,18 @@ pub fn fetch(
     proxy: &Url,
     url: &Url,
     request: &Request<'_>,
-) -> Result<Result<Page, u16>, Unfetched> {
+) -> Result<Result<HttpResponse, u16>, FetchError> {
     fleet.world(|world| match world.route(from, &proxy.host)? {
-        Place::Site(name) if world.network.proxies.contains(&name) => {
+        Destination::Site(name) if world.network.proxies.contains(&name) => {
             Ok(pass_on(world, url, request))
         }
-        Place::Site(_) => Ok(Err(400)),
-        Place::Here | Place::Host(_) => Err(Unfetched::Refused),
+        Destination::Site(_) => Ok(Err(400)),
+        Destination::Here | Destination::Host(_) => Err(FetchError::Refused),
     })
 }
 
 /// Forwards a request. The proxy is outside the fleet, so it cannot reach hosts or their loopback addresses.
-fn pass_on(world: &mut World, url: &Url, request: &Request<'_>) -> Result<Page, u16> {
+fn pass_on(world: &mut World, url: &Url, request: &Request<'_>) -> Result<HttpResponse, u16> {
     let address = url.host.parse::<IpAddr>().ok();
     let mut sites = world.network.sites.iter();
     let found = sites.find(|(name, site)| **name == url.host || Some(site.address) == address);

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use crate::host::Host;
 use crate::ids::HostId;
-use crate::network::{Barred, Condition, Place};
+use crate::network::{Condition, Destination, Unreachable};
 use crate::world::World;
 
 /// The maximum number of hosts listed in an unknown-host error.
@@ -91,23 +91,23 @@ impl World {
     /// # Errors
     ///
     /// Fails if the name does not resolve or the destination is unreachable.
-    pub fn route(&self, from: HostId, name: &str) -> Result<Place, Barred> {
-        let address = self.resolve(from, name).ok_or(Barred::NoName)?;
-        let source = self.hosts.get(from.0).ok_or(Barred::NoRoute)?;
+    pub fn route(&self, from: HostId, name: &str) -> Result<Destination, Unreachable> {
+        let address = self.resolve(from, name).ok_or(Unreachable::NoName)?;
+        let source = self.hosts.get(from.0).ok_or(Unreachable::NoRoute)?;
         // In a copy of a served fleet, hosts have their listeners' loopback addresses, which all hosts can reach.
         let is_unassigned = || self.owner_of(address).is_none();
         if source.has_address(address) || address.is_loopback() && is_unassigned() {
-            return Ok(Place::Here);
+            return Ok(Destination::Here);
         }
         if !source.is_connected() {
-            return Err(Barred::NoRoute);
+            return Err(Unreachable::NoRoute);
         }
         if let Some(owner) = self.owner_of(address) {
             let other = &self.hosts[owner.0];
             let reaches = self.network.connects(from, owner);
             return match reaches && other.is_connected() && other.is_up() {
-                true => Ok(Place::Host(owner)),
-                false => Err(Barred::Silent),
+                true => Ok(Destination::Host(owner)),
+                false => Err(Unreachable::Silent),
             };
         }
         let site = self.network.sites.iter();
@@ -115,11 +115,11 @@ impl World {
         let has_outside = !self.network.without_outside.contains(&from);
         let is_reached = |name: &String| has_outside || self.network.proxies.contains(name);
         match site.next() {
-            Some((name, _)) if !is_reached(name) => Err(Barred::Silent),
-            Some((_, site)) if site.condition == Condition::Silent => Err(Barred::Silent),
-            Some((_, site)) if site.condition == Condition::Down => Err(Barred::Refused),
-            Some((name, _)) => Ok(Place::Site(name.clone())),
-            None => Err(Barred::Silent),
+            Some((name, _)) if !is_reached(name) => Err(Unreachable::Silent),
+            Some((_, site)) if site.condition == Condition::Silent => Err(Unreachable::Silent),
+            Some((_, site)) if site.condition == Condition::Down => Err(Unreachable::Refused),
+            Some((name, _)) => Ok(Destination::Site(name.clone())),
+            None => Err(Unreachable::Silent),
         }
     }
 }

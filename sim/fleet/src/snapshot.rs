@@ -12,7 +12,7 @@ use crate::host::Host;
 use crate::ids::HostId;
 use crate::packages::Packages;
 use crate::traffic::Kind as Declared;
-use crate::world::{Breach, World};
+use crate::world::{ReadOnlyViolation, World};
 
 /// Excluded directories: kernel file systems, logs, caches and the engine's data. Engine state is
 /// compared by its containers, images and other objects instead.
@@ -86,8 +86,8 @@ impl Fleet {
     }
 
     /// Returns the commands that were declared read-only but changed their host.
-    pub fn breaches(&self) -> Vec<Breach> {
-        self.world(|world| world.breaches.clone())
+    pub fn violations(&self) -> Vec<ReadOnlyViolation> {
+        self.world(|world| world.violations.clone())
     }
 
     /// Captures the state of a host before a command, if the audit is enabled.
@@ -140,7 +140,7 @@ impl Fleet {
             let changes = differences(&old, &new);
             if !changes.is_empty() {
                 let host = now.name.clone();
-                world.breaches.push(Breach {
+                world.violations.push(ReadOnlyViolation {
                     host,
                     number,
                     changes,

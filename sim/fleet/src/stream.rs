@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::files::{Content, Errno};
-use crate::pipe::{self, Awaited, ReadEnd, Sink, WriteError};
+use crate::pipe::{self, InputObserver, ReadEnd, Sink, WriteError};
 use crate::port::Socket;
 use crate::terminal::Terminal;
 
@@ -29,7 +29,7 @@ pub fn pipe() -> (Writer, Reader) {
 }
 
 /// Creates a pipe that notifies `watch` when its reader blocks or resumes.
-pub(crate) fn watched_pipe(watch: Option<Arc<dyn Awaited>>) -> (Writer, Reader) {
+pub(crate) fn watched_pipe(watch: Option<Arc<dyn InputObserver>>) -> (Writer, Reader) {
     let (writer, reader) = pipe::ends(watch);
     (Writer::new(writer), Reader(Source::Pipe(Arc::new(reader))))
 }

@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 use bytes::{Bytes, BytesMut};
 
 use crate::files::Errno;
-use crate::pipe::{Awaited, Sink, WriteError};
+use crate::pipe::{InputObserver, Sink, WriteError};
 use crate::process::Signal;
 use crate::wakers::Wakers;
 
@@ -98,7 +98,7 @@ pub struct Terminal {
     /// Its name: `/dev/pts/0`.
     pub name: String,
     state: Mutex<State>,
-    watch: Option<Arc<dyn Awaited>>,
+    watch: Option<Arc<dyn InputObserver>>,
 }
 
 impl fmt::Debug for Terminal {
@@ -253,7 +253,7 @@ impl Terminal {
         deliver: Deliver,
         name: String,
         size: Size,
-        watch: Option<Arc<dyn Awaited>>,
+        watch: Option<Arc<dyn InputObserver>>,
     ) -> Arc<Self> {
         Arc::new(Self {
             deliver,

@@ -24,7 +24,7 @@ pub struct Traffic {
 
 /// The record of a command sent to a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sent {
+pub struct CommandRecord {
     /// The host.
     pub host: HostId,
     /// The command's sequence number on that host, from 1.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::network::Barred;
+use crate::network::Unreachable;
 
 /// A parsed URL.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +58,7 @@ impl Url {
 
 /// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Page {
+pub struct HttpResponse {
     /// The status.
     pub status: u16,
     /// The body.
@@ -71,7 +71,7 @@ pub struct Page {
 
 /// Why a request got no response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Unfetched {
+pub enum FetchError {
     /// The name does not resolve.
     NoName,
     /// The connection is refused.
@@ -84,13 +84,13 @@ pub enum Unfetched {
     Garbled,
 }
 
-impl From<Barred> for Unfetched {
-    fn from(barred: Barred) -> Self {
+impl From<Unreachable> for FetchError {
+    fn from(barred: Unreachable) -> Self {
         match barred {
-            Barred::NoName => Self::NoName,
-            Barred::NoRoute => Self::NoRoute,
-            Barred::Silent => Self::Silent,
-            Barred::Refused => Self::Refused,
+            Unreachable::NoName => Self::NoName,
+            Unreachable::NoRoute => Self::NoRoute,
+            Unreachable::Silent => Self::Silent,
+            Unreachable::Refused => Self::Refused,
         }
     }
 }

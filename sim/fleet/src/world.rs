@@ -7,18 +7,18 @@ use std::time::Duration;
 use rand::rngs::SmallRng;
 use tokio::sync::{oneshot, watch};
 
-use crate::cut::Cut;
+use crate::disconnect::DisconnectToken;
 use crate::engine::build::Build;
 use crate::engine::swarm::Swarm;
 use crate::engine::{Engine, Engines};
-use crate::fault::{Faults, Struck};
+use crate::fault::{Faults, InjectedFault};
 use crate::host::Host;
 use crate::ids::HostId;
-use crate::inside::{Inside, Insides};
+use crate::nested::{NestedHost, NestedHosts};
 use crate::network::Network;
 use crate::packages::Repository;
 use crate::profile::Profile;
-use crate::reach::Reach;
+use crate::reachability::Reachability;
 use crate::traffic::Traffic;
 
 /// The complete state of the simulation.
@@ -29,7 +29,7 @@ pub struct World {
     /// The host that was created with each address. It may have lost the address since.
     pub(crate) first_owners: BTreeMap<IpAddr, HostId>,
     /// The nested hosts of containers.
-    pub insides: Insides,
+    pub nested_hosts: NestedHosts,
     /// The network.
     pub network: Network,
     /// Package repositories outside of the fleet.
@@ -40,11 +40,11 @@ pub struct World {
     /// Scheduled faults and the command log.
     pub(crate) faults: Faults,
     /// All faults injected so far.
-    pub struck: Vec<Struck>,
+    pub injected: Vec<InjectedFault>,
     /// The active faults, oldest first. Sending on a channel ends its fault early.
     pub(crate) lasting: Vec<(HostId, oneshot::Sender<()>)>,
     /// The cancellation token of each connection.
-    pub(crate) connections: Vec<(HostId, Cut)>,
+    pub(crate) connections: Vec<(HostId, DisconnectToken)>,
     /// Notifies the listeners, if any, when the reachability of a host changes.
     pub(crate) ways: Option<watch::Sender<u64>>,
     /// The traffic counters of each host.
@@ -52,7 +52,7 @@ pub struct World {
     /// Whether read-only commands are audited.
     pub(crate) audits: bool,
     /// The read-only commands that changed their host.
-    pub(crate) breaches: Vec<Breach>,
+    pub(crate) violations: Vec<ReadOnlyViolation>,
     /// A counter per host, incremented by faults and by the end of each command that is not read-only.
     pub(crate) changing: BTreeMap<HostId, u64>,
     /// State shared by all engines, such as swarms and registries.
@@ -80,7 +80,7 @@ pub struct NotSimulated {
 
 /// A command that was declared read-only but changed its host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Breach {
+pub struct ReadOnlyViolation {
     /// The host.
     pub host: String,
     /// The command's sequence number on that host, from 1.
@@ -92,9 +92,9 @@ pub struct Breach {
 /// The state kept for the duration of a `with_host` call.
 enum Visit {
     /// A host of the fleet, with its previous reachability if listeners are watching.
-    Fleet(Option<Reach>),
+    Fleet(Option<Reachability>),
     /// The nested host of a container.
-    Container(Inside),
+    Container(NestedHost),
 }
 
 impl World {
@@ -112,18 +112,20 @@ impl World {
     }
 
     fn begin(&mut self, id: HostId) -> Visit {
-        if Insides::has(id) {
-            return Visit::Container(self.insides.take(&self.hosts, id));
+        if NestedHosts::has(id) {
+            return Visit::Container(self.nested_hosts.take(&self.hosts, id));
         }
         let is_watched = self.ways.is_some();
-        Visit::Fleet(is_watched.then(|| Reach::of(&self.hosts[id.0])))
+        Visit::Fleet(is_watched.then(|| Reachability::of(&self.hosts[id.0])))
     }
 
     fn end(&mut self, id: HostId, visit: Visit) {
         match visit {
-            Visit::Container(inside) => self.insides.put_back(&mut self.hosts, id, inside),
+            Visit::Container(inside) => self.nested_hosts.put_back(&mut self.hosts, id, inside),
             Visit::Fleet(before) => {
-                let now = before.is_some().then(|| Reach::of(&self.hosts[id.0]));
+                let now = before
+                    .is_some()
+                    .then(|| Reachability::of(&self.hosts[id.0]));
                 if let Some(ways) = self.ways.as_ref().filter(|_| now != before) {
                     ways.send_modify(|count| *count += 1);
                 }
@@ -133,7 +135,7 @@ impl World {
 
     /// Returns the outer host of a nested host, or `id` itself for any other host.
     pub(crate) fn outside_of(&self, id: HostId) -> HostId {
-        self.insides.outside_of(id)
+        self.nested_hosts.outside_of(id)
     }
 
     /// Returns the build information of an engine version.

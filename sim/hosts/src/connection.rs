@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use fleet::connection::{Attached, Refusal};
+use fleet::connection::{HostConnection, SessionError};
 use fleet::host::Power;
 use fleet::network::Link;
-use fleet::process::Ended;
+use fleet::process::ProcessExit;
 use fleet::{Fleet, HostId};
 use futures_util::FutureExt as _;
 use futures_util::future::join;
@@ -22,12 +22,12 @@ pub(crate) struct FleetConnection {
     fleet: Fleet,
     /// The bastions, in connection order.
     way: Vec<HostId>,
-    attached: Attached,
+    attached: HostConnection,
 }
 
 impl FleetConnection {
     /// Creates a connection through the bastions in `way`.
-    pub(crate) fn new(fleet: &Fleet, way: Vec<HostId>, attached: Attached) -> Self {
+    pub(crate) fn new(fleet: &Fleet, way: Vec<HostId>, attached: HostConnection) -> Self {
         Self {
             fleet: fleet.clone(),
             way,
@@ -83,7 +83,7 @@ impl FleetConnection {
         tokio::spawn(async move {
             tokio::select! {
                 biased;
-                () = broken.happens() => {}
+                () = broken.wait() => {}
                 _ = join(requests, responses) => {}
             }
         });
@@ -97,10 +97,10 @@ impl Connection for FleetConnection {
         let link = self.expect_answer().await?;
         let command = self.attached.run(line, link).await;
         let command = command.map_err(|refusal| match refusal {
-            Refusal::TooManySessions => ConnectionError::ChannelRefused {
+            SessionError::TooManySessions => ConnectionError::ChannelRefused {
                 reason: "open failed".to_owned(),
             },
-            Refusal::Reset => lost("connection reset by peer"),
+            SessionError::Reset => lost("connection reset by peer"),
         })?;
         let exit = command.exit.map(|ended| match ended {
             Ok(ended) => Ok(exit_status(ended)),
@@ -165,10 +165,10 @@ fn lost(reason: &str) -> ConnectionError {
     }
 }
 
-fn exit_status(ended: Ended) -> ExitStatus {
+fn exit_status(ended: ProcessExit) -> ExitStatus {
     match ended {
-        Ended::Code(code) => ExitStatus::Code(u32::from(code)),
-        Ended::Long(code) => ExitStatus::Code(code),
-        Ended::Signal(signal) => ExitStatus::Signal(signal.name().to_owned()),
+        ProcessExit::Code(code) => ExitStatus::Code(u32::from(code)),
+        ProcessExit::Long(code) => ExitStatus::Code(code),
+        ProcessExit::Signal(signal) => ExitStatus::Signal(signal.name().to_owned()),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use fleet::connection::Attached;
+use fleet::connection::HostConnection;
 use fleet::host::{Power, Sshd};
 use fleet::{Fleet, HostId};
 use rig::connection::SshEndpoint;
@@ -170,6 +170,6 @@ fn may_forward(fleet: &Fleet, bastion: &SshEndpoint, to: &SshEndpoint) -> Result
 }
 
 fn open(fleet: &Fleet, host: HostId, way: Vec<HostId>) -> Arc<FleetConnection> {
-    let attached = Attached::open(fleet, host, &way);
+    let attached = HostConnection::open(fleet, host, &way);
     Arc::new(FleetConnection::new(fleet, way, attached))
 }

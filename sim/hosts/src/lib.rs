@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use fleet::handle::{Launch, Userland};
 use fleet::host::Init;
-use fleet::process::{Control, Ended, Pid};
+use fleet::process::{Control, Pid, ProcessExit};
 use fleet::{Fleet, HostId};
 use futures_util::future::BoxFuture;
 use userland::Posix;
@@ -36,7 +36,7 @@ impl Userland for Programs {
         image: String,
         pid: Pid,
         control: Arc<Control>,
-    ) -> BoxFuture<'static, (Ended, Duration)> {
+    ) -> BoxFuture<'static, (ProcessExit, Duration)> {
         if winland::is_program(&image) {
             return Box::pin(async move { winland::run(launch, &image, pid).await });
         }

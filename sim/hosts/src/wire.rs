@@ -8,8 +8,8 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, UNIX_EPOCH};
 
 use async_trait::async_trait;
-use fleet::connection::winrm::{Listening, Remote, expect_password};
-use fleet::cut::Cut;
+use fleet::connection::winrm::{Remote, WinrmServer, expect_password};
+use fleet::disconnect::DisconnectToken;
 use fleet::host::{Power, Sshd};
 use fleet::network::Link;
 use fleet::{Fleet, HostId};
@@ -49,7 +49,7 @@ pub(crate) fn without_tls(to: &WinRmEndpoint) -> WinRmEndpoint {
 /// A dialer for the WinRM services of simulated hosts.
 struct Wires {
     fleet: Fleet,
-    listening: Mutex<BTreeMap<HostId, Arc<Listening>>>,
+    listening: Mutex<BTreeMap<HostId, Arc<WinrmServer>>>,
 }
 
 #[async_trait]
@@ -98,7 +98,7 @@ impl Dialer for Wires {
 
 impl Wires {
     /// Returns the service of a host, set up as the configuration expects it.
-    fn listening(&self, host: HostId, to: &WinRmEndpoint) -> Arc<Listening> {
+    fn listening(&self, host: HostId, to: &WinRmEndpoint) -> Arc<WinrmServer> {
         let password = to
             .password
             .as_ref()
@@ -111,7 +111,7 @@ impl Wires {
         let listening = all.entry(host).or_insert_with(|| {
             let mut remote = Remote::new(&self.fleet, host);
             remote.is_lax = !to.use_ntlm;
-            Arc::new(Listening::new(remote))
+            Arc::new(WinrmServer::new(remote))
         });
         Arc::clone(listening)
     }
@@ -120,7 +120,7 @@ impl Wires {
 /// A byte stream that delays each response according to the link's latency and bandwidth.
 struct Wire {
     inner: DuplexStream,
-    cut: Cut,
+    cut: DisconnectToken,
     link: Link,
     /// Whether there has been a read since the last write.
     is_answered: bool,

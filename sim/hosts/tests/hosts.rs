@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use fleet::access::Trouble;
+use fleet::access::AccessFault;
 use fleet::build::{HostSpec, Sudo};
-use fleet::fault::{Blow, Verdict, When};
+use fleet::fault::{CommandFault, Fault, Trigger};
 use fleet::host::Sshd;
 use fleet::listener::{self, Pace, Simulation};
 use fleet::{Fleet, HostId};
@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 /// The output and exit status of a script.
 #[derive(Debug, PartialEq, Eq)]
-struct Said {
+struct CommandOutput {
     out: String,
     error: String,
     status: Option<ExitStatus>,
@@ -53,7 +53,7 @@ async fn connect(fleet: &Fleet) -> std::sync::Arc<dyn Connection> {
         .unwrap()
 }
 
-async fn tell(connection: &dyn Connection, program: &str) -> Said {
+async fn tell(connection: &dyn Connection, program: &str) -> CommandOutput {
     let process = connection.exec("exec /bin/sh -s").await.unwrap();
     let Process {
         mut stdin,
@@ -73,18 +73,18 @@ async fn tell(connection: &dyn Connection, program: &str) -> Said {
         stderr.read_to_string(&mut error),
         exit
     );
-    Said {
+    CommandOutput {
         out,
         error,
         status: status.ok(),
     }
 }
 
-async fn ask(fleet: &Fleet, program: &str) -> Said {
+async fn ask(fleet: &Fleet, program: &str) -> CommandOutput {
     tell(&*connect(fleet).await, program).await
 }
 
-async fn root(fleet: &Fleet, program: &str) -> Said {
+async fn root(fleet: &Fleet, program: &str) -> CommandOutput {
     ask(fleet, &format!("sudo -n -- /bin/sh -c '{program}'")).await
 }
 
@@ -134,7 +134,7 @@ async fn locks_of_the_package_manager_are_waited_for_as_asked() {
     let fleet = fleet(|_| {});
     root(&fleet, "apt-get update -q").await;
     fleet
-        .strike(HostId(0), Blow::LockPackages(Duration::from_secs(60)))
+        .inject(HostId(0), Fault::LockPackages(Duration::from_secs(60)))
         .await;
 
     let refused = root(&fleet, "apt-get install -y socat").await;
@@ -232,10 +232,10 @@ async fn a_reboot_breaks_connections_and_has_another_boot_id() {
     let connection = connect(&fleet).await;
     let read = "read -r id < /proc/sys/kernel/random/boot_id; echo $id";
     let before = tell(&*connection, read).await;
-    fleet.plan_blow(
+    fleet.schedule_fault(
         HostId(0),
-        When::At(fleet.elapsed() + Duration::from_secs(5)),
-        Blow::Reboot,
+        Trigger::At(fleet.elapsed() + Duration::from_secs(5)),
+        Fault::Reboot,
     );
 
     let broken = tell(&*connection, "sleep 60; echo never").await;
@@ -258,14 +258,14 @@ async fn a_reboot_breaks_connections_and_has_another_boot_id() {
 #[tokio::test(start_paused = true)]
 async fn commands_go_wrong_as_planned() {
     let fleet = fleet(|_| {});
-    let lost = Verdict::LoseAfter;
-    let fail = Verdict::Fail {
+    let lost = CommandFault::LoseAfter;
+    let fail = CommandFault::Fail {
         status: 9,
         said: "no".to_owned(),
     };
-    fleet.plan_verdict(HostId(0), 1, Verdict::LoseBefore);
-    fleet.plan_verdict(HostId(0), 2, lost);
-    fleet.plan_verdict(HostId(0), 3, fail);
+    fleet.schedule_command_fault(HostId(0), 1, CommandFault::LoseBefore);
+    fleet.schedule_command_fault(HostId(0), 2, lost);
+    fleet.schedule_command_fault(HostId(0), 3, fail);
     let connection = connect(&fleet).await;
 
     let before = connection.exec("exec /bin/sh -s").await.err();
@@ -371,10 +371,10 @@ async fn an_interrupted_installation_is_told_and_mended() {
     let fleet = fleet(|_| {});
     root(&fleet, "apt-get update -q").await;
     let connection = connect(&fleet).await;
-    fleet.plan_blow(
+    fleet.schedule_fault(
         HostId(0),
-        When::At(fleet.elapsed() + Duration::from_millis(640)),
-        Blow::Reboot,
+        Trigger::At(fleet.elapsed() + Duration::from_millis(640)),
+        Fault::Reboot,
     );
     tell(&*connection, "sudo -n apt-get install -y -q socat").await;
     tokio::time::sleep(Duration::from_secs(60)).await;
@@ -416,7 +416,7 @@ async fn programs_do_not_start_where_the_mount_forbids_them() {
     );
     assert_eq!(root(&fleet, "/root/link").await.out, "ran\n");
 
-    fleet.trouble(HostId(0), Trouble::NoexecTmp, true);
+    fleet.trouble(HostId(0), AccessFault::NoexecTmp, true);
 
     for program in ["/tmp/it", "/root/link", "PATH=/tmp:$PATH; it"] {
         let said = root(&fleet, program).await;
@@ -432,7 +432,7 @@ async fn programs_do_not_start_where_the_mount_forbids_them() {
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_ends_with_the_bastion_that_it_goes_through() {
-    for blow in [Blow::Reboot, Blow::Cut, Blow::PowerOff(None)] {
+    for fault in [Fault::Reboot, Fault::Cut, Fault::PowerOff(None)] {
         let fleet = fleet(|_| {});
         let Endpoint::Ssh(bastion) = endpoint("10.0.0.2") else {
             panic!("no SSH");
@@ -447,11 +447,11 @@ async fn a_connection_ends_with_the_bastion_that_it_goes_through() {
         let connection = connection.unwrap();
         assert_eq!(tell(&*connection, "hostname").await.out, "a\n");
 
-        fleet.plan_blow(HostId(1), When::At(Duration::ZERO), blow.clone());
+        fleet.schedule_fault(HostId(1), Trigger::At(Duration::ZERO), fault.clone());
         tokio::time::sleep(Duration::from_secs(1)).await;
 
-        assert!(connection.exec("true").await.is_err(), "{blow:?}");
-        assert!(!connection.is_open(), "{blow:?}");
+        assert!(connection.exec("true").await.is_err(), "{fault:?}");
+        assert!(!connection.is_open(), "{fault:?}");
         // The host itself is healthy.
         assert_eq!(ask(&fleet, "hostname").await.out, "a\n");
     }
@@ -504,6 +504,9 @@ async fn a_command_reads_what_it_is_given_and_ends_without_the_rest() {
         });
 
         assert_eq!(run.await.unwrap(), 0);
-        assert_eq!(heard, [listener::Said::Out(said.as_bytes().to_vec())]);
+        assert_eq!(
+            heard,
+            [listener::OutputChunk::Out(said.as_bytes().to_vec())]
+        );
     }
 }

@@ -6,14 +6,14 @@ mod assumed;
 mod build;
 pub mod copied;
 pub mod judge;
+mod recorder;
 mod summary;
-mod tape;
 mod watch;
 
 pub use assumed::assumed;
 pub use build::{Place, Problem, fleet_of};
+pub use recorder::EventRecorder;
 pub use summary::{Summary, summarise};
-pub use tape::Tape;
 pub use watch::{Outage, Watch};
 
 /// The configuration of the built-in example.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use fleet::scenario::{self, EventSpec, What};
+use fleet::scenario::{self, EventKind, EventSpec};
 use fleet::{Fleet, HostId, NotSimulated};
 use phase::event::millis;
 use phase::{Disruption, Ending, Failure, PlannedStep};
@@ -18,7 +18,7 @@ use report::printable::fit;
 use report::style::{Style, Tone};
 use report::table::Table;
 
-use super::tape::{PhaseTime, Tape};
+use super::recorder::{EventRecorder, PhaseTime};
 use super::watch::{Outage, Watch};
 use crate::judge::Violation;
 
@@ -96,8 +96,13 @@ pub struct HostCounts {
 }
 
 /// Builds the summary from the recorded events and the state of the fleet.
-pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> Summary {
-    let state = tape.recorded();
+pub fn summarise(
+    fleet: &Fleet,
+    recorder: &EventRecorder,
+    watch: &Watch,
+    real: Duration,
+) -> Summary {
+    let state = recorder.recorded();
     let fold = &state.run.fold;
     let names: BTreeSet<&String> = fold.run.iter().flat_map(|run| &run.hosts).collect();
     let busy = state.run.busy();
@@ -174,7 +179,9 @@ impl Summary {
         watch: &Watch,
         events: impl Iterator<Item = &'e EventSpec>,
     ) {
-        let kills = |event: &&EventSpec| matches!(event.what, What::KillEngine | What::BreakEngine);
+        let kills = |event: &&EventSpec| {
+            matches!(event.what, EventKind::KillEngine | EventKind::BreakEngine)
+        };
         for event in events.filter(kills) {
             let host = event.host.as_deref();
             let host = host.and_then(|name| fleet.world(|world| world.host_at(name)));

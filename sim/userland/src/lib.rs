@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use fleet::handle::{Launch, Userland};
 use fleet::host::Init;
-use fleet::process::{Control, Ended, Pid};
+use fleet::process::{Control, Pid, ProcessExit};
 use fleet::{Fleet, HostId};
 use futures_util::future::BoxFuture;
 
@@ -41,7 +41,7 @@ impl Userland for Posix {
         image: String,
         pid: Pid,
         control: Arc<Control>,
-    ) -> BoxFuture<'static, (Ended, Duration)> {
+    ) -> BoxFuture<'static, (ProcessExit, Duration)> {
         Box::pin(async move { run(launch, &image, pid, control).await })
     }
 
@@ -66,7 +66,12 @@ impl Userland for Posix {
     }
 }
 
-async fn run(launch: Launch, image: &str, pid: Pid, control: Arc<Control>) -> (Ended, Duration) {
+async fn run(
+    launch: Launch,
+    image: &str,
+    pid: Pid,
+    control: Arc<Control>,
+) -> (ProcessExit, Duration) {
     let (coreutils, program) = Coreutils::of(image);
     let mut arguments = launch.arguments.into_iter();
     let mut invocation = Invocation {
@@ -114,5 +119,5 @@ async fn run(launch: Launch, image: &str, pid: Pid, control: Arc<Control>) -> (E
         true if status == 0 && !invocation.ignores_failed_writes => 1,
         _ => status,
     };
-    (Ended::Code(status), invocation.owed)
+    (ProcessExit::Code(status), invocation.owed)
 }

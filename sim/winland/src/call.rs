@@ -98,7 +98,7 @@ impl Call {
     }
 
     /// Reads one Base64 line from stdin and decodes it. Returns `None` at EOF or on an error.
-    pub(crate) async fn next_piece(&self) -> Option<Vec<u8>> {
+    pub(crate) async fn next_chunk(&self) -> Option<Vec<u8>> {
         let line = self.stdin.read_line().await.ok()?;
         let is_due = self.lines_read.fetch_add(1, Ordering::Relaxed) % 16 == 15;
         if let Some(receipt) = self.receipt.as_ref().filter(|_| is_due) {
@@ -114,7 +114,7 @@ impl Call {
     /// Reads and decodes the rest of stdin.
     pub(crate) async fn rest(&self) -> Vec<u8> {
         let mut all = Vec::new();
-        while let Some(piece) = self.next_piece().await {
+        while let Some(piece) = self.next_chunk().await {
             all.extend(piece);
         }
         all
@@ -203,7 +203,7 @@ impl Call {
     }
 
     /// Like `ask`, with a longer timeout.
-    pub(crate) async fn ask_for_long(
+    pub(crate) async fn ask_with_long_timeout(
         &self,
         method: &str,
         target: &str,

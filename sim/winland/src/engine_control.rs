@@ -57,7 +57,7 @@ fn start(call: &Call, version: &str, settings: String) -> Result<(), String> {
 }
 
 async fn request(call: &Call, method: &str, target: &str, body: &str) -> Result<(), String> {
-    let (status, text) = call.ask_for_long(method, target, body).await?;
+    let (status, text) = call.ask_with_long_timeout(method, target, body).await?;
     call.say(format!("{status}\n{text}")).await;
     Ok(())
 }

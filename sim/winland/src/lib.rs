@@ -30,7 +30,7 @@ mod web;
 use std::time::Duration;
 
 use fleet::handle::Launch;
-use fleet::process::{Ended, Pid};
+use fleet::process::{Pid, ProcessExit};
 
 use call::Call;
 
@@ -40,12 +40,12 @@ pub fn is_program(image: &str) -> bool {
 }
 
 /// Runs the Windows program `image`.
-pub async fn run(launch: Launch, image: &str, pid: Pid) -> (Ended, Duration) {
+pub async fn run(launch: Launch, image: &str, pid: Pid) -> (ProcessExit, Duration) {
     let mut call = Call::new(launch, pid);
     let status = shell::start(&mut call, image).await;
     let ended = match u8::try_from(status) {
-        Ok(status) => Ended::Code(status),
-        Err(_large) => Ended::Long(status),
+        Ok(status) => ProcessExit::Code(status),
+        Err(_large) => ProcessExit::Long(status),
     };
     (ended, Duration::ZERO)
 }

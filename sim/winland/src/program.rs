@@ -1,7 +1,7 @@
 //! The few programs and cmdlets that are supported in user commands.
 
 use fleet::files::Credentials;
-use fleet::process::Ended;
+use fleet::process::ProcessExit;
 use fleet::stream::pipe;
 use fleet::windows::{ENGINE_PROGRAMS, path_of};
 
@@ -167,7 +167,7 @@ async fn docker(call: &mut Call, words: &[String]) -> Option<u32> {
     launch.stdin = from;
     let child = launch.start();
     let feed = async {
-        while let Some(piece) = call.next_piece().await {
+        while let Some(piece) = call.next_chunk().await {
             if to.write(&piece).await.is_err() {
                 break;
             }
@@ -181,8 +181,8 @@ async fn docker(call: &mut Call, words: &[String]) -> Option<u32> {
     };
     tokio::time::sleep(owed).await;
     Some(match ended {
-        Ended::Code(code) => code.into(),
-        Ended::Long(code) => code,
-        Ended::Signal(_) => 1,
+        ProcessExit::Code(code) => code.into(),
+        ProcessExit::Long(code) => code,
+        ProcessExit::Signal(_) => 1,
     })
 }

@@ -118,8 +118,8 @@ async fn take_script(call: &mut Call) -> u32 {
     let mark = call.stdin.read_line().await.unwrap_or_default();
     let mark = String::from_utf8_lossy(&mark).trim().to_owned();
     call.receipt = Some(format!("\u{6}{mark}+"));
-    let text = call.next_piece().await.unwrap_or_default();
-    let with = call.next_piece().await.unwrap_or_default();
+    let text = call.next_chunk().await.unwrap_or_default();
+    let with = call.next_chunk().await.unwrap_or_default();
     let with = match json::parse(&String::from_utf8_lossy(&with)) {
         Ok(with) => with,
         Err(said) => {

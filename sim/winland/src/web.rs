@@ -2,13 +2,13 @@
 
 use fleet::environment::Environment;
 use fleet::fetch;
-use fleet::proxy::{self, Said};
-use fleet::web::{Page, ROUND_TRIP, Request, Unfetched, Url};
+use fleet::proxy::{self, ProxyOptions};
+use fleet::web::{FetchError, HttpResponse, ROUND_TRIP, Request, Url};
 
 use crate::call::Call;
 
 /// Sends a GET request. Errors are .NET's messages.
-pub(crate) async fn get(call: &Call, address: &str) -> Result<Page, String> {
+pub(crate) async fn get(call: &Call, address: &str) -> Result<HttpResponse, String> {
     let Some(url) = Url::parse(address) else {
         return Err("Invalid URI: The format of the URI could not be determined.".to_owned());
     };
@@ -16,7 +16,7 @@ pub(crate) async fn get(call: &Call, address: &str) -> Result<Page, String> {
     for (name, value) in &call.environment {
         environment.insert(name.as_str(), value.as_str());
     }
-    let page = match proxy::choose(&url, &Said::default(), &environment) {
+    let page = match proxy::choose(&url, &ProxyOptions::default(), &environment) {
         Some(through) => {
             let page = proxy::fetch(&call.fleet, call.host, &through, &url, &Request::GET);
             page.map_err(|why| said(why, &through))?
@@ -47,14 +47,14 @@ pub(crate) async fn page(call: &Call, address: &str) -> Result<Vec<u8>, String> 
     }
 }
 
-fn said(why: Unfetched, url: &Url) -> String {
+fn said(why: FetchError, url: &Url) -> String {
     match why {
-        Unfetched::NoName => format!("The remote name could not be resolved: '{}'", url.host),
-        Unfetched::Silent => "The operation has timed out".to_owned(),
-        Unfetched::Refused | Unfetched::NoRoute => {
+        FetchError::NoName => format!("The remote name could not be resolved: '{}'", url.host),
+        FetchError::Silent => "The operation has timed out".to_owned(),
+        FetchError::Refused | FetchError::NoRoute => {
             "Unable to connect to the remote server".to_owned()
         }
-        Unfetched::Garbled => {
+        FetchError::Garbled => {
             "The underlying connection was closed: An unexpected error occurred on a send."
                 .to_owned()
         }

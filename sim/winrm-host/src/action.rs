@@ -5,9 +5,9 @@ use std::time::Duration;
 use crate::Service;
 use crate::command::Command;
 use crate::fault::{self, Fault};
-use crate::login::Guest;
-use crate::machine::{Happening, Order, Settings, Signal};
-use crate::message::{self, Ask, Request};
+use crate::login::AuthenticatedUser;
+use crate::machine::{CommandRequest, ServiceEvent, Settings, Signal};
+use crate::message::{self, Operation, Request};
 use crate::shell::Shell;
 
 /// How long an idle shell is kept, unless the client sets a limit.
@@ -20,7 +20,7 @@ const AROUND: usize = 4096;
 pub(crate) async fn answer(
     service: &Service,
     settings: &Settings,
-    guest: &Guest,
+    guest: &AuthenticatedUser,
     text: &[u8],
 ) -> (bool, String) {
     let parsed = match text.len() > settings.largest_message {
@@ -31,7 +31,7 @@ pub(crate) async fn answer(
     let (related, done) = match parsed {
         Ok(request) => {
             let action = request.name().to_owned();
-            service.machine.happened(Happening::Request { action });
+            service.machine.happened(ServiceEvent::Request { action });
             let job = Job {
                 service,
                 settings,
@@ -51,7 +51,7 @@ pub(crate) async fn answer(
         Ok(answer) => (false, answer),
         Err(fault) => {
             let refusal = message::refusal(&fault, &settings.computer, &related, &id);
-            service.machine.happened(Happening::Fault(fault.text));
+            service.machine.happened(ServiceEvent::Fault(fault.text));
             (true, refusal)
         }
     }
@@ -74,7 +74,7 @@ fn new_id(service: &Service) -> String {
 struct Job<'a> {
     service: &'a Service,
     settings: &'a Settings,
-    guest: &'a Guest,
+    guest: &'a AuthenticatedUser,
     request: &'a Request,
 }
 
@@ -86,13 +86,13 @@ impl Job<'_> {
         }
         let limit = self.request.limit.min(self.settings.longest_request);
         match &self.request.ask {
-            Ask::Create {
+            Operation::Create {
                 environment,
                 directory,
                 idle,
             } => self.create(environment, directory.as_deref(), idle.unwrap_or(IDLE)),
-            Ask::Command { line } => self.start(line).await,
-            Ask::Send {
+            Operation::Command { line } => self.start(line).await,
+            Operation::Send {
                 command,
                 data,
                 is_end,
@@ -101,18 +101,18 @@ impl Job<'_> {
                 command.send(data, *is_end, limit).await?;
                 Ok("<rsp:SendResponse/>".to_owned())
             }
-            Ask::Receive { command: id } => {
+            Operation::Receive { command: id } => {
                 // Base64 encodes three bytes as four characters.
                 let room = self.request.largest_answer.saturating_sub(AROUND) / 4 * 3;
                 let said = self.command(id)?.receive(room, limit).await?;
                 Ok(message::output(id, &said))
             }
-            Ask::Signal { command, code } => self.signal(command, code),
-            Ask::Delete => {
+            Operation::Signal { command, code } => self.signal(command, code),
+            Operation::Delete => {
                 if !self.service.shells.delete(&self.request.shell) {
                     return Err(fault::gone());
                 }
-                self.service.machine.happened(Happening::ShellDeleted);
+                self.service.machine.happened(ServiceEvent::ShellDeleted);
                 Ok(String::new())
             }
         }
@@ -150,7 +150,7 @@ impl Job<'_> {
         {
             return Err(fault::shells(self.settings.most_shells));
         }
-        self.service.machine.happened(Happening::ShellMade);
+        self.service.machine.happened(ServiceEvent::ShellCreated);
         Ok(message::created(&id, user, idle))
     }
 
@@ -160,7 +160,7 @@ impl Job<'_> {
         if self.service.shells.started(&shell.user) >= most {
             return Err(fault::commands(most));
         }
-        let order = Order {
+        let order = CommandRequest {
             user: shell.user.clone(),
             line: line.to_owned(),
             environment: shell.environment.clone(),
@@ -183,7 +183,7 @@ impl Job<'_> {
             _ => return Err(fault::parameter()),
         };
         let command = self.command(id)?;
-        let stopped = Happening::Stopped {
+        let stopped = ServiceEvent::Stopped {
             line: command.line.clone(),
             signal,
             has_ended: command.has_ended(),

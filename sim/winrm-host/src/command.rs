@@ -29,7 +29,7 @@ pub(crate) enum Stream {
 
 /// The output of a command since the last `Receive` request.
 #[derive(Debug, Default)]
-pub(crate) struct Said {
+pub(crate) struct ReceivedOutput {
     pub(crate) pieces: Vec<(Stream, Vec<u8>)>,
     /// The exit code, if this is the final output.
     pub(crate) status: Option<u32>,
@@ -104,7 +104,11 @@ impl Command {
     }
 
     /// Waits up to `limit` for output or the exit code, and returns it.
-    pub(crate) async fn receive(&self, most: usize, limit: Duration) -> Result<Said, Fault> {
+    pub(crate) async fn receive(
+        &self,
+        most: usize,
+        limit: Duration,
+    ) -> Result<ReceivedOutput, Fault> {
         let mut output = self.output.lock().await;
         let first = match output.left.take() {
             Some(piece) => Some(piece),
@@ -113,7 +117,7 @@ impl Command {
                 waiting.map_err(|_elapsed| fault::timed_out())?
             }
         };
-        let mut said = Said::default();
+        let mut said = ReceivedOutput::default();
         let mut next = first;
         let mut size = 0;
         while let Some(piece) = next {

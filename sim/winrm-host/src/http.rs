@@ -17,8 +17,8 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Mutex;
 
-use crate::login::{Guest, Login, Verdict};
-use crate::machine::{Happening, Settings};
+use crate::login::{AuthOutcome, AuthenticatedUser, Login};
+use crate::machine::{ServiceEvent, Settings};
 use crate::{Service, action, frame};
 
 /// The content type of an unencrypted body.
@@ -106,8 +106,8 @@ impl Client {
         let channel = self.channel.as_deref();
         let verdict = login.judge(authorization, &self.service, &settings, channel);
         let (guest, token) = match verdict {
-            Verdict::Known(guest, token) => (guest, token),
-            Verdict::Continue(token) => {
+            AuthOutcome::Known(guest, token) => (guest, token),
+            AuthOutcome::Continue(token) => {
                 let mut response = bare(StatusCode::UNAUTHORIZED);
                 offer(
                     &mut response,
@@ -115,7 +115,7 @@ impl Client {
                 );
                 return response;
             }
-            Verdict::Refused => {
+            AuthOutcome::Refused => {
                 *login = Login::default();
                 return refuse(&settings);
             }
@@ -138,7 +138,7 @@ impl Client {
         &self,
         login: &mut Login,
         settings: &Settings,
-        guest: &Guest,
+        guest: &AuthenticatedUser,
         kind: &str,
         body: &[u8],
     ) -> Response<Full<Bytes>> {
@@ -157,7 +157,7 @@ impl Client {
         };
         let Some(text) = text else {
             let what = "an encrypted message cannot be read".to_owned();
-            self.service.machine.happened(Happening::Fault(what));
+            self.service.machine.happened(ServiceEvent::Fault(what));
             return bare(StatusCode::BAD_REQUEST);
         };
         let (is_fault, text) = action::answer(&self.service, settings, guest, &text).await;

@@ -34,7 +34,7 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use machine::{
-    Account, Binding, Happening, Machine, Order, Running, Settings, Signal, Standing,
+    AccessLevel, Account, Binding, CommandRequest, Machine, Running, ServiceEvent, Settings, Signal,
 };
 use shell::Shells;
 

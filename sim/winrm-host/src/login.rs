@@ -4,22 +4,22 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::Service;
-use crate::machine::{Account, Happening, Settings, Standing};
-use crate::ntlm::{Expected, Question};
+use crate::machine::{AccessLevel, Account, ServiceEvent, Settings};
+use crate::ntlm::{Challenge, Expected};
 use crate::seal::Keys;
-use crate::spnego::{Progress, Wrapped, wrap};
+use crate::spnego::{NegotiationState, SpnegoToken, wrap};
 
 /// A user who has logged in.
 #[derive(Clone)]
-pub(crate) struct Guest {
+pub(crate) struct AuthenticatedUser {
     pub(crate) user: String,
     pub(crate) is_administrator: bool,
 }
 
 /// The result of authenticating a request.
-pub(crate) enum Verdict {
+pub(crate) enum AuthOutcome {
     /// The user is authenticated. The response must carry the final SPNEGO token, if any.
-    Known(Guest, Option<Vec<u8>>),
+    Known(AuthenticatedUser, Option<Vec<u8>>),
     /// The handshake continues with this challenge token.
     Continue(Vec<u8>),
     /// The login is rejected.
@@ -29,10 +29,10 @@ pub(crate) enum Verdict {
 /// The authentication state of a connection.
 #[derive(Default)]
 pub(crate) struct Login {
-    question: Option<Question>,
+    question: Option<Challenge>,
     /// The client's list of mechanisms, if it uses SPNEGO.
     kinds: Option<Vec<u8>>,
-    guest: Option<Guest>,
+    guest: Option<AuthenticatedUser>,
     /// The session keys for message encryption.
     pub(crate) keys: Option<Keys>,
 }
@@ -45,21 +45,23 @@ impl Login {
         service: &Service,
         settings: &Settings,
         channel: Option<&[u8]>,
-    ) -> Verdict {
+    ) -> AuthOutcome {
         let Some((kind, token)) = header.and_then(|header| header.split_once(' ')) else {
             let guest = self.guest.clone();
-            return guest.map_or(Verdict::Refused, |guest| Verdict::Known(guest, None));
+            return guest.map_or(AuthOutcome::Refused, |guest| {
+                AuthOutcome::Known(guest, None)
+            });
         };
         let Ok(token) = STANDARD.decode(token.trim()) else {
-            return Verdict::Refused;
+            return AuthOutcome::Refused;
         };
         match kind.to_ascii_lowercase().as_str() {
             "basic" if settings.has_basic => basic(&token, service),
             "negotiate" if settings.has_negotiate => {
                 let verdict = self.negotiate(&token, service, settings, channel);
-                verdict.unwrap_or(Verdict::Refused)
+                verdict.unwrap_or(AuthOutcome::Refused)
             }
-            _ => Verdict::Refused,
+            _ => AuthOutcome::Refused,
         }
     }
 
@@ -69,8 +71,8 @@ impl Login {
         service: &Service,
         settings: &Settings,
         channel: Option<&[u8]>,
-    ) -> Option<Verdict> {
-        let wrapped = Wrapped::parse(token);
+    ) -> Option<AuthOutcome> {
+        let wrapped = SpnegoToken::parse(token);
         let message = match &wrapped {
             Some(wrapped) => wrapped.token.as_deref().filter(|_| wrapped.is_ntlm())?,
             None => token,
@@ -80,16 +82,16 @@ impl Login {
             *self = Self::default();
             let nonce = machine.random().to_le_bytes();
             let nonce = nonce.first_chunk::<8>().copied()?;
-            let asked = Question::ask(message, &settings.computer, nonce, machine.time())?;
+            let asked = Challenge::ask(message, &settings.computer, nonce, machine.time())?;
             let answer = match wrapped {
                 Some(wrapped) => {
                     self.kinds = Some(wrapped.kinds.unwrap_or_default());
-                    wrap(Progress::Incomplete, Some(&asked.message), None)
+                    wrap(NegotiationState::Incomplete, Some(&asked.message), None)
                 }
                 None => asked.message.clone(),
             };
             self.question = Some(asked);
-            return Some(Verdict::Continue(answer));
+            return Some(AuthOutcome::Continue(answer));
         };
         let expected = Expected {
             account: &|name| account(service, name),
@@ -111,40 +113,40 @@ impl Login {
         self.keys = Some(proven.keys);
         let answer = wrapped.map(|_| {
             let check = own_check.as_ref().map(<[u8; 16]>::as_slice);
-            wrap(Progress::Complete, None, check)
+            wrap(NegotiationState::Complete, None, check)
         });
-        Some(Verdict::Known(guest, answer))
+        Some(AuthOutcome::Known(guest, answer))
     }
 }
 
-fn guest(user: String, account: &Account) -> Guest {
-    Guest {
+fn guest(user: String, account: &Account) -> AuthenticatedUser {
+    AuthenticatedUser {
         user,
-        is_administrator: account.standing == Standing::Administrator,
+        is_administrator: account.standing == AccessLevel::Administrator,
     }
 }
 
 fn account(service: &Service, name: &str) -> Option<Account> {
     let found = service.machine.account(name);
-    found.filter(|account| account.standing != Standing::Locked)
+    found.filter(|account| account.standing != AccessLevel::Locked)
 }
 
 fn tell(service: &Service, user: &str, is_accepted: bool) {
-    service.machine.happened(Happening::Login {
+    service.machine.happened(ServiceEvent::Login {
         user: user.to_owned(),
         is_accepted,
     });
 }
 
-fn basic(token: &[u8], service: &Service) -> Verdict {
+fn basic(token: &[u8], service: &Service) -> AuthOutcome {
     let text = String::from_utf8_lossy(token);
     let Some((name, password)) = text.split_once(':') else {
-        return Verdict::Refused;
+        return AuthOutcome::Refused;
     };
     let user = name.rsplit('\\').next().unwrap_or(name);
     let account = account(service, user).filter(|account| account.password == password);
     tell(service, user, account.is_some());
-    account.map_or(Verdict::Refused, |account| {
-        Verdict::Known(guest(user.to_owned(), &account), None)
+    account.map_or(AuthOutcome::Refused, |account| {
+        AuthOutcome::Known(guest(user.to_owned(), &account), None)
     })
 }

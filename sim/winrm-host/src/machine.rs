@@ -22,10 +22,10 @@ pub trait Machine: Send + Sync + 'static {
     fn random(&self) -> u128;
 
     /// Starts a command line.
-    async fn start(&self, order: Order) -> Running;
+    async fn start(&self, order: CommandRequest) -> Running;
 
     /// Called for each event of the service. Does nothing by default.
-    fn happened(&self, what: Happening) {
+    fn happened(&self, what: ServiceEvent) {
         drop(what);
     }
 }
@@ -84,7 +84,7 @@ impl Settings {
 
 /// The access level of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
+pub enum AccessLevel {
     /// Can manage the host.
     Administrator,
     /// Can authenticate, but all operations are denied.
@@ -99,12 +99,12 @@ pub struct Account {
     /// Its password.
     pub password: String,
     /// Its access level.
-    pub standing: Standing,
+    pub standing: AccessLevel,
 }
 
 /// A command line that a client wants to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Order {
+pub struct CommandRequest {
     /// The user to run as.
     pub user: String,
     /// The command line for `cmd.exe`.
@@ -140,7 +140,7 @@ pub struct Running {
 
 /// An event that the service reports to its host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Happening {
+pub enum ServiceEvent {
     /// A login attempt.
     Login {
         /// The user name.
@@ -151,7 +151,7 @@ pub enum Happening {
     /// A request failed with this error message.
     Fault(String),
     /// A shell was created.
-    ShellMade,
+    ShellCreated,
     /// A shell was deleted.
     ShellDeleted,
     /// A command was stopped.

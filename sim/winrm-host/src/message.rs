@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use roxmltree::{Document, Node};
 
-use crate::command::{Said, Stream};
+use crate::command::{ReceivedOutput, Stream};
 use crate::fault::{self, Fault};
 
 const SOAP: &str = "http://www.w3.org/2003/05/soap-envelope";
@@ -18,7 +18,7 @@ const FAULT: &str = "http://schemas.dmtf.org/wbem/wsman/1/wsman/fault";
 
 /// The operation that a client requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Ask {
+pub(crate) enum Operation {
     /// Create a shell.
     Create {
         environment: Vec<(String, String)>,
@@ -57,7 +57,7 @@ pub(crate) struct Request {
     /// The entries of the `OptionSet`.
     options: Vec<(String, String)>,
     /// The operation and its arguments.
-    pub(crate) ask: Ask,
+    pub(crate) ask: Operation,
 }
 
 /// Finds a child element by namespace and name.
@@ -123,7 +123,7 @@ impl Request {
                 .find(|(name, _)| name == "ShellId")
                 .map_or_else(String::new, |(_, id)| id),
             options: named(header, "OptionSet", "Option").collect(),
-            ask: Ask::parse(&action, body)?,
+            ask: Operation::parse(&action, body)?,
             action,
         })
     }
@@ -156,7 +156,7 @@ fn named<'a>(
         })
 }
 
-impl Ask {
+impl Operation {
     fn parse(action: &str, body: Node<'_, '_>) -> Result<Self, Fault> {
         let of_shell = action.strip_prefix(SHELL);
         let of_transfer = action.strip_prefix(TRANSFER);
@@ -261,7 +261,7 @@ pub(crate) fn started(id: &str) -> String {
 }
 
 /// Builds the body of a `Receive` response.
-pub(crate) fn output(command: &str, said: &Said) -> String {
+pub(crate) fn output(command: &str, said: &ReceivedOutput) -> String {
     let command = escaped(command);
     let name = |stream| match stream {
         Stream::Stdout => "stdout",
@@ -301,7 +301,7 @@ mod tests {
     fn input_is_read() {
         let request = Request::parse(REQUEST.as_bytes()).unwrap();
 
-        let expected = Ask::Send {
+        let expected = Operation::Send {
             command: "C".to_owned(),
             data: b"hi".to_vec(),
             is_end: true,

@@ -66,7 +66,7 @@ fn part(message: &[u8], at: usize) -> Option<&[u8]> {
 }
 
 /// A challenge that awaits the client's response.
-pub(crate) struct Question {
+pub(crate) struct Challenge {
     first: Vec<u8>,
     /// The encoded `CHALLENGE_MESSAGE`.
     pub(crate) message: Vec<u8>,
@@ -84,12 +84,12 @@ pub(crate) struct Expected<'a> {
 }
 
 /// A successful login.
-pub(crate) struct Proven {
+pub(crate) struct VerifiedLogin {
     pub(crate) account: Account,
     pub(crate) keys: Keys,
 }
 
-impl Question {
+impl Challenge {
     /// Answers a `NEGOTIATE_MESSAGE`. Returns `None` if it is malformed, or lacks Unicode or extended session security.
     pub(crate) fn ask(
         first: &[u8],
@@ -147,13 +147,17 @@ impl Question {
     }
 
     /// Verifies an `AUTHENTICATE_MESSAGE`. Returns the claimed user name and, on success, the account and keys.
-    pub(crate) fn judge(&self, answer: &[u8], expected: &Expected<'_>) -> (String, Option<Proven>) {
+    pub(crate) fn judge(
+        &self,
+        answer: &[u8],
+        expected: &Expected<'_>,
+    ) -> (String, Option<VerifiedLogin>) {
         let name = part(answer, 36).map(text).unwrap_or_default();
         let proven = self.prove(answer, &name, expected);
         (name, proven)
     }
 
-    fn prove(&self, answer: &[u8], name: &str, expected: &Expected<'_>) -> Option<Proven> {
+    fn prove(&self, answer: &[u8], name: &str, expected: &Expected<'_>) -> Option<VerifiedLogin> {
         if !answer.starts_with(b"NTLMSSP\0\x03\0\0\0") {
             return None;
         }
@@ -187,7 +191,7 @@ impl Question {
         let flags = list.value(entry::FLAGS).and_then(|flags| number(flags, 0));
         let has_check = flags.unwrap_or_default() & 2 != 0;
         let is_whole = !has_check || self.is_whole(answer, &session)?;
-        (is_bound && is_whole).then(|| Proven {
+        (is_bound && is_whole).then(|| VerifiedLogin {
             account,
             keys: Keys::new(&session),
         })
@@ -241,18 +245,18 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::machine::Standing;
+    use crate::machine::AccessLevel;
 
-    fn question() -> Question {
+    fn question() -> Challenge {
         let first = [&b"NTLMSSP\0\x01\0\0\0"[..], &u32::MAX.to_le_bytes()].concat();
-        Question::ask(&first, "WIN-1", [1; 8], Duration::ZERO).unwrap()
+        Challenge::ask(&first, "WIN-1", [1; 8], Duration::ZERO).unwrap()
     }
 
     #[test]
     fn clients_without_unicode_are_not_asked() {
         let first = [&b"NTLMSSP\0\x01\0\0\0"[..], &(u32::MAX - 1).to_le_bytes()].concat();
 
-        assert!(Question::ask(&first, "WIN-1", [1; 8], Duration::ZERO).is_none());
+        assert!(Challenge::ask(&first, "WIN-1", [1; 8], Duration::ZERO).is_none());
     }
 
     proptest! {
@@ -264,7 +268,7 @@ mod tests {
             }
             let account = |_: &str| Some(Account {
                 password: "x".to_owned(),
-                standing: Standing::Administrator,
+                standing: AccessLevel::Administrator,
             });
             let expected = Expected { account: &account, channel: None, binding: Binding::None };
 

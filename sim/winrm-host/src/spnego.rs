@@ -49,7 +49,7 @@ fn value(tag: u8, content: &[u8]) -> Vec<u8> {
 
 /// A SPNEGO token from a client.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Wrapped {
+pub(crate) struct SpnegoToken {
     /// The client's `mechTypes`, as raw DER. Only the first token has them.
     pub(crate) kinds: Option<Vec<u8>>,
     /// The NTLM message.
@@ -58,7 +58,7 @@ pub(crate) struct Wrapped {
     pub(crate) check: Option<Vec<u8>>,
 }
 
-impl Wrapped {
+impl SpnegoToken {
     /// Parses a token. Returns `None` if it is not valid SPNEGO.
     pub(crate) fn parse(message: &[u8]) -> Option<Self> {
         let (mut fields, is_first) = match message.first()? {
@@ -93,7 +93,7 @@ impl Wrapped {
 
 /// The state of the negotiation (`negState`).
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Progress {
+pub(crate) enum NegotiationState {
     /// Authentication has succeeded.
     Complete = 0,
     /// The client must send another token.
@@ -101,9 +101,13 @@ pub(crate) enum Progress {
 }
 
 /// Encodes a `NegTokenResp`.
-pub(crate) fn wrap(progress: Progress, token: Option<&[u8]>, check: Option<&[u8]>) -> Vec<u8> {
+pub(crate) fn wrap(
+    progress: NegotiationState,
+    token: Option<&[u8]>,
+    check: Option<&[u8]>,
+) -> Vec<u8> {
     let mut fields = value(0xa0, &value(0x0a, &[progress as u8]));
-    if matches!(progress, Progress::Incomplete) {
+    if matches!(progress, NegotiationState::Incomplete) {
         fields.extend(value(0xa1, &value(6, NTLM)));
     }
     if let Some(token) = token {
@@ -125,9 +129,9 @@ mod tests {
     fn what_is_wrapped_can_be_taken_out_again() {
         let token = vec![7; 300];
 
-        let wrapped = wrap(Progress::Incomplete, Some(&token), Some(&[1; 16]));
+        let wrapped = wrap(NegotiationState::Incomplete, Some(&token), Some(&[1; 16]));
 
-        let parsed = Wrapped::parse(&wrapped).unwrap();
+        let parsed = SpnegoToken::parse(&wrapped).unwrap();
         assert_eq!(parsed.token, Some(token));
         assert_eq!(parsed.check, Some(vec![1; 16]));
     }
@@ -136,7 +140,7 @@ mod tests {
         #[test]
         fn no_message_makes_it_panic(mut message in prop::collection::vec(any::<u8>(), 1..80), first: bool) {
             message[0] = if first { 0x60 } else { 0xa1 };
-            let _ = Wrapped::parse(&message);
+            let _ = SpnegoToken::parse(&message);
         }
     }
 }

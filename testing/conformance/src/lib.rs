@@ -27,6 +27,6 @@ pub const DATA: &str = "testing/conformance";
 pub use answer::Answer;
 pub use difference::difference;
 pub use packages::Package;
-pub use recording::{Recording, Word};
+pub use recording::{Placeholder, Recording};
 pub use rules::Rules;
 pub use state::{STATES, State, System};

@@ -36,7 +36,7 @@ pub struct Recording {
 
 /// A placeholder for a value that is known only at run time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Word {
+pub enum Placeholder {
     /// The password of the user `puller` at `private.lab`.
     PrivatePassword,
     /// The swarm's join token for workers.
@@ -45,7 +45,7 @@ pub enum Word {
     NodeId,
 }
 
-impl Word {
+impl Placeholder {
     /// All placeholders.
     pub const ALL: [Self; 3] = [Self::PrivatePassword, Self::WorkerToken, Self::NodeId];
 
@@ -140,15 +140,15 @@ impl Recording {
     }
 
     /// Returns the placeholders used in the script, the arguments or stdin.
-    pub fn words(&self) -> Vec<Word> {
+    pub fn words(&self) -> Vec<Placeholder> {
         let stdin = self.stdin.as_deref().unwrap_or_default();
         let texts = [self.script.as_str(), &self.arguments, stdin];
-        let stands = |word: &Word| texts.iter().any(|text| text.contains(word.text()));
-        Word::ALL.into_iter().filter(stands).collect()
+        let stands = |word: &Placeholder| texts.iter().any(|text| text.contains(word.text()));
+        Placeholder::ALL.into_iter().filter(stands).collect()
     }
 
     /// Returns the shell program to send to the host, with the placeholders substituted.
-    pub fn program(&self, words: &[(Word, String)]) -> String {
+    pub fn program(&self, words: &[(Placeholder, String)]) -> String {
         let fill = |text: &str| {
             words.iter().fold(text.to_owned(), |text, (word, value)| {
                 text.replace(word.text(), value)
@@ -293,10 +293,10 @@ mod tests {
 
         let words = recording.words();
 
-        assert_eq!(words, [Word::WorkerToken, Word::NodeId]);
+        assert_eq!(words, [Placeholder::WorkerToken, Placeholder::NodeId]);
         let values = [
-            (Word::WorkerToken, "token".to_owned()),
-            (Word::NodeId, "id".to_owned()),
+            (Placeholder::WorkerToken, "token".to_owned()),
+            (Placeholder::NodeId, "id".to_owned()),
         ];
         let expected = "set -- 'id'\nprintf '%s' 'token' | ( eval 'true\n' )\nexit $?\n";
         assert_eq!(recording.program(&values), expected);
@@ -306,9 +306,12 @@ mod tests {
     fn the_id_of_a_node_is_asked_where_the_recording_is_run() {
         let recording = recording("# host: w1\necho {{node-id}}\n");
 
-        assert_eq!(Word::NodeId.question(&recording).unwrap().0, "w1");
-        assert_eq!(Word::WorkerToken.question(&recording).unwrap().0, "m1");
-        assert!(Word::PrivatePassword.question(&recording).is_none());
+        assert_eq!(Placeholder::NodeId.question(&recording).unwrap().0, "w1");
+        assert_eq!(
+            Placeholder::WorkerToken.question(&recording).unwrap().0,
+            "m1"
+        );
+        assert!(Placeholder::PrivatePassword.question(&recording).is_none());
     }
 
     #[test]

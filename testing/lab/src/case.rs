@@ -17,6 +17,7 @@ mod interrupted;
 mod logins;
 mod mixed;
 mod msr;
+mod network_paths;
 mod outages;
 mod ports;
 mod qualify;
@@ -30,7 +31,6 @@ mod shortage;
 mod speed;
 mod thirty;
 mod upgrade;
-mod ways;
 
 use std::fmt;
 use std::path::Path;
@@ -42,7 +42,7 @@ use futures_util::future::BoxFuture;
 use crate::lab::launchpad::Launchpad;
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Config, Flavour, Lab, Name};
-use crate::talk::seconds;
+use crate::progress::seconds;
 
 pub(crate) use fault::Fault;
 pub(crate) use runner::{caught, run_all, run_faults};
@@ -58,7 +58,7 @@ pub(crate) struct Case {
     /// The state of the hosts before the test case, and after it has passed.
     from: State,
     leaves: State,
-    run: for<'a> fn(&'a mut Scene) -> BoxFuture<'a, Result<()>>,
+    run: for<'a> fn(&'a mut TestContext) -> BoxFuture<'a, Result<()>>,
 }
 
 impl Case {
@@ -88,7 +88,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Installed,
-        run: |scene| Box::pin(install::run(scene)),
+        run: |test| Box::pin(install::run(test)),
     },
     Case {
         name: "again",
@@ -97,7 +97,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Installed,
-        run: |scene| Box::pin(again::run(scene)),
+        run: |test| Box::pin(again::run(test)),
     },
     Case {
         name: "upgrade",
@@ -106,7 +106,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(upgrade::run(scene)),
+        run: |test| Box::pin(upgrade::run(test)),
     },
     Case {
         name: "recovery",
@@ -115,16 +115,16 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(recovery::run(scene)),
+        run: |test| Box::pin(recovery::run(test)),
     },
     Case {
         name: "secrets",
-        about: "an install and a reboot with a sudo password; passwords reach those who need them, and nobody else",
+        about: "an install and a reboot with a sudo password; passwords reach only the programs that need them",
         hosts: &["m1", "w1"],
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(secrets::run(scene)),
+        run: |test| Box::pin(secrets::run(test)),
     },
     Case {
         name: "hard/roll",
@@ -133,7 +133,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(upgrade::roll(scene)),
+        run: |test| Box::pin(upgrade::roll(test)),
     },
     Case {
         name: "hard/reboots",
@@ -142,7 +142,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Used,
-        run: |scene| Box::pin(upgrade::maintenance::reboot(scene)),
+        run: |test| Box::pin(upgrade::maintenance::reboot(test)),
     },
     Case {
         name: "hard/workloads",
@@ -151,7 +151,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Used,
-        run: |scene| Box::pin(upgrade::maintenance::settings(scene)),
+        run: |test| Box::pin(upgrade::maintenance::settings(test)),
     },
     Case {
         name: "hard/maintenance",
@@ -160,7 +160,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(upgrade::maintenance::changes(scene)),
+        run: |test| Box::pin(upgrade::maintenance::changes(test)),
     },
     Case {
         name: "hard/mixed",
@@ -170,7 +170,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(mixed::run(scene)),
+        run: |test| Box::pin(mixed::run(test)),
     },
     Case {
         name: "hard/reset",
@@ -179,7 +179,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(reset::run(scene)),
+        run: |test| Box::pin(reset::run(test)),
     },
     Case {
         name: "hard/change",
@@ -188,7 +188,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Installed,
-        run: |scene| Box::pin(change::run(scene)),
+        run: |test| Box::pin(change::run(test)),
     },
     Case {
         name: "hard/diagnosis",
@@ -197,7 +197,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Used,
-        run: |scene| Box::pin(diagnosis::run(scene)),
+        run: |test| Box::pin(diagnosis::run(test)),
     },
     Case {
         name: "hard/outages",
@@ -207,7 +207,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Installed,
         leaves: State::Used,
-        run: |scene| Box::pin(outages::run(scene)),
+        run: |test| Box::pin(outages::run(test)),
     },
     Case {
         name: "hard/interrupted",
@@ -216,7 +216,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(interrupted::run(scene)),
+        run: |test| Box::pin(interrupted::run(test)),
     },
     Case {
         name: "hard/adopt",
@@ -225,7 +225,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(adopt::run(scene)),
+        run: |test| Box::pin(adopt::run(test)),
     },
     Case {
         name: "hard/adopted",
@@ -234,7 +234,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(adopted::run(scene)),
+        run: |test| Box::pin(adopted::run(test)),
     },
     Case {
         name: "hard/logins",
@@ -243,7 +243,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(logins::run(scene)),
+        run: |test| Box::pin(logins::run(test)),
     },
     Case {
         name: "hard/shortage",
@@ -252,7 +252,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(shortage::run(scene)),
+        run: |test| Box::pin(shortage::run(test)),
     },
     Case {
         name: "hard/files",
@@ -262,7 +262,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(files::run(scene)),
+        run: |test| Box::pin(files::run(test)),
     },
     Case {
         name: "hard/ports",
@@ -271,7 +271,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(ports::run(scene)),
+        run: |test| Box::pin(ports::run(test)),
     },
     Case {
         name: "hard/images",
@@ -280,7 +280,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Engine,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(images::run(scene)),
+        run: |test| Box::pin(images::run(test)),
     },
     Case {
         name: "hard/ways",
@@ -289,7 +289,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(ways::run(scene)),
+        run: |test| Box::pin(network_paths::run(test)),
     },
     Case {
         name: "hard/thirty",
@@ -298,7 +298,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(thirty::run(scene)),
+        run: |test| Box::pin(thirty::run(test)),
     },
     Case {
         name: "bench/speed",
@@ -307,7 +307,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(speed::thirty(scene)),
+        run: |test| Box::pin(speed::thirty(test)),
     },
     Case {
         name: "bench/speed-fresh",
@@ -316,7 +316,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(speed::four(scene)),
+        run: |test| Box::pin(speed::four(test)),
     },
     Case {
         name: "hard/upgrade",
@@ -325,7 +325,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(upgrade::healthy(scene)),
+        run: |test| Box::pin(upgrade::healthy(test)),
     },
     Case {
         name: "hard/power-cut",
@@ -334,7 +334,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(upgrade::power_cut(scene)),
+        run: |test| Box::pin(upgrade::power_cut(test)),
     },
     Case {
         name: "hard/recovery-refusals",
@@ -343,7 +343,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(recovery_refusals::run(scene)),
+        run: |test| Box::pin(recovery_refusals::run(test)),
     },
     Case {
         name: "hard/window",
@@ -354,7 +354,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(upgrade::window(scene)),
+        run: |test| Box::pin(upgrade::window(test)),
     },
     Case {
         name: "hard/air-gap",
@@ -364,7 +364,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(air_gap::run(scene)),
+        run: |test| Box::pin(air_gap::run(test)),
     },
     Case {
         name: "hard/frozen",
@@ -373,7 +373,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(frozen::run(scene)),
+        run: |test| Box::pin(frozen::run(test)),
     },
     Case {
         name: "hard/qualify",
@@ -382,7 +382,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(qualify::run(scene)),
+        run: |test| Box::pin(qualify::run(test)),
     },
     Case {
         name: "hard/msr",
@@ -392,7 +392,7 @@ const CASES: &[Case] = &[
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
-        run: |scene| Box::pin(msr::run(scene)),
+        run: |test| Box::pin(msr::run(test)),
     },
 ];
 
@@ -404,7 +404,7 @@ const THIRTY: &[&str] = &[
 ];
 
 /// The context of a test case: the lab, the binary under test, the fault to inject, and the failed checks.
-pub(crate) struct Scene {
+pub(crate) struct TestContext {
     pub(crate) lab: Lab,
     launchpad: Option<Launchpad>,
     fault: Option<&'static Fault>,
@@ -412,7 +412,7 @@ pub(crate) struct Scene {
     problems: Vec<String>,
 }
 
-impl Scene {
+impl TestContext {
     /// Creates a context for `lab`, which may already have running hosts.
     pub(crate) fn new(lab: Lab) -> Self {
         Self {
@@ -487,9 +487,11 @@ impl Scene {
     pub(crate) fn problem(&mut self, problem: String) {
         let mut lines = problem.lines();
         self.lab
-            .talk
+            .progress
             .say(format!("problem: {}", lines.next().unwrap_or_default()));
-        self.lab.talk.detail(lines.collect::<Vec<_>>().join("\n"));
+        self.lab
+            .progress
+            .detail(lines.collect::<Vec<_>>().join("\n"));
         self.problems.push(problem);
     }
 
@@ -497,7 +499,7 @@ impl Scene {
     pub(crate) async fn moment(&mut self, name: &str) -> Result<()> {
         match self.fault {
             Some(fault) if fault.moment == name => {
-                self.lab.talk.say(format!(
+                self.lab.progress.say(format!(
                     "planting the fault `{}`: {}",
                     fault.name, fault.about
                 ));
@@ -517,7 +519,7 @@ impl Scene {
     }
 
     pub(crate) fn say(&self, line: impl AsRef<str>) {
-        self.lab.talk.say(line);
+        self.lab.progress.say(line);
     }
 }
 

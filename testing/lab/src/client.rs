@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, bail};
 
-use crate::talk::{Talk, seconds};
+use crate::progress::{Progress, seconds};
 use sim::Sim;
 
-type Check = for<'a> fn(&'a Bench) -> Pin<Box<dyn Future<Output = Result<()>> + 'a>>;
+type Check = for<'a> fn(&'a Fixture) -> Pin<Box<dyn Future<Output = Result<()>> + 'a>>;
 
 /// How long a check may take.
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -43,20 +43,24 @@ const CLIENTS: &[Client] = &[
 ];
 
 /// The fixture that the checks of one client share.
-pub(crate) struct Bench {
+pub(crate) struct Fixture {
     sim: Sim,
     /// A temporary directory for local files.
     directory: PathBuf,
 }
 
-impl Bench {
+impl Fixture {
     fn path(&self, name: &str) -> PathBuf {
         self.directory.join(name)
     }
 }
 
 /// Runs the checks of the named clients, or of all if `names` is empty. Each client gets a fresh fleet.
-pub(crate) async fn run(talk: Talk, names: &[String], launchpad: &Path) -> Result<ExitCode> {
+pub(crate) async fn run(
+    progress: Progress,
+    names: &[String],
+    launchpad: &Path,
+) -> Result<ExitCode> {
     let launchpad = std::path::absolute(launchpad)?;
     if let Some(name) = names.iter().find(|name| {
         let client = |client: &Client| client.name == **name;
@@ -69,7 +73,7 @@ pub(crate) async fn run(talk: Talk, names: &[String], launchpad: &Path) -> Resul
         |client: &&Client| names.is_empty() || names.iter().any(|name| name == client.name);
     for client in CLIENTS.iter().filter(is_wanted) {
         let directory = tempfile::tempdir()?;
-        let bench = Bench {
+        let bench = Fixture {
             sim: Sim::start(&launchpad, &directory.path().join("sim")).await?,
             directory: directory.path().to_owned(),
         };
@@ -79,17 +83,17 @@ pub(crate) async fn run(talk: Talk, names: &[String], launchpad: &Path) -> Resul
             let ended = ended.unwrap_or_else(|_| Err(anyhow!("it does not end")));
             let took = seconds(started.elapsed());
             match ended {
-                Ok(()) => talk.say(format!("{}: {what} ({took})", client.name)),
+                Ok(()) => progress.say(format!("{}: {what} ({took})", client.name)),
                 Err(error) => {
                     failed += 1;
-                    talk.say(format!("{}: {what} ({took}): FAILED", client.name));
-                    talk.detail(format!("{error:#}"));
+                    progress.say(format!("{}: {what} ({took}): FAILED", client.name));
+                    progress.detail(format!("{error:#}"));
                 }
             }
         }
-        failed += usize::from(!bench.sim.stop(talk).await?);
+        failed += usize::from(!bench.sim.stop(progress).await?);
     }
-    talk.say(match failed {
+    progress.say(match failed {
         0 => "all client tests have passed".to_owned(),
         _ => format!("{failed} checks have failed"),
     });
@@ -100,7 +104,7 @@ pub(crate) async fn run(talk: Talk, names: &[String], launchpad: &Path) -> Resul
 }
 
 /// Fails unless `is_so` is true, and includes the output `said` in the error.
-fn ensure_so(is_so: bool, what: &str, said: impl std::fmt::Debug) -> Result<()> {
+fn ensure_true(is_so: bool, what: &str, said: impl std::fmt::Debug) -> Result<()> {
     if !is_so {
         bail!("{what}: {said:#?}");
     }

@@ -15,9 +15,9 @@ use crate::command::Cmd;
 use crate::lab::{self, Flavour, Lab, Name, PREFIX};
 use crate::machine::{engine, tools};
 use crate::paths::Paths;
+use crate::progress::Progress;
 use crate::recipe::{self, Systems};
-use crate::recordings::{self, Selection, Writes};
-use crate::talk::Talk;
+use crate::recordings::{self, RefreshMode, Selection};
 
 /// The lab of real hosts: systemd, sshd, a package manager, a real container engine, in containers of this machine.
 #[derive(Debug, Parser)]
@@ -92,7 +92,7 @@ enum Command {
 }
 
 /// Runs one command.
-pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
+pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<ExitCode> {
     if let Command::List = arguments.command {
         print!("{}", case::list());
         return Ok(ExitCode::SUCCESS);
@@ -100,23 +100,23 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
     let paths = Paths::find()?;
     if let Command::Clients { clients, launchpad } = arguments.command {
         let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
-        return client::run(talk, &clients, &launchpad).await;
+        return client::run(progress, &clients, &launchpad).await;
     }
     let _lock = lock()?;
     match arguments.command {
         Command::Up { hosts, image } => {
-            let work = up(&paths, talk, &hosts, image);
-            until_signal(&paths, talk, work, After::RemoveIfFailed).await?;
-            talk.say(format!(
+            let work = up(&paths, progress, &hosts, image);
+            until_signal(&paths, progress, work, After::RemoveIfFailed).await?;
+            progress.say(format!(
                 "ssh -i {dir}/id_ed25519 lab@10.77.1.1; `lab config` prints a launchpad.yaml",
                 dir = standing(&paths).display()
             ));
             Ok(ExitCode::SUCCESS)
         }
         Command::Down => {
-            tear_down(&paths, talk).await?;
+            tear_down(&paths, progress).await?;
             remove(&standing(&paths))?;
-            talk.say("nothing of the lab runs; its images stay for the next time");
+            progress.say("nothing of the lab runs; its images stay for the next time");
             Ok(ExitCode::SUCCESS)
         }
         Command::Run {
@@ -131,22 +131,22 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
             };
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, systems, talk, keep).await?;
+                let (lab, _dir) = fresh(&paths, systems, progress, keep).await?;
                 case::run_all(lab, &cases, &launchpad).await
             };
             let after = if keep { After::Keep } else { After::Remove };
-            let outcomes = until_signal(&paths, talk, work, after).await?;
-            Ok(report(talk, &outcomes))
+            let outcomes = until_signal(&paths, progress, work, after).await?;
+            Ok(report(progress, &outcomes))
         }
         Command::Faults { faults, launchpad } => {
             let faults = case::select_faults(&faults)?;
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, Systems::All, talk, false).await?;
+                let (lab, _dir) = fresh(&paths, Systems::All, progress, false).await?;
                 case::run_faults(lab, &faults, &launchpad).await
             };
-            let outcomes = until_signal(&paths, talk, work, After::Remove).await?;
-            Ok(report(talk, &outcomes))
+            let outcomes = until_signal(&paths, progress, work, After::Remove).await?;
+            Ok(report(progress, &outcomes))
         }
         Command::Conformance {
             recordings,
@@ -154,22 +154,22 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
             all,
             launchpad,
         } => {
-            let writes = Writes::from_flags(refresh, all);
+            let writes = RefreshMode::from_flags(refresh, all);
             let selection = Selection::read(&paths.root, &recordings)?;
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, Systems::All, talk, false).await?;
+                let (lab, _dir) = fresh(&paths, Systems::All, progress, false).await?;
                 recordings::run(lab, &selection, writes, &launchpad).await
             };
-            let report = until_signal(&paths, talk, work, After::Remove).await?;
-            report.say(talk);
+            let report = until_signal(&paths, progress, work, After::Remove).await?;
+            report.say(progress);
             Ok(report.exit_code())
         }
         Command::Status => status().await,
         Command::Config => {
             let dir = standing(&paths);
-            let images = images(&paths, Systems::Ubuntu, Talk::new()).await?;
-            let lab = Lab::attach(talk, &paths, images, &dir).await?;
+            let images = images(&paths, Systems::Ubuntu, Progress::new()).await?;
+            let lab = Lab::attach(progress, &paths, images, &dir).await?;
             if lab.hosts.is_empty() {
                 bail!("no hosts run: start some with `lab up`");
             }
@@ -177,8 +177,8 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Command::Images => {
-            images(&paths, Systems::Ubuntu, talk).await?;
-            talk.say("the images are ready");
+            images(&paths, Systems::Ubuntu, progress).await?;
+            progress.say("the images are ready");
             Ok(ExitCode::SUCCESS)
         }
         Command::Clients { .. } | Command::List => Ok(ExitCode::SUCCESS),
@@ -207,26 +207,26 @@ fn lock() -> Result<File> {
     Ok(file)
 }
 
-async fn images(paths: &Paths, systems: Systems, talk: Talk) -> Result<recipe::Images> {
-    tools::ensure(talk).await?;
-    engine::ensure(paths, talk).await?;
-    recipe::ensure(paths, systems, talk).await
+async fn images(paths: &Paths, systems: Systems, progress: Progress) -> Result<recipe::Images> {
+    tools::ensure(progress).await?;
+    engine::ensure(paths, progress).await?;
+    recipe::ensure(paths, systems, progress).await
 }
 
-async fn up(paths: &Paths, talk: Talk, hosts: &[Name], image: Flavour) -> Result<()> {
+async fn up(paths: &Paths, progress: Progress, hosts: &[Name], image: Flavour) -> Result<()> {
     let systems = match image {
         Flavour::Bare | Flavour::Engine => Systems::Ubuntu,
         Flavour::Rocky | Flavour::Sles => Systems::All,
     };
-    let images = images(paths, systems, talk).await?;
+    let images = images(paths, systems, progress).await?;
     let dir = standing(paths);
     remove(&dir)?;
     private_directory(&dir)?;
-    let mut lab = Lab::start(talk, paths, images, &dir).await?;
+    let mut lab = Lab::start(progress, paths, images, &dir).await?;
     let added = lab.add_hosts(hosts, image).await;
     if added.is_err() {
         let logs = lab::logs::collect(&lab, "up").await?;
-        talk.say(format!("the logs of the hosts are in `{}`", logs.display()));
+        progress.say(format!("the logs of the hosts are in `{}`", logs.display()));
     }
     added
 }
@@ -235,21 +235,21 @@ async fn up(paths: &Paths, talk: Talk, hosts: &[Name], image: Flavour) -> Result
 async fn fresh(
     paths: &Paths,
     systems: Systems,
-    talk: Talk,
+    progress: Progress,
     keep: bool,
 ) -> Result<(Lab, Option<tempfile::TempDir>)> {
-    let images = images(paths, systems, talk).await?;
+    let images = images(paths, systems, progress).await?;
     if keep {
         let dir = standing(paths);
         remove(&dir)?;
         private_directory(&dir)?;
-        return Ok((Lab::start(talk, paths, images, &dir).await?, None));
+        return Ok((Lab::start(progress, paths, images, &dir).await?, None));
     }
     let dir = tempfile::Builder::new()
         .prefix("launchpad-lab-")
         .tempdir()
         .context("cannot create a directory for the run")?;
-    let lab = Lab::start(talk, paths, images, dir.path()).await?;
+    let lab = Lab::start(progress, paths, images, dir.path()).await?;
     Ok((lab, Some(dir)))
 }
 
@@ -273,7 +273,7 @@ enum After {
 /// Runs `work` until it finishes or a signal arrives, and then cleans up according to `after`.
 async fn until_signal<T>(
     paths: &Paths,
-    talk: Talk,
+    progress: Progress,
     work: impl Future<Output = Result<T>>,
     after: After,
 ) -> Result<T> {
@@ -287,17 +287,17 @@ async fn until_signal<T>(
         _ = hang_up.recv() => Err(anyhow::anyhow!("the terminal is gone")),
     };
     if after == After::Remove || ended.is_err() && after == After::RemoveIfFailed {
-        tear_down(paths, talk).await?;
+        tear_down(paths, progress).await?;
     }
     ended
 }
 
 /// Removes the lab. An engine that kills many containers at once may keep a stale count of their network's
 /// endpoints, which a restart corrects.
-async fn tear_down(paths: &Paths, talk: Talk) -> Result<()> {
+async fn tear_down(paths: &Paths, progress: Progress) -> Result<()> {
     match lab::down().await {
         Err(error) if format!("{error:#}").contains("active endpoints") => {
-            engine::restart_idle(paths, talk).await?;
+            engine::restart_idle(paths, progress).await?;
             lab::down().await
         }
         ended => ended,
@@ -320,15 +320,15 @@ async fn status() -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn report(talk: Talk, outcomes: &[Outcome]) -> ExitCode {
+fn report(progress: Progress, outcomes: &[Outcome]) -> ExitCode {
     for outcome in outcomes {
-        talk.say(outcome.to_string());
+        progress.say(outcome.to_string());
     }
     let red = outcomes
         .iter()
         .filter(|outcome| !outcome.is_green())
         .count();
-    talk.say(format!(
+    progress.say(format!(
         "{} of {} as expected",
         outcomes.len() - red,
         outcomes.len()

@@ -21,9 +21,9 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 /// A TLS client configuration with a single root CA.
 #[derive(Clone)]
-pub(crate) struct Trust(Arc<ClientConfig>);
+pub(crate) struct TrustedCa(Arc<ClientConfig>);
 
-impl Trust {
+impl TrustedCa {
     /// Trusts only the first certificate in `pem`.
     pub(crate) fn only(pem: &str) -> Result<Self> {
         let ca = CertificateDer::from_pem_slice(pem.as_bytes())
@@ -47,7 +47,7 @@ pub(crate) struct Connection {
 
 impl Connection {
     /// Connects to an address, expecting a certificate for a host name or IP address.
-    pub(crate) async fn open(address: SocketAddr, host: &str, trust: &Trust) -> Result<Self> {
+    pub(crate) async fn open(address: SocketAddr, host: &str, trust: &TrustedCa) -> Result<Self> {
         let connecting = async {
             let stream = tokio::net::TcpStream::connect(address)
                 .await

@@ -22,8 +22,8 @@ pub(crate) use host::{Host, Name};
 
 use crate::command::Cmd;
 use crate::paths::Paths;
+use crate::progress::{Progress, seconds};
 use crate::recipe::Images;
-use crate::talk::{Talk, seconds};
 
 /// The name prefix and label of the lab's containers, networks and volumes.
 pub(crate) const PREFIX: &str = "launchpad-lab";
@@ -49,7 +49,7 @@ pub(crate) enum Flavour {
 
 /// A lab with its services running.
 pub(crate) struct Lab {
-    pub(crate) talk: Talk,
+    pub(crate) progress: Progress,
     pub(crate) paths: Paths,
     pub(crate) images: Images,
     /// The running hosts, in the order they were started.
@@ -65,14 +65,14 @@ pub(crate) struct Lab {
 impl Lab {
     /// Removes what an earlier run left and starts the services.
     pub(crate) async fn start(
-        talk: Talk,
+        progress: Progress,
         paths: &Paths,
         images: Images,
         dir: &Path,
     ) -> Result<Self> {
         down().await?;
         services::start(&images, dir).await?;
-        talk.say("the package repository and the registries answer");
+        progress.say("the package repository and the registries answer");
         if !dir.join("id_ed25519").exists() {
             Cmd::new("ssh-keygen")
                 .args(["-q", "-t", "ed25519", "-N", "", "-C", "launchpad-lab", "-f"])
@@ -82,7 +82,7 @@ impl Lab {
         }
         std::fs::create_dir_all(dir.join("home")).context("cannot create a home directory")?;
         Ok(Self {
-            talk,
+            progress,
             paths: paths.clone(),
             signer: images.keys.fingerprint()?,
             images,
@@ -101,7 +101,7 @@ impl Lab {
 
     /// Attaches to a lab that an earlier `lab` process has started.
     pub(crate) async fn attach(
-        talk: Talk,
+        progress: Progress,
         paths: &Paths,
         images: Images,
         dir: &Path,
@@ -124,7 +124,7 @@ impl Lab {
         names.sort();
         let hosts = names.into_iter().map(|name| Host::new(name, dir)).collect();
         Ok(Self {
-            talk,
+            progress,
             paths: paths.clone(),
             signer: images.keys.fingerprint()?,
             images,
@@ -159,7 +159,7 @@ impl Lab {
         }))
         .await?;
         let list: Vec<String> = names.iter().map(ToString::to_string).collect();
-        self.talk.say(format!(
+        self.progress.say(format!(
             "{} let their user in after {}",
             list.join(" "),
             seconds(started.elapsed())

@@ -24,10 +24,10 @@ mod https;
 mod lab;
 mod machine;
 mod paths;
+mod progress;
 mod recipe;
 mod recordings;
 mod registry;
-mod talk;
 
 use std::process::ExitCode;
 
@@ -35,11 +35,11 @@ use clap::Parser;
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let talk = talk::Talk::new();
-    match drive::run(drive::Arguments::parse(), talk).await {
+    let progress = progress::Progress::new();
+    match drive::run(drive::Arguments::parse(), progress).await {
         Ok(code) => code,
         Err(error) => {
-            talk.say(format!("failed: {error:#}"));
+            progress.say(format!("failed: {error:#}"));
             ExitCode::FAILURE
         }
     }

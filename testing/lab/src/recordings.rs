@@ -12,25 +12,25 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail};
 use conformance::{Answer, Recording, State, System};
 
-use crate::case::{Scene, caught};
+use crate::case::{TestContext, caught};
 use crate::lab::{Flavour, Lab, logs, services};
 use crate::recipe::rpms::Engines;
-use report::{End, Outcome};
+use report::{Outcome, Verdict};
 
 pub(crate) use report::Report;
 pub(crate) use selection::Selection;
-pub(crate) use writes::Writes;
+pub(crate) use writes::RefreshMode;
 
 /// Runs recordings on fresh hosts in the states that they need.
 pub(crate) async fn run(
     lab: Lab,
     selection: &Selection,
-    writes: Writes,
+    writes: RefreshMode,
     launchpad: &Path,
 ) -> Result<Report> {
     let mut run = Run {
         answers: lab.paths.logs().join("conformance"),
-        scene: Scene::new(lab),
+        test: TestContext::new(lab),
         selection,
         writes,
         report: Report::new(writes),
@@ -39,13 +39,11 @@ pub(crate) async fn run(
     crate::cache::remove(&run.answers)?;
     let ended = caught(run.all(launchpad)).await;
     if ended.is_err() {
-        match logs::collect(&run.scene.lab, "conformance").await {
+        match logs::collect(&run.test.lab, "conformance").await {
             Ok(dir) => run
-                .scene
+                .test
                 .say(format!("the logs of all hosts are in `{}`", dir.display())),
-            Err(error) => run
-                .scene
-                .say(format!("logs cannot be collected: {error:#}")),
+            Err(error) => run.test.say(format!("logs cannot be collected: {error:#}")),
         }
     }
     ended.map(|()| run.report)
@@ -53,9 +51,9 @@ pub(crate) async fn run(
 
 /// One pass over the selected recordings.
 struct Run<'a> {
-    scene: Scene,
+    test: TestContext,
     selection: &'a Selection,
-    writes: Writes,
+    writes: RefreshMode,
     /// The directory in which differing answers are saved in full.
     answers: PathBuf,
     report: Report,
@@ -76,26 +74,26 @@ impl Run<'_> {
         // Fail before starting any host if the binary is missing.
         let mut states = self.selection.states.iter();
         if states.any(|(state, _)| state.is_installed) {
-            self.scene.use_launchpad(launchpad)?;
+            self.test.use_launchpad(launchpad)?;
         }
         let mut standing: Option<&State> = None;
         for (state, recordings) in &self.selection.states {
             let Some(image) = image_of(state.system) else {
-                self.scene.say(format!(
+                self.test.say(format!(
                     "state {}: left out, as the lab has no hosts of its system",
                     state.name
                 ));
                 continue;
             };
             if standing.is_none_or(|standing| !state.follows(standing)) {
-                self.bring_about(state, image).await?;
+                self.prepare_state(state, image).await?;
                 standing = Some(state);
             }
             let chosen = recordings
                 .iter()
                 .filter(|recording| self.selection.has(recording))
                 .count();
-            self.scene.say(format!(
+            self.test.say(format!(
                 "state {}: {} recordings, {chosen} of them compared",
                 state.name,
                 recordings.len()
@@ -105,23 +103,23 @@ impl Run<'_> {
             }
         }
         if self.report.has_recorded() {
-            let host = self.scene.lab.host("m1")?;
+            let host = self.test.lab.host("m1")?;
             self.report.circumstances = Some(report::circumstances(host).await?);
         }
         Ok(())
     }
 
     /// Starts the hosts of a state.
-    async fn bring_about(&mut self, state: &State, image: (Flavour, Engines)) -> Result<()> {
+    async fn prepare_state(&mut self, state: &State, image: (Flavour, Engines)) -> Result<()> {
         let (flavour, engines) = image;
-        services::renew_repositories(&self.scene.lab.images, engines).await?;
-        self.scene.start_hosts(state.hosts, flavour).await?;
+        services::renew_repositories(&self.test.lab.images, engines).await?;
+        self.test.start_hosts(state.hosts, flavour).await?;
         if !state.is_installed {
             return Ok(());
         }
-        self.scene.say("installing the cluster");
-        self.scene.install().await?;
-        let problems = self.scene.take_problems();
+        self.test.say("installing the cluster");
+        self.test.install().await?;
+        let problems = self.test.take_problems();
         if !problems.is_empty() {
             bail!("the cluster is not whole: {}", problems.join("; "));
         }
@@ -131,32 +129,32 @@ impl Run<'_> {
     /// Runs a command. The answer is compared only if the recording was selected.
     async fn recording(&mut self, recording: &Recording) -> Result<()> {
         let started = Instant::now();
-        let answer = send::send(&self.scene.lab, recording).await;
+        let answer = send::send(&self.test.lab, recording).await;
         let took = started.elapsed();
         let end = match answer {
-            Err(error) => End::NoAnswer(format!("{error:#}")),
+            Err(error) => Verdict::NoAnswer(format!("{error:#}")),
             Ok(_) if !self.selection.has(recording) => return Ok(()),
             Ok(answer) => self.compare(recording, &answer)?,
         };
         let path = recording.path();
         let outcome = Outcome { path, took, end };
-        outcome.say(self.scene.lab.talk);
+        outcome.say(self.test.lab.progress);
         self.report.add(outcome);
         Ok(())
     }
 
     /// Compares an answer with the recorded one, and updates the recording if requested.
-    fn compare(&self, recording: &Recording, answer: &Answer) -> Result<End> {
+    fn compare(&self, recording: &Recording, answer: &Answer) -> Result<Verdict> {
         let difference = conformance::difference(&self.selection.rules, recording, answer);
         if self.writes.wants(difference.is_some()) {
             writes::replace(&recording.answer_file(&self.selection.root), &answer.text())?;
-            return Ok(End::Recorded);
+            return Ok(Verdict::Recorded);
         }
         let Some(difference) = difference else {
-            return Ok(End::Equal);
+            return Ok(Verdict::Equal);
         };
         let kept = self.answers.join(format!("{}.txt", recording.path()));
         crate::paths::write(&kept, answer.text()).context("cannot keep an answer that differs")?;
-        Ok(End::Different(difference))
+        Ok(Verdict::Different(difference))
     }
 }

@@ -10,7 +10,7 @@ use hyper::{Method, Request, Response, StatusCode, header};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-use crate::https::{Connection, Trust};
+use crate::https::{Connection, TrustedCa};
 use crate::recipe::repository::gzip;
 
 const MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
@@ -22,7 +22,7 @@ pub(crate) struct Image {
     tar: Vec<u8>,
     entrypoint: Vec<String>,
     /// Whether `UCP_IMAGE` is set to the image reference, for containers that cannot query an engine.
-    is_told_its_name: bool,
+    has_image_variable: bool,
 }
 
 impl Image {
@@ -54,14 +54,14 @@ impl Image {
         Ok(Self {
             tar,
             entrypoint: entrypoint.iter().map(|word| (*word).to_owned()).collect(),
-            is_told_its_name: false,
+            has_image_variable: false,
         })
     }
 
     /// Sets `UCP_IMAGE` to the image reference in the image's environment.
-    pub(crate) fn told_its_name(self) -> Self {
+    pub(crate) fn with_image_variable(self) -> Self {
         Self {
-            is_told_its_name: true,
+            has_image_variable: true,
             ..self
         }
     }
@@ -70,7 +70,7 @@ impl Image {
         let entrypoint = (!self.entrypoint.is_empty()).then_some(&self.entrypoint);
         let path = "PATH=/usr/sbin:/usr/bin:/sbin:/bin".to_owned();
         let name = self
-            .is_told_its_name
+            .has_image_variable
             .then(|| format!("UCP_IMAGE={reference}"));
         let environment: Vec<String> = std::iter::once(path).chain(name).collect();
         json!({
@@ -113,7 +113,7 @@ impl Registry {
     /// Connects to an address, expecting a certificate for `host` that the lab's CA signed.
     pub(crate) async fn connect(address: SocketAddr, host: &str, ca: &Path) -> Result<Self> {
         let ca = std::fs::read_to_string(ca).context("cannot read the CA of the lab")?;
-        let connection = Connection::open(address, host, &Trust::only(&ca)?).await?;
+        let connection = Connection::open(address, host, &TrustedCa::only(&ca)?).await?;
         Ok(Self {
             connection,
             host: host.to_owned(),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::{Config, Endpoint, Secrets, Suggest};
-use fleet::listener::{Bind, KeyKind, Listeners, Opening, Pace, Simulation};
+use fleet::listener::{Bind, KeyKind, ListenOptions, Listeners, Pace, Simulation};
 use fleet::scenario::Scenario;
 use fleet::{Fleet, HostId};
 use futures_util::future::BoxFuture;
@@ -88,7 +88,7 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
     let (loaded, _) = rehearse::configuration(world, &arguments.cluster).await?;
     configuration::report_warnings(world, &loaded);
     let mut config = loaded.config;
-    let bind = arguments.bind.map_or(Bind::EachItsOwn, Bind::All);
+    let bind = arguments.bind.map_or(Bind::PerHost, Bind::All);
     name_listeners(&mut config, bind);
     let scenario = rehearse::scenario(world, arguments.scenario.as_deref()).await?;
     let listener = take_directory(&files).await?;
@@ -121,11 +121,11 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
         }
     }
     let (notes, mut received) = unbounded_channel();
-    let opening = Opening {
+    let opening = ListenOptions {
         bind,
         port: arguments.port,
         most: arguments.connections,
-        most_of_host: arguments.connections,
+        max_per_host: arguments.connections,
         has_certificates: false,
         kinds: vec![KeyKind::Ed25519, KeyKind::Ecdsa],
         apis: apis(&config, &built),
@@ -453,7 +453,7 @@ async fn inject(world: &mut World, arguments: &FleetInjectArguments) -> Result<u
 
 fn event_of(arguments: &FleetInjectArguments) -> Result<Value, CliError> {
     if let Err(error) =
-        serde_json::from_value::<fleet::scenario::What>(arguments.fault.as_str().into())
+        serde_json::from_value::<fleet::scenario::EventKind>(arguments.fault.as_str().into())
     {
         return Err(CliError::Usage(format!("unknown fault: {error}")));
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use config::{Code, Config, Diagnostic, Loaded, Reads, Secrets, Suggest};
 use fleet::scenario::{Position, Scenario};
 use product::discovery::snapshot::Snapshot;
-use rehearsal::{Place, Problem, Summary, Tape, Watch, copied};
+use rehearsal::{EventRecorder, Place, Problem, Summary, Watch, copied};
 use report::errors;
 use report::phrases::count;
 use report::terminal::Size;
@@ -543,7 +543,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     if let Err(error) = scenario.apply(&fleet) {
         return Err(CliError::Usage(format!("invalid scenario: {error}")));
     }
-    let tape = Tape::default();
+    let recorder = EventRecorder::default();
     let watch = Watch::start(&fleet, job.config.mke.controller_port());
     let mut world = simulate::world(
         &fleet,
@@ -559,11 +559,11 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     world.run_id = job.run_id;
     world.color = job.color;
     world.terminal_size = job.terminal_size;
-    world.listeners.push(Arc::new(tape.clone()));
+    world.listeners.push(Arc::new(recorder.clone()));
     let words: Vec<std::ffi::OsString> = words.iter().map(Into::into).collect();
     let judge = simulate::judge(&fleet, &mut world);
     let status = crate::run(world, words).await;
-    let mut summary = rehearsal::summarise(&fleet, &tape, &watch, started.elapsed());
+    let mut summary = rehearsal::summarise(&fleet, &recorder, &watch, started.elapsed());
     let occurred = scenario.events.iter();
     let occurred = occurred.filter(|event| event.has_come(&fleet, start));
     summary.add_killed(&fleet, &watch, occurred);

@@ -5,8 +5,8 @@ use std::time::Duration;
 use fleet::HostId;
 use fleet::daemon::mke::https::sessions;
 use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 
 use crate::site::{Site, assert_has, settle};
 use crate::{CONFIG, PASSWORD, bare, run};
@@ -137,9 +137,9 @@ async fn a_drain_logs_in_again_if_its_session_was_deleted() {
 async fn hide_kubernetes(site: &Site) {
     for path in ["/api/v1", "/api/v1/nodes", "/api/v1/nodes/w1"] {
         let text = "404 page not found".to_owned();
-        let blow = Blow::ApiAnswers(path.to_owned(), ApiAnswer { status: 404, text }, None);
-        let now = When::At(site.fleet.elapsed());
-        site.fleet.plan_blow(MANAGER, now, blow);
+        let fault = Fault::ApiAnswers(path.to_owned(), ApiResponse { status: 404, text }, None);
+        let now = Trigger::At(site.fleet.elapsed());
+        site.fleet.schedule_fault(MANAGER, now, fault);
     }
     settle().await;
 }

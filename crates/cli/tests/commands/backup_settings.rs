@@ -1,6 +1,6 @@
 //! Tests `spec.backup`, and follows the guide for scheduled backups.
 
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 
 use super::*;
 use crate::backup::backups;
@@ -224,9 +224,9 @@ async fn rehearsal_uses_neither_the_directory_nor_the_passphrase() {
 async fn a_leader_with_a_full_disk_blocks_neither_backup_nor_roll() {
     let site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
     site.make_leader("m1");
-    let now = When::At(site.fleet.elapsed());
+    let now = Trigger::At(site.fleet.elapsed());
     site.fleet
-        .plan_blow(site.id("m1"), now, Blow::FillDisk(None));
+        .schedule_fault(site.id("m1"), now, Fault::FillDisk(None));
     settle().await;
 
     let ran = site.expect("backup", 0).await;

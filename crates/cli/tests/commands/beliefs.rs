@@ -3,8 +3,8 @@
 
 use fake_mke::quirk::Quirk;
 use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 use product::vendor::ASSUMPTIONS;
 
 use super::site::{Site, assert_has, settle};
@@ -159,13 +159,13 @@ async fn an_upgrade_needs_neither_help_nor_logout_nor_a_known_backup() {
     site.fleet.set_quirk(Quirk::HelpOmitsFlags, true);
     site.fleet.set_quirk(Quirk::BackupNotRecognised, true);
     site.fleet.set_quirk(Quirk::NoUpgradeChecks, true);
-    let missing = ApiAnswer {
+    let missing = ApiResponse {
         status: 404,
         text: String::new(),
     };
-    let blow = Blow::ApiAnswers("/id/logout".to_owned(), missing, None);
+    let fault = Fault::ApiAnswers("/id/logout".to_owned(), missing, None);
     site.fleet
-        .plan_blow(site.id("m1"), When::At(site.fleet.elapsed()), blow);
+        .schedule_fault(site.id("m1"), Trigger::At(site.fleet.elapsed()), fault);
 
     let ran = site.expect("apply", 0).await;
 
@@ -209,13 +209,13 @@ async fn an_unreadable_help_does_not_prove_that_the_upgrade_has_no_checks() {
 async fn an_unusable_client_bundle_is_not_downloaded_again() {
     let site = outdated(&["m1", "w1"]).await;
     site.fleet.set_quirk(Quirk::KubernetesRejectsToken, true);
-    let answer = ApiAnswer {
+    let answer = ApiResponse {
         status: 200,
         text: "not an archive".to_owned(),
     };
-    let blow = Blow::ApiAnswers("/api/clientbundle".to_owned(), answer, None);
+    let fault = Fault::ApiAnswers("/api/clientbundle".to_owned(), answer, None);
     site.fleet
-        .plan_blow(site.id("m1"), When::At(site.fleet.elapsed()), blow);
+        .schedule_fault(site.id("m1"), Trigger::At(site.fleet.elapsed()), fault);
 
     let refused = site.expect_refusal("apply", "pass `--force-drain`").await;
 

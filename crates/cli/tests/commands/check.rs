@@ -1,25 +1,25 @@
 //! Tests `check ssh`, and how other commands report the same access problems.
 
-use fleet::access::{TROUBLES, Trouble};
+use fleet::access::{ACCESS_FAULTS, AccessFault};
 
 use super::*;
 
 /// Returns the expected finding class for an access problem, and whether a run still succeeds.
-fn expected(trouble: Trouble) -> (&'static str, bool) {
+fn expected(trouble: AccessFault) -> (&'static str, bool) {
     match trouble {
-        Trouble::Refused => ("refused", false),
-        Trouble::Filtered => ("timed-out", false),
-        Trouble::Reset => ("reset", false),
-        Trouble::Silent => ("no-banner", false),
-        Trouble::LoginRefused => ("login", false),
-        Trouble::HostKeyChanged => ("host-key-changed", false),
-        Trouble::SudoPassword | Trouble::Requiretty => ("no-root", false),
-        Trouble::ShellGreets => ("greeting", true),
-        Trouble::ShellEnds => ("no-shell", false),
-        Trouble::OneSession | Trouble::TwoSessions => ("max-sessions", true),
-        Trouble::ReadOnlyHome => ("read-only-home", true),
-        Trouble::NoexecTmp => ("noexec", true),
-        Trouble::NoForwarding => ("forwarding-refused", false),
+        AccessFault::Refused => ("refused", false),
+        AccessFault::Filtered => ("timed-out", false),
+        AccessFault::Reset => ("reset", false),
+        AccessFault::Silent => ("no-banner", false),
+        AccessFault::LoginRefused => ("login", false),
+        AccessFault::HostKeyChanged => ("host-key-changed", false),
+        AccessFault::SudoPassword | AccessFault::Requiretty => ("no-root", false),
+        AccessFault::ShellGreets => ("greeting", true),
+        AccessFault::ShellEnds => ("no-shell", false),
+        AccessFault::OneSession | AccessFault::TwoSessions => ("max-sessions", true),
+        AccessFault::ReadOnlyHome => ("read-only-home", true),
+        AccessFault::NoexecTmp => ("noexec", true),
+        AccessFault::NoForwarding => ("forwarding-refused", false),
     }
 }
 
@@ -66,10 +66,10 @@ async fn healthy_hosts_are_listed_with_connection_details() {
 
 #[tokio::test(start_paused = true)]
 async fn each_access_problem_is_reported_with_a_hint_and_changes_nothing() {
-    for trouble in TROUBLES {
+    for trouble in ACCESS_FAULTS {
         let (class, succeeds) = expected(*trouble);
         let hosts = bare();
-        let at = usize::from(*trouble != Trouble::NoForwarding);
+        let at = usize::from(*trouble != AccessFault::NoForwarding);
         hosts.trouble(HostId(at), *trouble, true);
         let before = hosts.snapshots();
         let config = behind_a_bastion();
@@ -96,15 +96,15 @@ async fn each_access_problem_is_reported_with_a_hint_and_changes_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn apply_succeeds_after_the_access_problem_is_fixed() {
-    for trouble in TROUBLES.iter().filter(|it| !expected(**it).1) {
+    for trouble in ACCESS_FAULTS.iter().filter(|it| !expected(**it).1) {
         let hosts = bare();
-        let at = usize::from(*trouble != Trouble::NoForwarding);
+        let at = usize::from(*trouble != AccessFault::NoForwarding);
         hosts.trouble(HostId(at), *trouble, true);
         let config = behind_a_bastion();
 
         let first = run(&hosts, &config, "apply").await;
         let (_, changes) = sent(&hosts);
-        hosts.end_troubles();
+        hosts.clear_access_faults();
         let second = run(&hosts, &config, "apply").await;
 
         assert_eq!(
@@ -126,7 +126,7 @@ async fn unreachable_subnet_is_reported_as_one_error() {
         spec.login = "lab".to_owned();
         let host = fleet.add_host(&spec).unwrap();
         if number > 3 {
-            fleet.trouble(host, Trouble::Filtered, true);
+            fleet.trouble(host, AccessFault::Filtered, true);
         }
         let role = if number <= 3 { "manager" } else { "worker" };
         rows.push_str(&format!(
@@ -156,7 +156,7 @@ async fn unreachable_subnet_is_reported_as_one_error() {
 /// Ubuntu 26.04 uses sudo-rs, which prints different messages and does not support `requiretty`.
 #[tokio::test(start_paused = true)]
 async fn sudo_rs_password_prompt_is_reported_with_a_hint() {
-    for (trouble, status) in [(Trouble::SudoPassword, 1), (Trouble::Requiretty, 0)] {
+    for (trouble, status) in [(AccessFault::SudoPassword, 1), (AccessFault::Requiretty, 0)] {
         let fleet = empty_fleet();
         let mut spec = HostSpec::new("m1", [10, 77, 1, 1].into());
         "lab".clone_into(&mut spec.login);
@@ -181,7 +181,7 @@ async fn sudo_rs_password_prompt_is_reported_with_a_hint() {
 #[tokio::test(start_paused = true)]
 async fn hanging_host_times_out_and_reports_the_stage() {
     let hosts = bare();
-    hosts.plan_verdict(HostId(1), 1, fleet::fault::Verdict::Hang);
+    hosts.schedule_command_fault(HostId(1), 1, fleet::fault::CommandFault::Hang);
     let started = tokio::time::Instant::now();
 
     let ran = run(&hosts, CONFIG, "check ssh --timeout 20s").await;

@@ -1,8 +1,8 @@
 //! Tests `client-config` on simulated clusters: failover between managers, and the client bundles
 //! and kubeconfig files that it writes.
 
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -163,12 +163,12 @@ async fn fails_over_if_a_manager_is_down() {
 /// Makes the given managers respond to client bundle requests with `status` and `text`.
 async fn answer(hosts: &Fleet, managers: &[usize], status: u16, text: &str) {
     for id in managers {
-        let answer = ApiAnswer {
+        let answer = ApiResponse {
             status,
             text: text.to_owned(),
         };
-        let blow = Blow::ApiAnswers("/api/clientbundle".to_owned(), answer, None);
-        hosts.plan_blow(HostId(*id), When::At(hosts.elapsed()), blow);
+        let fault = Fault::ApiAnswers("/api/clientbundle".to_owned(), answer, None);
+        hosts.schedule_fault(HostId(*id), Trigger::At(hosts.elapsed()), fault);
     }
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
 }
@@ -415,7 +415,11 @@ async fn new_bundle_replaces_all_old_files() {
 #[tokio::test(start_paused = true)]
 async fn unresponsive_engine_times_out() {
     let hosts = installed().await;
-    hosts.plan_blow(HostId(0), When::At(hosts.elapsed()), Blow::HangEngine(None));
+    hosts.schedule_fault(
+        HostId(0),
+        Trigger::At(hosts.elapsed()),
+        Fault::HangEngine(None),
+    );
     tokio::time::sleep(Duration::from_secs(1)).await;
 
     let ran = run(&hosts, CONFIG, "client-config").await;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use fleet::access::Trouble;
+use fleet::access::AccessFault;
 use fleet::build::HostSpec;
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
@@ -40,8 +40,8 @@ async fn three_managers() -> (Fleet, String) {
     })
 }
 
-pub(super) async fn strike(hosts: &Fleet, host: usize, blow: Blow) {
-    hosts.plan_blow(HostId(host), When::At(hosts.elapsed()), blow);
+pub(super) async fn inject(hosts: &Fleet, host: usize, fault: Fault) {
+    hosts.schedule_fault(HostId(host), Trigger::At(hosts.elapsed()), fault);
     tokio::time::sleep(Duration::from_secs(1)).await;
 }
 
@@ -50,7 +50,7 @@ async fn waits_for_a_leader_election_or_reports_it() {
     let mut seen = [0, 0];
     for wait in [0, 4, 8, 30] {
         let (hosts, config) = three_managers().await;
-        strike(&hosts, 0, Blow::KillEngine).await;
+        inject(&hosts, 0, Fault::KillEngine).await;
         tokio::time::sleep(Duration::from_secs(wait)).await;
         let started = hosts.elapsed();
 
@@ -77,14 +77,14 @@ async fn waits_for_a_leader_election_or_reports_it() {
 #[tokio::test(start_paused = true)]
 async fn host_table_needs_few_programs() {
     let mut transcripts = Vec::new();
-    for (hosts, blow) in [
+    for (hosts, fault) in [
         (bare(), None),
         (installed().await, None),
-        (installed().await, Some(Blow::BreakEngine(None))),
-        (installed().await, Some(Blow::HangEngine(None))),
+        (installed().await, Some(Fault::BreakEngine(None))),
+        (installed().await, Some(Fault::HangEngine(None))),
     ] {
-        if let Some(blow) = blow {
-            strike(&hosts, 1, blow).await;
+        if let Some(fault) = fault {
+            inject(&hosts, 1, fault).await;
         }
         hosts.keep_command_lines();
 
@@ -105,7 +105,7 @@ async fn host_table_needs_few_programs() {
 async fn lost_quorum_is_an_error() {
     let (hosts, config) = three_managers().await;
     for host in [2, 3] {
-        strike(&hosts, host, Blow::BreakEngine(None)).await;
+        inject(&hosts, host, Fault::BreakEngine(None)).await;
     }
 
     for report in REPORTS {
@@ -126,7 +126,12 @@ async fn lost_quorum_is_an_error() {
 async fn partitioned_managers_are_not_mistaken_for_a_partial_install() {
     let (hosts, config) = three_managers().await;
     for (host, other) in [(0, 2), (0, 3), (2, 3)] {
-        strike(&hosts, host, Blow::Part(HostId(host), HostId(other), None)).await;
+        inject(
+            &hosts,
+            host,
+            Fault::Partition(HostId(host), HostId(other), None),
+        )
+        .await;
     }
     tokio::time::sleep(Duration::from_secs(60)).await;
 
@@ -143,7 +148,7 @@ async fn partitioned_managers_are_not_mistaken_for_a_partial_install() {
 #[tokio::test(start_paused = true)]
 async fn fails_if_no_manager_engine_responds() {
     let hosts = installed().await;
-    strike(&hosts, 0, Blow::BreakEngine(None)).await;
+    inject(&hosts, 0, Fault::BreakEngine(None)).await;
 
     for report in REPORTS {
         let ran = run(&hosts, CONFIG, report).await;
@@ -161,9 +166,9 @@ async fn fails_if_no_manager_engine_responds() {
 async fn missing_sudo_is_not_reported_as_an_unresponsive_engine() {
     let mut transcripts = Vec::new();
     for (host, trouble) in [
-        (1, Trouble::SudoPassword),
-        (0, Trouble::SudoPassword),
-        (1, Trouble::Requiretty),
+        (1, AccessFault::SudoPassword),
+        (0, AccessFault::SudoPassword),
+        (1, AccessFault::Requiretty),
     ] {
         let hosts = installed().await;
         hosts.trouble(HostId(host), trouble, true);

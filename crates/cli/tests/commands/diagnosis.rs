@@ -1,10 +1,10 @@
 //! Tests states that look like others, and the preconditions of roles and of steps that reach all nodes.
 
-use fleet::access::Trouble;
-use fleet::fault::Blow;
+use fleet::access::AccessFault;
+use fleet::fault::Fault;
 use serde_json::Value;
 
-use super::describe::strike;
+use super::describe::inject;
 use super::site::{Site, assert_has, settle};
 
 const THREE: &[&str] = &["m1", "m2", "m3", "w1"];
@@ -35,10 +35,10 @@ async fn disown(site: &mut Site, name: &'static str) {
 async fn a_refused_login_is_reported_once_and_leaves_the_cluster_unknown() {
     let site = Site::installed(THREE, &[]).await;
     for name in &THREE[..3] {
-        strike(
+        inject(
             &site.fleet,
             site.id(name).0,
-            Blow::Access(Trouble::LoginRefused, None),
+            Fault::Access(AccessFault::LoginRefused, None),
         )
         .await;
     }
@@ -76,10 +76,10 @@ async fn a_manager_that_is_cut_off_counts_as_down_but_can_be_rebooted() {
     let site = Site::installed(THREE, &[]).await;
     let victim = site.id("m3");
     for other in ["m1", "m2"] {
-        strike(
+        inject(
             &site.fleet,
             victim.0,
-            Blow::Part(victim, site.id(other), None),
+            Fault::Partition(victim, site.id(other), None),
         )
         .await;
     }
@@ -101,10 +101,10 @@ async fn a_manager_that_is_cut_off_counts_as_down_but_can_be_rebooted() {
 async fn a_worker_that_is_cut_off_is_not_told_to_start() {
     let site = Site::installed(PAIR, &[]).await;
     let victim = site.id("w1");
-    strike(
+    inject(
         &site.fleet,
         victim.0,
-        Blow::Part(victim, site.id("m1"), None),
+        Fault::Partition(victim, site.id("m1"), None),
     )
     .await;
     settle().await;
@@ -119,7 +119,7 @@ async fn a_worker_that_is_cut_off_is_not_told_to_start() {
 async fn a_failed_promotion_is_not_taken_for_a_forced_swarm() {
     let mut site = Site::installed(PAIR, &[]).await;
     site.fleet.host(site.id("w1"), |host| {
-        host.ports.wall.drop.push("2377".parse().unwrap())
+        host.ports.firewall.drop.push("2377".parse().unwrap())
     });
     site.on(
         "m1",
@@ -143,7 +143,7 @@ async fn a_promotion_has_the_checks_of_a_new_manager() {
     let worker = site.id("w1");
     site.fleet.host(worker, |host| {
         host.hardware.memory_kib = 4 << 20;
-        host.ports.wall.drop.push("2377".parse().unwrap());
+        host.ports.firewall.drop.push("2377".parse().unwrap());
     });
 
     let ran = site.expect("apply --change-roles", 1).await;
@@ -248,8 +248,8 @@ async fn protect_refuses_an_empty_mke_in_place_of_one_with_backups() {
 #[tokio::test(start_paused = true)]
 async fn managers_whose_login_shell_fails_are_not_lost() {
     let site = Site::installed(PAIR, &[]).await;
-    let blow = Blow::Access(Trouble::ShellEnds, None);
-    strike(&site.fleet, site.id("m1").0, blow).await;
+    let fault = Fault::Access(AccessFault::ShellEnds, None);
+    inject(&site.fleet, site.id("m1").0, fault).await;
 
     let status = unhealthy(&site).await;
 

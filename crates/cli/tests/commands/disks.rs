@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 use fleet::{Fleet, HostId};
 
 use crate::{CONFIG, bare, installed, run, sent};
@@ -10,7 +10,7 @@ use crate::{CONFIG, bare, installed, run, sent};
 const WORKER: HostId = HostId(1);
 
 async fn fill(hosts: &Fleet, host: HostId) {
-    hosts.plan_blow(host, When::At(hosts.elapsed()), Blow::FillDisk(None));
+    hosts.schedule_fault(host, Trigger::At(hosts.elapsed()), Fault::FillDisk(None));
     tokio::time::sleep(Duration::from_secs(1)).await;
 }
 

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 use fleet::{Fleet, HostId};
 
 use crate::cleanups::assert_succeeds;
@@ -30,8 +30,8 @@ fn is_cordoned(hosts: &Fleet) -> bool {
 
 fn answer(hosts: &Fleet, path: &str, status: u16, time: Option<Duration>) {
     let text = "<html>".to_owned();
-    let blow = Blow::ApiAnswers(path.to_owned(), ApiAnswer { status, text }, time);
-    hosts.plan_blow(MANAGER, When::At(hosts.elapsed()), blow);
+    let fault = Fault::ApiAnswers(path.to_owned(), ApiResponse { status, text }, time);
+    hosts.schedule_fault(MANAGER, Trigger::At(hosts.elapsed()), fault);
 }
 
 #[tokio::test(start_paused = true)]

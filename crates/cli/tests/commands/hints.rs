@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{LazyLock, Mutex};
 
 use config::{KeptFlags, Suggest};
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 use regex::Regex;
 
 use crate::backup_proof::{REMOVE_FAULT, faulty_docker};
@@ -165,9 +165,9 @@ async fn pasted_hint_finishes_a_failed_restore() {
     let restore = format!("launchpad restore '{}' --yes {FLAGS}", ran.stdout.trim());
     site.on("m1", "docker service rm ucp-agent").await;
     let fails = [("UCP_SIM_FAIL".to_owned(), "no space left".to_owned())];
-    let now = When::At(site.fleet.elapsed());
+    let now = Trigger::At(site.fleet.elapsed());
     site.fleet
-        .plan_blow(site.id("m1"), now, Blow::Bootstrapper(fails.into()));
+        .schedule_fault(site.id("m1"), now, Fault::Bootstrapper(fails.into()));
     let ran = paste(&site, ran, &restore, 1).await;
 
     let ran = paste(&site, ran, &format!("launchpad apply {FLAGS}"), 1).await;

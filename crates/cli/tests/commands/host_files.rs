@@ -1,6 +1,6 @@
 //! Tests `files` of hosts.
 
-use fleet::fault::Blow;
+use fleet::fault::Fault;
 
 use super::*;
 use crate::site::{Site, assert_has};
@@ -204,8 +204,8 @@ async fn a_saved_plan_pins_the_content() {
 async fn new_hosts_pull_from_a_registry_whose_ca_is_in_files() {
     let hosts = bare();
     hosts.add_registry("registry.lab:5000");
-    let authority = Blow::SiteOwnAuthority("registry.lab".to_owned());
-    hosts.strike(HostId(0), authority).await;
+    let authority = Fault::SiteOwnAuthority("registry.lab".to_owned());
+    hosts.inject(HostId(0), authority).await;
     let config = format!("{CONFIG}    imageRepo: registry.lab:5000/mirantis\n");
     let files = "{dst: '/etc/docker/certs.d/registry.lab:5000/ca.crt', src: ca.crt}";
     let given = with_local(&[("ca.crt", hosts.registry_authority().unwrap().as_bytes())]);

@@ -1,7 +1,7 @@
 //! Tests upgrades with workers that an administrator has paused or drained, and with workers that
 //! missed an upgrade of MKE.
 
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 
 use crate::failed_queries::fail_program;
 use crate::site::{Site, assert_has, settle};
@@ -105,9 +105,9 @@ async fn worker_with_an_old_release_is_found_without_the_hold_label() {
         "docker rmi $(docker images -q --filter 'reference=*/*:3.8.12')",
     )
     .await;
-    let outage = Blow::SiteDown("docker.io".to_owned(), None);
-    let now = When::At(site.fleet.elapsed());
-    site.fleet.plan_blow(site.id("w1"), now, outage);
+    let outage = Fault::SiteDown("docker.io".to_owned(), None);
+    let now = Trigger::At(site.fleet.elapsed());
+    site.fleet.schedule_fault(site.id("w1"), now, outage);
     settle().await;
     site.on("m1", RELEASE).await;
     settle().await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fleet::fault::Blow;
+use fleet::fault::Fault;
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
@@ -108,7 +108,9 @@ async fn a_joined_replica_is_kept_if_the_health_check_times_out() {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
         let time = Some(Duration::from_mins(15));
-        watched.strike(FIRST, Blow::Part(FIRST, SECOND, time)).await;
+        watched
+            .inject(FIRST, Fault::Partition(FIRST, SECOND, time))
+            .await;
     });
 
     let failed = run(&fleet, CONFIG, "apply").await;

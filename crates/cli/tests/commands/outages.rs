@@ -1,7 +1,7 @@
 //! Tests that failures of managers end a run soon, and that one more run is enough.
 
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 
 use super::site::{Site, assert_has, settle};
 use super::*;
@@ -17,7 +17,7 @@ async fn reboot_at(hosts: &Fleet, config: &str, point: &str) -> Ran {
         while hosts.run_script(HostId(0), is_held).await != 0 {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        hosts.plan_blow(HostId(0), When::At(hosts.elapsed()), Blow::Reboot);
+        hosts.schedule_fault(HostId(0), Trigger::At(hosts.elapsed()), Fault::Reboot);
     };
     let (ran, ()) = tokio::join!(run(hosts, config, "apply"), reboot);
     assert_eq!(ran.status, 1, "{}", ran.stderr);
@@ -64,13 +64,13 @@ async fn one_run_upgrades_mke_after_a_power_loss() {
 
 /// Makes the health endpoint of a manager fail from now on.
 fn break_api(site: &Site, name: &str) {
-    let answer = ApiAnswer {
+    let answer = ApiResponse {
         status: 500,
         text: "unhealthy".to_owned(),
     };
-    let blow = Blow::ApiAnswers("/_ping".to_owned(), answer, None);
-    let now = When::At(site.fleet.elapsed());
-    site.fleet.plan_blow(site.id(name), now, blow);
+    let fault = Fault::ApiAnswers("/_ping".to_owned(), answer, None);
+    let now = Trigger::At(site.fleet.elapsed());
+    site.fleet.schedule_fault(site.id(name), now, fault);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
 //! Tests `check ports`, and the port check that runs before hosts join.
 
-use fleet::port::Wall;
+use fleet::port::Firewall;
 
 use super::*;
 
@@ -17,16 +17,16 @@ fn three() -> (Fleet, String) {
     (hosts, config)
 }
 
-fn wall(text: &str, rejects: bool) -> Wall {
+fn wall(text: &str, rejects: bool) -> Firewall {
     let ports = text.split(' ').map(|port| port.parse().unwrap()).collect();
     match rejects {
-        true => Wall {
+        true => Firewall {
             reject: ports,
-            ..Wall::default()
+            ..Firewall::default()
         },
-        false => Wall {
+        false => Firewall {
             drop: ports,
-            ..Wall::default()
+            ..Firewall::default()
         },
     }
 }
@@ -55,8 +55,8 @@ async fn open_ports_pass_and_the_check_leaves_hosts_unchanged() {
 #[tokio::test(start_paused = true)]
 async fn blocked_port_is_reported_with_the_affected_hosts() {
     let (hosts, config) = three();
-    hosts.set_wall(HostId(1), wall("4789/udp 7946/tcp", false));
-    hosts.set_wall(HostId(0), wall("2377/tcp", true));
+    hosts.set_firewall(HostId(1), wall("4789/udp 7946/tcp", false));
+    hosts.set_firewall(HostId(0), wall("2377/tcp", true));
 
     let table = run(&hosts, &config, "check ports").await;
     let ran = run(&hosts, &config, "check ports --output json").await;
@@ -93,8 +93,8 @@ async fn port_in_use_is_not_reported_as_closed() {
 #[tokio::test(start_paused = true)]
 async fn unreachable_host_does_not_prevent_checking_the_others() {
     let (hosts, config) = three();
-    hosts.trouble(HostId(2), fleet::access::Trouble::Refused, true);
-    hosts.set_wall(HostId(1), wall("4789/udp", false));
+    hosts.trouble(HostId(2), fleet::access::AccessFault::Refused, true);
+    hosts.set_firewall(HostId(1), wall("4789/udp", false));
 
     let ran = run(&hosts, &config, "check ports --output json").await;
 
@@ -112,7 +112,7 @@ async fn checks_the_ports_of_a_running_cluster() {
     assert_eq!(applied.status, 0, "{}", applied.stderr);
 
     let good = run(&hosts, &config, "check ports").await;
-    hosts.set_wall(HostId(0), wall("2377/tcp", false));
+    hosts.set_firewall(HostId(0), wall("2377/tcp", false));
     let bad = run(&hosts, &config, "check ports").await;
 
     assert_eq!(good.status, 0, "{}{}", good.stdout, good.stderr);
@@ -124,13 +124,13 @@ async fn checks_the_ports_of_a_running_cluster() {
 #[tokio::test(start_paused = true)]
 async fn closed_port_stops_the_first_apply_before_engines_are_installed() {
     let (hosts, config) = three();
-    hosts.set_wall(HostId(1), wall("4789/udp", false));
-    hosts.set_wall(HostId(2), wall("4789/udp", false));
+    hosts.set_firewall(HostId(1), wall("4789/udp", false));
+    hosts.set_firewall(HostId(2), wall("4789/udp", false));
 
     let closed = run(&hosts, &config, "apply").await;
     let engines = hosts.running_engines();
-    hosts.set_wall(HostId(1), Wall::default());
-    hosts.set_wall(HostId(2), Wall::default());
+    hosts.set_firewall(HostId(1), Firewall::default());
+    hosts.set_firewall(HostId(2), Firewall::default());
     let open = run(&hosts, &config, "apply").await;
     let again = run(&hosts, &config, "plan").await;
 

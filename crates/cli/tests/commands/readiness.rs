@@ -1,8 +1,8 @@
 //! Tests that commands wait until MKE has a node ready, and that `status` reports its view.
 
 use fake_mke::quirk::Quirk;
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 use tokio::time::Instant;
 
 use super::site::{Site, assert_has, settle};
@@ -23,9 +23,9 @@ fn remove_credentials(site: &mut Site) {
 
 async fn answer_nodes(site: &Site, status: u16, text: &str) {
     let text = text.to_owned();
-    let blow = Blow::ApiAnswers("/nodes".to_owned(), ApiAnswer { status, text }, None);
-    let now = When::At(site.fleet.elapsed());
-    site.fleet.plan_blow(site.id("m1"), now, blow);
+    let fault = Fault::ApiAnswers("/nodes".to_owned(), ApiResponse { status, text }, None);
+    let now = Trigger::At(site.fleet.elapsed());
+    site.fleet.schedule_fault(site.id("m1"), now, fault);
     settle().await;
 }
 
@@ -193,9 +193,9 @@ async fn status_says_that_it_cannot_ask_mke_without_credentials() {
 #[tokio::test(start_paused = true)]
 async fn status_names_its_own_timeout_as_a_cause() {
     let site = Site::installed(&["m1", "w1"], &[]).await;
-    let hang = fleet::fault::Verdict::Hang;
+    let hang = fleet::fault::CommandFault::Hang;
     site.fleet.forget_counts();
-    site.fleet.plan_verdict(site.id("w1"), 1, hang);
+    site.fleet.schedule_command_fault(site.id("w1"), 1, hang);
     let started = Instant::now();
 
     let ran = site.expect("status", 1).await;

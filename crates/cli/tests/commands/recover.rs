@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fleet::fault::Verdict;
+use fleet::fault::CommandFault;
 use fleet::scenario::Scenario;
 use insta::assert_snapshot;
 use serde_json::Value;
@@ -418,7 +418,7 @@ async fn a_failed_query_does_not_end_the_wait_for_mke() {
     fail_pings(&site, "m1", Some(Duration::from_secs(240))).await;
     let (status, said) = (1, "cannot fork".to_owned());
     site.fleet
-        .plan_verdict(site.id("m1"), 8, Verdict::Fail { status, said });
+        .schedule_command_fault(site.id("m1"), 8, CommandFault::Fail { status, said });
 
     let ran = site.expect(RECOVER, 0).await;
     site.expect("recover --lost m2,m3 --dry-run", 0).await;

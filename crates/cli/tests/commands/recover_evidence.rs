@@ -1,6 +1,6 @@
 //! Tests what `recover` requires before it forces a swarm, what it keeps, and the names that it accepts.
 
-use fleet::access::Trouble;
+use fleet::access::AccessFault;
 use fleet::scenario::Scenario;
 
 use crate::restore::Backup;
@@ -55,7 +55,7 @@ async fn refuses_if_a_worker_reaches_managers_that_reject_the_login() {
     Scenario::parse(events).unwrap().apply(&site.fleet).unwrap();
     for name in ["m2", "m3"] {
         site.fleet
-            .trouble(site.id(name), Trouble::LoginRefused, true);
+            .trouble(site.id(name), AccessFault::LoginRefused, true);
     }
     settle().await;
 

@@ -1,6 +1,6 @@
 //! Tests private registries: certificates, credentials, rate limits and the timing of pulls.
 
-use fleet::fault::Blow;
+use fleet::fault::Fault;
 
 use super::*;
 
@@ -34,8 +34,8 @@ pub(super) async fn run_with(
 async fn untrusted_registry_works_after_its_ca_is_uploaded() {
     let hosts = bare();
     hosts.add_registry(REGISTRY);
-    let authority = Blow::SiteOwnAuthority("registry.lab".to_owned());
-    hosts.strike(HostId(0), authority).await;
+    let authority = Fault::SiteOwnAuthority("registry.lab".to_owned());
+    hosts.inject(HostId(0), authority).await;
 
     let refused = run(&hosts, &config(), "apply").await;
 
@@ -84,9 +84,9 @@ async fn rate_limited_pulls_are_retried_for_a_limited_time() {
         let hosts = bare();
         hosts.add_registry(REGISTRY);
         let time = Duration::from_secs(minutes * 60);
-        let limit = Blow::SiteLimits("registry.lab".to_owned(), 3, Some(time));
+        let limit = Fault::SiteLimits("registry.lab".to_owned(), 3, Some(time));
         let limits = hosts.clone();
-        let limited = tokio::spawn(async move { limits.strike(HostId(0), limit).await });
+        let limited = tokio::spawn(async move { limits.inject(HostId(0), limit).await });
 
         let ran = run(&hosts, &config(), "apply").await;
 

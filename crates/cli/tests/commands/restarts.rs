@@ -1,6 +1,6 @@
 //! Tests `spec.update.drain`, which decides whether workers are drained for a changed setting.
 
-use fleet::engine::swarm::history::Happening;
+use fleet::engine::swarm::history::SwarmEvent;
 use fleet::engine::swarm::node::Availability;
 
 use super::*;
@@ -15,9 +15,9 @@ pub(crate) fn history(site: &Site, name: &str) -> Vec<&'static str> {
         let node = world.engine(site.id(name)).membership.clone().unwrap().node;
         let own = world.swarm(0).history.iter().filter(|one| one.node == node);
         own.filter_map(|one| match one.what {
-            Happening::AvailabilitySet(Availability::Drain) => Some("drained"),
-            Happening::AvailabilitySet(_) => Some("active"),
-            Happening::Stopped => Some("stopped"),
+            SwarmEvent::AvailabilitySet(Availability::Drain) => Some("drained"),
+            SwarmEvent::AvailabilitySet(_) => Some("active"),
+            SwarmEvent::Stopped => Some("stopped"),
             _ => None,
         })
         .collect()

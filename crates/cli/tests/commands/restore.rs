@@ -4,9 +4,9 @@ use std::io::Write as _;
 use std::os::fd::AsRawFd as _;
 use std::path::PathBuf;
 
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
-use fleet::port::Wall;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
+use fleet::port::Firewall;
 use insta::assert_snapshot;
 
 use crate::backup_files::open_with_gpg;
@@ -143,9 +143,9 @@ async fn apply_installs_no_empty_mke_after_a_failed_restore() {
     let backup = Backup::of(&site, "backup").await;
     site.on("m1", "docker service rm ucp-agent").await;
     let fails = [("UCP_SIM_FAIL".to_owned(), "no space left".to_owned())];
-    let now = When::At(site.fleet.elapsed());
+    let now = Trigger::At(site.fleet.elapsed());
     site.fleet
-        .plan_blow(site.id("m1"), now, Blow::Bootstrapper(fails.into()));
+        .schedule_fault(site.id("m1"), now, Fault::Bootstrapper(fails.into()));
 
     let failed = site.expect(&backup.restore("--yes"), 1).await;
     let refused = site.expect_refusal("apply", "has not finished").await;
@@ -297,9 +297,9 @@ async fn an_upgrade_does_not_rely_on_the_backup_of_a_replaced_mke() {
 /// Makes MKE on a manager report that it is unhealthy, for ever without `time`.
 pub(crate) async fn fail_pings(site: &Site, name: &str, time: Option<std::time::Duration>) {
     let (status, text) = (500, "no".to_owned());
-    let blow = Blow::ApiAnswers("/_ping".into(), ApiAnswer { status, text }, time);
-    let now = When::At(site.fleet.elapsed());
-    site.fleet.plan_blow(site.id(name), now, blow);
+    let fault = Fault::ApiAnswers("/_ping".into(), ApiResponse { status, text }, time);
+    let now = Trigger::At(site.fleet.elapsed());
+    site.fleet.schedule_fault(site.id(name), now, fault);
     settle().await;
 }
 
@@ -323,11 +323,11 @@ async fn checks_new_hosts_as_apply_does() {
     let backup = Backup::of(&site, "backup").await;
     let restore = backup.restore("--yes");
     site.hosts = [("m2", ""), ("w1", "")].into();
-    let wall = Wall {
+    let wall = Firewall {
         reject: ["2377/tcp".parse().unwrap()].into_iter().collect(),
-        ..Wall::default()
+        ..Firewall::default()
     };
-    site.fleet.set_wall(site.id("m2"), wall);
+    site.fleet.set_firewall(site.id("m2"), wall);
 
     let closed = site.expect(&restore, 1).await;
     site.fleet

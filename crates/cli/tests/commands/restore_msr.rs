@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 use tokio::sync::mpsc::unbounded_channel;
@@ -198,9 +198,9 @@ async fn backs_up_msr_even_if_an_earlier_run_has_removed_mke() {
     let restore = backup.restore(&format!("--msr --yes {directory}"));
     site.on("m1", "docker service rm ucp-agent").await;
     let fails = [("UCP_SIM_FAIL".to_owned(), "no space left".to_owned())];
-    let now = When::At(site.fleet.elapsed());
+    let now = Trigger::At(site.fleet.elapsed());
     site.fleet
-        .plan_blow(site.id("m1"), now, Blow::Bootstrapper(fails.into()));
+        .schedule_fault(site.id("m1"), now, Fault::Bootstrapper(fails.into()));
     site.expect(&restore, 1).await;
 
     site.expect(&restore, 0).await;

@@ -1,7 +1,7 @@
 //! Tests `roll`. The harness checks the majorities and the limit on unavailable workers of each run.
 
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::*;
@@ -292,8 +292,8 @@ async fn command_is_not_repeated_after_a_lost_connection() {
         {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        let now = When::At(site.fleet.elapsed());
-        site.fleet.plan_blow(site.id("w1"), now, Blow::Cut);
+        let now = Trigger::At(site.fleet.elapsed());
+        site.fleet.schedule_fault(site.id("w1"), now, Fault::Cut);
     };
 
     let line = "roll --yes --only worker --sudo -- sh /root/patch";
@@ -309,9 +309,9 @@ async fn manager_is_not_rebooted_if_another_fails_during_its_command() {
     let site = site(&["m1", "m2", "m3"]).await;
     site.on("m1", "echo sleep 300 >>/root/patch").await;
     let before = boot_ids(&site);
-    let soon = When::At(site.fleet.elapsed() + Duration::from_secs(100));
+    let soon = Trigger::At(site.fleet.elapsed() + Duration::from_secs(100));
     site.fleet
-        .plan_blow(site.id("m2"), soon, Blow::PowerOff(None));
+        .schedule_fault(site.id("m2"), soon, Fault::PowerOff(None));
 
     let ran = site
         .expect("roll --yes --only m1 --reboot --sudo -- sh /root/patch", 1)
@@ -392,13 +392,13 @@ async fn a_command_that_locks_a_manager_stops_the_run() {
 #[tokio::test(start_paused = true)]
 async fn no_manager_is_rolled_while_mke_is_unhealthy_on_another() {
     let site = site(&["m1", "m2", "m3"]).await;
-    let answer = ApiAnswer {
+    let answer = ApiResponse {
         status: 500,
         text: String::new(),
     };
-    let fault = Blow::ApiAnswers("/_ping".to_owned(), answer, None);
-    let now = When::At(site.fleet.elapsed());
-    site.fleet.plan_blow(site.id("m3"), now, fault);
+    let fault = Fault::ApiAnswers("/_ping".to_owned(), answer, None);
+    let now = Trigger::At(site.fleet.elapsed());
+    site.fleet.schedule_fault(site.id("m3"), now, fault);
     settle().await;
 
     site.expect_refusal("roll --yes --reboot", "MKE is not healthy: m3")

@@ -1,6 +1,6 @@
 //! Tests secrets other than passwords: licenses, cloud credentials and the MKE certificate.
 
-use fleet::fault::Blow;
+use fleet::fault::Fault;
 
 use super::*;
 
@@ -266,11 +266,11 @@ async fn preexisting_mke_config_is_not_overwritten() {
     let data = "version: 3.8.8\n    configData: '[scheduling_configuration]'";
     let config = CONFIG.replace("version: 3.8.8", data);
     // A failed install leaves the engine in place, without MKE.
-    let failing = Blow::Bootstrapper(BTreeMap::from([
+    let failing = Fault::Bootstrapper(BTreeMap::from([
         ("UCP_SIM_AT".to_owned(), "started".to_owned()),
         ("UCP_SIM_FAIL".to_owned(), "not today".to_owned()),
     ]));
-    hosts.strike(HostId(0), failing).await;
+    hosts.inject(HostId(0), failing).await;
     assert_eq!(run(&hosts, CONFIG, "apply").await.status, 1);
     let theirs = "echo theirs | docker config create com.docker.ucp.config -";
     assert_eq!(hosts.run_script(HostId(0), theirs).await, 0);

@@ -1,6 +1,6 @@
 //! A fixture for tests that change the configuration of an installed cluster with named hosts.
 
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 
 use super::*;
 
@@ -202,9 +202,9 @@ spec:
 
     /// Makes an engine accept requests but never respond. The swarm node stays healthy.
     pub(crate) async fn hang_engine(&self, name: &str) {
-        let now = When::At(self.fleet.elapsed());
+        let now = Trigger::At(self.fleet.elapsed());
         self.fleet
-            .plan_blow(self.id(name), now, Blow::HangEngine(None));
+            .schedule_fault(self.id(name), now, Fault::HangEngine(None));
         settle().await;
     }
 

@@ -1,7 +1,7 @@
 //! Tests the ids of checks, what a failed check blocks, and `--skip-check`.
 
-use fleet::fault::{Blow, When};
-use fleet::port::Wall;
+use fleet::fault::{Fault, Trigger};
+use fleet::port::Firewall;
 use serde_json::{Value, json};
 
 use super::site::{Site, assert_has, settle};
@@ -9,16 +9,16 @@ use super::*;
 
 const SETTING: &str = "mcrConfig: {debug: true}";
 
-async fn strike(site: &Site, name: &str, blow: Blow) {
-    let now = When::At(site.fleet.elapsed());
-    site.fleet.plan_blow(site.id(name), now, blow);
+async fn inject(site: &Site, name: &str, fault: Fault) {
+    let now = Trigger::At(site.fleet.elapsed());
+    site.fleet.schedule_fault(site.id(name), now, fault);
     settle().await;
 }
 
 /// Returns a cluster in which the clock of `w1` is wrong.
 async fn skewed() -> Site {
     let site = Site::installed(&["m1", "w1"], &[]).await;
-    strike(&site, "w1", Blow::SkewClock(60.0)).await;
+    inject(&site, "w1", Fault::SkewClock(60.0)).await;
     site
 }
 
@@ -48,7 +48,7 @@ async fn a_failed_check_blocks_only_changes_and_can_be_skipped() {
 #[tokio::test(start_paused = true)]
 async fn a_problem_of_one_host_does_not_block_changes_of_another() {
     let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
-    strike(&site, "w2", Blow::FillDisk(None)).await;
+    inject(&site, "w2", Fault::FillDisk(None)).await;
 
     site.hosts.insert("w1", SETTING);
     let other = site.expect("apply", 0).await;
@@ -103,11 +103,11 @@ async fn a_closed_port_can_be_skipped_and_that_of_bgp_only_warns() {
     let mut site = Site::bare(&["m1", "w1"], &[]);
     let close = |site: &Site, port: &str| {
         let drop = [port.parse().unwrap()].into_iter().collect();
-        site.fleet.set_wall(
+        site.fleet.set_firewall(
             site.id("w1"),
-            Wall {
+            Firewall {
                 drop,
-                ..Wall::default()
+                ..Firewall::default()
             },
         );
     };

@@ -1,7 +1,7 @@
 //! Tests `status` on healthy and damaged clusters.
 
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -43,9 +43,9 @@ async fn report(site: &Site, expected: u8) -> Value {
     serde_json::from_str(&site.expect("status --output json", expected).await.stdout).unwrap()
 }
 
-async fn strike(site: &Site, name: &str, blow: Blow) {
-    let now = When::At(site.fleet.elapsed());
-    site.fleet.plan_blow(site.id(name), now, blow);
+async fn inject(site: &Site, name: &str, fault: Fault) {
+    let now = Trigger::At(site.fleet.elapsed());
+    site.fleet.schedule_fault(site.id(name), now, fault);
     settle().await;
 }
 
@@ -79,8 +79,8 @@ async fn healthy_cluster_needs_one_command_per_host_replica_and_manager() {
 #[tokio::test(start_paused = true)]
 async fn dead_frozen_and_hanging_hosts_are_reported_in_time() {
     let site = Site::installed(&["m1", "m2", "m3", "w1", "w2", "w3", "w4"], &[]).await;
-    strike(&site, "w1", Blow::PowerOff(None)).await;
-    strike(&site, "w2", Blow::Freeze(None)).await;
+    inject(&site, "w1", Fault::PowerOff(None)).await;
+    inject(&site, "w2", Fault::Freeze(None)).await;
     site.hang_engine("m3").await;
     site.on("w3", "systemctl stop docker.socket docker.service")
         .await;
@@ -95,7 +95,7 @@ async fn dead_frozen_and_hanging_hosts_are_reported_in_time() {
 async fn command_that_never_ends_is_reported_in_time() {
     let site = Site::installed(&["m1", "r1"], &[]).await;
     site.fleet
-        .plan_verdict(site.id("r1"), 2, fleet::fault::Verdict::Hang);
+        .schedule_command_fault(site.id("r1"), 2, fleet::fault::CommandFault::Hang);
 
     let ran = status(&site, 1).await;
 
@@ -122,9 +122,9 @@ async fn lost_majority_points_to_recover() {
 async fn lost_replicas_use_up_the_margin() {
     let site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
 
-    strike(&site, "r3", Blow::PowerOff(None)).await;
+    inject(&site, "r3", Fault::PowerOff(None)).await;
     let one = report(&site, 1).await;
-    strike(&site, "r2", Blow::PowerOff(None)).await;
+    inject(&site, "r2", Fault::PowerOff(None)).await;
     let two = status(&site, 1).await;
 
     assert_eq!(
@@ -146,8 +146,13 @@ async fn replicas_are_only_pinged_without_a_password() {
 async fn unhealthy_mke_uses_up_the_margin_of_the_managers() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     let text = "no".to_owned();
-    let answer = ApiAnswer { status: 500, text };
-    strike(&site, "m2", Blow::ApiAnswers("/_ping".into(), answer, None)).await;
+    let answer = ApiResponse { status: 500, text };
+    inject(
+        &site,
+        "m2",
+        Fault::ApiAnswers("/_ping".into(), answer, None),
+    )
+    .await;
 
     let ran = status(&site, 1).await;
 
@@ -266,8 +271,8 @@ async fn problems_beyond_the_screen_need_all() {
         .await;
     site.on("w3", "docker swarm leave").await;
     site.hang_engine("w4").await;
-    strike(&site, "w5", Blow::FillDisk(None)).await;
-    strike(&site, "w6", Blow::PowerOff(None)).await;
+    inject(&site, "w5", Fault::FillDisk(None)).await;
+    inject(&site, "w6", Fault::PowerOff(None)).await;
     write_certificate(&site, "w1", "swarm-node.crt", "damaged").await;
 
     let screen = status(&site, 1).await;
@@ -318,13 +323,13 @@ async fn unfinished_restore_of_msr_does_not_hide_an_unhealthy_mke() {
     let label = "com.mirantis.launchpad.restoring-msr=backup.tar.gpg";
     site.on("m1", &format!("docker node update --label-add {label} m1"))
         .await;
-    let answer = ApiAnswer {
+    let answer = ApiResponse {
         status: 500,
         text: String::new(),
     };
-    let fault = Blow::ApiAnswers("/_ping".to_owned(), answer, None);
-    let now = When::At(site.fleet.elapsed());
-    site.fleet.plan_blow(site.id("m1"), now, fault);
+    let fault = Fault::ApiAnswers("/_ping".to_owned(), answer, None);
+    let now = Trigger::At(site.fleet.elapsed());
+    site.fleet.schedule_fault(site.id("m1"), now, fault);
     settle().await;
 
     let ran = site.expect("status", 1).await;

@@ -1,9 +1,9 @@
 //! Tests uncommon local and host setups that earlier MKE installers mishandled.
 
-use fleet::access::Trouble;
-use fleet::fault::Blow;
+use fleet::access::AccessFault;
+use fleet::fault::Fault;
 
-use super::describe::strike;
+use super::describe::inject;
 use super::*;
 
 #[tokio::test(start_paused = true)]
@@ -46,7 +46,7 @@ async fn reset_works_without_internet_access() {
 #[tokio::test(start_paused = true)]
 async fn resets_a_host_with_a_permanently_broken_engine() {
     let hosts = installed().await;
-    strike(&hosts, 1, Blow::BreakEngine(None)).await;
+    inject(&hosts, 1, Fault::BreakEngine(None)).await;
     let prunes = CONFIG.replace(
         "{channel: stable-20.10}",
         "{channel: stable-20.10, prune: true}",
@@ -75,7 +75,7 @@ async fn hooks_time_out_after_30_minutes() {
 #[tokio::test(start_paused = true)]
 async fn host_that_drops_packets_does_not_block_the_others() {
     let hosts = installed().await;
-    hosts.trouble(HostId(1), Trouble::Filtered, true);
+    hosts.trouble(HostId(1), AccessFault::Filtered, true);
 
     let started = hosts.elapsed();
     let ran = run(&hosts, CONFIG, "describe hosts").await;

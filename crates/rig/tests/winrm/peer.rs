@@ -16,7 +16,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::TcpListener;
 use tokio::process::{Child, Command};
 use winrm_host::{
-    Account, Happening, Machine, Order, Running, Service, Settings, Signal, Standing,
+    AccessLevel, Account, CommandRequest, Machine, Running, Service, ServiceEvent, Settings, Signal,
 };
 
 use crate::certificate::Certificate;
@@ -191,9 +191,9 @@ impl Machine for TestMachine {
 
     fn account(&self, user: &str) -> Option<Account> {
         let standing = match user {
-            USER => Standing::Administrator,
-            "guest" => Standing::User,
-            "locked" => Standing::Locked,
+            USER => AccessLevel::Administrator,
+            "guest" => AccessLevel::User,
+            "locked" => AccessLevel::Locked,
             _ => return None,
         };
         Some(Account {
@@ -210,19 +210,19 @@ impl Machine for TestMachine {
         rand::random()
     }
 
-    async fn start(&self, order: Order) -> Running {
+    async fn start(&self, order: CommandRequest) -> Running {
         program::start(&order.line)
     }
 
-    fn happened(&self, what: Happening) {
+    fn happened(&self, what: ServiceEvent) {
         let line = match what {
-            Happening::Login { is_accepted, .. } => {
+            ServiceEvent::Login { is_accepted, .. } => {
                 format!("login {}", if is_accepted { "accepted" } else { "refused" })
             }
-            Happening::Fault(text) => format!("fault {text}"),
-            Happening::ShellMade => "shell made".to_owned(),
-            Happening::ShellDeleted => "shell deleted".to_owned(),
-            Happening::Stopped {
+            ServiceEvent::Fault(text) => format!("fault {text}"),
+            ServiceEvent::ShellCreated => "shell made".to_owned(),
+            ServiceEvent::ShellDeleted => "shell deleted".to_owned(),
+            ServiceEvent::Stopped {
                 line,
                 signal,
                 has_ended,
@@ -231,7 +231,7 @@ impl Machine for TestMachine {
                 (Signal::Interrupt, _) => format!("interrupted {line}"),
                 (Signal::Terminate, _) => format!("terminated {line}"),
             },
-            Happening::Request { action } => format!("request {action}"),
+            ServiceEvent::Request { action } => format!("request {action}"),
         };
         self.events.lock().unwrap().push(line);
     }

@@ -65,13 +65,13 @@ impl Budget {
 
 /// A stored budget, with its creation time and resource version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(super) struct StoredBudget {
     pub(super) budget: Budget,
     created: Duration,
     revision: u64,
 }
 
-impl Kept {
+impl StoredBudget {
     pub(super) fn new(budget: Budget, created: Duration, revision: u64) -> Self {
         Self {
             budget,
@@ -88,7 +88,7 @@ impl Kept {
 
 /// The status of a budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Health {
+pub(super) struct BudgetStatus {
     /// The expected number of pods.
     pub(super) expected: usize,
     /// The minimum number of healthy pods.
@@ -101,7 +101,7 @@ pub(super) struct Health {
 
 impl Kubernetes {
     /// Returns the budgets that protect a pod.
-    pub(super) fn budgets_of(&self, pod: &Pod) -> Vec<&Kept> {
+    pub(super) fn budgets_of(&self, pod: &Pod) -> Vec<&StoredBudget> {
         let Some(workload) = self.workloads.get(&pod.workload) else {
             return Vec::new();
         };
@@ -112,7 +112,7 @@ impl Kubernetes {
     }
 
     /// Computes the current status of a budget.
-    pub(super) fn health(&self, budget: &Budget) -> Health {
+    pub(super) fn health(&self, budget: &Budget) -> BudgetStatus {
         let workloads = self.workloads.values();
         let ours: BTreeSet<String> = workloads
             .filter(|one| budget.protects(&one.namespace, &one.labels))
@@ -141,7 +141,7 @@ impl Kubernetes {
         } else {
             current.saturating_sub(desired)
         };
-        Health {
+        BudgetStatus {
             expected,
             desired,
             current,
@@ -158,7 +158,7 @@ impl Kubernetes {
     }
 
     /// Returns a budget as the API shows it.
-    pub(super) fn budget_document(&self, kept: &Kept, version: &str) -> Value {
+    pub(super) fn budget_document(&self, kept: &StoredBudget, version: &str) -> Value {
         let Budget {
             name,
             namespace,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::node::SILENCE;
-use super::pod::{End, Phase, Pod, suffix};
+use super::pod::{Phase, Pod, Termination, suffix};
 use super::workload::{Kind, Workload};
 use super::{Kubernetes, key};
 
@@ -310,7 +310,7 @@ impl Kubernetes {
             Phase::Running => ends_in.min(grace),
             Phase::Pending | Phase::Succeeded => Duration::ZERO,
         };
-        let end = End {
+        let end = Termination {
             deadline: self.now + grace,
             grace,
             over: self.now + ends_in,
@@ -320,7 +320,7 @@ impl Kubernetes {
         if is_sooner {
             self.change(pod, |pod| {
                 let over = pod.end.map_or(end.over, |old| old.over.min(end.over));
-                pod.end = Some(End { over, ..end });
+                pod.end = Some(Termination { over, ..end });
             });
         }
     }

@@ -70,7 +70,7 @@ pub use node::Member;
 pub use store::{Exchange, exchange};
 pub use workload::{Kind, Place, Workload};
 
-use budget::Kept;
+use budget::StoredBudget;
 use node::Node;
 use pod::Pod;
 use upstream::Upstream;
@@ -92,7 +92,7 @@ pub struct Kubernetes {
     /// The workloads, by namespace and name.
     workloads: BTreeMap<String, Workload>,
     /// Disruption budgets, by namespace and name.
-    budgets: BTreeMap<String, Kept>,
+    budgets: BTreeMap<String, StoredBudget>,
     /// Namespaces that are being deleted.
     ending: BTreeSet<String>,
     /// The nodes whose kubelets a test has stopped, and when.
@@ -198,7 +198,7 @@ impl Kubernetes {
     /// Creates or replaces a disruption budget.
     pub fn protect(&mut self, budget: Budget) {
         let revision = self.next_revision();
-        let kept = Kept::new(budget, self.now, revision);
+        let kept = StoredBudget::new(budget, self.now, revision);
         self.budgets.insert(kept.budget.key(), kept);
     }
 

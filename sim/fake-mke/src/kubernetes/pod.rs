@@ -23,7 +23,7 @@ pub(super) struct Pod {
     pub(super) phase: Phase,
     /// The time at which its containers become ready.
     pub(super) ready_at: Option<Duration>,
-    pub(super) end: Option<End>,
+    pub(super) end: Option<Termination>,
     pub(super) revision: u64,
 }
 
@@ -47,7 +47,7 @@ impl Phase {
 
 /// The termination of a deleted pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct End {
+pub(super) struct Termination {
     /// The end of the grace period (`deletionTimestamp`).
     pub(super) deadline: Duration,
     /// The length of the grace period.

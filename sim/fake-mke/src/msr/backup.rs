@@ -14,45 +14,45 @@ use super::cluster::Cluster;
 use super::members::{Member, Settings};
 use crate::backup::tar;
 use crate::bundle::Entry;
+use crate::context::{OperationContext, Stop};
 use crate::engine::{Action, Reply};
 use crate::fault::Point;
 use crate::log::Line;
 use crate::operation::restore::member;
-use crate::stage::{Stage, Stop};
 
-pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
-    let cluster = Cluster::connect(stage).await?;
+pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
+    let cluster = Cluster::connect(context).await?;
     let (_, member) = cluster.existing()?;
-    check_same_version(member, stage)?;
-    stage.pass(Point::Checked).await?;
+    check_same_version(member, context)?;
+    context.pass(Point::Checked).await?;
     let entry = Entry {
-        path: path(stage),
+        path: path(context),
         // Serializing strings cannot fail.
         content: serde_json::to_string(member).unwrap_or_default(),
     };
     let archive = tar(&[entry], Duration::ZERO)
         .map_err(|error| Stop::Fatal(format!("cannot write the archive: {error}")))?;
-    stage.mailbox.print(Line::Raw(archive));
+    context.mailbox.print(Line::Raw(archive));
     Ok(())
 }
 
 /// Returns the settings in the backup on standard input.
-pub(super) async fn read(stage: &Stage) -> Result<Settings, Stop> {
+pub(super) async fn read(context: &OperationContext) -> Result<Settings, Stop> {
     let storage = [
         "dtr-use-default-storage",
         "dtr-storage-volume",
         "nfs-storage-url",
     ];
-    if !storage.iter().any(|flag| stage.flags.has(flag)) {
+    if !storage.iter().any(|flag| context.flags.has(flag)) {
         return Err(Stop::Fatal("a storage flag is required".to_owned()));
     }
     let read = Action::ReadFile("/dev/stdin".to_owned());
-    let Reply::File(archive) = stage.act("read the backup", read).await? else {
+    let Reply::File(archive) = context.act("read the backup", read).await? else {
         return Err(Stop::Fatal("there is no backup on stdin".to_owned()));
     };
-    member::<Member>(&archive.0, &path(stage)).map(|found| found.settings)
+    member::<Member>(&archive.0, &path(context)).map(|found| found.settings)
 }
 
-fn path(stage: &Stage) -> String {
-    format!("dtr-backup-v{}/rethink/properties/0", stage.release.tag)
+fn path(context: &OperationContext) -> String {
+    format!("dtr-backup-v{}/rethink/properties/0", context.release.tag)
 }

@@ -5,91 +5,91 @@ use super::cluster::{Cluster, needs, release};
 use super::members::{Member, Settings};
 use super::node;
 use super::task::Task;
+use crate::context::{OperationContext, Stop, identity_of};
 use crate::engine::{Action, Identity};
 use crate::fault::Point;
 use crate::log::Level;
 use crate::mailbox::{End, Next};
 use crate::password::derive;
 use crate::quirk::Quirk;
-use crate::stage::{Stage, Stop, identity_of};
 use crate::wire;
 
 /// Runs an operation or a role.
-pub(crate) async fn run(stage: &Stage, task: Task) -> Result<End, Stop> {
+pub(crate) async fn run(context: &OperationContext, task: Task) -> Result<End, Stop> {
     match task {
-        Task::Images => images(stage),
-        Task::Install | Task::Join | Task::Restore => add(stage, task).await?,
-        Task::Upgrade => upgrade(stage).await?,
-        Task::Remove => remove(stage).await?,
-        Task::Destroy => destroy(stage).await?,
-        Task::Repair => repair(stage).await?,
-        Task::Reconfigure => reconfigure(stage).await?,
-        Task::Backup => super::backup::run(stage).await?,
-        Task::Node => node::run(stage).await?,
+        Task::Images => images(context),
+        Task::Install | Task::Join | Task::Restore => add(context, task).await?,
+        Task::Upgrade => upgrade(context).await?,
+        Task::Remove => remove(context).await?,
+        Task::Destroy => destroy(context).await?,
+        Task::Repair => repair(context).await?,
+        Task::Reconfigure => reconfigure(context).await?,
+        Task::Backup => super::backup::run(context).await?,
+        Task::Node => node::run(context).await?,
         Task::Serve => return Ok(Next::Answer),
         Task::Part => return Ok(Next::Idle),
     }
-    stage.pass(Point::Finished).await?;
-    let is_odd = matches!(task, Task::Install | Task::Join) && stage.has(Quirk::MsrExitsNonZero);
+    context.pass(Point::Finished).await?;
+    let is_odd = matches!(task, Task::Install | Task::Join) && context.has(Quirk::MsrExitsNonZero);
     Ok(Next::Exit(is_odd.into()))
 }
 
-fn images(stage: &Stage) {
-    let release = release(stage);
+fn images(context: &OperationContext) {
+    let release = release(context);
     let parts = PARTS.iter().map(|(_, image)| *image);
     for name in std::iter::once("dtr").chain(parts) {
-        stage.data(release.named(name));
+        context.data(release.named(name));
     }
 }
 
 /// `install`, `join` and `restore`.
-async fn add(stage: &Stage, task: Task) -> Result<(), Stop> {
+async fn add(context: &OperationContext, task: Task) -> Result<(), Stop> {
     let is_first = task != Task::Join;
     if is_first {
         let line = "Beginning Mirantis Secure Registry installation";
-        stage.say(Level::Info, line);
+        context.say(Level::Info, line);
     }
     // Once it is connected, the bootstrapper acts on a manager instead of its own container.
     let mut settings = match task == Task::Restore {
-        true => super::backup::read(stage).await?,
+        true => super::backup::read(context).await?,
         false => Settings::default(),
     };
-    let mut cluster = Cluster::connect(stage).await?;
+    let mut cluster = Cluster::connect(context).await?;
     if !is_first {
         let (_, existing) = cluster.existing()?;
-        check_same_version(existing, stage)?;
+        check_same_version(existing, context)?;
         settings = existing.settings.clone();
         let lost = cluster.members.0.iter();
         let lost = lost
             .filter(|(_, member)| !cluster.is_alive(member))
             .map(|(id, _)| id);
         if let Some(id) = lost.into_iter().next()
-            && !stage.flags.has("unsafe-join")
+            && !context.flags.has("unsafe-join")
         {
             return Err(Stop::Fatal(format!(
                 "the cluster is not healthy: replica {id} does not answer. Remove it first"
             )));
         }
     } else if task == Task::Restore {
-        change(stage, &mut settings)?;
+        change(context, &mut settings)?;
         // The real MSR keeps this list in its database, which was lost with the old replicas.
         cluster.members.0.clear();
     } else if let Some(id) = cluster.members.0.keys().next() {
         let text = format!("there is a replica already: {id}. Use join");
         return Err(Stop::Fatal(text));
     } else {
-        settings.server = own_certificate(stage).await?;
-        change(stage, &mut settings)?;
+        settings.server = own_certificate(context).await?;
+        change(context, &mut settings)?;
     }
     let member = Member {
-        node: needs(stage, "ucp-node")?.to_owned(),
-        version: stage.release.tag.clone(),
-        https_port: stage
+        node: needs(context, "ucp-node")?.to_owned(),
+        version: context.release.tag.clone(),
+        https_port: context
             .flags
             .value("replica-https-port")
             .unwrap_or("443")
             .into(),
-        http_port: stage
+        http_port: context
             .flags
             .value("replica-http-port")
             .unwrap_or("80")
@@ -98,47 +98,50 @@ async fn add(stage: &Stage, task: Task) -> Result<(), Stop> {
     };
     let missing = || Stop::Fatal(format!("The node \"{}\" was not found in UCP", member.node));
     let node = cluster.node(&member.node).ok_or_else(missing)?.clone();
-    let id = match stage.flags.value("replica-id") {
+    let id = match context.flags.value("replica-id") {
         Some(given) if !is_replica_id(given) => {
             return Err(Stop::Fatal(format!(
                 "Invalid replica ID \"{given}\": it must be 12 hexadecimal characters"
             )));
         }
         Some(given) => given.to_owned(),
-        None => hex::encode(&derive(stage.seed(), "replica")[..6]),
+        None => hex::encode(&derive(context.seed(), "replica")[..6]),
     };
     if cluster.members.0.contains_key(&id) {
         return Err(Stop::Fatal(format!("Replica ID {id} is already in use")));
     }
-    stage.pass(Point::Checked).await?;
+    context.pass(Point::Checked).await?;
     let ports = format!("[{} {}]", member.http_port, member.https_port);
-    stage.say(Level::Info, format!("verifying {ports} ports on node"));
+    context.say(Level::Info, format!("verifying {ports} ports on node"));
     let line = "Waiting for running dtr-phase2 container to finish";
-    stage.say(Level::Info, line);
+    context.say(Level::Info, line);
     let check = ports_of(&member);
     let check: Vec<&str> = std::iter::once("--check").chain(check).collect();
     cluster.work_on(&node, &check).await?;
     cluster.make_network().await?;
     set_up(&cluster, &node, &id, &member).await?;
-    stage.pass(Point::Deployed).await?;
+    context.pass(Point::Deployed).await?;
     cluster.members.0.insert(id.clone(), member);
     cluster.store().await?;
-    stage.say(Level::Info, "starting phase 2");
-    stage.say(Level::Info, "Setting up replica volumes...");
+    context.say(Level::Info, "starting phase 2");
+    context.say(Level::Info, "Setting up replica volumes...");
     for (name, _) in PARTS {
-        stage.say(Level::Info, format!("Creating {name}-{id}..."));
+        context.say(Level::Info, format!("Creating {name}-{id}..."));
     }
     let end = match is_first {
         true => "Installation is complete",
         false => "Join is complete",
     };
-    stage.say(Level::Info, end);
-    stage.say(Level::Info, format!("Replica ID is set to: {id}"));
+    context.say(Level::Info, end);
+    context.say(Level::Info, format!("Replica ID is set to: {id}"));
     Ok(())
 }
 
-pub(super) fn check_same_version(existing: &Member, stage: &Stage) -> Result<(), Stop> {
-    let (old, own) = (&existing.version, &stage.release.tag);
+pub(super) fn check_same_version(
+    existing: &Member,
+    context: &OperationContext,
+) -> Result<(), Stop> {
+    let (old, own) = (&existing.version, &context.release.tag);
     match old == own {
         true => Ok(()),
         false => Err(Stop::Fatal(format!(
@@ -148,8 +151,8 @@ pub(super) fn check_same_version(existing: &Member, stage: &Stage) -> Result<(),
 }
 
 /// Generates the registry's default certificate, signed by a new CA.
-async fn own_certificate(stage: &Stage) -> Result<Identity, Stop> {
-    let authority = stage
+async fn own_certificate(context: &OperationContext) -> Result<Identity, Stop> {
+    let authority = context
         .act("make an authority", Action::MakeAuthority)
         .await?;
     let issue = Action::Issue {
@@ -157,13 +160,13 @@ async fn own_certificate(stage: &Stage) -> Result<Identity, Stop> {
         common_name: "dtr".to_owned(),
         names: vec!["localhost".to_owned()],
     };
-    identity_of(stage.act("make a certificate", issue).await?)
+    identity_of(context.act("make a certificate", issue).await?)
 }
 
 /// Applies the flags to the settings. The server certificate is kept unless the flags supply a new one.
-fn change(stage: &Stage, settings: &mut Settings) -> Result<(), Stop> {
+fn change(context: &OperationContext, settings: &mut Settings) -> Result<(), Stop> {
     let given = |flag: &str| {
-        let value = stage.flags.value(flag).filter(|value| !value.is_empty());
+        let value = context.flags.value(flag).filter(|value| !value.is_empty());
         value.map(str::to_owned)
     };
     match (given("dtr-cert"), given("dtr-key")) {
@@ -178,7 +181,7 @@ fn change(stage: &Stage, settings: &mut Settings) -> Result<(), Stop> {
             return Err(Stop::Fatal(text.to_owned()));
         }
     }
-    settings.mke_authority = match stage.flags.has("ucp-insecure-tls") {
+    settings.mke_authority = match context.flags.has("ucp-insecure-tls") {
         true => None,
         false => given("ucp-ca"),
     };
@@ -211,20 +214,20 @@ fn ports_of(member: &Member) -> [&str; 4] {
 }
 
 /// Changes settings, and restarts the replicas one after the other.
-async fn reconfigure(stage: &Stage) -> Result<(), Stop> {
-    let mut cluster = Cluster::connect(stage).await?;
+async fn reconfigure(context: &OperationContext) -> Result<(), Stop> {
+    let mut cluster = Cluster::connect(context).await?;
     let (existing, member) = cluster.existing()?;
-    check_same_version(member, stage)?;
+    check_same_version(member, context)?;
     let (existing, mut settings) = (existing.to_owned(), member.settings.clone());
     check_all_alive(&cluster)?;
-    change(stage, &mut settings)?;
-    stage.pass(Point::Checked).await?;
+    change(context, &mut settings)?;
+    context.pass(Point::Checked).await?;
     for (id, mut member) in cluster.members.0.clone() {
-        stage.say(Level::Info, format!("Restarting replica {id}"));
+        context.say(Level::Info, format!("Restarting replica {id}"));
         member.settings = settings.clone();
         // The port flags apply only to the replica that `--existing-replica-id` names.
         if id == existing {
-            let port = |flag: &str| stage.flags.value(flag).map(str::to_owned);
+            let port = |flag: &str| context.flags.value(flag).map(str::to_owned);
             member.https_port = port("replica-https-port").unwrap_or(member.https_port);
             member.http_port = port("replica-http-port").unwrap_or(member.http_port);
         }
@@ -234,9 +237,9 @@ async fn reconfigure(stage: &Stage) -> Result<(), Stop> {
         set_up(&cluster, &node, &id, &member).await?;
         cluster.members.0.insert(id, member);
         cluster.store().await?;
-        stage.pass(Point::Deployed).await?;
+        context.pass(Point::Deployed).await?;
     }
-    stage.say(Level::Info, "Reconfiguration is complete");
+    context.say(Level::Info, "Reconfiguration is complete");
     Ok(())
 }
 
@@ -250,18 +253,18 @@ fn check_all_alive(cluster: &Cluster<'_>) -> Result<(), Stop> {
     }
 }
 
-async fn upgrade(stage: &Stage) -> Result<(), Stop> {
-    let mut cluster = Cluster::connect(stage).await?;
+async fn upgrade(context: &OperationContext) -> Result<(), Stop> {
+    let mut cluster = Cluster::connect(context).await?;
     cluster.existing()?;
-    let new = &stage.release.tag;
+    let new = &context.release.tag;
     for member in cluster.members.0.values() {
         check_hop(&member.version, new)?;
     }
     check_all_alive(&cluster)?;
-    stage.pass(Point::Checked).await?;
+    context.pass(Point::Checked).await?;
     let old = cluster.members.0.clone().into_iter();
     for (id, member) in old.filter(|(_, member)| member.version != *new) {
-        stage.say(Level::Info, format!("Upgrading replica {id}"));
+        context.say(Level::Info, format!("Upgrading replica {id}"));
         let Some(node) = cluster.node(&member.node).cloned() else {
             continue;
         };
@@ -272,9 +275,9 @@ async fn upgrade(stage: &Stage) -> Result<(), Stop> {
         set_up(&cluster, &node, &id, &member).await?;
         cluster.members.0.insert(id, member);
         cluster.store().await?;
-        stage.pass(Point::Deployed).await?;
+        context.pass(Point::Deployed).await?;
     }
-    stage.say(Level::Info, "Upgrade is complete");
+    context.say(Level::Info, "Upgrade is complete");
     Ok(())
 }
 
@@ -297,11 +300,11 @@ fn check_hop(old: &str, new: &str) -> Result<(), Stop> {
     }
 }
 
-async fn remove(stage: &Stage) -> Result<(), Stop> {
-    let mut cluster = Cluster::connect(stage).await?;
+async fn remove(context: &OperationContext) -> Result<(), Stop> {
+    let mut cluster = Cluster::connect(context).await?;
     let existing = cluster.existing()?.0.to_owned();
-    let wanted = stage.flags.value("replica-ids");
-    let wanted = wanted.or_else(|| stage.flags.value("replica-id"));
+    let wanted = context.flags.value("replica-ids");
+    let wanted = wanted.or_else(|| context.flags.value("replica-id"));
     let wanted = wanted.ok_or_else(|| Stop::Fatal("--replica-ids is required".to_owned()))?;
     let wanted: Vec<String> = wanted.split(',').map(str::to_owned).collect();
     for id in &wanted {
@@ -321,16 +324,16 @@ async fn remove(stage: &Stage) -> Result<(), Stop> {
         let text = "the existing replica cannot be among those that are removed";
         return Err(Stop::Fatal(text.to_owned()));
     }
-    stage.pass(Point::Checked).await?;
+    context.pass(Point::Checked).await?;
     for id in wanted {
         if let Some(member) = cluster.members.0.remove(&id) {
             cluster.store().await?;
             // A node that is lost is not cleaned up.
             if let Err(Stop::Fatal(why)) = clear(&cluster, &id, &member).await {
-                stage.say(Level::Warning, why);
+                context.say(Level::Warning, why);
             }
         }
-        stage.say(Level::Info, format!("Removed replica {id}"));
+        context.say(Level::Info, format!("Removed replica {id}"));
     }
     Ok(())
 }
@@ -347,40 +350,40 @@ async fn clear(cluster: &Cluster<'_>, id: &str, member: &Member) -> Result<(), S
 }
 
 /// Deletes a replica. The other replicas still count it as a member.
-async fn destroy(stage: &Stage) -> Result<(), Stop> {
-    let mut cluster = Cluster::connect(stage).await?;
-    let id = needs(stage, "replica-id")?;
+async fn destroy(context: &OperationContext) -> Result<(), Stop> {
+    let mut cluster = Cluster::connect(context).await?;
+    let id = needs(context, "replica-id")?;
     let missing = || Stop::Fatal(format!("Replica {id} was not found in UCP"));
     let member = cluster.members.0.get(id).ok_or_else(missing)?.clone();
-    stage.pass(Point::Checked).await?;
+    context.pass(Point::Checked).await?;
     clear(&cluster, id, &member).await?;
     if cluster.members.0.len() == 1 {
         cluster.members.0.clear();
         cluster.store().await?;
     }
-    stage.say(Level::Info, format!("Removed replica {id}"));
+    context.say(Level::Info, format!("Removed replica {id}"));
     Ok(())
 }
 
-async fn repair(stage: &Stage) -> Result<(), Stop> {
-    let mut cluster = Cluster::connect(stage).await?;
+async fn repair(context: &OperationContext) -> Result<(), Stop> {
+    let mut cluster = Cluster::connect(context).await?;
     let (id, member) = cluster.existing()?;
     let (id, member) = (id.to_owned(), member.clone());
-    if !stage.flags.has("yes") {
+    if !context.flags.has("yes") {
         let text = "nobody is there to confirm: --yes is required";
         return Err(Stop::Fatal(text.to_owned()));
     }
-    stage.pass(Point::Checked).await?;
+    context.pass(Point::Checked).await?;
     let line = format!("Making replica {id} the only one of the cluster");
-    stage.say(Level::Warning, line);
+    context.say(Level::Warning, line);
     let others = std::mem::take(&mut cluster.members.0);
     cluster.members.0.insert(id.clone(), member);
     cluster.store().await?;
-    if stage.flags.has("prune") {
+    if context.flags.has("prune") {
         for (other, member) in others.iter().filter(|(other, _)| **other != id) {
             clear(&cluster, other, member).await?;
         }
     }
-    stage.say(Level::Info, "Repair is complete");
+    context.say(Level::Info, "Repair is complete");
     Ok(())
 }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::members::{Member, Members};
 use super::{NETWORK, PHASE_2};
-use crate::engine::{Action, Connect, Login, Node, Part, Reply, Restart, ServiceSpec, View};
+use crate::context::{OperationContext, POLL, Stop};
+use crate::engine::{Action, Connect, Login, Node, Reply, Restart, ServiceSpec, View, ViewSection};
 use crate::image::Release;
 use crate::log::Level;
-use crate::stage::{POLL, Stage, Stop};
 
 /// The timeout for phase 2.
 const NODE: Duration = Duration::from_secs(900);
@@ -17,7 +17,7 @@ pub(super) const PORT_TAKEN: i64 = 3;
 
 /// A connection to the cluster, with its nodes and replicas.
 pub(super) struct Cluster<'s> {
-    stage: &'s Stage,
+    context: &'s OperationContext,
     /// The environment variables that replicas need to connect to the cluster.
     access: Vec<(String, String)>,
     pub(super) nodes: Vec<Node>,
@@ -29,8 +29,8 @@ const PUBLISHED: [&str; 2] = ["mirantis", "registry.mirantis.com/msr"];
 
 /// Returns the release with the repository that is compiled into its bootstrapper. A mirrored bootstrapper
 /// still uses the vendor's image names.
-pub(super) fn release(stage: &Stage) -> Release {
-    let release = &stage.release;
+pub(super) fn release(context: &OperationContext) -> Release {
+    let release = &context.release;
     if PUBLISHED.contains(&release.repository.as_str()) {
         return release.clone();
     }
@@ -51,42 +51,44 @@ fn is_older_than_2_10(version: &str) -> bool {
 }
 
 /// Returns the value of a required flag. The fake never prompts for a missing value.
-pub(super) fn needs<'s>(stage: &'s Stage, flag: &str) -> Result<&'s str, Stop> {
-    let value = stage.flags.value(flag).filter(|value| !value.is_empty());
+pub(super) fn needs<'s>(context: &'s OperationContext, flag: &str) -> Result<&'s str, Stop> {
+    let value = context.flags.value(flag).filter(|value| !value.is_empty());
     value.ok_or_else(|| Stop::Fatal(format!("--{flag} is required")))
 }
 
 impl<'s> Cluster<'s> {
     /// Logs in to MKE, and reads the nodes and replicas.
-    pub(super) async fn connect(stage: &'s Stage) -> Result<Self, Stop> {
+    pub(super) async fn connect(context: &'s OperationContext) -> Result<Self, Stop> {
         let trouble = |what: &str| {
             Stop::Fatal(format!(
                 "Couldn't connect to UCP using the provided parameters: {what}"
             ))
         };
         let connect = Connect {
-            url: needs(stage, "ucp-url")?.to_owned(),
+            url: needs(context, "ucp-url")?.to_owned(),
             login: Login {
-                username: needs(stage, "ucp-username")?.to_owned(),
-                password: needs(stage, "ucp-password")?.to_owned(),
+                username: needs(context, "ucp-username")?.to_owned(),
+                password: needs(context, "ucp-password")?.to_owned(),
             },
-            authority: stage.flags.value("ucp-ca").map(str::to_owned),
-            is_insecure: stage.flags.has("ucp-insecure-tls"),
+            authority: context.flags.value("ucp-ca").map(str::to_owned),
+            is_insecure: context.flags.has("ucp-insecure-tls"),
             // Seen with 2.9.28 on engine 29.2: "client version 1.24 is too old".
-            api: is_older_than_2_10(&stage.release.tag).then_some("1.24"),
+            api: is_older_than_2_10(&context.release.tag).then_some("1.24"),
         };
-        stage.say(Level::Info, "Validating UCP cert");
-        stage.say(Level::Info, "Connecting to UCP");
-        let connected = stage.mailbox.act(Action::Connect(connect)).await;
+        context.say(Level::Info, "Validating UCP cert");
+        context.say(Level::Info, "Connecting to UCP");
+        let connected = context.mailbox.act(Action::Connect(connect)).await;
         let access = match connected.map_err(|refusal| trouble(&refusal.message))? {
             Reply::Access(access) => access,
             Reply::Done | Reply::File(_) | Reply::Identity(_) => Vec::new(),
         };
-        stage.say(Level::Info, "health checking ucp");
-        stage.say(Level::Info, "Searching containers in UCP for DTR replicas");
-        let view = stage.look(&[Part::Nodes, Part::Configs]).await?;
+        context.say(Level::Info, "health checking ucp");
+        context.say(Level::Info, "Searching containers in UCP for DTR replicas");
+        let view = context
+            .look(&[ViewSection::Nodes, ViewSection::Configs])
+            .await?;
         Ok(Self {
-            stage,
+            context,
             access,
             members: Members::of(&view),
             nodes: view.nodes,
@@ -106,7 +108,7 @@ impl<'s> Cluster<'s> {
 
     /// Returns the replica that `--existing-replica-id` names. Fails if it is unknown or its node is not ready.
     pub(super) fn existing(&self) -> Result<(&str, &Member), Stop> {
-        let id = needs(self.stage, "existing-replica-id")?;
+        let id = needs(self.context, "existing-replica-id")?;
         let found = self.members.0.get_key_value(id);
         let (id, member) =
             found.ok_or_else(|| Stop::Fatal(format!("Replica {id} was not found in UCP")))?;
@@ -118,9 +120,9 @@ impl<'s> Cluster<'s> {
 
     /// Stores the member list.
     pub(super) async fn store(&self) -> Result<(), Stop> {
-        let view: View = self.stage.look(&[Part::Configs]).await?;
+        let view: View = self.context.look(&[ViewSection::Configs]).await?;
         for action in self.members.store(&view) {
-            self.stage.act("reach the database", action).await?;
+            self.context.act("reach the database", action).await?;
         }
         Ok(())
     }
@@ -128,7 +130,7 @@ impl<'s> Cluster<'s> {
     /// Creates the replicas' overlay network.
     pub(super) async fn make_network(&self) -> Result<(), Stop> {
         let create = Action::CreateNetwork(NETWORK.to_owned());
-        match self.stage.mailbox.act(create).await {
+        match self.context.mailbox.act(create).await {
             // 409 means that the network already exists.
             Err(refusal) if refusal.status != Some(409) => {
                 Err(Stop::cannot("create the network dtr-ol", &refusal))
@@ -139,8 +141,8 @@ impl<'s> Cluster<'s> {
 
     /// Runs phase 2 on a node and waits for it to finish.
     pub(super) async fn work_on(&self, node: &Node, arguments: &[&str]) -> Result<(), Stop> {
-        let stage = self.stage;
-        let image = release(stage).named("dtr");
+        let context = self.context;
+        let image = release(context).named("dtr");
         let remove = || Action::RemoveService(PHASE_2.to_owned());
         let own = ("UCP_IMAGE".to_owned(), image.clone());
         let service = ServiceSpec {
@@ -155,14 +157,14 @@ impl<'s> Cluster<'s> {
             constraints: vec![format!("node.id=={}", node.id)],
         };
         // A killed bootstrapper may have left the service behind.
-        stage.act("remove phase 2", remove()).await?;
+        context.act("remove phase 2", remove()).await?;
         let create = Action::CreateService(service);
-        stage.act("start phase 2", create).await?;
-        let start = stage.mailbox.now();
+        context.act("start phase 2", create).await?;
+        let start = context.mailbox.now();
         let ended = loop {
-            let parts = [Part::Tasks(PHASE_2), Part::Nodes];
+            let parts = [ViewSection::Tasks(PHASE_2), ViewSection::Nodes];
             let View { tasks, nodes, .. } =
-                stage.mailbox.look(POLL, &parts).await.unwrap_or_default();
+                context.mailbox.look(POLL, &parts).await.unwrap_or_default();
             if tasks.iter().any(|task| task.state == "complete") {
                 break Ok(());
             }
@@ -171,11 +173,11 @@ impl<'s> Cluster<'s> {
                 break Err(task.exit_code);
             }
             let is_down = |one: &Node| one.id == node.id && one.state == "down";
-            if nodes.iter().any(is_down) || stage.mailbox.now().saturating_sub(start) > NODE {
+            if nodes.iter().any(is_down) || context.mailbox.now().saturating_sub(start) > NODE {
                 break Err(0);
             }
         };
-        stage.act("remove phase 2", remove()).await?;
+        context.act("remove phase 2", remove()).await?;
         ended.map_err(|status| {
             let name = &node.host_name;
             Stop::Fatal(match status {

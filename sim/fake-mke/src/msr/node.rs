@@ -4,65 +4,70 @@ use std::collections::BTreeMap;
 
 use super::cluster::{PORT_TAKEN, needs, release};
 use super::{ACCESS, NETWORK, PARTS, REPLICA, VERSION, VOLUMES};
-use crate::engine::{Action, ContainerSpec, Part, Refusal};
+use crate::context::{OperationContext, Stop};
+use crate::engine::{Action, ContainerSpec, EngineError, ViewSection};
 use crate::log::Level;
-use crate::stage::{Stage, Stop};
 
-pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
-    if stage.flags.has("check") {
-        return check_ports(stage).await;
+pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
+    if context.flags.has("check") {
+        return check_ports(context).await;
     }
-    let id = needs(stage, "replica-id")?;
+    let id = needs(context, "replica-id")?;
     for (name, _) in PARTS {
         let remove = Action::RemoveContainer(format!("{name}-{id}"));
-        stage.act("remove a container", remove).await?;
+        context.act("remove a container", remove).await?;
     }
-    if stage.flags.has("clear") {
-        let volumes = VOLUMES.iter().filter(|_| !stage.flags.has("keep-volumes"));
+    if context.flags.has("clear") {
+        let volumes = VOLUMES
+            .iter()
+            .filter(|_| !context.flags.has("keep-volumes"));
         for name in volumes {
             let remove = Action::RemoveVolume(format!("{name}-{id}"));
-            stage.act("remove a volume", remove).await?;
+            context.act("remove a volume", remove).await?;
         }
         return Ok(());
     }
-    let view = stage.look(&[Part::Images]).await?;
+    let view = context.look(&[ViewSection::Images]).await?;
     for (name, image) in PARTS {
-        let image = release(stage).named(image);
+        let image = release(context).named(image);
         if !view.has_image(&image) {
             let what = format!("pull {image}");
             let pull = Action::PullImage { image, login: None };
-            stage.act(&what, pull).await?;
+            context.act(&what, pull).await?;
         }
-        let run = Action::RunContainer(container(stage, name, id));
-        stage.act(&format!("run {name}-{id}"), run).await?;
+        let run = Action::RunContainer(container(context, name, id));
+        context.act(&format!("run {name}-{id}"), run).await?;
     }
     Ok(())
 }
 
 /// Finds out whether the ports are free, with a container that publishes them.
-async fn check_ports(stage: &Stage) -> Result<(), Stop> {
+async fn check_ports(context: &OperationContext) -> Result<(), Stop> {
     let spec = ContainerSpec {
         name: "dtr-port-check".to_owned(),
-        image: release(stage).named("dtr"),
+        image: release(context).named("dtr"),
         arguments: vec!["part".to_owned()],
         environment: Vec::new(),
         labels: BTreeMap::new(),
         volumes: Vec::new(),
         network: None,
-        ports: ports(stage),
+        ports: ports(context),
         uses_host_network: false,
         removes_itself: false,
     };
     let remove = || Action::RemoveContainer(spec.name.clone());
-    let ran = stage.mailbox.act(Action::RunContainer(spec.clone())).await;
-    stage.act("remove a container", remove()).await?;
+    let ran = context
+        .mailbox
+        .act(Action::RunContainer(spec.clone()))
+        .await;
+    context.act("remove a container", remove()).await?;
     ran.map(drop).map_err(|refusal| {
-        stage.say(Level::Error, refusal.to_string());
+        context.say(Level::Error, refusal.to_string());
         Stop::Exit(status(&refusal))
     })
 }
 
-fn status(refusal: &Refusal) -> u8 {
+fn status(refusal: &EngineError) -> u8 {
     let words = ["already allocated", "already in use"];
     match words.iter().any(|words| refusal.message.contains(words)) {
         true => PORT_TAKEN.try_into().unwrap_or(1),
@@ -70,17 +75,17 @@ fn status(refusal: &Refusal) -> u8 {
     }
 }
 
-fn ports(stage: &Stage) -> Vec<(u16, u16)> {
+fn ports(context: &OperationContext) -> Vec<(u16, u16)> {
     let port = |flag: &str, inner: u16| {
-        let outer = stage.flags.value(flag).and_then(|port| port.parse().ok());
+        let outer = context.flags.value(flag).and_then(|port| port.parse().ok());
         (outer.unwrap_or(inner), inner)
     };
     let https = port("replica-https-port", 443);
     vec![https, port("replica-http-port", 80)]
 }
 
-fn container(stage: &Stage, name: &str, id: &str) -> ContainerSpec {
-    let release = release(stage);
+fn container(context: &OperationContext, name: &str, id: &str) -> ContainerSpec {
+    let release = release(context);
     let image = PARTS.iter().find(|(part, _)| *part == name);
     let image = release.named(image.map_or(name, |(_, image)| image));
     let is_nginx = name == "dtr-nginx";
@@ -88,7 +93,7 @@ fn container(stage: &Stage, name: &str, id: &str) -> ContainerSpec {
     let volume = volume.copied().unwrap_or("dtr-ca");
     let labels = [(VERSION, release.tag.as_str()), (REPLICA, id)];
     let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let environment = &stage.world.environment;
+    let environment = &context.world.environment;
     let access = ACCESS.iter().filter_map(|name| {
         let value = environment.value(name)?;
         Some(((*name).to_owned(), value.to_owned()))
@@ -103,7 +108,7 @@ fn container(stage: &Stage, name: &str, id: &str) -> ContainerSpec {
         labels: BTreeMap::from(labels),
         volumes: vec![(format!("{volume}-{id}"), "/data".to_owned())],
         network: Some(NETWORK.to_owned()),
-        ports: if is_nginx { ports(stage) } else { Vec::new() },
+        ports: if is_nginx { ports(context) } else { Vec::new() },
         uses_host_network: false,
         removes_itself: false,
     }

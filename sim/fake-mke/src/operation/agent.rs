@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::serving;
-use crate::engine::{Action, ContainerSpec, Node, Part, Service, View};
+use crate::context::{OperationContext, Stop};
+use crate::engine::{Action, ContainerSpec, Node, Service, View, ViewSection};
 use crate::image::{Component, Release, is_same};
 use crate::log::Level;
 use crate::mailbox::End;
 use crate::quirk::WITH_KUBELET;
-use crate::stage::{Stage, Stop};
 use crate::state::{
     AGENT_SERVICE, ClusterState, KUBELET, NAMES_LABEL, NODE_CERTS, NODE_CERTS_PATH, SERVER_CERTS,
     SERVER_CERTS_PATH, WORKER_AGENTS,
@@ -21,17 +21,17 @@ const ROUND: Duration = Duration::from_secs(2);
 /// The controller label that holds the id of the state config that the controller was created for.
 const STATE_LABEL: &str = "com.docker.ucp.state";
 
-pub(super) async fn run(stage: &Stage) -> Result<End, Stop> {
-    stage.say(
+pub(super) async fn run(context: &OperationContext) -> Result<End, Stop> {
+    context.say(
         Level::Info,
-        format!("keeping MKE {} on this node", stage.release.tag),
+        format!("keeping MKE {} on this node", context.release.tag),
     );
     let mut pause = Duration::ZERO;
     let mut certified = Vec::new();
     loop {
-        match round(stage, pause, &mut certified).await {
+        match round(context, pause, &mut certified).await {
             Ok(()) => {}
-            Err(Stop::Fatal(message)) => stage.say(Level::Error, message),
+            Err(Stop::Fatal(message)) => context.say(Level::Error, message),
             Err(stop) => return Err(stop),
         }
         pause = ROUND;
@@ -39,30 +39,38 @@ pub(super) async fn run(stage: &Stage) -> Result<End, Stop> {
 }
 
 /// Reconciles once. `certified` caches the SANs of the controller's certificate.
-async fn round(stage: &Stage, pause: Duration, certified: &mut Vec<String>) -> Result<(), Stop> {
+async fn round(
+    context: &OperationContext,
+    pause: Duration,
+    certified: &mut Vec<String>,
+) -> Result<(), Stop> {
     let cannot_ask = |refusal| Stop::cannot("ask the engine", &refusal);
-    let seen = stage
+    let seen = context
         .mailbox
-        .look(pause, &[Part::Swarm, Part::Containers])
+        .look(pause, &[ViewSection::Swarm, ViewSection::Containers])
         .await;
     let view = seen.map_err(cannot_ask)?;
     let mut more = View::default();
     if view.swarm.is_manager {
-        let parts = [Part::Configs, Part::Labels, Part::Services];
-        more = stage.look(&parts).await?;
-        end_phased_upgrade(stage, &more.services).await?;
+        let parts = [
+            ViewSection::Configs,
+            ViewSection::Labels,
+            ViewSection::Services,
+        ];
+        more = context.look(&parts).await?;
+        end_phased_upgrade(context, &more.services).await?;
     }
     let view = View {
         configs: more.configs,
         labels: more.labels,
         ..view
     };
-    let changes = changes(&view, stage);
+    let changes = changes(&view, context);
     if changes.is_empty() {
-        return renew_certificate(stage, &view, certified).await;
+        return renew_certificate(context, &view, certified).await;
     }
     for change in changes {
-        carry_out(stage, change).await?;
+        carry_out(context, change).await?;
     }
     Ok(())
 }
@@ -70,7 +78,7 @@ async fn round(stage: &Stage, pause: Duration, certified: &mut Vec<String>) -> R
 /// Restarts the controller if the node's SANs have changed. The controller then issues itself a new
 /// certificate, and is unavailable for a few seconds.
 async fn renew_certificate(
-    stage: &Stage,
+    context: &OperationContext,
     view: &View,
     certified: &mut Vec<String>,
 ) -> Result<(), Stop> {
@@ -81,7 +89,7 @@ async fn renew_certificate(
     if *certified == wanted {
         return Ok(());
     }
-    match serving::kept_by_controller(stage).await {
+    match serving::read_controller_cache(context).await {
         // The controller is still starting, and will read the SANs itself.
         None => Ok(()),
         Some(kept) if kept.names == wanted => {
@@ -89,16 +97,19 @@ async fn renew_certificate(
             Ok(())
         }
         Some(_) => {
-            stage.say(Level::Info, "renewing the certificate of this node");
+            context.say(Level::Info, "renewing the certificate of this node");
             let restart = Action::RestartContainer(Component::Controller.name().to_owned());
-            stage.act("restart ucp-controller", restart).await.map(drop)
+            context
+                .act("restart ucp-controller", restart)
+                .await
+                .map(drop)
         }
     }
 }
 
 /// Removes the agents of the old release when no worker is held back any more.
-async fn end_phased_upgrade(stage: &Stage, services: &[Service]) -> Result<(), Stop> {
-    let is_ours = |one: &&Service| is_same(&one.image, &stage.release.image(Component::Agent));
+async fn end_phased_upgrade(context: &OperationContext, services: &[Service]) -> Result<(), Stop> {
+    let is_ours = |one: &&Service| is_same(&one.image, &context.release.image(Component::Agent));
     let is_upgraded = services
         .iter()
         .any(|one| one.name == AGENT_SERVICE && is_ours(&one));
@@ -108,13 +119,13 @@ async fn end_phased_upgrade(stage: &Stage, services: &[Service]) -> Result<(), S
     if !is_upgraded || agents.clone().count() < 2 {
         return Ok(());
     }
-    let view = stage.look(&[Part::Nodes]).await?;
+    let view = context.look(&[ViewSection::Nodes]).await?;
     if view.nodes.iter().any(Node::is_held) {
         return Ok(());
     }
     for old in agents.filter(|one| !is_ours(one)) {
         let remove = Action::RemoveService(old.name.clone());
-        stage
+        context
             .act("remove the agents of the old release", remove)
             .await?;
     }
@@ -122,9 +133,9 @@ async fn end_phased_upgrade(stage: &Stage, services: &[Service]) -> Result<(), S
 }
 
 /// Returns the actions that bring the node to its desired state.
-fn changes(view: &View, stage: &Stage) -> Vec<Action> {
-    let (release, own_image) = (&stage.release, &stage.world.image);
-    let has_kubelet = stage.world.environment.value(WITH_KUBELET).is_some();
+fn changes(view: &View, context: &OperationContext) -> Vec<Action> {
+    let (release, own_image) = (&context.release, &context.world.image);
+    let has_kubelet = context.world.environment.value(WITH_KUBELET).is_some();
     let mut changes = Vec::new();
     let mut keep = |spec: ContainerSpec| match view.container(&spec.name) {
         Some(found) if fits(found, &spec) => {}
@@ -240,23 +251,25 @@ fn controller(release: &Release, state: &str) -> ContainerSpec {
 }
 
 /// Executes an action. If a container's image is missing, pulls it and retries.
-async fn carry_out(stage: &Stage, action: Action) -> Result<(), Stop> {
+async fn carry_out(context: &OperationContext, action: Action) -> Result<(), Stop> {
     let Action::RunContainer(spec) = action else {
-        return stage.act("remove a container", action).await.map(drop);
+        return context.act("remove a container", action).await.map(drop);
     };
     let what = format!("run {}", spec.name);
-    stage.say(
+    context.say(
         Level::Info,
         format!("running {} as {}", spec.image, spec.name),
     );
     let run = Action::RunContainer(spec.clone());
-    match stage.mailbox.act(run.clone()).await {
+    match context.mailbox.act(run.clone()).await {
         Ok(_) => Ok(()),
         Err(refusal) if refusal.is_missing() => {
             let image = spec.image;
             let pull = Action::PullImage { image, login: None };
-            stage.act(&format!("pull for {}", spec.name), pull).await?;
-            stage.act(&what, run).await.map(drop)
+            context
+                .act(&format!("pull for {}", spec.name), pull)
+                .await?;
+            context.act(&what, run).await.map(drop)
         }
         Err(refusal) => Err(Stop::cannot(&what, &refusal)),
     }

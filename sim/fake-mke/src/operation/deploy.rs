@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::engine::{Action, Part, Restart, ServiceSpec, View};
+use crate::context::{OperationContext, POLL, Stop};
+use crate::engine::{Action, Restart, ServiceSpec, View, ViewSection};
 use crate::image::{COMPONENTS, Component, Release, is_same};
 use crate::log::Level;
-use crate::stage::{POLL, Stage, Stop};
 use crate::state::AGENT_SERVICE;
 
 /// The timeout for this node's containers to start.
@@ -30,14 +30,14 @@ pub(super) fn agents(name: &str, release: &Release, constraints: &[String]) -> S
 }
 
 /// Pulls MKE's images on this node according to `--pull`.
-pub(super) async fn provide_images(stage: &Stage, view: &View) -> Result<(), Stop> {
-    let pull = stage.flags.value("pull").unwrap_or("missing");
+pub(super) async fn provide_images(context: &OperationContext, view: &View) -> Result<(), Stop> {
+    let pull = context.flags.value("pull").unwrap_or("missing");
     if !["always", "missing", "never"].contains(&pull) {
         return Err(Stop::Fatal(format!(
             "--pull is always, missing or never, not {pull}"
         )));
     }
-    let images = COMPONENTS.map(|component| stage.release.image(component));
+    let images = COMPONENTS.map(|component| context.release.image(component));
     let is_wanted = |image: &String| pull == "always" || !view.has_image(image);
     let wanted: Vec<String> = images.into_iter().filter(is_wanted).collect();
     if pull == "never" && !wanted.is_empty() {
@@ -47,10 +47,12 @@ pub(super) async fn provide_images(stage: &Stage, view: &View) -> Result<(), Sto
         )));
     }
     for image in wanted {
-        stage.say(Level::Info, format!("Pulling required image {image}"));
+        context.say(Level::Info, format!("Pulling required image {image}"));
         let what = format!("pull {image}");
-        let login = stage.login();
-        stage.act(&what, Action::PullImage { image, login }).await?;
+        let login = context.login();
+        context
+            .act(&what, Action::PullImage { image, login })
+            .await?;
     }
     Ok(())
 }
@@ -58,21 +60,24 @@ pub(super) async fn provide_images(stage: &Stage, view: &View) -> Result<(), Sto
 /// Waits until this node runs the proxy and the controller of a release.
 ///
 /// The timeout is checked only after a poll, so a long pause of the process does not cause a failure.
-pub(super) async fn wait_for_node(stage: &Stage, release: &Release) -> Result<(), Stop> {
-    stage.say(
+pub(super) async fn wait_for_node(
+    context: &OperationContext,
+    release: &Release,
+) -> Result<(), Stop> {
+    context.say(
         Level::Info,
         "Waiting for the controller of this node to come up",
     );
-    let start = stage.mailbox.now();
+    let start = context.mailbox.now();
     loop {
-        let last = match stage.mailbox.look(POLL, &[Part::Containers]).await {
+        let last = match context.mailbox.look(POLL, &[ViewSection::Containers]).await {
             Ok(view) => match missing(&view, release) {
                 None => return Ok(()),
                 Some(missing) => missing,
             },
             Err(refusal) => refusal.to_string(),
         };
-        if stage.mailbox.now().saturating_sub(start) > NODE {
+        if context.mailbox.now().saturating_sub(start) > NODE {
             return Err(Stop::Fatal(format!("timed out waiting for MKE: {last}")));
         }
     }

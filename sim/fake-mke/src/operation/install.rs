@@ -3,12 +3,12 @@
 use super::deploy;
 use super::uninstall::is_state;
 use super::upgrade::check_engine;
-use crate::engine::{Action, Config, Part, ServiceSpec, View};
+use crate::context::{OperationContext, Stop, identity_of};
+use crate::engine::{Action, Config, ServiceSpec, View, ViewSection};
 use crate::fault::Point;
 use crate::log::Level;
-use crate::password::{PasswordHash, make_up};
+use crate::password::{PasswordHash, generate_password};
 use crate::quirk::Quirk;
-use crate::stage::{Stage, Stop, identity_of};
 use crate::state::{AGENT_SERVICE, ClusterState, SERVER_CERTS, STATE, USER_CONFIG, WORKER_AGENTS};
 
 /// The default name of the administrator.
@@ -17,83 +17,83 @@ const USERNAME: &str = "admin";
 /// The default port of the controllers.
 const PORT: u16 = 443;
 
-pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
-    let release = &stage.release;
-    stage.say(
+pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
+    let release = &context.release;
+    context.say(
         Level::Info,
         format!("Installing MKE {} from {}", release.tag, release.repository),
     );
-    let port = port(stage)?;
-    let view = prepare(stage).await?;
-    deploy(stage, &make_state(stage, &view, port).await?).await
+    let port = port(context)?;
+    let view = prepare(context).await?;
+    deploy(context, &make_state(context, &view, port).await?).await
 }
 
 /// Checks that the swarm has no MKE, and provides the images.
-pub(super) async fn prepare(stage: &Stage) -> Result<View, Stop> {
-    let view = stage
+pub(super) async fn prepare(context: &OperationContext) -> Result<View, Stop> {
+    let view = context
         .look_as_manager(&[
-            Part::Services,
-            Part::Containers,
-            Part::Configs,
-            Part::Volumes,
-            Part::Images,
+            ViewSection::Services,
+            ViewSection::Containers,
+            ViewSection::Configs,
+            ViewSection::Volumes,
+            ViewSection::Images,
         ])
         .await?;
-    check(stage, &view)?;
-    stage.pass(Point::Checked).await?;
-    deploy::provide_images(stage, &view).await?;
-    stage.pass(Point::Pulled).await?;
+    check(context, &view)?;
+    context.pass(Point::Checked).await?;
+    deploy::provide_images(context, &view).await?;
+    context.pass(Point::Pulled).await?;
     // The real MKE keeps this state in volumes. Its documented manual removal deletes no configs
     // (`ee/ucp/admin/install/uninstall.md` of docker/docs), so leftover configs must not block an install.
     for config in view.configs.iter().filter(|one| is_state(&one.name)) {
         let remove = Action::RemoveConfig(config.name.clone());
-        stage.act("remove the earlier state", remove).await?;
+        context.act("remove the earlier state", remove).await?;
     }
     Ok(view)
 }
 
 /// Stores the state of a cluster, and starts its agents.
-pub(super) async fn deploy(stage: &Stage, state: &ClusterState) -> Result<(), Stop> {
+pub(super) async fn deploy(context: &OperationContext, state: &ClusterState) -> Result<(), Stop> {
     let store = Action::CreateConfig {
         name: STATE.to_owned(),
         data: state.payload(),
     };
-    stage.act("store the state of the cluster", store).await?;
-    stage.pass(Point::Stored).await?;
-    stage.say(Level::Info, "Deploying");
-    for service in agents(stage) {
+    context.act("store the state of the cluster", store).await?;
+    context.pass(Point::Stored).await?;
+    context.say(Level::Info, "Deploying");
+    for service in agents(context) {
         let what = format!("create the service {}", service.name);
-        stage.act(&what, Action::CreateService(service)).await?;
+        context.act(&what, Action::CreateService(service)).await?;
     }
-    stage.pass(Point::Deployed).await?;
-    deploy::wait_for_node(stage, &stage.release).await?;
-    stage.say(Level::Info, "All Installation Steps Completed");
+    context.pass(Point::Deployed).await?;
+    deploy::wait_for_node(context, &context.release).await?;
+    context.say(Level::Info, "All Installation Steps Completed");
     Ok(())
 }
 
 /// Returns the agent services to create.
-fn agents(stage: &Stage) -> Vec<ServiceSpec> {
-    if !stage.has(Quirk::SeparateWorkerAgent) {
-        return vec![deploy::agent_service(&stage.release)];
+fn agents(context: &OperationContext) -> Vec<ServiceSpec> {
+    if !context.has(Quirk::SeparateWorkerAgent) {
+        return vec![deploy::agent_service(&context.release)];
     }
     let on =
-        |role, name: &str| deploy::agents(name, &stage.release, &[format!("node.role=={role}")]);
+        |role, name: &str| deploy::agents(name, &context.release, &[format!("node.role=={role}")]);
     vec![
         on("manager", AGENT_SERVICE),
         on("worker", &format!("{WORKER_AGENTS}-x")),
     ]
 }
 
-fn port(stage: &Stage) -> Result<u16, Stop> {
-    let Some(port) = stage.flags.value("controller-port") else {
+fn port(context: &OperationContext) -> Result<u16, Stop> {
+    let Some(port) = context.flags.value("controller-port") else {
         return Ok(PORT);
     };
     let parsed = port.parse();
     parsed.map_err(|error| Stop::Fatal(format!("--controller-port {port} is wrong: {error}")))
 }
 
-fn check(stage: &Stage, view: &View) -> Result<(), Stop> {
-    stage.say(
+fn check(context: &OperationContext, view: &View) -> Result<(), Stop> {
+    context.say(
         Level::Debug,
         format!("engine {} on {}", view.engine_version, view.host_name),
     );
@@ -106,21 +106,21 @@ fn check(stage: &Stage, view: &View) -> Result<(), Stop> {
                 .to_owned(),
         ));
     }
-    if stage.flags.has("existing-config") && view.config(USER_CONFIG).is_none() {
+    if context.flags.has("existing-config") && view.config(USER_CONFIG).is_none() {
         return Err(Stop::Fatal(format!(
             "--existing-config was given, but there is no config {USER_CONFIG}"
         )));
     }
     let has_volume = view.volumes.iter().any(|name| name == SERVER_CERTS);
-    if stage.flags.has("external-server-cert") && !has_volume {
+    if context.flags.has("external-server-cert") && !has_volume {
         return Err(Stop::Fatal(format!(
             "--external-server-cert was given, but there is no volume {SERVER_CERTS}"
         )));
     }
-    stage.say(Level::Info, "Checking that this node can run MKE");
-    check_engine(stage, view)?;
-    if !stage.flags.has("force-minimums") {
-        stage.say(
+    context.say(Level::Info, "Checking that this node can run MKE");
+    check_engine(context, view)?;
+    if !context.flags.has("force-minimums") {
+        context.say(
             Level::Warning,
             "the resources of this node are not checked: this MKE is simulated",
         );
@@ -128,28 +128,32 @@ fn check(stage: &Stage, view: &View) -> Result<(), Stop> {
     Ok(())
 }
 
-async fn make_state(stage: &Stage, view: &View, port: u16) -> Result<ClusterState, Stop> {
-    let flags = &stage.flags;
-    let made_up = make_up(stage.seed());
+async fn make_state(
+    context: &OperationContext,
+    view: &View,
+    port: u16,
+) -> Result<ClusterState, Stop> {
+    let flags = &context.flags;
+    let made_up = generate_password(context.seed());
     let password = match flags.value("admin-password") {
         Some(password) => password,
         None => {
-            stage.say(
+            context.say(
                 Level::Info,
                 format!("Generated random admin password: {made_up}"),
             );
             &made_up
         }
     };
-    stage.say(Level::Info, "Generating the certificates of the cluster");
-    let authority = stage
+    context.say(Level::Info, "Generating the certificates of the cluster");
+    let authority = context
         .act("make the authority of the cluster", Action::MakeAuthority)
         .await?;
     Ok(ClusterState {
         authority: identity_of(authority)?,
         sans: flags.list("san"),
         username: flags.value("admin-username").unwrap_or(USERNAME).to_owned(),
-        password: PasswordHash::of(password, stage.seed()),
+        password: PasswordHash::of(password, context.seed()),
         port,
         uses_external_cert: flags.has("external-server-cert"),
         has_license: flags.has("license"),

@@ -26,16 +26,16 @@ mod serving;
 mod uninstall;
 mod upgrade;
 
-use crate::command::{Command, Operation, World};
+use crate::command::{Command, Operation, ProcessContext};
+use crate::context::{OperationContext, Stop};
 use crate::fault::{Faults, Point};
 use crate::image::Release;
 use crate::log::{Level, Line};
 use crate::mailbox::{End, Mailbox, Next};
 use crate::msr;
-use crate::stage::{Stage, Stop};
 
 /// Runs an operation to completion.
-pub(crate) async fn run(mailbox: Mailbox, command: Command, world: World) -> End {
+pub(crate) async fn run(mailbox: Mailbox, command: Command, world: ProcessContext) -> End {
     let faults = match Faults::parse(&command.flags) {
         Ok(faults) => faults,
         Err(problem) => {
@@ -43,41 +43,41 @@ pub(crate) async fn run(mailbox: Mailbox, command: Command, world: World) -> End
             return Next::Exit(1);
         }
     };
-    let stage = Stage {
+    let context = OperationContext {
         mailbox,
         flags: command.flags,
         release: Release::of(&world.image),
         world,
         faults,
     };
-    match carry_out(&stage, command.operation).await {
+    match carry_out(&context, command.operation).await {
         Ok(end) => end,
         Err(Stop::Exit(status)) => Next::Exit(status),
         Err(Stop::Fatal(message)) => {
-            stage.say(Level::Fatal, message);
+            context.say(Level::Fatal, message);
             Next::Exit(1)
         }
     }
 }
 
-async fn carry_out(stage: &Stage, operation: Operation) -> Result<End, Stop> {
-    stage.pass(Point::Started).await?;
+async fn carry_out(context: &OperationContext, operation: Operation) -> Result<End, Stop> {
+    context.pass(Point::Started).await?;
     match operation {
-        Operation::Install => install::run(stage).await?,
-        Operation::Upgrade => upgrade::run(stage).await?,
-        Operation::UpgradeChecks => upgrade::check(stage).await?,
-        Operation::Backup => backup::run(stage).await?,
-        Operation::Restore => restore::run(stage).await?,
-        Operation::Uninstall => uninstall::run(stage).await?,
-        Operation::Images => listing::run(stage).await?,
-        Operation::DumpCerts => certificates::run(stage).await?,
-        Operation::Id => identity::run(stage).await?,
-        Operation::Agent => return agent::run(stage).await,
-        Operation::UninstallAgent => uninstall::clear_node(stage).await?,
-        Operation::Controller => return serving::run(stage).await,
+        Operation::Install => install::run(context).await?,
+        Operation::Upgrade => upgrade::run(context).await?,
+        Operation::UpgradeChecks => upgrade::check(context).await?,
+        Operation::Backup => backup::run(context).await?,
+        Operation::Restore => restore::run(context).await?,
+        Operation::Uninstall => uninstall::run(context).await?,
+        Operation::Images => listing::run(context).await?,
+        Operation::DumpCerts => certificates::run(context).await?,
+        Operation::Id => identity::run(context).await?,
+        Operation::Agent => return agent::run(context).await,
+        Operation::UninstallAgent => uninstall::clear_node(context).await?,
+        Operation::Controller => return serving::run(context).await,
         Operation::Proxy => return Ok(Next::Idle),
-        Operation::Msr(task) => return msr::run(stage, task).await,
+        Operation::Msr(task) => return msr::run(context, task).await,
     }
-    stage.pass(Point::Finished).await?;
+    context.pass(Point::Finished).await?;
     Ok(Next::Exit(0))
 }

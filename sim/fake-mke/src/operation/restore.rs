@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::install;
 use crate::bundle::Entry;
+use crate::context::{OperationContext, Stop, identity_of};
 use crate::engine::{Action, Reply};
 use crate::log::Level;
 use crate::openpgp;
-use crate::stage::{Stage, Stop, identity_of};
 use crate::state::ClusterState;
 
 const ORIGIN: &str = "./backup.json";
@@ -37,30 +37,30 @@ impl Origin {
     }
 }
 
-pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
+pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
     let read = Action::ReadFile("/dev/stdin".to_owned());
-    let Reply::File(archive) = stage.act("read the backup", read).await? else {
+    let Reply::File(archive) = context.act("read the backup", read).await? else {
         return Err(Stop::Fatal("there is no backup on stdin".to_owned()));
     };
-    let archive = match stage.flags.value("passphrase") {
+    let archive = match context.flags.value("passphrase") {
         Some(passphrase) => openpgp::open(&archive.0, passphrase)
             .ok_or_else(|| Stop::Fatal("cannot decrypt the backup".to_owned()))?,
         None => archive.0,
     };
     let origin: Origin = member(&archive, ORIGIN)?;
     let mut state: ClusterState = member(&archive, STATE)?;
-    if origin.release != stage.release.tag {
+    if origin.release != context.release.tag {
         let Origin { release, .. } = origin;
         return Err(Stop::Fatal(format!("the backup is of MKE {release}")));
     }
-    let view = install::prepare(stage).await?;
+    let view = install::prepare(context).await?;
     if origin.swarm != view.swarm.cluster_id {
-        stage.say(Level::Info, "This is another swarm: generating a new CA");
-        let made = stage.act("make the CA", Action::MakeAuthority).await?;
+        context.say(Level::Info, "This is another swarm: generating a new CA");
+        let made = context.act("make the CA", Action::MakeAuthority).await?;
         state.authority = identity_of(made)?;
     }
-    state.sans.extend(stage.flags.list("san"));
-    install::deploy(stage, &state).await
+    state.sans.extend(context.flags.list("san"));
+    install::deploy(context, &state).await
 }
 
 pub(crate) fn member<T: DeserializeOwned>(archive: &[u8], path: &str) -> Result<T, Stop> {

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::controller::Site;
-use crate::engine::{Action, Identity, Part, Payload, Reply, View};
+use crate::context::{OperationContext, Stop, identity_of};
+use crate::controller::ControllerConfig;
+use crate::engine::{Action, Identity, Payload, Reply, View, ViewSection};
 use crate::image::Component;
 use crate::log::Level;
 use crate::mailbox::{End, Next};
 use crate::quirk::Quirk;
-use crate::stage::{Stage, Stop, identity_of};
 use crate::state::{ClusterState, NAMES_LABEL, NODE_CERTS_PATH, SERVER_CERTS_PATH};
 
 /// The polling interval while the cluster state is unavailable.
@@ -25,7 +25,7 @@ const COMMON_NAME: &str = "ucp-controller";
 
 /// The data that a controller caches on its node.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(super) struct ControllerCache {
     /// The id of the state's config.
     id: String,
     state: ClusterState,
@@ -35,75 +35,75 @@ pub(super) struct Kept {
     pub(super) identity: Identity,
 }
 
-pub(super) async fn run(stage: &Stage) -> Result<End, Stop> {
-    let kept = kept(stage).await;
-    let wanted = stage.world.environment.value("UCP_STATE");
+pub(super) async fn run(context: &OperationContext) -> Result<End, Stop> {
+    let kept = kept(context).await;
+    let wanted = context.world.environment.value("UCP_STATE");
     let kept = kept.filter(|kept| wanted == Some(&kept.id));
     let (id, state) = match &kept {
         Some(kept) => (kept.id.clone(), kept.state.clone()),
-        None => find_state(stage).await,
+        None => find_state(context).await,
     };
-    let parts = [Part::Swarm, Part::Labels];
-    let seen = stage.mailbox.look(Duration::ZERO, &parts).await;
+    let parts = [ViewSection::Swarm, ViewSection::Labels];
+    let seen = context.mailbox.look(Duration::ZERO, &parts).await;
     let identity = match (kept, seen) {
         (Some(kept), Ok(view)) if kept.names == names(&state, &view) => kept.identity,
         (Some(kept), Err(_)) => kept.identity,
-        (_, seen) => issue(stage, &id, &state, &seen.unwrap_or_default()).await?,
+        (_, seen) => issue(context, &id, &state, &seen.unwrap_or_default()).await?,
     };
-    let site = match external(stage, &state).await {
-        Some((server, ca)) => Site {
+    let site = match external(context, &state).await {
+        Some((server, ca)) => ControllerConfig {
             state,
             server,
             ca,
-            image: stage.world.image.clone(),
+            image: context.world.image.clone(),
         },
-        None => Site {
-            image: stage.world.image.clone(),
+        None => ControllerConfig {
+            image: context.world.image.clone(),
             ca: state.authority.certificate.clone(),
             server: identity,
             state,
         },
     };
-    stage.say(
+    context.say(
         Level::Info,
         format!("serving the API on port {}", site.state.port),
     );
     Ok(Next::Serve(Box::new(site)))
 }
 
-async fn kept(stage: &Stage) -> Option<Kept> {
-    let content = read(stage, &format!("{NODE_CERTS_PATH}/controller.json")).await?;
+async fn kept(context: &OperationContext) -> Option<ControllerCache> {
+    let content = read(context, &format!("{NODE_CERTS_PATH}/controller.json")).await?;
     serde_json::from_str(&content).ok()
 }
 
 /// Reads the cache of this node's controller. Returns `None` if the controller has no certificate yet.
-pub(super) async fn kept_by_controller(stage: &Stage) -> Option<Kept> {
+pub(super) async fn read_controller_cache(context: &OperationContext) -> Option<ControllerCache> {
     let read = Action::ReadContainerFile {
         container: Component::Controller.name().to_owned(),
         path: format!("{NODE_CERTS_PATH}/controller.json"),
     };
-    let Ok(Reply::File(content)) = stage.mailbox.act(read).await else {
+    let Ok(Reply::File(content)) = context.mailbox.act(read).await else {
         return None;
     };
     serde_json::from_slice(&content.0).ok()
 }
 
-async fn read(stage: &Stage, path: &str) -> Option<String> {
-    match stage.mailbox.act(Action::ReadFile(path.to_owned())).await {
+async fn read(context: &OperationContext, path: &str) -> Option<String> {
+    match context.mailbox.act(Action::ReadFile(path.to_owned())).await {
         Ok(Reply::File(content)) => String::from_utf8(content.0).ok(),
         Ok(Reply::Done | Reply::Identity(_) | Reply::Access(_)) | Err(_) => None,
     }
 }
 
-async fn find_state(stage: &Stage) -> (String, ClusterState) {
+async fn find_state(context: &OperationContext) -> (String, ClusterState) {
     let mut pause = Duration::ZERO;
     loop {
-        match stage.mailbox.look(pause, &[Part::Configs]).await {
+        match context.mailbox.look(pause, &[ViewSection::Configs]).await {
             Ok(view) => match ClusterState::of(&view) {
                 Some(found) => return found,
-                None => stage.say(Level::Warning, "this swarm is no cluster of MKE"),
+                None => context.say(Level::Warning, "this swarm is no cluster of MKE"),
             },
-            Err(refusal) => stage.say(Level::Error, refusal.to_string()),
+            Err(refusal) => context.say(Level::Error, refusal.to_string()),
         }
         pause = ROUND;
     }
@@ -128,7 +128,7 @@ pub(super) fn names(state: &ClusterState, view: &View) -> Vec<String> {
 }
 
 async fn issue(
-    stage: &Stage,
+    context: &OperationContext,
     id: &str,
     state: &ClusterState,
     view: &View,
@@ -140,8 +140,8 @@ async fn issue(
         names: names.clone(),
     };
     let what = "issue the certificate of this node";
-    let identity = identity_of(stage.act(what, action).await?)?;
-    let kept = Kept {
+    let identity = identity_of(context.act(what, action).await?)?;
+    let kept = ControllerCache {
         id: id.to_owned(),
         state: state.clone(),
         names,
@@ -159,25 +159,25 @@ async fn issue(
             path: format!("{NODE_CERTS_PATH}/{name}"),
             content: Payload(content.into_bytes()),
         };
-        stage.act(&format!("keep {name}"), write).await?;
+        context.act(&format!("keep {name}"), write).await?;
     }
     Ok(identity)
 }
 
 /// Returns the user-supplied server certificate and its CA. A certificate can also
 /// be put into the volume after the installation.
-async fn external(stage: &Stage, state: &ClusterState) -> Option<(Identity, String)> {
-    if stage.has(Quirk::CertificateNotServed) {
+async fn external(context: &OperationContext, state: &ClusterState) -> Option<(Identity, String)> {
+    if context.has(Quirk::CertificateNotServed) {
         return None;
     }
-    let certificate = read(stage, &format!("{SERVER_CERTS_PATH}/cert.pem")).await;
-    let key = read(stage, &format!("{SERVER_CERTS_PATH}/key.pem")).await;
-    let ca = read(stage, &format!("{SERVER_CERTS_PATH}/ca.pem")).await;
+    let certificate = read(context, &format!("{SERVER_CERTS_PATH}/cert.pem")).await;
+    let key = read(context, &format!("{SERVER_CERTS_PATH}/key.pem")).await;
+    let ca = read(context, &format!("{SERVER_CERTS_PATH}/ca.pem")).await;
     match (certificate, key, ca) {
         (Some(certificate), Some(key), Some(ca)) => Some((Identity { certificate, key }, ca)),
         _ if !state.uses_external_cert => None,
         _ => {
-            stage.say(
+            context.say(
                 Level::Warning,
                 "the volume ucp-controller-server-certs lacks a file: serving with a certificate \
                  of the cluster",

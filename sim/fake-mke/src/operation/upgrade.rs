@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use super::deploy;
 use crate::backup::Record;
-use crate::engine::{Action, HOLD_LABEL, Part, Service, View};
+use crate::context::{OperationContext, POLL, Stop};
+use crate::engine::{Action, HOLD_LABEL, Service, View, ViewSection};
 use crate::fault::Point;
 use crate::image::{Component, Release, is_same};
 use crate::log::Level;
 use crate::quirk::Quirk;
-use crate::stage::{POLL, Stage, Stop};
 use crate::state::{AGENT_SERVICE, ClusterState, WORKER_AGENTS};
 
 /// The upgrade timeout. The real MKE rolls back after 20 minutes without progress.
@@ -27,76 +27,76 @@ const ENGINES: &[(Version, Version)] = &[
 ];
 
 /// `upgrade checks`.
-pub(super) async fn check(stage: &Stage) -> Result<(), Stop> {
-    let view = look(stage).await?;
-    judge(stage, &view)?;
-    if stage.has(Quirk::UpgradeChecksFail) {
+pub(super) async fn check(context: &OperationContext) -> Result<(), Stop> {
+    let view = look(context).await?;
+    judge(context, &view)?;
+    if context.has(Quirk::UpgradeChecksFail) {
         return Err(Stop::Fatal("the pre-upgrade checks failed".to_owned()));
     }
-    stage.pass(Point::Checked).await?;
-    let tag = &stage.release.tag;
-    stage.say(Level::Info, format!("MKE can be upgraded to {tag}"));
+    context.pass(Point::Checked).await?;
+    let tag = &context.release.tag;
+    context.say(Level::Info, format!("MKE can be upgraded to {tag}"));
     Ok(())
 }
 
-pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
-    let release = &stage.release;
-    let view = look(stage).await?;
-    stage.check_id(&view)?;
-    let installed = judge(stage, &view)?;
-    stage.say(Level::Info, format!("Upgrading MKE to {}", release.tag));
-    stage.pass(Point::Checked).await?;
-    deploy::provide_images(stage, &view).await?;
-    stage.pass(Point::Pulled).await?;
+pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
+    let release = &context.release;
+    let view = look(context).await?;
+    context.check_id(&view)?;
+    let installed = judge(context, &view)?;
+    context.say(Level::Info, format!("Upgrading MKE to {}", release.tag));
+    context.pass(Point::Checked).await?;
+    deploy::provide_images(context, &view).await?;
+    context.pass(Point::Pulled).await?;
     let is_rolling = !is_same(&installed.image, &release.image(Component::Agent));
     if !is_rolling {
-        stage.pass(Point::Deployed).await?;
-        deploy::wait_for_node(stage, release).await?;
-    } else if let Err(stop) = roll(stage, &view, installed).await {
+        context.pass(Point::Deployed).await?;
+        deploy::wait_for_node(context, release).await?;
+    } else if let Err(stop) = roll(context, &view, installed).await {
         return Err(match stop {
-            Stop::Fatal(why) => roll_back(stage, installed, &why).await,
+            Stop::Fatal(why) => roll_back(context, installed, &why).await,
             Stop::Exit(status) => Stop::Exit(status),
         });
     }
-    stage.say(Level::Info, "Upgrade completed");
+    context.say(Level::Info, "Upgrade completed");
     Ok(())
 }
 
 /// Rolls the new release out to the nodes.
-async fn roll(stage: &Stage, view: &View, installed: &Service) -> Result<(), Stop> {
-    let changes = match is_phased(stage) {
-        true => managers_first(view, installed, &stage.release),
-        false => all_nodes(view, &stage.release),
+async fn roll(context: &OperationContext, view: &View, installed: &Service) -> Result<(), Stop> {
+    let changes = match is_phased(context) {
+        true => managers_first(view, installed, &context.release),
+        false => all_nodes(view, &context.release),
     };
     for change in changes {
-        stage.act("update the agents", change).await?;
+        context.act("update the agents", change).await?;
     }
-    stage.pass(Point::Deployed).await?;
+    context.pass(Point::Deployed).await?;
     // On a large cluster, this node may be updated long after the first node.
-    wait_for_nodes(stage).await?;
-    deploy::wait_for_node(stage, &stage.release).await
+    wait_for_nodes(context).await?;
+    deploy::wait_for_node(context, &context.release).await
 }
 
 /// Rolls back to the previous release, as MKE 3.7.0 and later do automatically, and returns the upgrade's error.
 /// Held workers still run the previous release.
-async fn roll_back(stage: &Stage, installed: &Service, why: &str) -> Stop {
+async fn roll_back(context: &OperationContext, installed: &Service, why: &str) -> Stop {
     let old = Release::of(&installed.image);
-    stage.say(Level::Error, format!("{why}: rolling back to {}", old.tag));
-    let constraints = match is_phased(stage) {
+    context.say(Level::Error, format!("{why}: rolling back to {}", old.tag));
+    let constraints = match is_phased(context) {
         true => vec!["node.role==manager".to_owned()],
         false => Vec::new(),
     };
     let agents = deploy::agents(AGENT_SERVICE, &old, &constraints);
     let rolled_back = async {
-        let view = stage.look(&[Part::Services]).await?;
-        let new = stage.release.image(Component::Agent);
+        let view = context.look(&[ViewSection::Services]).await?;
+        let new = context.release.image(Component::Agent);
         let of_workers = worker_agents(&view).filter(|one| is_same(&one.image, &new));
         let remove = of_workers.map(|one| Action::RemoveService(one.name.clone()));
         for change in remove.chain([Action::UpdateService(agents)]) {
-            stage.act("restore the agents", change).await?;
+            context.act("restore the agents", change).await?;
         }
-        wait_for_nodes(stage).await?;
-        deploy::wait_for_node(stage, &old).await
+        wait_for_nodes(context).await?;
+        deploy::wait_for_node(context, &old).await
     };
     match rolled_back.await {
         Ok(()) => Stop::Fatal(why.to_owned()),
@@ -105,24 +105,24 @@ async fn roll_back(stage: &Stage, installed: &Service, why: &str) -> Stop {
     }
 }
 
-fn is_phased(stage: &Stage) -> bool {
-    stage.flags.has("manual-worker-upgrade")
+fn is_phased(context: &OperationContext) -> bool {
+    context.flags.has("manual-worker-upgrade")
 }
 
-async fn look(stage: &Stage) -> Result<View, Stop> {
+async fn look(context: &OperationContext) -> Result<View, Stop> {
     let parts = [
-        Part::Services,
-        Part::Configs,
-        Part::Images,
-        Part::Nodes,
-        Part::Time,
+        ViewSection::Services,
+        ViewSection::Configs,
+        ViewSection::Images,
+        ViewSection::Nodes,
+        ViewSection::Time,
     ];
-    stage.look_as_manager(&parts).await
+    context.look_as_manager(&parts).await
 }
 
 /// Checks that the cluster can be upgraded, and returns the installed agent service.
-fn judge<'a>(stage: &Stage, view: &'a View) -> Result<&'a Service, Stop> {
-    let release = &stage.release;
+fn judge<'a>(context: &OperationContext, view: &'a View) -> Result<&'a Service, Stop> {
+    let release = &context.release;
     let installed = view.service(AGENT_SERVICE);
     let (Some(installed), Some((_, state))) = (installed, ClusterState::of(view)) else {
         return Err(Stop::Fatal(
@@ -139,10 +139,10 @@ fn judge<'a>(stage: &Stage, view: &'a View) -> Result<&'a Service, Stop> {
     if let Some(problem) = problem(&old, &release.tag, state.uses_metallb) {
         return Err(Stop::Fatal(problem));
     }
-    check_engine(stage, view)?;
+    check_engine(context, view)?;
     let has_backup = Record::all(view).iter().any(|one| one.is_recent(view.time));
-    let has_backup = has_backup && !stage.has(Quirk::BackupNotRecognised);
-    if old != release.tag && !has_backup && !stage.flags.has("force-recent-backup") {
+    let has_backup = has_backup && !context.has(Quirk::BackupNotRecognised);
+    if old != release.tag && !has_backup && !context.flags.has("force-recent-backup") {
         return Err(Stop::Fatal(
             "there is no recent backup of this cluster: make one, or give --force-recent-backup"
                 .to_owned(),
@@ -153,13 +153,13 @@ fn judge<'a>(stage: &Stage, view: &'a View) -> Result<&'a Service, Stop> {
 
 /// Rejects an engine that is too old for the release. The version of a third-party build
 /// (`20.10.24+dfsg1`) is not checked.
-pub(super) fn check_engine(stage: &Stage, view: &View) -> Result<(), Stop> {
-    let (release, engine) = (version(&stage.release.tag), version(&view.engine_version));
+pub(super) fn check_engine(context: &OperationContext, view: &View) -> Result<(), Stop> {
+    let (release, engine) = (version(&context.release.tag), version(&view.engine_version));
     let least = ENGINES.iter().find(|(from, _)| release >= Some(*from));
     let Some((_, least)) = least.filter(|(_, least)| engine.is_some_and(|it| it < *least)) else {
         return Ok(());
     };
-    if stage.flags.has("force-minimums") {
+    if context.flags.has("force-minimums") {
         return Ok(());
     }
     let [major, minor, patch] = least;
@@ -256,11 +256,11 @@ fn managers_first(view: &View, installed: &Service, release: &Release) -> Vec<Ac
 }
 
 /// Waits until the update of the agent service has completed.
-async fn wait_for_nodes(stage: &Stage) -> Result<(), Stop> {
-    stage.say(Level::Info, "Waiting for all nodes");
-    let start = stage.mailbox.now();
+async fn wait_for_nodes(context: &OperationContext) -> Result<(), Stop> {
+    context.say(Level::Info, "Waiting for all nodes");
+    let start = context.mailbox.now();
     loop {
-        let last = match stage.mailbox.look(POLL, &[Part::Services]).await {
+        let last = match context.mailbox.look(POLL, &[ViewSection::Services]).await {
             Ok(view) => match view.service(AGENT_SERVICE) {
                 None => return Err(Stop::Fatal("the service ucp-agent is gone".to_owned())),
                 Some(service) => match service.update.as_deref() {
@@ -275,7 +275,7 @@ async fn wait_for_nodes(stage: &Stage) -> Result<(), Stop> {
             },
             Err(refusal) => refusal.to_string(),
         };
-        if stage.mailbox.now().saturating_sub(start) > ALL_NODES {
+        if context.mailbox.now().saturating_sub(start) > ALL_NODES {
             return Err(Stop::Fatal(format!("timed out waiting for nodes: {last}")));
         }
     }

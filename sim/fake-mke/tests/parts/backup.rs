@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fake_mke::backup::{Progress, RECENT, Record};
+use fake_mke::backup::{BackupState, RECENT, Record};
 use fake_mke::log::timestamp;
 
 /// Returns the record of a successful backup.
@@ -13,7 +13,7 @@ pub(crate) fn example(completed: Duration) -> Record {
         file_name: String::new(),
         log_file_name: String::new(),
         backup_path: String::new(),
-        backup_state: Progress::Success,
+        backup_state: BackupState::Success,
         node_location: "m1".to_owned(),
         short_error: String::new(),
         created_at: timestamp(completed.as_secs()),
@@ -35,7 +35,7 @@ fn only_a_good_backup_of_the_last_day_is_recent() {
     let made = Duration::from_secs(1_795_000_000);
     let record = example(made);
     let failed = Record {
-        backup_state: Progress::Failed,
+        backup_state: BackupState::Failed,
         ..record.clone()
     };
 

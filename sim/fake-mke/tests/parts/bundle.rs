@@ -1,6 +1,6 @@
 //! Client bundles.
 
-use fake_mke::bundle::{Entry, Owner, entries};
+use fake_mke::bundle::{BundleParams, Entry, entries};
 use fake_mke::engine::Identity;
 
 fn bundle() -> Vec<Entry> {
@@ -8,7 +8,7 @@ fn bundle() -> Vec<Entry> {
         certificate: "CERT".to_owned(),
         key: "KEY".to_owned(),
     };
-    entries(&Owner {
+    entries(&BundleParams {
         username: "admin",
         host: "mke.lab",
         port: 8443,

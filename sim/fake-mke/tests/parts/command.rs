@@ -1,6 +1,6 @@
 //! The command line of the bootstrapper.
 
-use fake_mke::command::{Command, OPERATIONS, Operation, Seed, Usage, World};
+use fake_mke::command::{Command, OPERATIONS, Operation, ProcessContext, Seed, Usage};
 use fake_mke::flags::Environment;
 
 fn parse(line: &str) -> Result<Command, Usage> {
@@ -85,7 +85,7 @@ fn an_unknown_operation_has_no_help_topic() {
 
 #[test]
 fn neither_environment_nor_seed_is_printed() {
-    let world = World {
+    let world = ProcessContext {
         image: "x".to_owned(),
         environment: [("NAME", "secret")].into_iter().collect(),
         seed: Seed([77; 32]),

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use fake_mke::command::Seed;
-use fake_mke::controller::{Controller, Handling, Question, Site, Told};
-use fake_mke::engine::{Config, Identity, Refusal, Swarm, View};
+use fake_mke::controller::{Controller, ControllerConfig, Handling, Query, QueryResult};
+use fake_mke::engine::{Config, EngineError, Identity, Swarm, View};
 use fake_mke::http::{Answer, Body, Request};
 use fake_mke::password::PasswordHash;
 use fake_mke::state::ClusterState;
@@ -15,7 +15,7 @@ use crate::state::state;
 
 const PASSWORD: &str = r#"orca'9 "$x\`pw&*"#;
 
-fn site() -> Site {
+fn site() -> ControllerConfig {
     let state = ClusterState {
         authority: Identity {
             certificate: "CLUSTER CA".to_owned(),
@@ -24,7 +24,7 @@ fn site() -> Site {
         password: PasswordHash::of(PASSWORD, Seed([9; 32])),
         ..state()
     };
-    Site {
+    ControllerConfig {
         ca: state.authority.certificate.clone(),
         server: Identity::default(),
         state,
@@ -71,7 +71,7 @@ fn token(controller: &mut Controller) -> String {
     body["auth_token"].as_str().unwrap().to_owned()
 }
 
-fn ping(told: Told) -> Answer {
+fn ping(told: QueryResult) -> Answer {
     let mut controller = controller(1);
     match controller.begin(&request("GET", "/_ping")) {
         Handling::Ask(question) => controller.finish(&question, told),
@@ -89,15 +89,15 @@ fn a_ping_is_ok_only_with_a_quorum() {
         error: Some("The swarm does not have a leader".to_owned()),
         ..well.clone()
     };
-    let refusal = Refusal {
+    let refusal = EngineError {
         status: None,
         message: "no answer in 4 s".to_owned(),
     };
 
-    assert_eq!(ping(Told::Swarm(well)), Answer::text(200, "OK"));
-    assert_eq!(ping(Told::Swarm(lost)).status, 500);
-    assert_eq!(ping(Told::Swarm(Swarm::default())).status, 500);
-    assert_eq!(ping(Told::Refused(refusal)).status, 500);
+    assert_eq!(ping(QueryResult::Swarm(well)), Answer::text(200, "OK"));
+    assert_eq!(ping(QueryResult::Swarm(lost)).status, 500);
+    assert_eq!(ping(QueryResult::Swarm(Swarm::default())).status, 500);
+    assert_eq!(ping(QueryResult::Refused(refusal)).status, 500);
 }
 
 #[test]
@@ -170,11 +170,8 @@ fn what_the_engine_knows_is_passed_on() {
     let Handling::Ask(question) = controller.begin(&request) else {
         panic!("answered without asking");
     };
-    assert_eq!(
-        question,
-        Question::Engine("/containers/json?all=1".to_owned())
-    );
-    let told = Told::Engine {
+    assert_eq!(question, Query::Engine("/containers/json?all=1".to_owned()));
+    let told = QueryResult::Engine {
         status: 200,
         body: b"[]".to_vec(),
     };
@@ -193,7 +190,7 @@ fn a_bundle_is_made_for_users() {
     let Handling::Ask(question) = controller.begin(&request) else {
         panic!("no certificate is asked for");
     };
-    let told = Told::Identity(Identity::default());
+    let told = QueryResult::Identity(Identity::default());
     let answer = controller.finish(&question, told);
     let Body::Archive(entries) = answer.body else {
         panic!("no archive");
@@ -210,7 +207,7 @@ fn kubernetes_needs_a_session_and_is_not_there_with_swarm_alone() {
     assert_eq!(status(&mut controller, &request), 401);
 
     request.has_certificate = true;
-    let Handling::Ask(Question::Kubernetes(call)) = controller.begin(&request) else {
+    let Handling::Ask(Query::Kubernetes(call)) = controller.begin(&request) else {
         panic!("Kubernetes is not asked");
     };
     assert_eq!(
@@ -233,7 +230,7 @@ fn a_backup_is_made_by_a_container_and_listed() {
 
     let body = json!({ "fileName": "b.tar", "hostPath": "/srv", "noPassphrase": true });
     request.body = body.to_string().into_bytes();
-    let Handling::Ask(Question::Backup(id, container)) = controller.begin(&request) else {
+    let Handling::Ask(Query::Backup(id, container)) = controller.begin(&request) else {
         panic!("no backup is made");
     };
     let volume = ("/srv".to_owned(), "/backup".to_owned());
@@ -255,7 +252,7 @@ fn a_backup_is_made_by_a_container_and_listed() {
         let Handling::Ask(question) = controller.begin(&request) else {
             panic!("{path} is answered without a look");
         };
-        let answer = controller.finish(&question, Told::View(Box::new(view.clone())));
+        let answer = controller.finish(&question, QueryResult::View(Box::new(view.clone())));
         assert_eq!(answer.status, status, "{path}");
     }
 }
@@ -282,13 +279,13 @@ fn paths_and_methods_are_known_or_refused() {
 
 #[test]
 fn an_engine_that_is_silent_is_not_passed_on() {
-    let refusal = Refusal {
+    let refusal = EngineError {
         status: None,
         message: "x".to_owned(),
     };
-    let question = Question::Engine("/nodes".to_owned());
+    let question = Query::Engine("/nodes".to_owned());
 
-    let answer = controller(1).finish(&question, Told::Refused(refusal));
+    let answer = controller(1).finish(&question, QueryResult::Refused(refusal));
 
     assert_eq!(answer.status, 503);
 }

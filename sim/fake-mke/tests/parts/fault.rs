@@ -3,7 +3,7 @@
 use fake_mke::fault::RELEASE;
 use fake_mke::log::Line;
 
-use crate::rehearsal::Rehearsal;
+use crate::fake_engine::FakeEngine;
 
 #[test]
 fn an_operation_fails_as_asked_before_it_changes_anything() {
@@ -11,7 +11,7 @@ fn an_operation_fails_as_asked_before_it_changes_anything() {
         ("install --sim-fail=broken", &[][..]),
         ("install", &[("UCP_SIM_FAIL", "broken")][..]),
     ] {
-        let run = Rehearsal::manager().run(line, environment);
+        let run = FakeEngine::manager().run(line, environment);
 
         assert_eq!((run.status, run.fatal()), (1, "broken"));
         assert_eq!(run.actions, []);
@@ -20,7 +20,7 @@ fn an_operation_fails_as_asked_before_it_changes_anything() {
 
 #[test]
 fn a_fault_can_come_later() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --sim-fail broken --sim-at deployed", &[]);
 
@@ -30,7 +30,7 @@ fn a_fault_can_come_later() {
 
 #[test]
 fn only_the_status_may_tell() {
-    let run = Rehearsal::manager().run("install --sim-exit=3", &[]);
+    let run = FakeEngine::manager().run("install --sim-exit=3", &[]);
     assert_eq!(run.status, 3);
     assert!(
         !run.lines
@@ -38,13 +38,13 @@ fn only_the_status_may_tell() {
             .any(|line| format!("{line:?}").contains("Fatal"))
     );
 
-    let run = Rehearsal::manager().run("images --list --sim-die --sim-at=started", &[]);
+    let run = FakeEngine::manager().run("images --list --sim-die --sim-at=started", &[]);
     assert_eq!((run.status, run.lines.len()), (137, 0));
 }
 
 #[test]
 fn a_held_operation_waits_for_its_release() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
 
     let run = engine.rounds("install --sim-hold", 500);
     assert!(run.says("Held"), "{run:?}");
@@ -56,7 +56,7 @@ fn a_held_operation_waits_for_its_release() {
 
 #[test]
 fn an_operation_can_be_slow() {
-    let run = Rehearsal::manager().run("install --sim-slow=10", &[]);
+    let run = FakeEngine::manager().run("install --sim-slow=10", &[]);
 
     assert_eq!(run.status, 0);
     assert!(run.took.as_secs() >= 60, "{:?}", run.took);
@@ -64,7 +64,7 @@ fn an_operation_can_be_slow() {
 
 #[test]
 fn a_line_can_be_long() {
-    let run = Rehearsal::manager().run("upgrade --id x --sim-long-line --sim-at started", &[]);
+    let run = FakeEngine::manager().run("upgrade --id x --sim-long-line --sim-at started", &[]);
 
     let longest = run.lines.iter().map(|line| match line {
         Line::Log { message, .. } => message.len(),
@@ -80,6 +80,6 @@ fn a_fault_that_makes_no_sense_is_refused() {
         "install --sim-exit=many",
         "install --sim-slow=x",
     ] {
-        assert_eq!(Rehearsal::manager().run(line, &[]).status, 1, "{line}");
+        assert_eq!(FakeEngine::manager().run(line, &[]).status, 1, "{line}");
     }
 }

@@ -1,6 +1,6 @@
 //! The parser of flags.
 
-use fake_mke::flags::{Flag, Flags, Misuse};
+use fake_mke::flags::{Flag, FlagError, Flags};
 
 const KNOWN: &[Flag] = &[
     Flag::switch("debug").short("D"),
@@ -8,11 +8,11 @@ const KNOWN: &[Flag] = &[
     Flag::many("san"),
 ];
 
-fn parse(arguments: &[&str]) -> Result<Flags, Misuse> {
+fn parse(arguments: &[&str]) -> Result<Flags, FlagError> {
     parse_in(arguments, &[])
 }
 
-fn parse_in(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Flags, Misuse> {
+fn parse_in(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Flags, FlagError> {
     let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
     Flags::parse(KNOWN, &arguments, &environment.iter().copied().collect())
 }
@@ -54,7 +54,7 @@ fn mistakes_are_told_as_go_tells_them() {
         (&["word"], "unexpected argument behind the flags"),
         (&["-"], "unexpected argument behind the flags"),
     ] {
-        assert_eq!(parse(arguments), Err(Misuse(message.to_owned())));
+        assert_eq!(parse(arguments), Err(FlagError(message.to_owned())));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fake_mke::command::{Command, Seed, World};
+use fake_mke::command::{Command, ProcessContext, Seed};
 use fake_mke::engine::Reply;
 use fake_mke::flags::Environment;
 use fake_mke::log::Format;
@@ -12,7 +12,7 @@ use fake_mke::mailbox::{Input, Next};
 fn machine(line: &str) -> Machine {
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
     let command = Command::parse(&words, &Environment::default()).unwrap();
-    let world = World {
+    let world = ProcessContext {
         image: "mirantis/ucp:3.8.8".to_owned(),
         environment: Environment::default(),
         seed: Seed([1; 32]),

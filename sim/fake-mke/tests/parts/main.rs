@@ -32,7 +32,7 @@ mod operation {
     mod uninstall;
     mod upgrade;
 }
+mod fake_engine;
 mod password;
-mod rehearsal;
 mod state;
 mod wire;

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use fake_mke::command::Seed;
-use fake_mke::password::{PasswordHash, make_up, stretch};
+use fake_mke::password::{PasswordHash, generate_password, stretch};
 
 #[test]
 fn the_hash_is_that_of_pbkdf2() {
@@ -44,8 +44,8 @@ fn the_password_is_not_in_what_is_kept() {
 
 #[test]
 fn a_made_up_password_is_long_and_plain() {
-    let password = make_up(Seed([3; 32]));
+    let password = generate_password(Seed([3; 32]));
 
     assert_eq!(password.len(), 32);
-    assert_ne!(password, make_up(Seed([4; 32])));
+    assert_ne!(password, generate_password(Seed([4; 32])));
 }

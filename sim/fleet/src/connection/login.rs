@@ -7,8 +7,8 @@ use crate::files::Credentials;
 use crate::handle::{Fleet, Launch};
 use crate::ids::HostId;
 use crate::launch::DEFAULT_PATH;
-use crate::pam::Given;
-use crate::process::{Ended, Pid};
+use crate::pam::PamEnvironment;
+use crate::process::{Pid, ProcessExit};
 use crate::stream::{Reader, Writer};
 
 /// The `PATH` that Debian's sshd sets for non-root users.
@@ -21,16 +21,16 @@ pub(crate) struct Login {
     pub(crate) credentials: Credentials,
     pub(crate) environment: Environment,
     /// The PAM environment of the connection.
-    pub(crate) given: Given,
+    pub(crate) given: PamEnvironment,
     /// The command or shell that the client requested.
-    pub(crate) asked: Asked,
+    pub(crate) asked: SessionRequest,
     pub(crate) stdin: Reader,
     pub(crate) stdout: Writer,
     pub(crate) stderr: Writer,
 }
 
 /// Runs a user's login shell as sshd does: with `-c` and a command line, or reading commands from stdin.
-pub(crate) async fn run_login(fleet: &Fleet, host: HostId, login: Login) -> Ended {
+pub(crate) async fn run_login(fleet: &Fleet, host: HostId, login: Login) -> ProcessExit {
     let passwd = fleet.host(host, |host| host.files.text("/etc/passwd"));
     let passwd = passwd.unwrap_or_default();
     let entry = passwd
@@ -72,8 +72,10 @@ pub(crate) async fn run_login(fleet: &Fleet, host: HostId, login: Login) -> Ende
         session: login.session,
         path,
         arguments: match login.asked {
-            Asked::Command(line) | Asked::Cmd(line) => vec![name, "-c".to_owned(), line],
-            Asked::Shell => vec![format!("-{name}")],
+            SessionRequest::Command(line) | SessionRequest::Cmd(line) => {
+                vec![name, "-c".to_owned(), line]
+            }
+            SessionRequest::Shell => vec![format!("-{name}")],
         },
         environment,
         directory: if exists { home } else { "/".to_owned() },
@@ -106,7 +108,7 @@ pub async fn run_as_root(fleet: &Fleet, host: HostId, words: &[String]) -> u8 {
 
 /// The request that starts a session.
 #[derive(Debug, Clone)]
-pub(crate) enum Asked {
+pub(crate) enum SessionRequest {
     /// Run a command line in the login shell.
     Command(String),
     /// Run a command line in `cmd.exe`, regardless of the login shell. Windows only.

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use super::login::{Asked, Login, run_login};
-use crate::cut::Cut;
+use super::login::{Login, SessionRequest, run_login};
+use crate::disconnect::DisconnectToken;
 use crate::environment::Environment;
-use crate::fault::Verdict;
+use crate::fault::CommandFault;
 use crate::handle::Fleet;
 use crate::host::LoginShell;
 use crate::ids::{HostId, session_of};
 use crate::logon::CommandLine;
-use crate::pam::Given;
-use crate::process::Ended;
+use crate::pam::PamEnvironment;
+use crate::process::ProcessExit;
 use crate::stream::{Reader, Writer};
 use crate::windows::Shell;
 
@@ -32,22 +32,22 @@ pub(crate) struct Session {
     /// The command's sequence number on the host, from 1.
     pub(crate) number: u64,
     /// The fault to inject, if any.
-    pub(crate) verdict: Option<Verdict>,
+    pub(crate) verdict: Option<CommandFault>,
     /// The authenticated user.
     pub(crate) user: String,
     /// The environment variables set by the connection.
     pub(crate) environment: Environment,
     /// The PAM environment of the connection.
-    pub(crate) given: Given,
+    pub(crate) given: PamEnvironment,
     /// The command or shell that the client requested.
-    pub(crate) asked: Asked,
+    pub(crate) asked: SessionRequest,
     /// The cancellation token of the connection.
-    pub(crate) cut: Cut,
+    pub(crate) cut: DisconnectToken,
 }
 
 impl Session {
     /// Runs the command. Returns its exit status, or `None` if a fault keeps that from the client.
-    pub(crate) async fn run(self, streams: Streams) -> Option<Ended> {
+    pub(crate) async fn run(self, streams: Streams) -> Option<ProcessExit> {
         let Streams {
             stdin,
             stdout,
@@ -56,7 +56,7 @@ impl Session {
         self.fleet.command_started(self.host, self.number);
         let before = self.fleet.before_audit(self.host);
         let ended = match &self.verdict {
-            Some(Verdict::Fail { status, said }) => {
+            Some(CommandFault::Fail { status, said }) => {
                 // Echo the script's marker, so that the client attributes the failure to the command itself.
                 // The timeout is for clients that send no script and keep stdin open.
                 let program = tokio::time::timeout(MARK_LIMIT, stdin.read_to_end()).await;
@@ -70,10 +70,10 @@ impl Session {
                 // The client may have disconnected.
                 let _ = stdout.write(opening.as_bytes()).await;
                 let _ = stderr.write(format!("{mark}\n{said}\n").as_bytes()).await;
-                Ended::Code(*status)
+                ProcessExit::Code(*status)
             }
-            Some(Verdict::Hang) => {
-                self.cut.happens().await;
+            Some(CommandFault::Hang) => {
+                self.cut.wait().await;
                 return None;
             }
             _ => self.login(stdin, stdout.clone(), stderr.clone()).await,
@@ -81,7 +81,7 @@ impl Session {
         self.fleet
             .command_ended(self.host, self.number, ended.code());
         self.fleet.after_audit(self.host, self.number, before);
-        if self.verdict == Some(Verdict::LoseAfter) {
+        if self.verdict == Some(CommandFault::LoseAfter) {
             self.cut.cut();
             return None;
         }
@@ -89,7 +89,7 @@ impl Session {
         Some(ended)
     }
 
-    async fn login(&self, stdin: Reader, stdout: Writer, stderr: Writer) -> Ended {
+    async fn login(&self, stdin: Reader, stdout: Writer, stderr: Writer) -> ProcessExit {
         let (files, first) = self
             .fleet
             .host(self.host, |host| (host.files.clone(), host.login_shell));
@@ -104,15 +104,15 @@ impl Session {
                     .write(b"stty: standard input: not a terminal\n")
                     .await;
             }
-            LoginShell::Ends => return Ended::Code(1),
+            LoginShell::Ends => return ProcessExit::Code(1),
         }
         if self.fleet.host(self.host, |host| host.windows.is_some()) {
             return self.log_in_to_windows(stdin, stdout, stderr).await;
         }
         let Some(credentials) = crate::accounts::credentials(&files, &self.user) else {
-            return Ended::Code(1);
+            return ProcessExit::Code(1);
         };
-        if matches!(self.asked, Asked::Shell) && stdout.as_terminal().is_some() {
+        if matches!(self.asked, SessionRequest::Shell) && stdout.as_terminal().is_some() {
             for path in ["/run/motd.dynamic", "/etc/motd"] {
                 let text = files.text(path).unwrap_or_default();
                 // The client may have disconnected.
@@ -135,19 +135,24 @@ impl Session {
 
 impl Session {
     /// Runs the request on a Windows host, in `cmd.exe` or PowerShell.
-    async fn log_in_to_windows(&self, stdin: Reader, stdout: Writer, stderr: Writer) -> Ended {
+    async fn log_in_to_windows(
+        &self,
+        stdin: Reader,
+        stdout: Writer,
+        stderr: Writer,
+    ) -> ProcessExit {
         let shell = self.fleet.host(self.host, |host| {
             host.windows.as_ref().map(|windows| windows.shell)
         });
         let command = CommandLine {
             user: self.user.clone(),
             shell: match &self.asked {
-                Asked::Cmd(_) => Shell::Cmd,
-                Asked::Command(_) | Asked::Shell => shell.unwrap_or_default(),
+                SessionRequest::Cmd(_) => Shell::Cmd,
+                SessionRequest::Command(_) | SessionRequest::Shell => shell.unwrap_or_default(),
             },
             line: match &self.asked {
-                Asked::Command(line) | Asked::Cmd(line) => Some(line.clone()),
-                Asked::Shell => None,
+                SessionRequest::Command(line) | SessionRequest::Cmd(line) => Some(line.clone()),
+                SessionRequest::Shell => None,
             },
             environment: self.environment.clone(),
             session: session_of(self.host, self.number),

@@ -9,19 +9,20 @@ use futures_util::FutureExt as _;
 use rand::Rng as _;
 use tokio::io::{DuplexStream, duplex};
 use winrm_host::{
-    Account, Happening, Machine, Order, Running, Service, Settings, Signal as Stop, Standing,
+    AccessLevel, Account, CommandRequest, Machine, Running, Service, ServiceEvent, Settings,
+    Signal as Stop,
 };
 
-use super::Attached;
-use super::login::Asked;
-use crate::cut::Cut;
-use crate::fault::Verdict;
+use super::HostConnection;
+use super::login::SessionRequest;
+use crate::disconnect::DisconnectToken;
+use crate::fault::CommandFault;
 use crate::files::Credentials;
 use crate::handle::Fleet;
 use crate::host::{Host, Sshd};
 use crate::ids::{HostId, session_of};
 use crate::network::Link;
-use crate::pipe::Awaited;
+use crate::pipe::InputObserver;
 use crate::process::Signal;
 use crate::stream::watched_pipe;
 
@@ -55,14 +56,14 @@ pub fn expect_password(fleet: &Fleet, host: HostId, password: &str) {
 }
 
 /// The running WinRM service of a host.
-pub struct Listening {
+pub struct WinrmServer {
     remote: Arc<Remote>,
     service: Service,
     /// The boot time at the last connection. Remote shells do not survive a reboot.
     booted: AtomicU64,
 }
 
-impl Listening {
+impl WinrmServer {
     /// Starts the service.
     pub fn new(remote: Remote) -> Self {
         let remote = Arc::new(remote);
@@ -74,7 +75,7 @@ impl Listening {
     }
 
     /// Returns the cancellation token for new connections.
-    pub fn cut(&self) -> Cut {
+    pub fn cut(&self) -> DisconnectToken {
         self.remote.cut()
     }
 
@@ -91,12 +92,12 @@ impl Listening {
             match server {
                 Sshd::Resets => drop(far),
                 Sshd::Silent => {
-                    cut.happens().await;
+                    cut.wait().await;
                     drop(far);
                 }
                 _ => tokio::select! {
                     () = service.serve(far, None) => {}
-                    () = cut.happens() => {}
+                    () = cut.wait() => {}
                 },
             }
         });
@@ -111,14 +112,14 @@ pub struct Remote {
     /// Whether unencrypted messages and Basic authentication are allowed.
     pub is_lax: bool,
     /// Notified when a command blocks on stdin.
-    pub(crate) watch: Option<Arc<dyn Awaited>>,
-    cut: Mutex<Cut>,
+    pub(crate) watch: Option<Arc<dyn InputObserver>>,
+    cut: Mutex<DisconnectToken>,
 }
 
 impl Remote {
     /// Creates an adapter that only allows encrypted messages.
     pub fn new(fleet: &Fleet, host: HostId) -> Self {
-        let cut = Cut::default();
+        let cut = DisconnectToken::default();
         // Start with a cancelled token, so that the first connection creates and registers a new one.
         cut.cut();
         Self {
@@ -134,10 +135,10 @@ impl Remote {
         self.fleet.host(self.host, |host| host.booted.to_bits())
     }
 
-    fn cut(&self) -> Cut {
+    fn cut(&self) -> DisconnectToken {
         let mut cut = self.cut.lock().unwrap_or_else(PoisonError::into_inner);
         if cut.is_cut() {
-            *cut = Cut::default();
+            *cut = DisconnectToken::default();
             let entry = (self.host, cut.clone());
             self.fleet.world(|world| world.connections.push(entry));
         }
@@ -145,22 +146,22 @@ impl Remote {
     }
 
     /// Starts a command line. Returns `None` if the connection drops first.
-    fn run(&self, order: &Order) -> Option<Running> {
+    fn run(&self, order: &CommandRequest) -> Option<Running> {
         let (number, verdict) = self.fleet.before_command(self.host);
-        if verdict == Some(Verdict::LoseBefore) {
+        if verdict == Some(CommandFault::LoseBefore) {
             self.cut().cut();
             return None;
         }
         self.fleet.count(self.host, |traffic| traffic.commands += 1);
         // Commands belong to their shell, which outlives the connections to it.
-        let attached = Attached::new(&self.fleet, self.host, Cut::default());
+        let attached = HostConnection::new(&self.fleet, self.host, DisconnectToken::default());
         // The transport already accounts for network delay.
         let link = Link {
             latency: Duration::ZERO,
             jitter: Duration::ZERO,
             bandwidth: u64::MAX,
         };
-        let asked = Asked::Cmd(order.line.clone());
+        let asked = SessionRequest::Cmd(order.line.clone());
         let input = watched_pipe(self.watch.clone());
         let command = attached.start(asked, input, (number, verdict), link);
         let exit = command.exit;
@@ -229,7 +230,7 @@ impl Machine for Remote {
             Some(Account {
                 password: password.to_owned(),
                 // A filtered token can log in; commands then report the missing permissions.
-                standing: Standing::Administrator,
+                standing: AccessLevel::Administrator,
             })
         })
     }
@@ -242,7 +243,7 @@ impl Machine for Remote {
         self.fleet.world(|world| world.rng.random())
     }
 
-    async fn start(&self, order: Order) -> Running {
+    async fn start(&self, order: CommandRequest) -> Running {
         match self.run(&order) {
             Some(running) => running,
             // The connection has dropped, so the client gets no response.
@@ -250,8 +251,8 @@ impl Machine for Remote {
         }
     }
 
-    fn happened(&self, what: Happening) {
-        if let Happening::Request { .. } = what {
+    fn happened(&self, what: ServiceEvent) {
+        if let ServiceEvent::Request { .. } = what {
             self.fleet
                 .count(self.host, |traffic| traffic.round_trips += 1);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use serde_json::Value as Json;
 
 use super::swarm::membership;
@@ -44,7 +44,7 @@ pub struct Response {
 pub(crate) const TAKES: Duration = Duration::from_millis(15);
 
 /// The interval for polling an engine that hangs.
-pub(crate) const HANGS: Duration = Duration::from_secs(1);
+pub(crate) const HANG_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Response {
     fn json(status: u16, value: &Value) -> Self {
@@ -65,7 +65,7 @@ impl Response {
         }
     }
 
-    pub(crate) fn refused(refusal: &Refusal) -> Self {
+    pub(crate) fn refused(refusal: &EngineError) -> Self {
         let message = map! { "message": &refusal.message };
         Self::json(refusal.status.unwrap_or(500), &message)
     }
@@ -91,14 +91,14 @@ fn parsed_version(text: &str) -> Option<(u32, u32)> {
 /// # Errors
 ///
 /// Fails if the version is too old or too new.
-pub fn check_version(world: &World, host: HostId, version: &str) -> Result<(), Refusal> {
+pub fn check_version(world: &World, host: HostId, version: &str) -> Result<(), EngineError> {
     let (least, newest) = (
         world.least_api(host),
         build::api_version(&world.engine(host).version),
     );
     let asked = parsed_version(version);
     if asked < parsed_version(&least) {
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             400,
             format!(
                 "client version {version} is too old. Minimum supported API version is {least}, \
@@ -107,7 +107,7 @@ pub fn check_version(world: &World, host: HostId, version: &str) -> Result<(), R
         ));
     }
     if asked > parsed_version(newest) {
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             400,
             format!(
                 "client version {version} is too new. Maximum supported API version is {newest}"
@@ -118,7 +118,7 @@ pub fn check_version(world: &World, host: HostId, version: &str) -> Result<(), R
 }
 
 /// Splits a request target into the path, without the API version, and the query parameters.
-pub(crate) fn taken_apart(target: &str) -> (String, BTreeMap<String, String>) {
+pub(crate) fn split_target(target: &str) -> (String, BTreeMap<String, String>) {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let path = match path
         .strip_prefix("/v1.")
@@ -164,7 +164,7 @@ fn decoded(text: &str) -> String {
 
 /// Handles a `GET` request.
 pub(crate) fn get(world: &mut World, host: HostId, target: &str, now: Duration) -> Response {
-    let (path, query) = taken_apart(target);
+    let (path, query) = split_target(target);
     match look(world, host, &path, &query, now) {
         Ok(Some(value)) => match value {
             Value::Text(text) => Response::text(&text),
@@ -173,7 +173,7 @@ pub(crate) fn get(world: &mut World, host: HostId, target: &str, now: Duration) 
         Ok(None) => {
             let what = format!("GET {path} of the engine's API");
             world.note_not_simulated(host, "dockerd", &what);
-            Response::refused(&Refusal::new(
+            Response::refused(&EngineError::new(
                 501,
                 format!("dockerd: not simulated: {what}"),
             ))
@@ -204,7 +204,7 @@ fn look(
     path: &str,
     query: &BTreeMap<String, String>,
     now: Duration,
-) -> Result<Option<Value>, Refusal> {
+) -> Result<Option<Value>, EngineError> {
     let engine = world.engine(host);
     let parts: Vec<&str> = path.trim_matches('/').split('/').collect();
     Ok(Some(match parts.as_slice() {
@@ -214,8 +214,9 @@ fn look(
         ["containers", "json"] => {
             let shows_all = query.get("all").is_some_and(|value| is_true(value));
             let names = filter(query, "name").into_iter().map(|name| {
-                posix::build(&name, false)
-                    .map_err(|_wrong| Refusal::new(400, format!("invalid filter 'name={name}'")))
+                posix::build(&name, false).map_err(|_wrong| {
+                    EngineError::new(400, format!("invalid filter 'name={name}'"))
+                })
             });
             let names = names.collect::<Result<Vec<_>, _>>()?;
             let containers = engine.containers.values();
@@ -267,7 +268,7 @@ fn in_swarm(
     parts: &[&str],
     query: &BTreeMap<String, String>,
     now: Duration,
-) -> Result<Option<Value>, Refusal> {
+) -> Result<Option<Value>, EngineError> {
     let swarm = world.swarm(managed(world, host)?);
     let names = filter(query, "name");
     Ok(Some(match parts {
@@ -313,9 +314,9 @@ fn text(body: &Json, name: &str) -> String {
     body[name].as_str().unwrap_or_default().to_owned()
 }
 
-fn parsed(body: &[u8]) -> Result<(Json, Join), Refusal> {
+fn parsed(body: &[u8]) -> Result<(Json, Join), EngineError> {
     let body: Json = serde_json::from_slice(body)
-        .map_err(|error| Refusal::new(400, format!("invalid JSON: {error}")))?;
+        .map_err(|error| EngineError::new(400, format!("invalid JSON: {error}")))?;
     let availability = text(&body, "Availability");
     let remotes = body["RemoteAddrs"].as_array().into_iter().flatten();
     let request = Join {
@@ -377,23 +378,23 @@ pub(crate) fn update_node(
     query: &BTreeMap<String, String>,
     body: &[u8],
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let spec: Json = serde_json::from_slice(body)
-        .map_err(|error| Refusal::new(400, format!("invalid JSON: {error}")))?;
+        .map_err(|error| EngineError::new(400, format!("invalid JSON: {error}")))?;
     let version = query.get("version").map(String::as_str).unwrap_or_default();
     let version = version.parse().map_err(|_error| {
         let why = format!("strconv.ParseUint: parsing \"{version}\": invalid syntax");
-        Refusal::new(400, format!("invalid node version '{version}': {why}"))
+        EngineError::new(400, format!("invalid node version '{version}': {why}"))
     })?;
     let is_manager = match text(&spec, "Role").as_str() {
         "manager" => true,
         "worker" => false,
-        other => return Err(Refusal::new(400, format!("invalid Role: \"{other}\""))),
+        other => return Err(EngineError::new(400, format!("invalid Role: \"{other}\""))),
     };
     let name = text(&spec, "Availability");
     let availability = AVAILABILITIES.iter().find(|(known, _)| *known == name);
     let (_, availability) = availability
-        .ok_or_else(|| Refusal::new(400, format!("invalid Availability: \"{name}\"")))?;
+        .ok_or_else(|| EngineError::new(400, format!("invalid Availability: \"{name}\"")))?;
     let swarm = managed(world, host)?;
     let labels = spec["Labels"].as_object().cloned().unwrap_or_default();
     let present = world.swarm(swarm).find_node(node)?.labels.keys();

@@ -10,16 +10,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use serde_json::{Value as Json, json};
 
 use super::disk::keep_layers;
 use crate::engine::build::major;
-use crate::engine::image::{self, Image, Layer, Local, Reference, familiar, is_repository};
+use crate::engine::image::{self, Image, Layer, LocalImage, Reference, familiar, is_repository};
 use crate::files::{Archive, Content, Member};
 use crate::ids::HostId;
 use crate::world::World;
-pub use read::{Found, Reader, Unread};
+pub use read::{ArchivedImage, LoadError, Reader};
 
 /// Where the engine unpacks an archive, in its data root.
 const UNPACKED: &str = "tmp/docker-import-2862146353";
@@ -61,7 +61,7 @@ fn digits(digest: &str) -> &str {
 /// # Errors
 ///
 /// Fails if an image does not exist.
-pub fn save(world: &mut World, host: HostId, wanted: &[String]) -> Result<Archive, Refusal> {
+pub fn save(world: &mut World, host: HostId, wanted: &[String]) -> Result<Archive, EngineError> {
     let mut chosen = Chosen::new();
     for name in wanted {
         for (image, tags) in choose(world, host, name)? {
@@ -84,12 +84,12 @@ pub fn save(world: &mut World, host: HostId, wanted: &[String]) -> Result<Archiv
 }
 
 /// Resolves a name to images. A repository without a tag selects all of its images.
-fn choose(world: &World, host: HostId, name: &str) -> Result<Chosen, Refusal> {
+fn choose(world: &World, host: HostId, name: &str) -> Result<Chosen, EngineError> {
     let images = &world.engine(host).images;
     let reference = Reference::parse(name).ok();
     if let Some(reference) = reference.as_ref().filter(|_| is_repository(name)) {
         let start = format!("{}:", reference.repository());
-        let of = |local: &Local| {
+        let of = |local: &LocalImage| {
             let tags = local.tags.iter().filter(|tag| tag.starts_with(&start));
             (Arc::clone(&local.image), tags.cloned().collect())
         };
@@ -103,7 +103,7 @@ fn choose(world: &World, host: HostId, name: &str) -> Result<Chosen, Refusal> {
         }
     }
     let local = images.find(name);
-    let local = local.ok_or_else(|| Refusal::new(404, format!("No such image: {name}")))?;
+    let local = local.ok_or_else(|| EngineError::new(404, format!("No such image: {name}")))?;
     let tag = reference.and_then(|reference| reference.tagged());
     let tags = tag.filter(|tag| local.tags.contains(tag)).into_iter();
     Ok(vec![(Arc::clone(&local.image), tags.collect())])
@@ -203,13 +203,13 @@ fn put_index(put: &mut impl FnMut(Member), chosen: &Chosen) {
 pub fn load(
     world: &mut World,
     host: HostId,
-    images: Vec<Found>,
+    images: Vec<ArchivedImage>,
     now: Duration,
 ) -> Result<Vec<String>, String> {
     let mut lines = Vec::new();
     let mut ids = Vec::new();
     let mut has_tags = false;
-    for Found { image, tags } in images {
+    for ArchivedImage { image, tags } in images {
         // An image that this fleet saved keeps its original behaviour.
         let saved = world.engines.saved.get(&image.id).map(Arc::clone);
         let image = saved.unwrap_or_else(|| Arc::new(image));

@@ -7,7 +7,7 @@ use super::mke::{self, actors};
 use super::swarm::{membership, raft, reconcile, tasks};
 use super::{lifecycle, links};
 use crate::engine::container::{Status, Stream};
-use crate::engine::process::{Attached, Birth};
+use crate::engine::process::{Attached, PendingProcess};
 use crate::engine::queue::Event;
 use crate::handle::Fleet;
 use crate::ids::HostId;
@@ -40,9 +40,9 @@ fn close(fleet: &Fleet, mut world: MutexGuard<'_, World>, now: Duration) {
         raft::is_settled(&world, now),
         "a change was not told to the swarms"
     );
-    let births = std::mem::take(&mut world.engines.births);
+    let pending_processes = std::mem::take(&mut world.engines.pending_processes);
     drop(world);
-    for birth in births {
+    for birth in pending_processes {
         begin(fleet, birth);
     }
 }
@@ -110,7 +110,7 @@ fn restart(world: &mut World, host: HostId, id: &str, run: u32, now: Duration) {
 }
 
 /// Spawns the main process of a container. The world must not be locked.
-pub(crate) fn begin(fleet: &Fleet, birth: Birth) {
+pub(crate) fn begin(fleet: &Fleet, birth: PendingProcess) {
     let (stdout, out) = pipe();
     let (stderr, error) = pipe();
     let attached = birth.attached;
@@ -125,7 +125,7 @@ pub(crate) fn begin(fleet: &Fleet, birth: Birth) {
         stdout,
         stderr,
     };
-    let whose = Whose {
+    let whose = ContainerHandle {
         fleet: fleet.clone(),
         host: birth.host,
         container: birth.container,
@@ -161,13 +161,13 @@ pub(crate) fn begin(fleet: &Fleet, birth: Birth) {
 }
 
 /// The container of a process.
-struct Whose {
+struct ContainerHandle {
     fleet: Fleet,
     host: HostId,
     container: String,
 }
 
-impl Whose {
+impl ContainerHandle {
     /// Copies an output stream to the container's log and to the attached client.
     async fn keep(&self, from: Reader, stream: Stream, to: Option<Writer>) {
         let mut to = to;

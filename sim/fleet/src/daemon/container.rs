@@ -1,15 +1,15 @@
 //! Finding and changing containers.
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 
 use crate::engine::container::Container;
 use crate::ids::HostId;
 use crate::world::World;
 
 /// Finds a container.
-pub fn find<'a>(world: &'a World, host: HostId, text: &str) -> Result<&'a Container, Refusal> {
+pub fn find<'a>(world: &'a World, host: HostId, text: &str) -> Result<&'a Container, EngineError> {
     let found = world.engine(host).find(text);
-    found.ok_or_else(|| Refusal::new(404, format!("No such container: {text}")))
+    found.ok_or_else(|| EngineError::new(404, format!("No such container: {text}")))
 }
 
 /// Modifies a container, and notifies the host's MKE agents.

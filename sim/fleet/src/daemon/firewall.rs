@@ -16,7 +16,7 @@ const OUTSIDE: &str = "-A OUTPUT -d 127.0.0.11/32 -j DOCKER_OUTPUT
 
 /// Returns the rules of a host without an engine.
 pub(crate) fn of_host(host: &Host) -> String {
-    let own = host.ports.wall.rules();
+    let own = host.ports.firewall.rules();
     let filter = match own.as_str() {
         "" => String::new(),
         rules => {
@@ -44,7 +44,7 @@ pub(crate) fn of_engine(host: &Host, bridges: &[(&str, &str)]) -> String {
     ] {
         filter.push_str(&format!(":{chain} - [0:0]\n"));
     }
-    filter.push_str(&host.ports.wall.rules());
+    filter.push_str(&host.ports.firewall.rules());
     filter.push_str("-A FORWARD -j DOCKER-USER\n-A FORWARD -j DOCKER-ISOLATION-STAGE-1\n");
     let (mut first, mut second) = (String::new(), String::new());
     let mut nat = chains("nat", &["PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"]);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 
 use super::container::{change, find};
 use super::disk::{cannot, disk};
@@ -32,12 +32,12 @@ pub fn create(
     name: Option<&str>,
     spec: Spec,
     now: Duration,
-) -> Result<String, Refusal> {
+) -> Result<String, EngineError> {
     let engine = world.engine(host);
     let Some(local) = engine.images.find(&spec.image) else {
         let shown = Reference::parse(&spec.image);
         let shown = shown.map_or_else(|_| spec.image.clone(), |name| name.to_string());
-        return Err(Refusal::new(404, format!("No such image: {shown}")));
+        return Err(EngineError::new(404, format!("No such image: {shown}")));
     };
     let image_id = local.image.id.clone();
     let mut labels = local.image.labels.clone();
@@ -63,7 +63,7 @@ pub fn create(
     kept.map_err(|errno| {
         let root = &world.engine(host).settings.data_root;
         let path = format!("mkdir {root}/overlay2/{id}");
-        Refusal::new(500, cannot(&path, errno))
+        EngineError::new(500, cannot(&path, errno))
     })?;
     let container = Container {
         id: id.clone(),
@@ -84,11 +84,11 @@ pub fn create(
     Ok(id)
 }
 
-fn check_name(world: &World, host: HostId, name: &str) -> Result<String, Refusal> {
+fn check_name(world: &World, host: HostId, name: &str) -> Result<String, EngineError> {
     let name = name.strip_prefix('/').unwrap_or(name);
     let is_good = |one: char| one.is_ascii_alphanumeric() || "_.-".contains(one);
     if name.len() < 2 || !name.chars().all(is_good) || name.starts_with(['.', '-', '_']) {
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             400,
             format!("Invalid container name ({name}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed"),
         ));
@@ -97,7 +97,7 @@ fn check_name(world: &World, host: HostId, name: &str) -> Result<String, Refusal
     let holder = containers.into_iter().find(|one| one.name == name);
     match holder {
         None => Ok(name.to_owned()),
-        Some(holder) => Err(Refusal::new(
+        Some(holder) => Err(EngineError::new(
             409,
             format!(
                 "Conflict. The container name \"/{name}\" is already in use by container \"{}\". \
@@ -118,7 +118,7 @@ fn free_name(world: &mut World, host: HostId) -> String {
 }
 
 /// Renames a container.
-pub fn rename(world: &mut World, host: HostId, text: &str, name: &str) -> Result<(), Refusal> {
+pub fn rename(world: &mut World, host: HostId, text: &str, name: &str) -> Result<(), EngineError> {
     let found = find(world, host, text)?;
     let id = found.id.clone();
     let name = check_name(world, host, name)?;
@@ -127,13 +127,18 @@ pub fn rename(world: &mut World, host: HostId, text: &str, name: &str) -> Result
 }
 
 /// Starts a container. Does nothing if it is already running.
-pub fn start(world: &mut World, host: HostId, text: &str, now: Duration) -> Result<(), Refusal> {
+pub fn start(
+    world: &mut World,
+    host: HostId,
+    text: &str,
+    now: Duration,
+) -> Result<(), EngineError> {
     let container = find(world, host, text)?;
     let id = container.id.clone();
     match container.state.status {
         Status::Running => return Ok(()),
         Status::Paused => {
-            return Err(Refusal::new(
+            return Err(EngineError::new(
                 409,
                 "cannot start a paused container, try unpause instead",
             ));
@@ -162,7 +167,7 @@ pub fn start(world: &mut World, host: HostId, text: &str, now: Duration) -> Resu
         .engine(host)
         .images
         .find(&image)
-        .map_or(Behaviour::Stays, |local| local.image.behaviour);
+        .map_or(Behaviour::LongRunning, |local| local.image.behaviour);
     match program {
         Some(program) => process::launch(world, host, &id, program),
         None => run(world, host, &id, behaviour, now),
@@ -183,7 +188,7 @@ pub fn refusal_status(message: &str) -> u8 {
 
 /// Fails for a container on an overlay network of a drained node: the attachment is a task, which
 /// such a node does not get (seen with Docker 26.1).
-fn attach(world: &World, host: HostId, container: &Container) -> Result<(), Refusal> {
+fn attach(world: &World, host: HostId, container: &Container) -> Result<(), EngineError> {
     let Some(own) = &world.engine(host).membership else {
         return Ok(());
     };
@@ -197,13 +202,13 @@ fn attach(world: &World, host: HostId, container: &Container) -> Result<(), Refu
     {
         let text = "attaching to network failed, make sure your network options are correct and \
                     check manager logs: context deadline exceeded";
-        return Err(Refusal::new(500, text));
+        return Err(EngineError::new(500, text));
     }
     Ok(())
 }
 
 /// Fails if another container or an MKE controller already uses a port that the container publishes.
-fn free_ports(world: &mut World, host: HostId, id: &str, now: Duration) -> Result<(), Refusal> {
+fn free_ports(world: &mut World, host: HostId, id: &str, now: Duration) -> Result<(), EngineError> {
     let container = find(world, host, id)?;
     let name = container.name.clone();
     let others = world.engine(host).containers.values();
@@ -224,7 +229,7 @@ fn free_ports(world: &mut World, host: HostId, id: &str, now: Duration) -> Resul
         return Ok(());
     };
     let endpoint = names::hex(&mut world.rng, 32);
-    Err(Refusal::new(
+    Err(EngineError::new(
         500,
         format!(
             "driver failed programming external connectivity on endpoint {name} ({endpoint}): {why}"
@@ -237,7 +242,7 @@ fn run(world: &mut World, host: HostId, id: &str, behaviour: Behaviour, now: Dur
     match behaviour {
         Behaviour::Mke => actors::launch(world, host, id, false, now),
         Behaviour::Msr => actors::launch(world, host, id, true, now),
-        Behaviour::Stays => {}
+        Behaviour::LongRunning => {}
         Behaviour::Greets => {
             print(world, host, id, now, Stream::Out, GREETING);
             end_after(world, host, id, Duration::from_millis(50), 0, now);
@@ -373,7 +378,7 @@ pub fn end(
     text: &str,
     status: u8,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let container = find(world, host, text)?;
     let (id, run) = (container.id.clone(), container.state.run);
     let is_alive = container.state.status.is_alive();
@@ -397,10 +402,10 @@ pub fn kill(
     text: &str,
     signal: u8,
     now: Duration,
-) -> Result<(), Refusal> {
-    let missing = |found: Refusal| {
+) -> Result<(), EngineError> {
+    let missing = |found: EngineError| {
         let message = format!("Cannot kill container: {text}: {}", found.message);
-        Refusal::new(404, message)
+        EngineError::new(404, message)
     };
     let container = find(world, host, text).map_err(missing)?;
     if !container.state.status.is_alive() {
@@ -408,7 +413,7 @@ pub fn kill(
             "cannot kill container: {text}: container {} is not running",
             container.id
         );
-        return Err(Refusal::new(409, message));
+        return Err(EngineError::new(409, message));
     }
     let id = container.id.clone();
     if signal != 9 && process::is_program(world, host, &id) {
@@ -439,7 +444,7 @@ pub fn pause(
     text: &str,
     holds: bool,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let container = find(world, host, text)?;
     let id = container.id.clone();
     match (container.state.status, holds) {
@@ -454,12 +459,18 @@ pub fn pause(
             actors::resume(world, host, &id, now);
             Ok(())
         }
-        (Status::Paused, true) => Err(Refusal::new(
+        (Status::Paused, true) => Err(EngineError::new(
             409,
             format!("Container {id} is already paused"),
         )),
-        (_, true) => Err(Refusal::new(409, format!("Container {id} is not running"))),
-        (_, false) => Err(Refusal::new(500, format!("Container {id} is not paused"))),
+        (_, true) => Err(EngineError::new(
+            409,
+            format!("Container {id} is not running"),
+        )),
+        (_, false) => Err(EngineError::new(
+            500,
+            format!("Container {id} is not paused"),
+        )),
     }
 }
 
@@ -470,7 +481,7 @@ pub fn remove(
     text: &str,
     how: Removal,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let container = find(world, host, text)?;
     let (id, status) = (container.id.clone(), container.state.status);
     if status.is_alive() {
@@ -484,7 +495,7 @@ pub fn remove(
                     Status::Paused => "Unpause and then stop",
                     _ => "Stop",
                 };
-                return Err(Refusal::new(
+                return Err(EngineError::new(
                     409,
                     format!(
                         "You cannot remove a {state} container {id}. {advice} the container before \
@@ -492,7 +503,7 @@ pub fn remove(
                     ),
                 ));
             }
-            return Err(Refusal::new(
+            return Err(EngineError::new(
                 409,
                 format!(
                     "cannot remove container \"/{}\": container is {state}: {} before \
@@ -524,7 +535,7 @@ fn forget(world: &mut World, host: HostId, id: &str, with_volumes: bool, now: Du
         return;
     };
     if let Some(inside) = container.inside {
-        world.insides.remove(inside);
+        world.nested_hosts.remove(inside);
     }
     disk(world, host, now).forget_container(id);
     world.touch(host);

@@ -7,7 +7,7 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`around`] | queries about an engine's host and its network |
+//! | [`host_info`] | queries about an engine's host and its network |
 //! | [`disk`] | the files of an engine on its host |
 //! | [`container`], [`volume`] | finding and changing them |
 //! | `firewall`, `links` | the firewall rules and network interfaces that engines create |
@@ -27,11 +27,11 @@
 
 pub mod api;
 pub mod archive;
-pub mod around;
 pub mod clock;
 pub mod container;
 pub mod disk;
 pub(crate) mod firewall;
+pub mod host_info;
 pub mod lifecycle;
 pub(crate) mod links;
 pub mod mke;

@@ -20,7 +20,7 @@ use rustls::ServerConfig;
 use tokio::io::DuplexStream;
 use tokio_rustls::TlsAcceptor;
 
-use super::{around, mke};
+use super::{host_info, mke};
 use crate::daemon::clock::enter;
 use crate::engine::container::{Container, Status as State, health};
 use crate::handle::Fleet;
@@ -143,8 +143,8 @@ fn is_alive(world: &World, from: HostId, member: &Member) -> bool {
         return false;
     };
     let mut stores = containers(world, host, "dtr-rethinkdb-");
-    around::is_up(world, host)
-        && around::is_connected(world, from, host)
+    host_info::is_up(world, host)
+        && host_info::is_connected(world, from, host)
         && world.engine(host).is_answering()
         && stores.any(|one| one.state.status == State::Running)
 }

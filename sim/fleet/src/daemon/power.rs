@@ -8,7 +8,7 @@ use super::swarm::raft;
 use super::{container, lifecycle, links, process};
 use crate::engine::container::{Restart, Status};
 use crate::engine::settings::{Flags, Settings};
-use crate::engine::swarm::history::Happening;
+use crate::engine::swarm::history::SwarmEvent;
 use crate::engine::{Volume, names, network};
 use crate::files::Credentials;
 use crate::ids::HostId;
@@ -17,7 +17,7 @@ use crate::world::World;
 
 /// The way in which an engine stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Halt {
+pub enum StopMode {
     /// A graceful stop.
     Asked,
     /// The daemon is killed, and its containers keep running.
@@ -126,7 +126,7 @@ fn forget_what_is_gone(world: &mut World, host: HostId, has_new_store: bool, now
         process::kill_all(world, host, &id);
         let gone = world.engine_mut(host).containers.remove(&id);
         if let Some(inside) = gone.and_then(|one| one.inside) {
-            world.insides.remove(inside);
+            world.nested_hosts.remove(inside);
         }
     }
     let engine = world.engine_mut(host);
@@ -218,9 +218,9 @@ pub(crate) fn time_to_stop(world: &World, host: HostId) -> Duration {
 /// Stops the engine of a host.
 ///
 /// Takes effect immediately. For a graceful stop, the caller first waits for `time_to_stop`.
-pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
+pub fn stop(world: &mut World, host: HostId, how: StopMode, now: Duration) {
     let engine = world.engine_mut(host);
-    let ends_host = matches!(how, Halt::Shutdown | Halt::PowerCut);
+    let ends_host = matches!(how, StopMode::Shutdown | StopMode::PowerCut);
     if !engine.is_running && !ends_host {
         return;
     }
@@ -228,15 +228,15 @@ pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
     engine.hangs = false;
     let live_restore = engine.settings.live_restore;
     let ends = match how {
-        Halt::Asked => !live_restore,
-        Halt::Killed => false,
-        Halt::Shutdown | Halt::PowerCut => true,
+        StopMode::Asked => !live_restore,
+        StopMode::Killed => false,
+        StopMode::Shutdown | StopMode::PowerCut => true,
     };
     if ends {
         let ids: Vec<String> = world.engine(host).containers.keys().cloned().collect();
         for id in ids {
             let status = match how {
-                Halt::PowerCut => 255,
+                StopMode::PowerCut => 255,
                 _ => lifecycle::exit_by_term(world, host, &id),
             };
             halt_container(world, host, &id, status, now);
@@ -246,9 +246,9 @@ pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
         links::forget(world, host);
     }
     if let Some(membership) = world.engine(host).membership.clone() {
-        if how == Halt::Asked {
+        if how == StopMode::Asked {
             let swarm = world.swarm_mut(membership.swarm);
-            swarm.note(now, &membership.node, Happening::Stopped);
+            swarm.note(now, &membership.node, SwarmEvent::Stopped);
         }
         raft::look_at(world, membership.swarm, now);
     }

@@ -8,29 +8,29 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 
 use super::{container, show, volume};
 use crate::accounts;
 use crate::engine::build::major;
 use crate::engine::container::{Container, Mount, MountKind, Spec};
 use crate::engine::image::{Behaviour, Image};
-use crate::engine::process::{Attached, Birth, Program};
+use crate::engine::process::{Attached, PendingProcess, Program};
 use crate::engine::{names, root};
 use crate::environment::Environment;
 use crate::files::{Credentials, Files, Follow, Kind, Mount as FileMount};
 use crate::handle::{Fleet, Launch};
 use crate::host::Host;
 use crate::ids::HostId;
-use crate::inside::Shared;
 use crate::launch::{DEFAULT_PATH, search};
+use crate::nested::BindMount;
 use crate::network::Interface;
 use crate::process::{Pid, Signal};
 use crate::world::World;
 
 /// The options for running a command in a container.
 #[derive(Debug, Clone, Default)]
-pub struct Asked {
+pub struct ExecOptions {
     /// The program and its arguments.
     pub words: Vec<String>,
     /// Additional environment variables, as `NAME=value`.
@@ -79,14 +79,14 @@ fn program_words(world: &World, host: HostId, container: &Container) -> Option<V
             (words.first() != own).then_some(words)
         }
         // The entrypoint script executes its arguments.
-        Behaviour::Stays if words.first() == own => {
+        Behaviour::LongRunning if words.first() == own => {
             let rest = words.get(1..).unwrap_or_default();
             let is_other = rest != local.image.command && local.image.system.is_some();
             // Arguments that start with `-` are options of the service.
             let is_program = rest.first().is_some_and(|word| !word.starts_with('-'));
             (is_other && is_program).then(|| rest.to_vec())
         }
-        Behaviour::Stays => Some(words),
+        Behaviour::LongRunning => Some(words),
     }
 }
 
@@ -106,14 +106,14 @@ pub(crate) fn plan(
     host: HostId,
     id: &str,
     now: Duration,
-) -> Result<Option<Program>, Refusal> {
+) -> Result<Option<Program>, EngineError> {
     let container = container::find(world, host, id)?;
     let Some(words) = program_words(world, host, container) else {
         return Ok(None);
     };
-    let asked = Asked {
+    let asked = ExecOptions {
         words,
-        ..Asked::default()
+        ..ExecOptions::default()
     };
     let version = major(&world.engine(host).version);
     let found = program(world, host, id, asked, now)?;
@@ -126,7 +126,7 @@ pub(crate) fn plan(
             "{task}failed to create shim task: OCI runtime create failed: runc create failed: \
              unable to start container process: {problem}: unknown"
         );
-        Refusal::new(400, text)
+        EngineError::new(400, text)
     })
 }
 
@@ -135,9 +135,9 @@ pub fn program(
     world: &mut World,
     host: HostId,
     id: &str,
-    asked: Asked,
+    asked: ExecOptions,
     now: Duration,
-) -> Result<Result<Program, String>, Refusal> {
+) -> Result<Result<Program, String>, EngineError> {
     let inside = inside(world, host, id, now)?;
     let spec = container::find(world, host, id)?.spec.clone();
     let environment = environment(world, host, id, &asked.environment)?;
@@ -181,7 +181,7 @@ fn unfound(name: &str, status: u8) -> String {
 }
 
 /// Resolves `USER[:GROUP]`, given as names or ids, to credentials and a home directory.
-fn account(files: &Files, user: &str) -> Result<(Credentials, String), Refusal> {
+fn account(files: &Files, user: &str) -> Result<(Credentials, String), EngineError> {
     let (user, group) = user.split_once(':').unwrap_or((user, ""));
     let user = if user.is_empty() { "0" } else { user };
     let known = accounts::accounts(files).into_iter();
@@ -192,7 +192,7 @@ fn account(files: &Files, user: &str) -> Result<(Credentials, String), Refusal> 
         (None, Ok(uid)) => (uid, 0, user.to_owned(), "/".to_owned()),
         (None, Err(_)) => {
             let text = format!("unable to find user {user}: no matching entries in passwd file");
-            return Err(Refusal::new(400, text));
+            return Err(EngineError::new(400, text));
         }
     };
     let gid = match group {
@@ -202,7 +202,7 @@ fn account(files: &Files, user: &str) -> Result<(Credentials, String), Refusal> 
             let text = format!("unable to find group {group}: no matching entries in group file");
             named
                 .or_else(|| group.parse().ok())
-                .ok_or_else(|| Refusal::new(400, text))?
+                .ok_or_else(|| EngineError::new(400, text))?
         }
     };
     let name = if uid == 0 { "root".to_owned() } else { name };
@@ -223,7 +223,7 @@ fn environment(
     host: HostId,
     id: &str,
     more: &[String],
-) -> Result<Environment, Refusal> {
+) -> Result<Environment, EngineError> {
     let container = container::find(world, host, id)?;
     let local = world.engine(host).images.find(&container.image_id);
     let of_image = local
@@ -252,7 +252,12 @@ fn host_name(world: &World, host: HostId, container: &Container) -> String {
 }
 
 /// Returns the inner host of a container, creating it on first use.
-pub fn inside(world: &mut World, host: HostId, id: &str, now: Duration) -> Result<HostId, Refusal> {
+pub fn inside(
+    world: &mut World,
+    host: HostId,
+    id: &str,
+    now: Duration,
+) -> Result<HostId, EngineError> {
     let container = container::find(world, host, id)?;
     if let Some(inside) = container.inside {
         return Ok(inside);
@@ -260,7 +265,7 @@ pub fn inside(world: &mut World, host: HostId, id: &str, now: Duration) -> Resul
     let (spec, image_id) = (container.spec.clone(), container.image_id.clone());
     let name = host_name(world, host, container);
     let local = world.engine(host).images.find(&image_id);
-    let missing = || Refusal::new(404, format!("No such image: {image_id}"));
+    let missing = || EngineError::new(404, format!("No such image: {image_id}"));
     let image = Arc::clone(&local.ok_or_else(missing)?.image);
     let wall = world.wall(host, now);
     let address = show::container::own_address(world, host, id);
@@ -268,7 +273,7 @@ pub fn inside(world: &mut World, host: HostId, id: &str, now: Duration) -> Resul
     connect(&mut machine, &world.hosts[host.0], &spec, address);
     write_names(&mut machine, &world.hosts[host.0].files, wall);
     let shared = mount_all(world, host, &mut machine, &spec, wall);
-    let inside = world.insides.add(host, machine, shared);
+    let inside = world.nested_hosts.add(host, machine, shared);
     container::change(world, host, id, |one| one.inside = Some(inside));
     Ok(inside)
 }
@@ -370,7 +375,7 @@ fn mount_all(
     machine: &mut Host,
     spec: &Spec,
     wall: Duration,
-) -> Vec<Shared> {
+) -> Vec<BindMount> {
     let mut shared = Vec::new();
     for mount in &spec.mounts {
         let source = match mount.kind {
@@ -391,7 +396,7 @@ fn share(
     mount: &Mount,
     source: &str,
     wall: Duration,
-) -> Option<Shared> {
+) -> Option<BindMount> {
     let root = Credentials::root();
     let target = crate::files::normalise(&mount.target);
     let target = inside
@@ -440,7 +445,7 @@ fn share(
         };
     }
     inside.mount(mounted);
-    Some(Shared::new(source, target))
+    Some(BindMount::new(source, target))
 }
 
 /// Queues a program to be spawned as the main process of a container that has just started.
@@ -451,7 +456,7 @@ pub(crate) fn launch(world: &mut World, host: HostId, id: &str, program: Program
     let (run, has_input) = (container.state.run, container.spec.has_input);
     let attached = world.engines.attached.remove(&(host, id.to_owned()));
     world.with_host(program.inside, |machine| machine.processes.start_with_one());
-    world.engines.births.push(Birth {
+    world.engines.pending_processes.push(PendingProcess {
         host,
         container: id.to_owned(),
         run,
@@ -492,7 +497,7 @@ pub(crate) fn signal_all(world: &mut World, host: HostId, id: &str, signal: Sign
 pub(crate) fn catches(world: &World, host: HostId, id: &str, signal: Signal) -> bool {
     let container = world.engine(host).containers.get(id);
     let inside = container.and_then(|one| one.inside);
-    inside.is_some_and(|inside| world.insides.catches(inside, signal))
+    inside.is_some_and(|inside| world.nested_hosts.catches(inside, signal))
 }
 
 /// Kills all processes of a container, including one that has yet to be spawned.
@@ -503,6 +508,6 @@ pub(crate) fn kill_all(world: &mut World, host: HostId, id: &str) {
     }
     world
         .engines
-        .births
+        .pending_processes
         .retain(|birth| birth.host != host || birth.container != id);
 }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 
-use super::around;
 use super::disk::keep_layers;
+use super::host_info;
 use crate::engine::image::{Image, Layer, Reference};
-use crate::engine::registry::{Login, Trouble};
+use crate::engine::registry::{Login, RegistryError};
 use crate::ids::HostId;
 use crate::world::World;
 
@@ -16,7 +16,7 @@ use crate::world::World;
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// The image, or the error.
-    pub image: Result<Arc<Image>, Trouble>,
+    pub image: Result<Arc<Image>, RegistryError>,
     /// The layers to download.
     pub layers: Vec<Layer>,
     /// The download time.
@@ -35,7 +35,7 @@ impl Plan {
 
 /// Determines the outcome of a pull, without storing the image.
 pub fn plan(world: &mut World, host: HostId, reference: &Reference, login: Option<&Login>) -> Plan {
-    let caller = around::caller(world, host, &reference.domain, login);
+    let caller = host_info::caller(world, host, &reference.domain, login);
     let image = world.engines.registries.manifest(reference, &caller);
     let image = image.and_then(|image| fits(world, host, reference).map(|()| image));
     let image = image.map_err(|trouble| told(world, host, trouble));
@@ -54,7 +54,7 @@ pub fn plan(world: &mut World, host: HostId, reference: &Reference, login: Optio
 }
 
 /// Fails if the image is for a different operating system than the host's.
-fn fits(world: &World, host: HostId, reference: &Reference) -> Result<(), Trouble> {
+fn fits(world: &World, host: HostId, reference: &Reference) -> Result<(), RegistryError> {
     let system = match &world.hosts[host.0].windows {
         Some(windows) if !is_for_windows(reference) => {
             format!("windows/amd64 {}", windows.version)
@@ -62,7 +62,7 @@ fn fits(world: &World, host: HostId, reference: &Reference) -> Result<(), Troubl
         None if is_for_windows(reference) => "linux/amd64".to_owned(),
         _ => return Ok(()),
     };
-    Err(Trouble {
+    Err(RegistryError {
         message: format!("no matching manifest for {system} in the manifest list entries"),
         took: Duration::from_millis(300),
     })
@@ -79,14 +79,14 @@ pub fn digest(
     host: HostId,
     reference: &Reference,
     login: Option<&Login>,
-) -> Result<(String, Duration), Trouble> {
-    let caller = around::caller(world, host, &reference.domain, login);
+) -> Result<(String, Duration), RegistryError> {
+    let caller = host_info::caller(world, host, &reference.domain, login);
     let (image, took) = world.engines.registries.look(reference, &caller)?;
     Ok((image.digest.clone(), took))
 }
 
 /// Adds the name server to a DNS error, as the engine does.
-fn told(world: &World, host: HostId, trouble: Trouble) -> Trouble {
+fn told(world: &World, host: HostId, trouble: RegistryError) -> RegistryError {
     let text = world.hosts[host.0]
         .files
         .text("/etc/resolv.conf")
@@ -98,7 +98,7 @@ fn told(world: &World, host: HostId, trouble: Trouble) -> Trouble {
         return trouble;
     };
     let asked = format!(" on {server}:53: no such host");
-    Trouble {
+    RegistryError {
         message: trouble.message.replace(": no such host", &asked),
         ..trouble
     }
@@ -111,9 +111,9 @@ pub fn keep(
     reference: &Reference,
     image: &Arc<Image>,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     keep_layers(world, host, image, "tmp/GetImageBlob3084256391", now)
-        .map_err(|problem| Refusal::new(500, problem))?;
+        .map_err(|problem| EngineError::new(500, problem))?;
     world.engine_mut(host).images.pulled(image, reference);
     world.touch(host);
     Ok(())
@@ -126,15 +126,20 @@ pub fn at_once(
     reference: &Reference,
     login: Option<&Login>,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     match plan(world, host, reference, login).image {
         Ok(image) => keep(world, host, reference, &image, now),
-        Err(trouble) => Err(Refusal::new(500, trouble.message)),
+        Err(trouble) => Err(EngineError::new(500, trouble.message)),
     }
 }
 
 /// Logs in to a registry.
-pub fn log_in(world: &World, host: HostId, domain: &str, login: &Login) -> Result<(), Trouble> {
-    let caller = around::caller(world, host, domain, Some(login));
+pub fn log_in(
+    world: &World,
+    host: HostId,
+    domain: &str,
+    login: &Login,
+) -> Result<(), RegistryError> {
+    let caller = host_info::caller(world, host, domain, Some(login));
     world.engines.registries.check_login(domain, &caller)
 }

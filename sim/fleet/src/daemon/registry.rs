@@ -14,11 +14,11 @@ use tokio::io::{AsyncRead, AsyncWrite, DuplexStream};
 use tokio_rustls::TlsAcceptor;
 
 use super::clock::enter;
-use crate::engine::registry::distribution::{self, Answer, Question};
+use crate::engine::registry::distribution::{self, RegistryRequest, RegistryResponse};
 use crate::engine::registry::{Health, Transport, host_and_port};
 use crate::handle::Fleet;
 use crate::ids::HostId;
-use crate::network::Place;
+use crate::network::Destination;
 
 /// The server side of a connection to a registry.
 #[derive(Clone)]
@@ -30,7 +30,7 @@ struct Front {
 /// Connects from a host to a registry. Returns `None` if none is listening.
 pub(crate) fn dial(fleet: &Fleet, from: HostId, name: &str, port: u16) -> Option<DuplexStream> {
     let domain = fleet.world(|world| {
-        let Ok(Place::Site(site)) = world.route(from, name) else {
+        let Ok(Destination::Site(site)) = world.route(from, name) else {
             return None;
         };
         let mut domains = world.engines.registries.all.keys();
@@ -48,7 +48,7 @@ fn call(fleet: &Fleet, domain: &str) -> Option<DuplexStream> {
         let (health, transport) = (registry.health, registry.transport);
         let tls = match transport {
             Transport::Plain => None,
-            _ => Some(world.engines.fronts.tls(domain, seed).ok()?),
+            _ => Some(world.engines.certificates.tls(domain, seed).ok()?),
         };
         Some((health, tls))
     })?;
@@ -61,7 +61,7 @@ fn call(fleet: &Fleet, domain: &str) -> Option<DuplexStream> {
         Health::Refuses => return None,
         // Keep the connection open, without responding, until the client closes it.
         Health::Silent => drop(tokio::spawn(hold(far))),
-        Health::Well | Health::Broken => drop(tokio::spawn(front.connection(far, tls))),
+        Health::Healthy | Health::Broken => drop(tokio::spawn(front.connection(far, tls))),
     }
     Some(near)
 }
@@ -98,7 +98,7 @@ impl Front {
     async fn exchange(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let (parts, _) = request.into_parts();
         let authorization = parts.headers.get(header::AUTHORIZATION);
-        let question = Question {
+        let question = RegistryRequest {
             method: parts.method.as_str(),
             path: parts.uri.path(),
             query: parts.uri.query().unwrap_or_default(),
@@ -114,10 +114,10 @@ impl Front {
             let registries = &mut world.engines.registries;
             let is_well = registries
                 .get(domain)
-                .is_some_and(|one| one.health == Health::Well);
+                .is_some_and(|one| one.health == Health::Healthy);
             is_well.then(|| distribution::answer(registries, domain, &question))
         });
-        response(answer.unwrap_or_else(|| Answer {
+        response(answer.unwrap_or_else(|| RegistryResponse {
             status: 503,
             headers: Vec::new(),
             body: b"Service Unavailable\n".to_vec(),
@@ -125,7 +125,7 @@ impl Front {
     }
 }
 
-fn response(answer: Answer) -> Response<Full<Bytes>> {
+fn response(answer: RegistryResponse) -> Response<Full<Bytes>> {
     // For `HEAD`, `hyper` sends the content length and omits the body.
     let mut response = Response::new(Full::new(Bytes::from(answer.body)));
     *response.status_mut() =
@@ -147,9 +147,9 @@ impl Fleet {
     /// Adds a DNS name or an IP address to the certificate of a registry.
     pub(crate) fn name_registry(&self, domain: &str, name: String) {
         self.world(|world| {
-            let fronts = &mut world.engines.fronts;
-            fronts.tls.remove(domain);
-            fronts
+            let certificates = &mut world.engines.certificates;
+            certificates.tls.remove(domain);
+            certificates
                 .names
                 .entry(domain.to_owned())
                 .or_default()
@@ -165,7 +165,7 @@ impl Fleet {
     pub fn registry_authority(&self) -> Result<String, String> {
         let seed = self.seed();
         self.world(|world| {
-            let authority = world.engines.fronts.authority(seed);
+            let authority = world.engines.certificates.authority(seed);
             let authority = authority.map_err(|refusal| refusal.message)?;
             Ok(authority.certificate.clone())
         })

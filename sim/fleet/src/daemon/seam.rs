@@ -10,7 +10,7 @@ use tokio::io::DuplexStream;
 
 use super::clock::enter;
 use super::mke::{https, serve};
-use super::power::{self, Halt};
+use super::power::{self, StopMode};
 use super::{api, msr, registry, socket};
 use crate::daemon::mke::kubernetes::{run, with};
 use crate::engine::image::{Behaviour, Image, familiar};
@@ -22,7 +22,7 @@ use crate::host::Power;
 use crate::ids::HostId;
 use crate::network::Condition;
 use crate::packages::Packages;
-use crate::web::{Page, Request, Unfetched, Url};
+use crate::web::{FetchError, HttpResponse, Request, Url};
 
 /// The paths of the engine's socket.
 const SOCKETS: [&str; 2] = ["/var/run/docker.sock", "/run/docker.sock"];
@@ -75,25 +75,25 @@ pub fn time_to_stop(fleet: &Fleet, host: HostId) -> Duration {
 
 /// Stops the engine of a host.
 pub fn stop(fleet: &Fleet, host: HostId) {
-    halt(fleet, host, Halt::Asked);
+    halt(fleet, host, StopMode::Asked);
 }
 
 /// Kills the engine of a host.
 pub fn kill(fleet: &Fleet, host: HostId) {
-    halt(fleet, host, Halt::Killed);
+    halt(fleet, host, StopMode::Killed);
 }
 
 /// Stops the engine and the containers of a host that shuts down.
 pub fn shut_down(fleet: &Fleet, host: HostId) {
-    halt(fleet, host, Halt::Shutdown);
+    halt(fleet, host, StopMode::Shutdown);
 }
 
 /// Terminates the engine and the containers of a host that loses power.
 pub(crate) fn lose_power(fleet: &Fleet, host: HostId) {
-    halt(fleet, host, Halt::PowerCut);
+    halt(fleet, host, StopMode::PowerCut);
 }
 
-fn halt(fleet: &Fleet, host: HostId, how: Halt) {
+fn halt(fleet: &Fleet, host: HostId, how: StopMode) {
     enter(fleet, |world, now| power::stop(world, host, how, now));
 }
 
@@ -113,7 +113,7 @@ pub(crate) fn site_changed(fleet: &Fleet, name: &str, condition: Condition) {
     fleet.world(|world| {
         if world.engines.registries.get(domain).is_some() {
             world.engines.registries.registry(domain).health = match condition {
-                Condition::Up => Health::Well,
+                Condition::Up => Health::Healthy,
                 Condition::Down => Health::Refuses,
                 Condition::Silent => Health::Silent,
                 Condition::Status(_) => Health::Broken,
@@ -230,12 +230,12 @@ fn replica(
     host: HostId,
     url: &Url,
     asked: &fake_mke::http::Request,
-) -> Result<Page, Unfetched> {
+) -> Result<HttpResponse, FetchError> {
     let answer = enter(fleet, |world, now| {
         msr::answer(world, host, url.port, asked, now)
     });
-    let answer = answer.ok_or(Unfetched::Refused)?;
-    Ok(Page {
+    let answer = answer.ok_or(FetchError::Refused)?;
+    Ok(HttpResponse {
         status: answer.status,
         body: fake_mke::wire::content(answer.body).1,
         bandwidth: 50 << 20,
@@ -253,7 +253,7 @@ pub(crate) async fn fetch(
     host: HostId,
     url: &Url,
     request: &Request<'_>,
-) -> Result<Page, Unfetched> {
+) -> Result<HttpResponse, FetchError> {
     let (path, query) = match url.path.split_once('?') {
         Some((path, query)) => (path, Some(query.to_owned())),
         None => (url.path.as_str(), None),
@@ -270,8 +270,8 @@ pub(crate) async fn fetch(
     };
     let answer = https::https(fleet, host, "127.0.0.1", url.port, asked.clone()).await;
     match answer {
-        Ok(_) if url.scheme != "https" => Err(Unfetched::Garbled),
-        Ok(answer) => Ok(Page {
+        Ok(_) if url.scheme != "https" => Err(FetchError::Garbled),
+        Ok(answer) => Ok(HttpResponse {
             status: answer.status,
             body: fake_mke::wire::content(answer.body).1,
             bandwidth: 50 << 20,
@@ -289,7 +289,7 @@ pub async fn ask(
     socket: &str,
     url: &Url,
     request: &Request<'_>,
-) -> Option<Page> {
+) -> Option<HttpResponse> {
     let may = fleet.host(host, |host| {
         let node = host.files.node(socket, crate::files::Follow::Yes, who);
         node.is_ok_and(|node| node.allows(who, 2))
@@ -307,7 +307,7 @@ pub async fn ask(
         Some(image) => socket::look_up(fleet, host, image, request.registry_auth).await?,
         None => socket::send(fleet, host, &asked).await?,
     };
-    Some(Page {
+    Some(HttpResponse {
         status: answer.status,
         body: answer.body,
         bandwidth: 500 << 20,
@@ -407,9 +407,9 @@ impl Fleet {
     }
 
     /// Marks a registry as self-hosted, with the given MKE versions. Each image has its name in the label `label`.
-    pub fn make_own_registry(&self, domain: &str, versions: &[&str], label: &str) {
+    pub fn make_registry_self_hosted(&self, domain: &str, versions: &[&str], label: &str) {
         let versions = versions.iter().map(|&version| version.to_owned());
-        let own = crate::engine::registry::Own {
+        let own = crate::engine::registry::SelfHosted {
             versions: versions.collect(),
             label: label.to_owned(),
         };

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE, Engine as _};
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use serde_json::{Value, json};
 
 use super::api::{
-    HANGS, Request, Response, TAKES, check_version, get, init, is_true, join, node_to_update,
-    taken_apart, update_node, version_of,
+    HANG_POLL_INTERVAL, Request, Response, TAKES, check_version, get, init, is_true, join,
+    node_to_update, split_target, update_node, version_of,
 };
 use super::clock::enter;
 use super::pull;
@@ -22,7 +22,7 @@ use crate::ids::HostId;
 pub async fn send(fleet: &Fleet, host: HostId, request: &Request) -> Option<Response> {
     wait_while_it_hangs(fleet, host).await;
     tokio::time::sleep(TAKES).await;
-    let (path, query) = taken_apart(&request.target);
+    let (path, query) = split_target(&request.target);
     let (took, response) = enter(fleet, |world, now| {
         if !world.engine(host).is_running {
             return None;
@@ -57,7 +57,7 @@ pub async fn send(fleet: &Fleet, host: HostId, request: &Request) -> Option<Resp
                 let what = format!("{method} {path} of the engine's API");
                 world.note_not_simulated(host, "dockerd", &what);
                 let message = format!("dockerd: not simulated: {what}");
-                at_once(Response::refused(&Refusal::new(501, message)))
+                at_once(Response::refused(&EngineError::new(501, message)))
             }
         }
     })?;
@@ -82,7 +82,7 @@ pub(super) async fn look_up(
         })
     });
     let Ok(reference) = Reference::parse(image) else {
-        let refusal = Refusal::new(400, "invalid reference format");
+        let refusal = EngineError::new(400, "invalid reference format");
         return Some(Response::refused(&refusal));
     };
     let found = enter(fleet, |world, _| {
@@ -95,7 +95,7 @@ pub(super) async fn look_up(
             (took, Response::text(&format!("{body}\n")))
         }
         Err(trouble) => {
-            let refusal = Refusal::new(500, trouble.message);
+            let refusal = EngineError::new(500, trouble.message);
             (trouble.took, Response::refused(&refusal))
         }
     };
@@ -106,6 +106,6 @@ pub(super) async fn look_up(
 /// Waits while an engine hangs.
 pub async fn wait_while_it_hangs(fleet: &Fleet, host: HostId) {
     while fleet.world(|world| world.engine(host).is_running && world.engine(host).hangs) {
-        tokio::time::sleep(HANGS).await;
+        tokio::time::sleep(HANG_POLL_INTERVAL).await;
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 
 use super::disk::{cannot, disk};
 use crate::engine::Volume;
@@ -16,7 +16,7 @@ pub fn create(
     host: HostId,
     volume: Volume,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let name = volume.name.clone();
     let is_good = |one: char| one.is_ascii_alphanumeric() || "_.-".contains(one);
     if name.len() == 1 {
@@ -24,10 +24,10 @@ pub fn create(
             "create {name}: volume name is too short, names should be at least two alphanumeric \
              characters"
         );
-        return Err(Refusal::new(400, text));
+        return Err(EngineError::new(400, text));
     }
     if name.is_empty() || !name.chars().all(is_good) || name.starts_with(['.', '-', '_']) {
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             400,
             format!(
                 "create {name}: \"{name}\" includes invalid characters for a local volume name, \
@@ -45,7 +45,7 @@ pub fn create(
             "mkdir {}/volumes/{name}",
             world.engine(host).settings.data_root
         );
-        Refusal::new(500, format!("create {name}: {}", cannot(&path, errno)))
+        EngineError::new(500, format!("create {name}: {}", cannot(&path, errno)))
     })?;
     world.engine_mut(host).volumes.insert(name, volume);
     world.touch(host);
@@ -68,17 +68,17 @@ pub fn remove(
     name: &str,
     is_forced: bool,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     if !world.engine(host).volumes.contains_key(name) {
         return if is_forced {
             Ok(())
         } else {
-            Err(Refusal::new(404, format!("get {name}: no such volume")))
+            Err(EngineError::new(404, format!("get {name}: no such volume")))
         };
     }
     let users = users(world, host, name);
     if !users.is_empty() {
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             409,
             format!("remove {name}: volume is in use - [{}]", users.join(", ")),
         ));

@@ -2,7 +2,7 @@
 
 use fake_mke::certificate;
 pub(crate) use fake_mke::certificate::AUTHORITY;
-use fake_mke::engine::{Identity, Refusal};
+use fake_mke::engine::{EngineError, Identity};
 use rand::Rng;
 use rcgen::{KeyPair, PKCS_ED25519};
 use rustls::pki_types::PrivatePkcs8KeyDer;
@@ -19,8 +19,8 @@ fn key(rng: &mut impl Rng) -> Result<KeyPair, rcgen::Error> {
     KeyPair::from_pkcs8_der_and_sign_algo(&der, &PKCS_ED25519)
 }
 
-fn cannot(error: &rcgen::Error) -> Refusal {
-    Refusal::new(500, format!("no certificate can be made: {error}"))
+fn cannot(error: &rcgen::Error) -> EngineError {
+    EngineError::new(500, format!("no certificate can be made: {error}"))
 }
 
 /// Creates a CA.
@@ -28,7 +28,7 @@ fn cannot(error: &rcgen::Error) -> Refusal {
 /// # Errors
 ///
 /// Fails if the crypto library fails.
-pub fn authority(rng: &mut impl Rng, name: &str) -> Result<Identity, Refusal> {
+pub fn authority(rng: &mut impl Rng, name: &str) -> Result<Identity, EngineError> {
     let made = key(rng).and_then(|key| certificate::authority(name, &key));
     made.map_err(|error| cannot(&error))
 }
@@ -44,7 +44,7 @@ pub fn issue(
     authority_name: &str,
     common_name: &str,
     names: &[String],
-) -> Result<Identity, Refusal> {
+) -> Result<Identity, EngineError> {
     let issuer = (authority, authority_name);
     let made = key(rng).and_then(|key| certificate::issue(issuer, &key, common_name, names));
     made.map_err(|error| cannot(&error))

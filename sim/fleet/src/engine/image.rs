@@ -67,7 +67,7 @@ pub enum Behaviour {
     /// They run the MSR bootstrapper.
     Msr,
     /// They run until they are stopped.
-    Stays,
+    LongRunning,
     /// They print the `hello-world` greeting and exit.
     Greets,
     /// They run a command in their own root file system.
@@ -89,13 +89,13 @@ impl Image {
         let (entrypoint, command): (&[&str], &[&str]) = match behaviour {
             Behaviour::Mke => (&["/ucp"], &[]),
             Behaviour::Msr => (&["/bin/dtr"], &[]),
-            Behaviour::Stays => (&["/docker-entrypoint.sh"], &["serve"]),
+            Behaviour::LongRunning => (&["/docker-entrypoint.sh"], &["serve"]),
             Behaviour::Greets => (&[], &["/hello"]),
             Behaviour::Shell => (&[], &["/bin/sh"]),
         };
         let words = |words: &[&str]| words.iter().map(|&word| word.to_owned()).collect();
         let shares: &[(&str, u64)] = match behaviour {
-            Behaviour::Mke | Behaviour::Msr | Behaviour::Stays => {
+            Behaviour::Mke | Behaviour::Msr | Behaviour::LongRunning => {
                 &[("base", 20), ("files", 50), ("program", 30)]
             }
             Behaviour::Greets | Behaviour::Shell => &[("files", 100)],
@@ -144,7 +144,7 @@ impl Image {
 
 /// An image on a host, with its local tags.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Local {
+pub struct LocalImage {
     /// The image.
     pub image: Arc<Image>,
     /// The fully qualified tags, such as `docker.io/mirantis/ucp:3.8.8`.
@@ -297,12 +297,12 @@ fn is_path(path: &str) -> bool {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Images {
     /// By id.
-    all: BTreeMap<String, Local>,
+    all: BTreeMap<String, LocalImage>,
 }
 
 impl Images {
     /// Returns all images, ordered by id.
-    pub fn iter(&self) -> impl Iterator<Item = &Local> {
+    pub fn iter(&self) -> impl Iterator<Item = &LocalImage> {
         self.all.values()
     }
 
@@ -325,7 +325,7 @@ impl Images {
     }
 
     /// Finds an image by name, id or id prefix.
-    pub fn find(&self, text: &str) -> Option<&Local> {
+    pub fn find(&self, text: &str) -> Option<&LocalImage> {
         let by_name = Reference::parse(text).ok().and_then(|reference| {
             let tagged = reference.tagged();
             let mut images = self.iter();
@@ -340,7 +340,7 @@ impl Images {
         by_name.or_else(|| self.find_id(text))
     }
 
-    fn find_id(&self, text: &str) -> Option<&Local> {
+    fn find_id(&self, text: &str) -> Option<&LocalImage> {
         let digits = text.strip_prefix("sha256:").unwrap_or(text);
         if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return None;
@@ -374,12 +374,14 @@ impl Images {
         entry.repositories.insert(reference.repository());
     }
 
-    fn entry(&mut self, image: &Arc<Image>) -> &mut Local {
-        self.all.entry(image.id.clone()).or_insert_with(|| Local {
-            image: Arc::clone(image),
-            tags: BTreeSet::new(),
-            repositories: BTreeSet::new(),
-        })
+    fn entry(&mut self, image: &Arc<Image>) -> &mut LocalImage {
+        self.all
+            .entry(image.id.clone())
+            .or_insert_with(|| LocalImage {
+                image: Arc::clone(image),
+                tags: BTreeSet::new(),
+                repositories: BTreeSet::new(),
+            })
     }
 
     /// Removes a tag. Returns whether the image has no tags left.
@@ -392,7 +394,7 @@ impl Images {
     }
 
     /// Removes an image.
-    pub fn remove(&mut self, id: &str) -> Option<Local> {
+    pub fn remove(&mut self, id: &str) -> Option<LocalImage> {
         self.all.remove(id)
     }
 

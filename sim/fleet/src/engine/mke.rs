@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use fake_mke::Machine;
 use fake_mke::command::{Operation, Seed};
-use fake_mke::controller::{Controller, Site};
-use fake_mke::engine::{Action, Part, View};
+use fake_mke::controller::{Controller, ControllerConfig};
+use fake_mke::engine::{Action, View, ViewSection};
 use fake_mke::kubernetes::{Budget, Kubernetes, Workload};
 use rustls::ServerConfig;
 
@@ -37,7 +37,7 @@ pub(crate) struct Actor {
     /// Whether it has no queued event, and so must be woken.
     pub(crate) is_dormant: bool,
     /// The API server, if the process is a controller.
-    pub(crate) serving: Option<Serving>,
+    pub(crate) serving: Option<ApiServer>,
     /// The manager whose engine it uses instead of the local one.
     pub(crate) through: Option<HostId>,
 }
@@ -52,23 +52,23 @@ impl std::fmt::Debug for Actor {
 #[derive(Debug, Clone)]
 pub(crate) enum Pending {
     Start,
-    Look(Vec<Part>),
+    Look(Vec<ViewSection>),
     Do(Action),
     Nothing,
 }
 
 /// The API server of a controller.
 #[derive(Clone)]
-pub(crate) struct Serving {
+pub(crate) struct ApiServer {
     pub(crate) controller: Controller,
-    pub(crate) site: Site,
+    pub(crate) site: ControllerConfig,
     /// When it starts listening.
     pub(crate) ready: Duration,
     pub(crate) tls: Option<Arc<ServerConfig>>,
 }
 
-impl Serving {
-    pub(crate) fn new(site: Site, seed: Seed, ready: Duration) -> Self {
+impl ApiServer {
+    pub(crate) fn new(site: ControllerConfig, seed: Seed, ready: Duration) -> Self {
         Self {
             controller: Controller::new(site.clone(), seed),
             site,

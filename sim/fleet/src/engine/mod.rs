@@ -44,7 +44,7 @@ use build::Build;
 use container::Container;
 use image::Images;
 use network::Network;
-use registry::fronts;
+use registry::certificates;
 use settings::Settings;
 
 /// The state that all engines share.
@@ -55,7 +55,7 @@ pub struct Engines {
     /// All registries.
     pub registries: registry::Registries,
     /// The TLS certificates that registries present to real clients.
-    pub(crate) fronts: fronts::Fronts,
+    pub(crate) certificates: certificates::RegistryTls,
     /// The images that `docker save` has written, by id.
     pub(crate) saved: BTreeMap<String, std::sync::Arc<image::Image>>,
     /// All swarms that were ever created.
@@ -77,7 +77,7 @@ pub struct Engines {
     /// Cached root file systems, by base system or image id.
     pub(crate) trees: BTreeMap<String, crate::files::Files>,
     /// Container processes that are waiting to be spawned.
-    pub(crate) births: Vec<process::Birth>,
+    pub(crate) pending_processes: Vec<process::PendingProcess>,
     /// The client streams to attach to a container's next process.
     pub attached: BTreeMap<(HostId, String), process::Attached>,
     /// Wakes tasks that wait for a container to change.
@@ -111,7 +111,7 @@ pub struct Engine {
     /// The swarm that it is in.
     pub membership: Option<Membership>,
     /// A swarm join that continues in the background.
-    pub(crate) attempt: Option<swarm::Attempt>,
+    pub(crate) attempt: Option<swarm::JoinAttempt>,
 }
 
 /// The swarm membership of an engine.

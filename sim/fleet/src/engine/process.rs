@@ -18,7 +18,7 @@ pub struct Attached {
 
 /// A process to spawn as soon as the lock on the world is released.
 #[derive(Debug)]
-pub(crate) struct Birth {
+pub(crate) struct PendingProcess {
     pub(crate) host: HostId,
     pub(crate) container: String,
     pub(crate) run: u32,

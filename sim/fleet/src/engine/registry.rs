@@ -4,11 +4,11 @@
 //! |---|---|
 //! | `catalogue` | the built-in images |
 //! | `distribution` | the registry HTTP API |
-//! | `fronts` | the TLS certificates for that API |
+//! | `certificates` | the TLS certificates for that API |
 
 mod catalogue;
+pub mod certificates;
 pub mod distribution;
-pub mod fronts;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub struct Registry {
     /// A limit for the layers of those images, in bytes. Tests set it to keep archives small.
     pub largest_layer: u64,
     /// Set if the registry is self-hosted.
-    pub own: Option<Own>,
+    pub own: Option<SelfHosted>,
     /// The MKE images that were requested over the HTTP API, by repository and tag.
     handed: BTreeMap<(String, String), Arc<Image>>,
 }
@@ -47,7 +47,7 @@ pub struct Registry {
 /// A self-hosted registry. It reports missing images as not found instead of denying access, and its
 /// MKE images contain one small program.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Own {
+pub struct SelfHosted {
     /// The versions of MKE that it holds.
     pub versions: Vec<String>,
     /// The key of the label that holds each image's name.
@@ -68,7 +68,7 @@ pub struct Repository {
 pub enum Health {
     /// It responds normally.
     #[default]
-    Well,
+    Healthy,
     /// It refuses connections.
     Refuses,
     /// Requests time out.
@@ -124,7 +124,7 @@ impl std::fmt::Debug for Login {
 
 /// Whether a host can reach a registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reach {
+pub enum Reachability {
     /// The registry is reachable.
     Yes,
     /// The connection is refused.
@@ -137,7 +137,7 @@ pub enum Reach {
 
 /// A failed registry request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Trouble {
+pub struct RegistryError {
     /// The engine's error message.
     pub message: String,
     /// How long the request took to fail.
@@ -174,7 +174,7 @@ pub struct Caller<'a> {
     /// Whether the registry is in the engine's `insecure-registries`.
     pub is_insecure: bool,
     /// Whether the host can reach the registry.
-    pub reach: Reach,
+    pub reach: Reachability,
     /// Whether the host trusts the registry's CA.
     pub trusts: bool,
     /// The credentials, if any.
@@ -207,7 +207,11 @@ impl Registries {
     /// # Errors
     ///
     /// Returns the engine's error if the connection or the login fails.
-    pub(crate) fn check_login(&self, domain: &str, caller: &Caller<'_>) -> Result<(), Trouble> {
+    pub(crate) fn check_login(
+        &self,
+        domain: &str,
+        caller: &Caller<'_>,
+    ) -> Result<(), RegistryError> {
         let registry = self.connect(domain, caller)?;
         let login = caller.login;
         let is_known = login.is_some_and(|login| {
@@ -227,7 +231,7 @@ impl Registries {
                 "login attempt to https://{domain}/v2/ failed with status: 401 Unauthorized"
             ),
         };
-        Err(Trouble {
+        Err(RegistryError {
             message,
             took: registry.round_trip * 3,
         })
@@ -242,11 +246,11 @@ impl Registries {
         &mut self,
         reference: &Reference,
         caller: &Caller<'_>,
-    ) -> Result<Arc<Image>, Trouble> {
+    ) -> Result<Arc<Image>, RegistryError> {
         let (image, took) = self.look(reference, caller)?;
         let registry = self.registry(&reference.domain);
         match registry.pulls_left {
-            Some(0) => Err(Trouble {
+            Some(0) => Err(RegistryError {
                 message:
                     "toomanyrequests: You have reached your pull rate limit. You may increase \
                           the limit by authenticating and upgrading: \
@@ -270,13 +274,13 @@ impl Registries {
         &self,
         reference: &Reference,
         caller: &Caller<'_>,
-    ) -> Result<(Arc<Image>, Duration), Trouble> {
+    ) -> Result<(Arc<Image>, Duration), RegistryError> {
         let registry = self.connect(&reference.domain, caller)?;
         let took = registry.round_trip * 4;
         let is_user = caller
             .login
             .is_some_and(|login| registry.users.get(&login.username) == Some(&login.password));
-        let trouble = |message: String| Trouble { message, took };
+        let trouble = |message: String| RegistryError { message, took };
         if caller.login.is_some() && !is_user && !registry.users.is_empty() {
             return Err(trouble(format!(
                 "Head \"https://{}/v2/{}/manifests/{}\": unauthorized: incorrect username or \
@@ -290,10 +294,10 @@ impl Registries {
         found.map(|image| (image, took)).map_err(trouble)
     }
 
-    fn connect(&self, domain: &str, caller: &Caller<'_>) -> Result<&Registry, Trouble> {
+    fn connect(&self, domain: &str, caller: &Caller<'_>) -> Result<&Registry, RegistryError> {
         let endpoint = endpoint(domain);
         let (host, port) = host_and_port(domain);
-        let get = |why: &str, seconds: f64| Trouble {
+        let get = |why: &str, seconds: f64| RegistryError {
             message: format!("Get \"https://{endpoint}/v2/\": {why}"),
             took: Duration::from_secs_f64(seconds),
         };
@@ -311,10 +315,10 @@ impl Registries {
             )
         };
         match caller.reach {
-            Reach::Yes => {}
-            Reach::Refused => return Err(refused()),
-            Reach::Timeout => return Err(silent()),
-            Reach::NoSuchHost => {
+            Reachability::Yes => {}
+            Reachability::Refused => return Err(refused()),
+            Reachability::Timeout => return Err(silent()),
+            Reachability::NoSuchHost => {
                 let why = format!("dial tcp: lookup {host}: no such host");
                 return Err(get(&why, 0.2));
             }
@@ -324,7 +328,7 @@ impl Registries {
             return Err(get(&why, 0.2));
         };
         match registry.health {
-            Health::Well => {}
+            Health::Healthy => {}
             Health::Refuses => return Err(refused()),
             Health::Silent => return Err(silent()),
             Health::Broken => {
@@ -348,7 +352,7 @@ impl Registries {
     }
 }
 
-impl Own {
+impl SelfHosted {
     /// Turns `image` into this registry's variant: one program of 6.3 MB, with no creation time.
     fn image(&self, image: Image, reference: &Reference) -> Image {
         let plain = Reference {

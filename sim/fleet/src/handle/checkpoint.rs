@@ -31,7 +31,7 @@ impl Fleet {
     pub fn into_checkpoint(self) -> Option<Checkpoint> {
         let elapsed = self.elapsed();
         let world = self.lock();
-        let is_idle = world.insides.is_empty() && world.faults.waiting.is_empty();
+        let is_idle = world.nested_hosts.is_empty() && world.faults.waiting.is_empty();
         drop(world);
         let saved = Arc::into_inner(self.inner).filter(|_| is_idle)?;
         Some(Checkpoint { saved, elapsed })
@@ -63,18 +63,18 @@ fn copy_world(world: &World) -> Option<World> {
     Some(World {
         hosts,
         first_owners: world.first_owners.clone(),
-        insides: world.insides.clone(),
+        nested_hosts: world.nested_hosts.clone(),
         network: world.network.clone(),
         repositories: world.repositories.clone(),
         assumes: world.assumes,
         faults: copy_faults(&world.faults),
-        struck: world.struck.clone(),
+        injected: world.injected.clone(),
         lasting: Vec::new(),
         connections: Vec::new(),
         ways: None,
         traffic: world.traffic.clone(),
         audits: world.audits,
-        breaches: world.breaches.clone(),
+        violations: world.violations.clone(),
         changing: world.changing.clone(),
         engines: copy_engines(&world.engines)?,
         rng: world.rng.clone(),
@@ -87,7 +87,7 @@ fn copy_world(world: &World) -> Option<World> {
 fn copy_faults(faults: &Faults) -> Faults {
     Faults {
         verdicts: faults.verdicts.clone(),
-        blows: faults.blows.clone(),
+        scheduled: faults.scheduled.clone(),
         waiting: BTreeMap::new(),
         counts: faults.counts.clone(),
         kinds: faults.kinds.clone(),
@@ -102,7 +102,7 @@ fn copy_engines(engines: &Engines) -> Option<Engines> {
     Some(Engines {
         epoch: engines.epoch,
         registries: engines.registries.clone(),
-        fronts: engines.fronts.clone(),
+        certificates: engines.certificates.clone(),
         saved: engines.saved.clone(),
         swarms: engines.swarms.clone(),
         queue: engines.queue.clone(),
@@ -116,7 +116,7 @@ fn copy_engines(engines: &Engines) -> Option<Engines> {
         quirks: engines.quirks.clone(),
         down_in_mke: engines.down_in_mke.clone(),
         trees: engines.trees.clone(),
-        births: Vec::new(),
+        pending_processes: Vec::new(),
         attached: BTreeMap::new(),
         changes: Arc::default(),
         touched: engines.touched.clone(),

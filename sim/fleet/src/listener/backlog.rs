@@ -25,9 +25,9 @@ pub struct Backlog(Arc<AtomicUsize>);
 
 impl Backlog {
     /// Buffers a chunk. Returns `None` if the backlog is full.
-    pub fn keep(&self, data: &[u8]) -> Option<Piece> {
+    pub fn keep(&self, data: &[u8]) -> Option<InputChunk> {
         let before = self.0.fetch_add(data.len(), Ordering::Relaxed);
-        let piece = Piece {
+        let piece = InputChunk {
             bytes: Bytes::copy_from_slice(data),
             backlog: self.clone(),
         };
@@ -46,13 +46,13 @@ impl Backlog {
 
 /// A buffered chunk of input. It counts towards the backlog until it is dropped.
 #[derive(Debug)]
-pub struct Piece {
+pub struct InputChunk {
     /// The data.
     pub bytes: Bytes,
     backlog: Backlog,
 }
 
-impl Drop for Piece {
+impl Drop for InputChunk {
     fn drop(&mut self) {
         self.backlog
             .0

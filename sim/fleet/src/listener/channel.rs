@@ -9,14 +9,14 @@ use russh::{ChannelWriteHalf, Pty, Sig};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
-use super::backlog::{Backlog, Piece};
+use super::backlog::{Backlog, InputChunk};
 use super::server::Server;
 use crate::connection::Meter;
 use crate::connection::session::{Session, Streams};
-use crate::cut::Cut;
+use crate::disconnect::DisconnectToken;
 use crate::environment::Environment;
 use crate::ids::session_of;
-use crate::process::Ended;
+use crate::process::ProcessExit;
 use crate::stream::{Reader, Writer, pipe, watched_pipe};
 use crate::terminal::{Modes, Size, Terminal};
 
@@ -30,12 +30,12 @@ struct PtyRequest {
 }
 
 /// The state of a session channel.
-pub(super) struct Seat {
+pub(super) struct SessionChannel {
     pub(crate) writer: Option<ChannelWriteHalf<Msg>>,
     handle: Handle,
     /// The variables that the client has sent.
     pub(super) environment: Environment,
-    input: Option<mpsc::UnboundedSender<Piece>>,
+    input: Option<mpsc::UnboundedSender<InputChunk>>,
     backlog: Backlog,
     /// The task that forwards input while the channel is open.
     taking: Option<JoinHandle<()>>,
@@ -49,7 +49,7 @@ pub(super) struct Seat {
     is_over: Arc<AtomicBool>,
 }
 
-impl Drop for Seat {
+impl Drop for SessionChannel {
     fn drop(&mut self) {
         if let Some(taking) = &self.taking {
             taking.abort();
@@ -66,7 +66,7 @@ impl Drop for Seat {
     }
 }
 
-impl Seat {
+impl SessionChannel {
     /// Creates a channel with no command running.
     pub(super) fn new(writer: ChannelWriteHalf<Msg>, handle: Handle, backlog: Backlog) -> Self {
         Self {
@@ -164,7 +164,7 @@ impl Seat {
     }
 }
 
-impl Seat {
+impl SessionChannel {
     pub(crate) fn run(
         &mut self,
         session: Session,
@@ -221,7 +221,7 @@ impl Seat {
 }
 
 /// Forwards client input to the command's stdin.
-async fn feed(mut pieces: mpsc::UnboundedReceiver<Piece>, stdin: Writer, meter: Arc<Meter>) {
+async fn feed(mut pieces: mpsc::UnboundedReceiver<InputChunk>, stdin: Writer, meter: Arc<Meter>) {
     while let Some(piece) = pieces.recv().await {
         meter.sent(&piece.bytes);
         if stdin.write(&piece.bytes).await.is_err() {
@@ -232,7 +232,7 @@ async fn feed(mut pieces: mpsc::UnboundedReceiver<Piece>, stdin: Writer, meter: 
 
 /// Forwards client input to the terminal.
 async fn type_in(
-    mut pieces: mpsc::UnboundedReceiver<Piece>,
+    mut pieces: mpsc::UnboundedReceiver<InputChunk>,
     terminal: Arc<Terminal>,
     meter: Arc<Meter>,
 ) {
@@ -253,13 +253,13 @@ struct Answer {
     writer: ChannelWriteHalf<Msg>,
     handle: Handle,
     meter: Arc<Meter>,
-    cut: Cut,
+    cut: DisconnectToken,
     is_over: Arc<AtomicBool>,
 }
 
 impl Answer {
     /// Sends the command's output and exit status, then closes the channel.
-    async fn give(self, outputs: Outputs, end: oneshot::Receiver<Option<Ended>>) {
+    async fn give(self, outputs: Outputs, end: oneshot::Receiver<Option<ProcessExit>>) {
         let is_told = match outputs {
             Outputs::Pipes(stdout, stderr) => {
                 let out = self.send(stdout, None);
@@ -281,7 +281,7 @@ impl Answer {
     }
 
     /// Waits for the command and sends its exit status. Returns `false` if there is none.
-    async fn tell_end(&self, end: oneshot::Receiver<Option<Ended>>) -> bool {
+    async fn tell_end(&self, end: oneshot::Receiver<Option<ProcessExit>>) -> bool {
         let Ok(Some(status)) = end.await else {
             return false;
         };
@@ -290,11 +290,15 @@ impl Answer {
     }
 
     /// Sends terminal output until the command exits.
-    async fn show(&self, terminal: &Terminal, mut end: oneshot::Receiver<Option<Ended>>) -> bool {
+    async fn show(
+        &self,
+        terminal: &Terminal,
+        mut end: oneshot::Receiver<Option<ProcessExit>>,
+    ) -> bool {
         let status = loop {
             tokio::select! {
                 biased;
-                () = self.cut.happens() => {
+                () = self.cut.wait() => {
                     terminal.hang_up();
                     return false;
                 }
@@ -333,7 +337,7 @@ impl Answer {
         loop {
             let piece = tokio::select! {
                 biased;
-                () = self.cut.happens() => return,
+                () = self.cut.wait() => return,
                 piece = output.read(PIECE) => piece.unwrap_or_default(),
             };
             if piece.is_empty() || !self.send_piece(piece, kind).await {
@@ -342,13 +346,13 @@ impl Answer {
         }
     }
 
-    async fn tell(&self, ended: Ended) {
+    async fn tell(&self, ended: ProcessExit) {
         let id = self.writer.id();
         // Sending fails only if the connection is closed.
         let _ = match ended {
-            Ended::Code(code) => self.handle.exit_status_request(id, code.into()).await,
-            Ended::Long(code) => self.handle.exit_status_request(id, code).await,
-            Ended::Signal(signal) => {
+            ProcessExit::Code(code) => self.handle.exit_status_request(id, code.into()).await,
+            ProcessExit::Long(code) => self.handle.exit_status_request(id, code).await,
+            ProcessExit::Signal(signal) => {
                 let signal = protocol_signal(signal.name());
                 let (text, tag) = (String::new(), String::new());
                 let handle = &self.handle;

@@ -15,46 +15,46 @@ use russh::{Channel, ChannelId, ChannelOpenFailure, Pty, Sig};
 use tokio::sync::Notify;
 
 use super::backlog::Backlog;
-use super::channel::Seat;
-use super::login::{Grant, Guest};
-use super::room::Place;
-use super::serve::Served;
+use super::channel::SessionChannel;
+use super::limits::HostPermit;
+use super::login::{Grant, LoginAttempt};
+use super::serve::LoadedConfig;
 use super::server::Server;
-use super::settings::Who;
+use super::settings::MatchUser;
 use super::wire::{Wire, WireOptions};
-use crate::connection::login::Asked;
+use crate::connection::login::SessionRequest;
 use crate::connection::session::Session;
-use crate::cut::Cut;
+use crate::disconnect::DisconnectToken;
 use crate::environment::Environment;
-use crate::fault::Verdict;
+use crate::fault::CommandFault;
 use crate::files::Credentials;
 use crate::handle::Fleet;
 use crate::ids::session_of;
-use crate::pam::Given;
+use crate::pam::PamEnvironment;
 use crate::process::Signal;
-use crate::reach::Behaviour;
+use crate::reachability::Behaviour;
 use crate::stream::ByteStream;
 use crate::terminal::Size;
 
 /// An accepted connection, before the SSH handshake.
-pub(super) struct Arrival {
+pub(super) struct IncomingConnection {
     pub(super) server: Arc<Server>,
     /// The configuration that the server read at startup.
-    pub(super) served: Arc<Served>,
+    pub(super) served: Arc<LoadedConfig>,
     /// Whether the server behaves normally or simulates a fault.
     pub(super) behaviour: Behaviour,
     /// The address of the client.
     pub(super) peer: SocketAddr,
     /// Counts this connection towards the connection limits.
-    pub(super) place: Place,
+    pub(super) place: HostPermit,
 }
 
-impl Arrival {
+impl IncomingConnection {
     /// Serves the connection until either side closes it.
     pub(super) async fn receive(self, stream: Box<dyn ByteStream>) {
         let server = Arc::clone(&self.server);
         let shared = &server.shared;
-        let cut = Cut::default();
+        let cut = DisconnectToken::default();
         let connection = Registered::new(&shared.fleet, server.host, &cut);
         let number = shared.count.fetch_add(1, Ordering::Relaxed);
         let backlog = Backlog::default();
@@ -68,7 +68,7 @@ impl Arrival {
                 seed: shared.fleet.seed() ^ number,
             },
         );
-        let stranger = Stranger::new(&server);
+        let pending_login = PendingLogin::new(&server);
         let client = Client {
             server: Arc::clone(&server),
             served: Arc::clone(&self.served),
@@ -76,16 +76,16 @@ impl Arrival {
             peer: self.peer,
             cut: cut.clone(),
             backlog: backlog.clone(),
-            stranger: Arc::clone(&stranger),
+            pending_login: Arc::clone(&pending_login),
             known: None,
-            seats: BTreeMap::new(),
+            channels: BTreeMap::new(),
         };
         let config = self.served.config(self.behaviour);
         let talk = async { russh::server::run_stream(config, wire, client).await?.await };
         let grace = async {
             match self.served.settings.grace_time() {
                 Some(limit) => {
-                    let known = tokio::time::timeout(limit, stranger.is_known.notified());
+                    let known = tokio::time::timeout(limit, pending_login.is_known.notified());
                     if known.await.is_ok() {
                         std::future::pending::<()>().await;
                     }
@@ -100,9 +100,9 @@ impl Arrival {
                 }
             }
             () = grace => server.note_refusal("LoginGraceTime is over", ""),
-            () = cut.happens() => {}
+            () = cut.wait() => {}
         }
-        stranger.leave();
+        pending_login.leave();
         // Stop all tasks that depend on this connection.
         cut.cut();
         drop((connection, self.place));
@@ -125,11 +125,11 @@ fn is_usual(error: &russh::Error) -> bool {
 /// Registers a connection with the fleet until dropped, so that faults can break it.
 struct Registered {
     fleet: Fleet,
-    cut: Cut,
+    cut: DisconnectToken,
 }
 
 impl Registered {
-    fn new(fleet: &Fleet, host: crate::ids::HostId, cut: &Cut) -> Self {
+    fn new(fleet: &Fleet, host: crate::ids::HostId, cut: &DisconnectToken) -> Self {
         fleet.world(|world| world.connections.push((host, cut.clone())));
         Self {
             fleet: fleet.clone(),
@@ -149,15 +149,15 @@ impl Drop for Registered {
 }
 
 /// Counts an unauthenticated connection towards `MaxStartups`.
-pub(super) struct Stranger {
+pub(super) struct PendingLogin {
     server: Arc<Server>,
     is_counted: AtomicBool,
     is_known: Notify,
 }
 
-impl Stranger {
+impl PendingLogin {
     fn new(server: &Arc<Server>) -> Arc<Self> {
-        server.strangers.fetch_add(1, Ordering::Relaxed);
+        server.pending_logins.fetch_add(1, Ordering::Relaxed);
         Arc::new(Self {
             server: Arc::clone(server),
             is_counted: AtomicBool::new(true),
@@ -168,13 +168,13 @@ impl Stranger {
     /// Stops counting the connection. Further calls have no effect.
     fn leave(&self) {
         if self.is_counted.swap(false, Ordering::Relaxed) {
-            self.server.strangers.fetch_sub(1, Ordering::Relaxed);
+            self.server.pending_logins.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }
 
 /// An authenticated user.
-pub(super) struct Known {
+pub(super) struct AuthenticatedUser {
     /// The credentials of the user's processes.
     pub(super) credentials: Credentials,
     /// The names of the user's groups.
@@ -182,13 +182,13 @@ pub(super) struct Known {
     /// The options of the key or certificate used to log in.
     pub(super) grant: Grant,
     /// The variables that PAM set at login.
-    pub(super) given: Given,
+    pub(super) given: PamEnvironment,
 }
 
-impl Known {
+impl AuthenticatedUser {
     /// Returns the user and groups for evaluating `Match` blocks.
-    pub(super) fn who(&self) -> Option<Who<'_>> {
-        Some(Who {
+    pub(super) fn who(&self) -> Option<MatchUser<'_>> {
+        Some(MatchUser {
             user: &self.credentials.user,
             groups: &self.groups,
         })
@@ -198,27 +198,31 @@ impl Known {
 /// The state of one SSH connection.
 pub(super) struct Client {
     pub(super) server: Arc<Server>,
-    pub(super) served: Arc<Served>,
+    pub(super) served: Arc<LoadedConfig>,
     behaviour: Behaviour,
     pub(super) peer: SocketAddr,
-    pub(super) cut: Cut,
+    pub(super) cut: DisconnectToken,
     backlog: Backlog,
-    stranger: Arc<Stranger>,
-    pub(super) known: Option<Known>,
-    pub(super) seats: BTreeMap<ChannelId, Seat>,
+    pending_login: Arc<PendingLogin>,
+    pub(super) known: Option<AuthenticatedUser>,
+    pub(super) channels: BTreeMap<ChannelId, SessionChannel>,
 }
 
 impl Client {
     /// Runs an authentication check for `user` against the host's current files.
-    fn ask<T>(&self, user: &str, question: impl FnOnce(&Guest<'_>) -> Option<T>) -> Option<T> {
-        if self.behaviour == Behaviour::KnowsNobody {
+    fn ask<T>(
+        &self,
+        user: &str,
+        question: impl FnOnce(&LoginAttempt<'_>) -> Option<T>,
+    ) -> Option<T> {
+        if self.behaviour == Behaviour::RejectsAllKeys {
             return None;
         }
         let (fleet, host) = (&self.server.shared.fleet, self.server.host);
         let files = fleet.host(host, |host| host.files.clone());
         let now = self.server.shared.simulation.enter(|| fleet.time_of(host));
         let peer = self.peer.ip().to_string();
-        question(&Guest {
+        question(&LoginAttempt {
             files: &files,
             settings: &self.served.settings,
             user,
@@ -230,14 +234,14 @@ impl Client {
     /// Accepts the login if there is a `grant`, and rejects it otherwise.
     fn answer(&mut self, user: &str, grant: Option<Grant>) -> Auth {
         let known = grant.and_then(|grant| {
-            let groups = self.ask(user, |guest| guest.account().map(|(_, groups)| groups))?;
+            let groups = self.ask(user, |attempt| attempt.account().map(|(_, groups)| groups))?;
             let fleet = &self.server.shared.fleet;
             let files = fleet.host(self.server.host, |host| host.files.clone());
-            Some(Known {
+            Some(AuthenticatedUser {
                 credentials: crate::accounts::credentials(&files, user)?,
                 groups,
                 grant,
-                given: fleet.host(self.server.host, |host| Given::at_login(host)),
+                given: fleet.host(self.server.host, |host| PamEnvironment::at_login(host)),
             })
         });
         match known {
@@ -250,14 +254,15 @@ impl Client {
     }
 
     fn setting(&self, key: &str, default: bool) -> bool {
-        let who = self.known.as_ref().and_then(Known::who);
+        let who = self.known.as_ref().and_then(AuthenticatedUser::who);
         self.served.settings.is_on(key, who, default)
     }
 
     /// Returns whether one more session may be opened.
     fn has_room(&mut self) -> bool {
-        self.seats.retain(|_, seat| !seat.is_over());
-        let who = self.known.as_ref().and_then(Known::who);
+        self.channels
+            .retain(|_, session_channel| !session_channel.is_over());
+        let who = self.known.as_ref().and_then(AuthenticatedUser::who);
         let most = self.served.settings.number("maxsessions", who, 10);
         // An injected fault can lower the configured limit.
         let fleet = &self.server.shared.fleet;
@@ -267,7 +272,7 @@ impl Client {
         } else {
             most
         };
-        (self.seats.len() as u64) < most
+        (self.channels.len() as u64) < most
     }
 }
 
@@ -275,7 +280,7 @@ impl Handler for Client {
     type Error = russh::Error;
 
     async fn auth_password(&mut self, user: &str, password: &str) -> Result<Auth, russh::Error> {
-        let grant = self.ask(user, |guest| guest.with_password(password));
+        let grant = self.ask(user, |attempt| attempt.with_password(password));
         Ok(self.answer(user, grant))
     }
 
@@ -284,10 +289,10 @@ impl Handler for Client {
         user: &str,
         offer: PublicKeyOffer<'_>,
     ) -> Result<Auth, russh::Error> {
-        let is_good = self.ask(user, |guest| {
-            let is_his = guest.with_key(offer.public_key).is_some();
+        let is_good = self.ask(user, |attempt| {
+            let is_authorized = attempt.with_key(offer.public_key).is_some();
             // The offer does not indicate whether the key has a certificate.
-            (is_his || guest.trusts_authorities()).then_some(())
+            (is_authorized || attempt.trusts_authorities()).then_some(())
         });
         Ok(match is_good {
             Some(()) => Auth::Accept,
@@ -300,7 +305,7 @@ impl Handler for Client {
         user: &str,
         key: VerifiedPublicKey<'_>,
     ) -> Result<Auth, russh::Error> {
-        let grant = self.ask(user, |guest| guest.with_key(key.public_key));
+        let grant = self.ask(user, |attempt| attempt.with_key(key.public_key));
         Ok(self.answer(user, grant))
     }
 
@@ -309,7 +314,7 @@ impl Handler for Client {
         user: &str,
         certificate: &Certificate,
     ) -> Result<Auth, russh::Error> {
-        let grant = self.ask(user, |guest| guest.with_certificate(certificate));
+        let grant = self.ask(user, |attempt| attempt.with_certificate(certificate));
         Ok(self.answer(user, grant))
     }
 
@@ -328,13 +333,13 @@ impl Handler for Client {
             });
         };
         let password = String::from_utf8_lossy(&answer).into_owned();
-        let grant = self.ask(user, |guest| guest.with_password(&password));
+        let grant = self.ask(user, |attempt| attempt.with_password(&password));
         Ok(self.answer(user, grant))
     }
 
     async fn auth_succeeded(&mut self, _: &mut Protocol) -> Result<(), russh::Error> {
-        self.stranger.leave();
-        self.stranger.is_known.notify_one();
+        self.pending_login.leave();
+        self.pending_login.is_known.notify_one();
         let (fleet, host) = (&self.server.shared.fleet, self.server.host);
         fleet.count(host, |traffic| traffic.connections += 1);
         Ok(())
@@ -363,9 +368,9 @@ impl Handler for Client {
         let id = channel.id();
         // Incoming data is delivered to this handler, so the read half is not needed.
         let (_, writer) = channel.split();
-        self.seats.insert(
+        self.channels.insert(
             id,
-            Seat::new(writer, session.handle(), self.backlog.clone()),
+            SessionChannel::new(writer, session.handle(), self.backlog.clone()),
         );
         reply.accept().await;
         Ok(())
@@ -383,7 +388,7 @@ impl Handler for Client {
     ) -> Result<(), russh::Error> {
         let grant = self.known.as_ref().map(|known| &known.grant);
         let forwards_nothing = grant.is_none_or(|grant| grant.forwards_nothing);
-        let who = self.known.as_ref().and_then(Known::who);
+        let who = self.known.as_ref().and_then(AuthenticatedUser::who);
         let allowed = self.served.settings.value("allowtcpforwarding", who);
         let allowed = matches!(allowed, None | Some("yes" | "local" | "all"));
         let fleet = &self.server.shared.fleet;
@@ -414,7 +419,7 @@ impl Handler for Client {
         channel: ChannelId,
         _: &mut Protocol,
     ) -> Result<(), russh::Error> {
-        self.seats.remove(&channel);
+        self.channels.remove(&channel);
         Ok(())
     }
 
@@ -423,8 +428,8 @@ impl Handler for Client {
         channel: ChannelId,
         _: &mut Protocol,
     ) -> Result<(), russh::Error> {
-        if let Some(seat) = self.seats.get_mut(&channel) {
-            seat.end_input();
+        if let Some(session_channel) = self.channels.get_mut(&channel) {
+            session_channel.end_input();
         }
         Ok(())
     }
@@ -435,8 +440,8 @@ impl Handler for Client {
         data: &[u8],
         _: &mut Protocol,
     ) -> Result<(), russh::Error> {
-        let seat = self.seats.get_mut(&channel);
-        if seat.is_some_and(|seat| !seat.input(data)) {
+        let session_channel = self.channels.get_mut(&channel);
+        if session_channel.is_some_and(|session_channel| !session_channel.input(data)) {
             self.server
                 .note_refusal("a client sends much more than its command reads", "");
             self.cut.cut();
@@ -458,9 +463,9 @@ impl Handler for Client {
         let grant = self.known.as_ref().map(|known| &known.grant);
         let may = grant.is_some_and(|grant| !grant.has_no_terminal);
         let may = may && self.setting("permittty", true);
-        match self.seats.get_mut(&channel).filter(|_| may) {
-            Some(seat) => {
-                seat.request_terminal(kind, Size { rows, columns }, modes);
+        match self.channels.get_mut(&channel).filter(|_| may) {
+            Some(session_channel) => {
+                session_channel.request_terminal(kind, Size { rows, columns }, modes);
                 session.channel_success(channel)
             }
             None => session.channel_failure(channel),
@@ -474,11 +479,11 @@ impl Handler for Client {
         value: &str,
         session: &mut Protocol,
     ) -> Result<(), russh::Error> {
-        let who = self.known.as_ref().and_then(Known::who);
+        let who = self.known.as_ref().and_then(AuthenticatedUser::who);
         let may = self.served.settings.accepts_variable(name, who);
-        match self.seats.get_mut(&channel).filter(|_| may) {
-            Some(seat) => {
-                seat.environment.insert(name, value);
+        match self.channels.get_mut(&channel).filter(|_| may) {
+            Some(session_channel) => {
+                session_channel.environment.insert(name, value);
                 session.channel_success(channel)
             }
             None => session.channel_failure(channel),
@@ -509,7 +514,7 @@ impl Handler for Client {
         name: &str,
         session: &mut Protocol,
     ) -> Result<(), russh::Error> {
-        let who = self.known.as_ref().and_then(Known::who);
+        let who = self.known.as_ref().and_then(AuthenticatedUser::who);
         let lines = self.served.settings.values("subsystem", who);
         let found = lines.filter_map(|line| line.split_once(char::is_whitespace));
         let mut found = found.filter(|(known, _)| *known == name);
@@ -538,8 +543,8 @@ impl Handler for Client {
         _: u32,
         session: &mut Protocol,
     ) -> Result<(), russh::Error> {
-        if let Some(seat) = self.seats.get_mut(&channel) {
-            seat.resize(Size { rows, columns });
+        if let Some(session_channel) = self.channels.get_mut(&channel) {
+            session_channel.resize(Size { rows, columns });
         }
         session.channel_success(channel)
     }
@@ -563,17 +568,18 @@ impl Client {
         line: Option<String>,
         protocol: &mut Protocol,
     ) -> Result<(), russh::Error> {
-        let (Some(known), Some(seat)) = (&self.known, self.seats.get_mut(&channel)) else {
+        let (Some(known), Some(session_channel)) = (&self.known, self.channels.get_mut(&channel))
+        else {
             return protocol.channel_failure(channel);
         };
-        let Some(writer) = seat.writer.take() else {
+        let Some(writer) = session_channel.writer.take() else {
             // A channel runs only one command.
             return protocol.channel_failure(channel);
         };
         let shared = &self.server.shared;
         let (fleet, host) = (&shared.fleet, self.server.host);
         let (number, verdict) = shared.simulation.enter(|| fleet.before_command(host));
-        if verdict == Some(Verdict::LoseBefore) {
+        if verdict == Some(CommandFault::LoseBefore) {
             self.cut.cut();
             return Ok(());
         }
@@ -588,18 +594,18 @@ impl Client {
             .command
             .as_deref()
             .or(forced.filter(|one| *one != "none"));
-        let mut environment = seat.environment.clone();
+        let mut environment = session_channel.environment.clone();
         for (name, value) in &known.grant.environment {
             environment.insert(name.as_str(), value.as_str());
         }
         add_places(&mut environment, self.peer, &self.server);
-        seat.make_terminal(&self.server, number, &mut environment);
+        session_channel.make_terminal(&self.server, number, &mut environment);
         if let (Some(_), Some(line)) = (forced, &line) {
             environment.insert("SSH_ORIGINAL_COMMAND", line.as_str());
         }
         let asked = match forced.map(str::to_owned).or(line) {
-            Some(line) => Asked::Command(line),
-            None => Asked::Shell,
+            Some(line) => SessionRequest::Command(line),
+            None => SessionRequest::Shell,
         };
         let session = Session {
             fleet: fleet.clone(),
@@ -612,14 +618,17 @@ impl Client {
             asked,
             cut: self.cut.clone(),
         };
-        seat.number = Some(number);
-        seat.run(session, &self.server, writer);
+        session_channel.number = Some(number);
+        session_channel.run(session, &self.server, writer);
         Ok(())
     }
 
     /// Delivers a signal to a command. Like the real sshd, it ignores the request in sessions of root.
     pub(super) fn deliver(&self, channel: ChannelId, signal: &Sig) {
-        let number = self.seats.get(&channel).and_then(|seat| seat.number);
+        let number = self
+            .channels
+            .get(&channel)
+            .and_then(|session_channel| session_channel.number);
         let (Some(number), Some(known)) = (number, &self.known) else {
             return;
         };

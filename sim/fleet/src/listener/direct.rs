@@ -8,11 +8,11 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-use super::converse::connect;
-use super::room::{Place, reception_of};
+use super::limits::{HostPermit, outcome_of};
+use super::relay::connect;
 use super::server::{ListenError, Server, listen_at};
-use crate::connection::winrm::{Listening, Remote};
-use crate::reach::Reception;
+use crate::connection::winrm::{Remote, WinrmServer};
+use crate::reachability::ConnectOutcome;
 
 /// The delay before retrying a failed `accept`.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -22,19 +22,19 @@ const WINRM: u16 = 5985;
 
 /// The simulated service behind a socket.
 #[derive(Clone)]
-pub(super) enum Inside {
+pub(super) enum Backend {
     /// The service that listens on this port of the host.
     Port(u16),
     /// The host's WinRM service.
-    WinRm(Arc<Listening>),
+    WinRm(Arc<WinrmServer>),
 }
 
-impl Inside {
+impl Backend {
     /// Creates the WinRM service of a host.
     pub(super) fn win_rm(server: &Server) -> Self {
         let mut remote = Remote::new(&server.shared.fleet, server.host);
         remote.watch = server.shared.simulation.input();
-        Self::WinRm(Arc::new(Listening::new(remote)))
+        Self::WinRm(Arc::new(WinrmServer::new(remote)))
     }
 }
 
@@ -45,12 +45,12 @@ impl Inside {
 /// Fails if no port can be bound.
 pub(super) fn open(
     server: &Arc<Server>,
-    inside: Inside,
+    inside: Backend,
     tasks: &mut Vec<JoinHandle<()>>,
 ) -> Result<SocketAddr, ListenError> {
     let port = match &inside {
-        Inside::Port(port) => *port,
-        Inside::WinRm(_) => WINRM,
+        Backend::Port(port) => *port,
+        Backend::WinRm(_) => WINRM,
     };
     let wanted = SocketAddr::new(server.address.ip(), port);
     let refused = |source| ListenError::Listen {
@@ -75,11 +75,11 @@ pub(super) fn listen_near(wanted: SocketAddr) -> io::Result<TcpListener> {
     })
 }
 
-async fn keep(server: Arc<Server>, listener: TcpListener, inside: Inside) {
+async fn keep(server: Arc<Server>, listener: TcpListener, inside: Backend) {
     loop {
         match listener.accept().await {
             Ok((stream, _)) => {
-                if let Some(place) = Place::take(&server) {
+                if let Some(place) = HostPermit::take(&server) {
                     tokio::spawn(lead(Arc::clone(&server), stream, inside.clone(), place));
                 }
             }
@@ -92,17 +92,17 @@ async fn keep(server: Arc<Server>, listener: TcpListener, inside: Inside) {
 }
 
 /// Relays a connection to the host's service, or resets it if the service is unavailable.
-async fn lead(server: Arc<Server>, stream: TcpStream, inside: Inside, place: Place) {
+async fn lead(server: Arc<Server>, stream: TcpStream, inside: Backend, place: HostPermit) {
     let shared = &server.shared;
     let (fleet, host, simulation) = (&shared.fleet, server.host, &shared.simulation);
-    let is_there = reception_of(&server) != Reception::Vanishes;
+    let is_there = outcome_of(&server) != ConnectOutcome::Dropped;
     match inside {
-        Inside::Port(port) => {
+        Backend::Port(port) => {
             let dial = || crate::daemon::seam::dial(fleet, host, "127.0.0.1", port);
             let far = is_there.then(|| simulation.enter(dial));
             connect(simulation, stream, far.flatten()).await;
         }
-        Inside::WinRm(listening) => {
+        Backend::WinRm(listening) => {
             let runs = is_there && fleet.host(host, |host| host.runs_service("WinRM"));
             let far = runs.then(|| simulation.enter(|| listening.open()));
             connect(simulation, stream, far).await;

@@ -9,14 +9,14 @@ use russh::server::{ChannelOpenHandle, Handle, Msg};
 use russh::{Channel, ChannelOpenFailure};
 use tokio::io::copy_bidirectional;
 
-use super::client::Arrival;
-use super::converse::converse;
-use super::room::{Place, behaviour_of, reception_of};
-use super::serve::Served;
+use super::client::IncomingConnection;
+use super::limits::{HostPermit, behaviour_of, outcome_of};
+use super::relay::relay;
+use super::serve::LoadedConfig;
 use super::server::Server;
-use crate::cut::Cut;
-use crate::network::{self, Barred};
-use crate::reach::Reception;
+use crate::disconnect::DisconnectToken;
+use crate::network::{self, Unreachable};
+use crate::reachability::ConnectOutcome;
 use crate::stream::ByteStream;
 
 /// The port of SSH.
@@ -44,7 +44,7 @@ pub(super) struct ForwardRequest {
     /// The SSH session of the client.
     pub(super) session: Handle,
     /// Fires when the client's connection breaks.
-    pub(super) cut: Cut,
+    pub(super) cut: DisconnectToken,
     /// The destination host name or IP address.
     pub(super) target: String,
     /// The destination port.
@@ -59,7 +59,7 @@ impl ForwardRequest {
             .fleet
             .count(self.server.host, |traffic| traffic.dials += 1);
         let found = tokio::select! {
-            () = self.cut.happens() => return,
+            () = self.cut.wait() => return,
             found = self.find() => found,
         };
         let mut far = match found {
@@ -86,11 +86,11 @@ impl ForwardRequest {
             match is_listener {
                 // An error ends the relay just as EOF does.
                 true => drop(copy_bidirectional(&mut near, &mut far).await),
-                false => converse(&shared.simulation, near, far).await,
+                false => relay(&shared.simulation, near, far).await,
             }
         };
         tokio::select! {
-            () = self.cut.happens() => {}
+            () = self.cut.wait() => {}
             () = copied => {}
         }
     }
@@ -130,32 +130,32 @@ impl ForwardRequest {
             None => self.target.clone(),
         };
         let host = match shared.route(self.server.host, &name) {
-            Ok(network::Place::Here) => self.server.host,
-            Ok(network::Place::Host(host)) => host,
-            Ok(network::Place::Site(_)) => return Ok(None),
-            Err(Barred::NoName) => return Err("Name or service not known"),
-            Err(Barred::NoRoute) => return Err("No route to host"),
-            Err(Barred::Refused) => return Err(REFUSED),
-            Err(Barred::Silent) => return Err(TIMED_OUT),
+            Ok(network::Destination::Here) => self.server.host,
+            Ok(network::Destination::Host(host)) => host,
+            Ok(network::Destination::Site(_)) => return Ok(None),
+            Err(Unreachable::NoName) => return Err("Name or service not known"),
+            Err(Unreachable::NoRoute) => return Err("No route to host"),
+            Err(Unreachable::Refused) => return Err(REFUSED),
+            Err(Unreachable::Silent) => return Err(TIMED_OUT),
         };
         Ok(servers.get(&host).map(Arc::clone))
     }
 
     /// Connects to the server of another host.
     async fn connect_to(&self, server: Arc<Server>) -> Result<Box<dyn ByteStream>, &'static str> {
-        let reception = reception_of(&server);
-        if reception == Reception::Vanishes {
+        let connect_outcome = outcome_of(&server);
+        if connect_outcome == ConnectOutcome::Dropped {
             tokio::time::sleep(self.server.shared.simulation.pace().outside(CONNECT)).await;
             return Err(TIMED_OUT);
         }
-        if reception == Reception::Refused {
+        if connect_outcome == ConnectOutcome::Refused {
             return Err(REFUSED);
         }
-        let place = Place::take(&server).ok_or(REFUSED)?;
+        let place = HostPermit::take(&server).ok_or(REFUSED)?;
         let (near, far) = tokio::io::duplex(MIDDLE);
-        let Some(behaviour) = behaviour_of(reception) else {
+        let Some(behaviour) = behaviour_of(connect_outcome) else {
             // Accept the connection, then close it or hold it open without sending anything.
-            if reception == Reception::Silence {
+            if connect_outcome == ConnectOutcome::Silence {
                 tokio::spawn(async move {
                     tokio::time::sleep(CONNECT).await;
                     drop((far, place));
@@ -163,8 +163,8 @@ impl ForwardRequest {
             }
             return Ok(Box::new(near));
         };
-        let arrival = Arrival {
-            served: Arc::new(Served::read(&server)),
+        let arrival = IncomingConnection {
+            served: Arc::new(LoadedConfig::read(&server)),
             server,
             behaviour,
             peer: self.peer,

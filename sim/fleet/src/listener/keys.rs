@@ -152,7 +152,7 @@ pub fn authority_of(seed: u64) -> Result<PrivateKey, ssh_key::Error> {
 
 /// Options for generating host keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct HostKeys {
+pub(super) struct HostKeyOptions {
     pub(super) kinds: Vec<KeyKind>,
     /// Whether a CA signs the keys.
     pub(super) has_certificates: bool,
@@ -166,7 +166,7 @@ pub(super) struct HostKeys {
 pub(super) fn write_host_keys(
     fleet: &Fleet,
     host: HostId,
-    wanted: &HostKeys,
+    wanted: &HostKeyOptions,
 ) -> Result<(), ssh_key::Error> {
     let seed = fleet.seed();
     let now = fleet.epoch();
@@ -232,7 +232,7 @@ fn certify(
 
 /// The host keys and certificates that a server presents.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Shown {
+pub(super) struct LoadedHostKeys {
     pub(super) keys: Vec<PrivateKey>,
     pub(super) certificates: Vec<Certificate>,
     /// Error messages for files that could not be loaded.
@@ -240,13 +240,13 @@ pub(super) struct Shown {
 }
 
 /// Loads the host keys and certificates configured in `sshd_config`.
-pub(super) fn read_host_keys(files: &Files, settings: &Settings) -> Shown {
+pub(super) fn read_host_keys(files: &Files, settings: &Settings) -> LoadedHostKeys {
     let named: Vec<&str> = settings.values("hostkey", None).collect();
     let (paths, are_named) = match named.is_empty() {
         true => (PLACES.to_vec(), false),
         false => (named, true),
     };
-    let mut shown = Shown::default();
+    let mut shown = LoadedHostKeys::default();
     for path in paths {
         let Some(text) = files.text(path) else {
             if are_named {

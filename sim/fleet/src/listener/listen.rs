@@ -12,10 +12,10 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::client;
-use super::room::Place;
-use super::serve::Served;
+use super::limits::HostPermit;
+use super::serve::LoadedConfig;
 use super::server::{Server, listen_at};
-use crate::reach::Reception;
+use crate::reachability::ConnectOutcome;
 
 /// The delay before retrying a failed `bind` or `accept`.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -47,7 +47,7 @@ pub(super) async fn keep(server: Arc<Server>, first: TcpListener) {
     let mut rng = SmallRng::seed_from_u64(server.shared.fleet.seed() ^ server.host.0 as u64);
     let mut socket = Socket::Open(first);
     let mut seen = server.reach();
-    let mut served = Arc::new(Served::read(&server));
+    let mut served = Arc::new(LoadedConfig::read(&server));
     loop {
         ways.borrow_and_update();
         let reach = server.reach();
@@ -56,11 +56,11 @@ pub(super) async fn keep(server: Arc<Server>, first: TcpListener) {
         }
         server.gate.set(reach.is_open());
         if reach != seen {
-            served = Arc::new(Served::read(&server));
+            served = Arc::new(LoadedConfig::read(&server));
             seen = reach;
         }
-        let reception = seen.reception();
-        socket = match fit(socket, reception, server.address).await {
+        let connect_outcome = seen.connect_outcome();
+        socket = match fit(socket, connect_outcome, server.address).await {
             Ok(socket) => socket,
             Err(error) => {
                 server.note_refusal("cannot listen", format!(" at {}: {error}", server.address));
@@ -85,7 +85,9 @@ pub(super) async fn keep(server: Arc<Server>, first: TcpListener) {
                 accepted = listener.accept() => accepted,
             };
             match accepted {
-                Ok((stream, peer)) => meet(&server, stream, peer, reception, &served, &mut rng),
+                Ok((stream, peer)) => {
+                    meet(&server, stream, peer, connect_outcome, &served, &mut rng)
+                }
                 Err(error) => {
                     server.note_refusal("cannot take a connection", format!(": {error}"));
                     tokio::time::sleep(PAUSE).await;
@@ -95,12 +97,16 @@ pub(super) async fn keep(server: Arc<Server>, first: TcpListener) {
     }
 }
 
-/// Opens, closes or saturates the socket to match `reception`.
-async fn fit(socket: Socket, reception: Reception, address: SocketAddr) -> io::Result<Socket> {
-    Ok(match (reception, socket) {
-        (Reception::Refused, _) => Socket::Closed,
-        (Reception::Vanishes, Socket::Stuffed(stuffed)) => Socket::Stuffed(stuffed),
-        (Reception::Vanishes, other) => {
+/// Opens, closes or saturates the socket to match `connect_outcome`.
+async fn fit(
+    socket: Socket,
+    connect_outcome: ConnectOutcome,
+    address: SocketAddr,
+) -> io::Result<Socket> {
+    Ok(match (connect_outcome, socket) {
+        (ConnectOutcome::Refused, _) => Socket::Closed,
+        (ConnectOutcome::Dropped, Socket::Stuffed(stuffed)) => Socket::Stuffed(stuffed),
+        (ConnectOutcome::Dropped, other) => {
             drop(other);
             Socket::Stuffed(stuff(address).await?)
         }
@@ -140,25 +146,25 @@ fn meet(
     server: &Arc<Server>,
     stream: TcpStream,
     peer: SocketAddr,
-    reception: Reception,
-    served: &Arc<Served>,
+    connect_outcome: ConnectOutcome,
+    served: &Arc<LoadedConfig>,
     rng: &mut SmallRng,
 ) {
-    let Some(place) = Place::take(server) else {
+    let Some(place) = HostPermit::take(server) else {
         return;
     };
     // Disable Nagle's algorithm. If the socket is already closed, later I/O reports that.
     let _ = stream.set_nodelay(true);
-    match reception {
-        Reception::Welcome(behaviour) => {
-            let strangers = server.strangers.load(Ordering::Relaxed);
-            let refusal = served.settings.max_startups().refusal(strangers);
+    match connect_outcome {
+        ConnectOutcome::Welcome(behaviour) => {
+            let pending_logins = server.pending_logins.load(Ordering::Relaxed);
+            let refusal = served.settings.max_startups().refusal(pending_logins);
             if rng.random_range(0..100) < refusal {
                 server.note_refusal("MaxStartups is reached", "");
                 tokio::spawn(turn_away(stream, place));
                 return;
             }
-            let arrival = client::Arrival {
+            let arrival = client::IncomingConnection {
                 server: Arc::clone(server),
                 served: Arc::clone(served),
                 behaviour,
@@ -167,10 +173,10 @@ fn meet(
             };
             tokio::spawn(arrival.receive(Box::new(stream)));
         }
-        Reception::Silence => {
+        ConnectOutcome::Silence => {
             tokio::spawn(hold(stream, place));
         }
-        Reception::Reset | Reception::Refused | Reception::Vanishes => {
+        ConnectOutcome::Reset | ConnectOutcome::Refused | ConnectOutcome::Dropped => {
             // Send a TCP reset instead of closing normally.
             let _ = stream.set_zero_linger();
         }
@@ -178,7 +184,7 @@ fn meet(
 }
 
 /// Sends the `MaxStartups` rejection and closes the connection.
-async fn turn_away(mut stream: TcpStream, place: Place) {
+async fn turn_away(mut stream: TcpStream, place: HostPermit) {
     let said = stream.write_all(b"Exceeded MaxStartups\r\n");
     // The client may have disconnected already.
     let _ = tokio::time::timeout(PAUSE, said).await;
@@ -186,7 +192,7 @@ async fn turn_away(mut stream: TcpStream, place: Place) {
 }
 
 /// Discards input without responding, until the client disconnects or `SILENCE` elapses.
-async fn hold(stream: TcpStream, place: Place) {
+async fn hold(stream: TcpStream, place: HostPermit) {
     let left = async {
         let mut piece = [0; 1024];
         while stream.readable().await.is_ok() {

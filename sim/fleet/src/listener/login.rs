@@ -7,7 +7,7 @@ use russh::keys::{Certificate, HashAlg, PublicKey};
 use sha_crypt::{PasswordHasher as _, PasswordVerifier as _, ShaCrypt};
 
 use super::authorized::Entry;
-use super::settings::{Settings, Who};
+use super::settings::{MatchUser, Settings};
 use crate::accounts::{self, Account};
 use crate::files::{Credentials, Files, Follow};
 use crate::pattern::fits;
@@ -27,7 +27,7 @@ pub(super) struct Grant {
 
 /// A login attempt.
 #[derive(Debug, Clone)]
-pub(super) struct Guest<'a> {
+pub(super) struct LoginAttempt<'a> {
     /// The files of the host.
     pub(super) files: &'a Files,
     /// The host's `sshd_config`.
@@ -40,7 +40,7 @@ pub(super) struct Guest<'a> {
     pub(super) now: Duration,
 }
 
-impl Guest<'_> {
+impl LoginAttempt<'_> {
     /// Returns the account and its groups, if it exists, may log in, and has an existing shell.
     pub(super) fn account(&self) -> Option<(Account, Vec<String>)> {
         let account = accounts::account(self.files, self.user)?;
@@ -49,7 +49,7 @@ impl Guest<'_> {
             group.gid == account.gid || group.members.iter().any(|one| one == self.user)
         });
         let groups: Vec<String> = own.map(|group| group.name).collect();
-        let who = Who {
+        let who = MatchUser {
             user: self.user,
             groups: &groups,
         };
@@ -64,7 +64,7 @@ impl Guest<'_> {
     /// Authenticates with a public key. Returns `None` if the login is rejected.
     pub(super) fn with_key(&self, key: &PublicKey) -> Option<Grant> {
         let (account, groups) = self.account()?;
-        let who = Some(Who {
+        let who = Some(MatchUser {
             user: self.user,
             groups: &groups,
         });
@@ -84,7 +84,7 @@ impl Guest<'_> {
         let Some((account, groups)) = self.account() else {
             return false;
         };
-        let who = Some(Who {
+        let who = Some(MatchUser {
             user: self.user,
             groups: &groups,
         });
@@ -96,7 +96,7 @@ impl Guest<'_> {
     /// Authenticates with a certificate. Returns `None` if the login is rejected.
     pub(super) fn with_certificate(&self, certificate: &Certificate) -> Option<Grant> {
         let (account, groups) = self.account()?;
-        let who = Some(Who {
+        let who = Some(MatchUser {
             user: self.user,
             groups: &groups,
         });
@@ -146,7 +146,7 @@ impl Guest<'_> {
     /// Authenticates with a password. Returns `None` if the login is rejected.
     pub(super) fn with_password(&self, password: &str) -> Option<Grant> {
         let (account, groups) = self.account()?;
-        let who = Some(Who {
+        let who = Some(MatchUser {
             user: self.user,
             groups: &groups,
         });
@@ -169,7 +169,7 @@ impl Guest<'_> {
     }
 
     /// Returns an account's authorized keys, skipping files that fail the `StrictModes` check.
-    fn entries(&self, account: &Account, who: Option<Who<'_>>) -> Vec<Entry> {
+    fn entries(&self, account: &Account, who: Option<MatchUser<'_>>) -> Vec<Entry> {
         let named = self.settings.value("authorizedkeysfile", who);
         let named = named.unwrap_or(".ssh/authorized_keys .ssh/authorized_keys2");
         let is_strict = self.settings.is_on("strictmodes", who, true);
@@ -241,7 +241,12 @@ impl Guest<'_> {
     }
 
     /// Returns `grant`, unless the user is root and `PermitRootLogin` forbids the login.
-    fn as_root_may(&self, account: &Account, who: Option<Who<'_>>, grant: Grant) -> Option<Grant> {
+    fn as_root_may(
+        &self,
+        account: &Account,
+        who: Option<MatchUser<'_>>,
+        grant: Grant,
+    ) -> Option<Grant> {
         if account.uid != 0 {
             return Some(grant);
         }

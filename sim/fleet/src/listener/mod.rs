@@ -17,7 +17,7 @@
 //! | `wire` | byte streams with the latency of their link |
 //! | `server` | per-host and shared server state |
 //! | `listen` | accepting connections |
-//! | `room` | connection limits |
+//! | `limits` | connection limits |
 //! | `serve` | the algorithms, keys and authentication methods of a server |
 //! | `client` | one connection of a client |
 //! | `channel` | one command or shell of a connection |
@@ -31,16 +31,16 @@ pub mod authorized;
 pub mod backlog;
 mod channel;
 mod client;
-mod converse;
 mod direct;
 mod forward;
 mod gate;
 mod keys;
+mod limits;
 mod listen;
 mod login;
 mod pace;
 mod registries;
-mod room;
+mod relay;
 mod root;
 mod serve;
 mod server;
@@ -61,19 +61,19 @@ use tokio::task::JoinHandle;
 use crate::handle::Fleet;
 use crate::ids::HostId;
 pub use account::AccountError;
-use direct::Inside;
+use direct::Backend;
 use gate::Gate;
 pub use keys::{KeyKind, authority_of, halves_of, key_of, public_half, text_of};
 pub use pace::{Pace, Simulation, TICK, Waiting};
 pub use registries::OpenedRegistry;
-pub use root::{ProcessRow, Said};
+pub use root::{OutputChunk, ProcessRow};
 pub use russh::keys::PublicKey;
 pub use server::{Bind, ListenError, Note};
 use server::{Refusals, Server, Shared, listen_at};
 
 /// Options for opening the listeners.
 #[derive(Debug, Clone)]
-pub struct Opening {
+pub struct ListenOptions {
     /// The addresses to bind.
     pub bind: Bind,
     /// The preferred port, if each host has its own address.
@@ -81,7 +81,7 @@ pub struct Opening {
     /// The maximum number of connections to the whole fleet.
     pub most: usize,
     /// The maximum number of connections per host.
-    pub most_of_host: usize,
+    pub max_per_host: usize,
     /// Whether a CA signs the host keys.
     pub has_certificates: bool,
     /// The host key types to generate.
@@ -94,7 +94,7 @@ pub struct Opening {
 
 /// The addresses and keys of a listening host.
 #[derive(Debug, Clone)]
-pub struct Opened {
+pub struct OpenedHost {
     /// The host.
     pub host: HostId,
     /// Its name.
@@ -113,7 +113,7 @@ pub struct Opened {
 #[derive(Debug)]
 pub struct Listeners {
     shared: Arc<Shared>,
-    opened: Vec<Opened>,
+    opened: Vec<OpenedHost>,
     registries: Vec<OpenedRegistry>,
     tasks: Vec<JoinHandle<()>>,
 }
@@ -136,7 +136,7 @@ impl Listeners {
     pub async fn open(
         fleet: &Fleet,
         simulation: &Simulation,
-        opening: Opening,
+        opening: ListenOptions,
     ) -> Result<Self, ListenError> {
         let (sender, ways) = watch::channel(0);
         let names = fleet.world(|world| {
@@ -149,13 +149,13 @@ impl Listeners {
             simulation: simulation.clone(),
             notes: opening.notes.clone(),
             most: opening.most,
-            most_of_host: opening.most_of_host,
+            max_per_host: opening.max_per_host,
             connections: AtomicUsize::new(0),
             count: AtomicU64::new(0),
             ways,
             servers: OnceLock::new(),
         });
-        let wanted = keys::HostKeys {
+        let wanted = keys::HostKeyOptions {
             kinds: opening.kinds.clone(),
             has_certificates: opening.has_certificates,
         };
@@ -175,7 +175,7 @@ impl Listeners {
                 address,
                 gate: Gate::default(),
                 connections: AtomicUsize::new(0),
-                strangers: AtomicUsize::new(0),
+                pending_logins: AtomicUsize::new(0),
                 refused: Refusals::default(),
                 terminals: AtomicU64::new(0),
             });
@@ -191,14 +191,14 @@ impl Listeners {
         let registries = registries::open(&shared, opening.bind, bound.len(), &mut tasks)?;
         for (server, listener) in bound {
             let api = match opening.apis.get(&server.host) {
-                Some(port) => Some(direct::open(&server, Inside::Port(*port), &mut tasks)?),
+                Some(port) => Some(direct::open(&server, Backend::Port(*port), &mut tasks)?),
                 None => None,
             };
             let win_rm = match fleet.host(server.host, |host| host.windows.is_some()) {
-                true => Some(direct::open(&server, Inside::win_rm(&server), &mut tasks)?),
+                true => Some(direct::open(&server, Backend::win_rm(&server), &mut tasks)?),
                 false => None,
             };
-            opened.push(Opened {
+            opened.push(OpenedHost {
                 api,
                 win_rm,
                 host: server.host,
@@ -217,7 +217,7 @@ impl Listeners {
     }
 
     /// Returns the listeners, in the order of the hosts.
-    pub fn opened(&self) -> &[Opened] {
+    pub fn opened(&self) -> &[OpenedHost] {
         &self.opened
     }
 
@@ -232,10 +232,14 @@ impl Listeners {
     }
 }
 
-fn first_listener(opening: &Opening, index: usize, name: &str) -> Result<TcpListener, ListenError> {
+fn first_listener(
+    opening: &ListenOptions,
+    index: usize,
+    name: &str,
+) -> Result<TcpListener, ListenError> {
     let address = opening.bind.address_of(HostId(index));
     let port = match opening.bind {
-        Bind::EachItsOwn => opening.port,
+        Bind::PerHost => opening.port,
         Bind::All(_) => 0,
     };
     let wanted = SocketAddr::new(address, port);

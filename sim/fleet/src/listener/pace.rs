@@ -14,7 +14,7 @@ use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use crate::pipe::Awaited;
+use crate::pipe::InputObserver;
 
 /// The interval at which the simulated clock is advanced, unless it runs in real time.
 pub const TICK: Duration = Duration::from_millis(5);
@@ -183,15 +183,15 @@ impl Simulation {
     }
 
     /// Returns an observer that prevents clock jumps while a command waits for stdin.
-    pub fn input(&self) -> Option<Arc<dyn Awaited>> {
+    pub fn input(&self) -> Option<Arc<dyn InputObserver>> {
         let jumps = Arc::clone(&self.0.jumps);
-        (self.0.pace == Pace::Instant).then(|| Arc::new(Input(jumps)) as Arc<dyn Awaited>)
+        (self.0.pace == Pace::Instant).then(|| Arc::new(Input(jumps)) as Arc<dyn InputObserver>)
     }
 
     /// Returns an observer that keeps a session from causing clock jumps while it waits for terminal input.
-    pub(super) fn terminal_input(&self) -> Option<Arc<dyn Awaited>> {
+    pub(super) fn terminal_input(&self) -> Option<Arc<dyn InputObserver>> {
         let jumps = Arc::clone(&self.0.jumps);
-        (self.0.pace == Pace::Instant).then(|| Arc::new(Prompt(jumps)) as Arc<dyn Awaited>)
+        (self.0.pace == Pace::Instant).then(|| Arc::new(Prompt(jumps)) as Arc<dyn InputObserver>)
     }
 }
 
@@ -308,7 +308,7 @@ impl Drop for Waiting {
 #[derive(Debug)]
 struct Input(Arc<Jumps>);
 
-impl Awaited for Input {
+impl InputObserver for Input {
     fn set(&self, is_awaited: bool) {
         self.0.change(|state| match is_awaited {
             true => state.inputs += 1,
@@ -320,7 +320,7 @@ impl Awaited for Input {
 #[derive(Debug)]
 struct Prompt(Arc<Jumps>);
 
-impl Awaited for Prompt {
+impl InputObserver for Prompt {
     fn set(&self, is_awaited: bool) {
         self.0.change(|state| match is_awaited {
             true => state.prompts += 1,

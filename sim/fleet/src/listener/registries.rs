@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-use super::converse::connect;
 use super::direct::listen_near;
-use super::room::{FULL, Room};
+use super::limits::{FULL, FleetPermit};
+use super::relay::connect;
 use super::server::{Bind, ListenError, Refusals, Shared, own_address};
 
 /// The port of HTTPS.
@@ -42,7 +42,7 @@ pub(super) fn open(
     for (number, domain) in shared.fleet.registries().into_iter().enumerate() {
         let wanted = match bind {
             // Registry addresses follow the host addresses.
-            Bind::EachItsOwn => SocketAddr::new(own_address(hosts + number), HTTPS),
+            Bind::PerHost => SocketAddr::new(own_address(hosts + number), HTTPS),
             Bind::All(address) => SocketAddr::new(address, 0),
         };
         let refused = |source| ListenError::Listen {
@@ -75,7 +75,7 @@ async fn keep(shared: Arc<Shared>, domain: String, listener: TcpListener) {
     };
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => match Room::take(&shared) {
+            Ok((stream, _)) => match FleetPermit::take(&shared) {
                 Some(room) => {
                     tokio::spawn(lead(Arc::clone(&shared), domain.clone(), stream, room));
                 }
@@ -90,7 +90,7 @@ async fn keep(shared: Arc<Shared>, domain: String, listener: TcpListener) {
 }
 
 /// Relays a connection to a registry, or resets it if the registry is unavailable.
-async fn lead(shared: Arc<Shared>, domain: String, stream: TcpStream, room: Room) {
+async fn lead(shared: Arc<Shared>, domain: String, stream: TcpStream, room: FleetPermit) {
     let far = shared
         .simulation
         .enter(|| shared.fleet.call_registry(&domain));

@@ -14,7 +14,7 @@ use crate::stream::{Reader, Writer, pipe, watched_pipe};
 
 /// A chunk of a command's output.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Said {
+pub enum OutputChunk {
     /// On standard output.
     Out(Vec<u8>),
     /// On standard error.
@@ -34,7 +34,7 @@ impl Simulation {
         host: HostId,
         words: Vec<String>,
         mut input: impl AsyncRead + Send + Unpin,
-        mut hear: impl FnMut(Said) + Send,
+        mut hear: impl FnMut(OutputChunk) + Send,
     ) -> std::io::Result<u8> {
         let (out_writer, out) = pipe();
         let (err_writer, err) = pipe();
@@ -64,11 +64,11 @@ impl Simulation {
         while is_out || is_err || status.is_none() {
             tokio::select! {
                 piece = read(&out), if is_out => match piece {
-                    Some(piece) => hear(Said::Out(piece)),
+                    Some(piece) => hear(OutputChunk::Out(piece)),
                     None => is_out = false,
                 },
                 piece = read(&err), if is_err => match piece {
-                    Some(piece) => hear(Said::Err(piece)),
+                    Some(piece) => hear(OutputChunk::Err(piece)),
                     None => is_err = false,
                 },
                 result = &mut ended, if status.is_none() => status = Some(result?),

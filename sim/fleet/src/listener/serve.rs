@@ -12,7 +12,7 @@ use super::keys::{self, KeyKind};
 use super::server::Server;
 use super::settings::Settings;
 use crate::host::Host;
-use crate::reach::Behaviour;
+use crate::reachability::Behaviour;
 
 /// The SSH channel window size, in bytes.
 const WINDOW: u32 = 1 << 20;
@@ -22,7 +22,7 @@ const WINDOW: u32 = 1 << 20;
 const PIECES: usize = 4096;
 
 /// The configuration that a host's SSH server read at startup.
-pub(super) struct Served {
+pub(super) struct LoadedConfig {
     /// The parsed `sshd_config`.
     pub(super) settings: Settings,
     /// The russh configuration with the host's own keys; `other` simulates a changed host key.
@@ -30,7 +30,7 @@ pub(super) struct Served {
     other: Option<Arc<Config>>,
 }
 
-impl Served {
+impl LoadedConfig {
     /// Loads the host's `sshd_config` and host keys.
     pub(super) fn read(server: &Server) -> Self {
         let (files, name) = server

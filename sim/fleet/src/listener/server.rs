@@ -15,8 +15,8 @@ use super::gate::Gate;
 use super::pace::{Pace, Simulation};
 use crate::handle::Fleet;
 use crate::ids::HostId;
-use crate::network::{Barred, Link, Place};
-use crate::reach::Reach;
+use crate::network::{Destination, Link, Unreachable};
+use crate::reachability::Reachability;
 
 /// The length of the accept queue.
 const BACKLOG: u32 = 1024;
@@ -25,7 +25,7 @@ const BACKLOG: u32 = 1024;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bind {
     /// Each host has its own address in 127.0.0.0/8. Only Linux provides these addresses by default.
-    EachItsOwn,
+    PerHost,
     /// All hosts share this address, each with its own port.
     All(IpAddr),
 }
@@ -34,7 +34,7 @@ impl Bind {
     /// Returns the address at which a host is reached.
     pub fn address_of(self, host: HostId) -> IpAddr {
         match self {
-            Self::EachItsOwn => own_address(host.0),
+            Self::PerHost => own_address(host.0),
             Self::All(address) => address,
         }
     }
@@ -86,7 +86,7 @@ pub(crate) struct Shared {
     pub(crate) simulation: Simulation,
     pub(crate) notes: UnboundedSender<Note>,
     pub(crate) most: usize,
-    pub(crate) most_of_host: usize,
+    pub(crate) max_per_host: usize,
     /// The number of open connections.
     pub(crate) connections: AtomicUsize,
     /// The total number of SSH connections so far.
@@ -105,7 +105,7 @@ impl Shared {
     }
 
     /// Resolves and routes a host name or IP address, as seen from the host `from`.
-    pub(crate) fn route(&self, from: HostId, name: &str) -> Result<Place, Barred> {
+    pub(crate) fn route(&self, from: HostId, name: &str) -> Result<Destination, Unreachable> {
         self.fleet.world(|world| world.route(from, name))
     }
 
@@ -137,7 +137,7 @@ pub(crate) struct Server {
     /// The number of open connections.
     pub(crate) connections: AtomicUsize,
     /// The number of unauthenticated connections.
-    pub(crate) strangers: AtomicUsize,
+    pub(crate) pending_logins: AtomicUsize,
     pub(crate) refused: Refusals,
     /// The number of terminals allocated so far.
     pub(crate) terminals: AtomicU64,
@@ -154,8 +154,10 @@ impl Server {
         }
     }
 
-    pub(crate) fn reach(&self) -> Reach {
-        self.shared.fleet.host(self.host, |host| Reach::of(host))
+    pub(crate) fn reach(&self) -> Reachability {
+        self.shared
+            .fleet
+            .host(self.host, |host| Reachability::of(host))
     }
 }
 

@@ -30,7 +30,7 @@ struct Line {
 
 /// The user against which `Match` blocks and access lists are evaluated.
 #[derive(Debug, Clone, Copy)]
-pub struct Who<'a> {
+pub struct MatchUser<'a> {
     /// The name of the account.
     pub user: &'a str,
     /// The names of its groups.
@@ -118,7 +118,7 @@ impl Settings {
     }
 
     /// Returns the value of a keyword. `who` is `None` before the user is known.
-    pub fn value(&self, key: &str, who: Option<Who<'_>>) -> Option<&str> {
+    pub fn value(&self, key: &str, who: Option<MatchUser<'_>>) -> Option<&str> {
         let fits = |line: &&Line| line.key == key && holds(&line.conditions, who);
         self.lines.iter().find(fits).map(|line| line.value.as_str())
     }
@@ -127,7 +127,7 @@ impl Settings {
     pub(super) fn values<'a>(
         &'a self,
         key: &'a str,
-        who: Option<Who<'a>>,
+        who: Option<MatchUser<'a>>,
     ) -> impl Iterator<Item = &'a str> {
         let lines = self.lines.iter().filter(move |line| line.key == key);
         let lines = lines.filter(move |line| holds(&line.conditions, who));
@@ -135,13 +135,13 @@ impl Settings {
     }
 
     /// Returns whether a keyword is set to `yes`.
-    pub fn is_on(&self, key: &str, who: Option<Who<'_>>, default: bool) -> bool {
+    pub fn is_on(&self, key: &str, who: Option<MatchUser<'_>>, default: bool) -> bool {
         let value = self.value(key, who);
         value.map_or(default, |value| value.eq_ignore_ascii_case("yes"))
     }
 
     /// Returns the value of a keyword as a number.
-    pub fn number(&self, key: &str, who: Option<Who<'_>>, default: u64) -> u64 {
+    pub fn number(&self, key: &str, who: Option<MatchUser<'_>>, default: u64) -> u64 {
         let value = self.value(key, who).and_then(|value| value.parse().ok());
         value.unwrap_or(default)
     }
@@ -164,13 +164,13 @@ impl Settings {
     }
 
     /// Returns whether keyboard-interactive authentication is offered.
-    pub(super) fn asks_interactively(&self, who: Option<Who<'_>>) -> bool {
+    pub(super) fn asks_interactively(&self, who: Option<MatchUser<'_>>) -> bool {
         let old = self.is_on("challengeresponseauthentication", who, true);
         self.is_on("kbdinteractiveauthentication", who, old)
     }
 
     /// Returns whether `AcceptEnv` allows a variable.
-    pub(super) fn accepts_variable(&self, name: &str, who: Option<Who<'_>>) -> bool {
+    pub(super) fn accepts_variable(&self, name: &str, who: Option<MatchUser<'_>>) -> bool {
         let patterns = self
             .values("acceptenv", who)
             .flat_map(str::split_whitespace);
@@ -178,7 +178,7 @@ impl Settings {
     }
 
     /// Returns whether `AllowUsers`, `DenyUsers`, `AllowGroups` and `DenyGroups` permit a login.
-    pub fn lets_in(&self, who: Who<'_>) -> bool {
+    pub fn lets_in(&self, who: MatchUser<'_>) -> bool {
         let says = |key: &str, names: &[&str]| {
             let words = self.values(key, Some(who)).flat_map(str::split_whitespace);
             let mut words = words.peekable();
@@ -210,7 +210,7 @@ fn conditions_of(text: &str) -> Vec<(String, String)> {
     all
 }
 
-fn holds(conditions: &[(String, String)], who: Option<Who<'_>>) -> bool {
+fn holds(conditions: &[(String, String)], who: Option<MatchUser<'_>>) -> bool {
     conditions.iter().all(|(key, value)| {
         let mut patterns = value.split(',');
         match (key.as_str(), who) {

@@ -15,7 +15,7 @@ use tokio::time::{Instant, Sleep};
 
 use super::backlog::Backlog;
 use super::gate::Gate;
-use crate::cut::Cut;
+use crate::disconnect::DisconnectToken;
 use crate::network::Link;
 use crate::stream::ByteStream;
 
@@ -30,7 +30,7 @@ const WORTH: Duration = Duration::from_millis(1);
 
 pub(super) struct WireOptions {
     /// Resets the stream.
-    pub(super) cut: Cut,
+    pub(super) cut: DisconnectToken,
     /// Stalls the stream.
     pub(super) gate: Gate,
     /// Throttles reads.
@@ -44,7 +44,7 @@ pub(super) struct WireOptions {
 /// A byte stream over a simulated network link.
 pub(super) struct Wire {
     inner: Box<dyn ByteStream>,
-    cut: Cut,
+    cut: DisconnectToken,
     gate: Gate,
     backlog: Backlog,
     /// The timer that delays the next read.

@@ -189,7 +189,7 @@ pub struct Package {
     /// The file list of a base system package, whose files are preinstalled.
     pub paths: Paths,
     /// Whether the package is `Multi-Arch: same`, so that dpkg appends the architecture to its name.
-    pub is_for_each: bool,
+    pub is_multi_arch: bool,
     /// Maintainer scripts by name (`postinst`, `prerm`, `postrm`).
     pub scripts: BTreeMap<String, String>,
 }
@@ -197,7 +197,7 @@ pub struct Package {
 impl Package {
     /// Returns its name as dpkg shows it.
     pub fn shown(&self) -> String {
-        match self.is_for_each {
+        match self.is_multi_arch {
             true => format!("{}:{}", self.name, self.architecture),
             false => self.name.clone(),
         }
@@ -262,7 +262,7 @@ pub struct Installed {
     /// Whether the package is on hold (`apt-mark hold`).
     pub is_held: bool,
     /// The last configured version, while this one is unconfigured; empty if there is none (deb).
-    pub set_up_before: String,
+    pub configured_version: String,
     /// The source repository; empty for preinstalled packages (rpm).
     pub origin: String,
     /// The installation time, since the Unix epoch.
@@ -277,7 +277,7 @@ impl Installed {
             state: State::Installed,
             is_automatic: false,
             is_held: false,
-            set_up_before: String::new(),
+            configured_version: String::new(),
             origin: String::new(),
             since,
         }
@@ -336,11 +336,11 @@ impl Packages {
     }
 
     /// Returns the last configured version of a package; empty if there is none (deb).
-    pub fn set_up_last(&self, name: &str) -> String {
+    pub fn last_configured_version(&self, name: &str) -> String {
         let found = self.installed.get(name);
         let version = found.map(|one| match one.state {
             State::Installed | State::ConfigFiles => one.package.version.clone(),
-            State::Unpacked | State::HalfConfigured => one.set_up_before.clone(),
+            State::Unpacked | State::HalfConfigured => one.configured_version.clone(),
         });
         version.unwrap_or_default()
     }

@@ -160,7 +160,7 @@ pub fn find(name: &str) -> Option<Release> {
 
 /// Whether a package is preinstalled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum PackageLocation {
     /// Installed on every host.
     Host,
     /// In the repositories only.
@@ -168,7 +168,7 @@ pub enum Place {
 }
 
 /// Returns the packages of an RPM-based release for an architecture.
-pub fn packages(release: &Release, machine: &str) -> Vec<(Place, Package)> {
+pub fn packages(release: &Release, machine: &str) -> Vec<(PackageLocation, Package)> {
     let data = match release.family {
         Family::Debian | Family::Windows => return Vec::new(),
         Family::El => EL_PACKAGES,
@@ -180,7 +180,7 @@ pub fn packages(release: &Release, machine: &str) -> Vec<(Place, Package)> {
     };
     let own = columns.iter().position(|one| *one == release.column);
     let own = own.unwrap_or_default();
-    let mut all: Vec<(Place, Package)> = Vec::new();
+    let mut all: Vec<(PackageLocation, Package)> = Vec::new();
     let mut is_there = false;
     for line in data.lines() {
         let (kind, rest) = line.split_once(' ').unwrap_or((line, ""));
@@ -190,9 +190,9 @@ pub fn packages(release: &Release, machine: &str) -> Vec<(Place, Package)> {
                 let found = package(release, rest, columns.len(), own, machine);
                 is_there = found.is_some();
                 let place = if kind == "i" {
-                    Place::Host
+                    PackageLocation::Host
                 } else {
-                    Place::Repository
+                    PackageLocation::Repository
                 };
                 all.extend(found.map(|package| (place, package)));
             }
@@ -204,8 +204,10 @@ pub fn packages(release: &Release, machine: &str) -> Vec<(Place, Package)> {
             _ => {}
         }
     }
-    all.push((Place::Host, own_package(release, machine)));
-    all.extend(more_modules(release, machine).map(|package| (Place::Repository, package)));
+    all.push((PackageLocation::Host, own_package(release, machine)));
+    all.extend(
+        more_modules(release, machine).map(|package| (PackageLocation::Repository, package)),
+    );
     all
 }
 

@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::value::{Size, Time};
 use super::{Entry, ScenarioError, find};
-use crate::access::Trouble;
-use crate::fault::{Blow, Verdict, When};
+use crate::access::AccessFault;
+use crate::fault::{CommandFault, Fault, Trigger};
 use crate::handle::Fleet;
-use crate::host::ApiAnswer;
+use crate::host::ApiResponse;
 use crate::ids::HostId;
 
 /// A fault and its trigger, as written in a scenario.
@@ -28,10 +28,10 @@ pub struct EventSpec {
     pub host: Option<String>,
     /// The kind of fault.
     #[serde(rename = "do")]
-    pub what: What,
+    pub what: EventKind,
     /// The connection or login problem, for `access`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub trouble: Option<Trouble>,
+    pub trouble: Option<AccessFault>,
     /// The duration of the fault.
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
@@ -71,7 +71,7 @@ pub struct EventSpec {
     missing_docs,
     reason = "contributing/scenarios.md describes each of them"
 )]
-pub enum What {
+pub enum EventKind {
     #[default]
     FailCommand,
     HangCommand,
@@ -90,7 +90,8 @@ pub enum What {
     HangEngine,
     SkewClock,
     Unplug,
-    Part,
+    #[serde(rename = "part")]
+    Partition,
     SiteDown,
     SiteSilent,
     SiteSlow,
@@ -124,8 +125,8 @@ impl EventSpec {
 }
 
 pub(super) enum Planned {
-    Verdict(HostId, u64, Verdict),
-    Blow(HostId, When, Blow),
+    Verdict(HostId, u64, CommandFault),
+    Blow(HostId, Trigger, Fault),
 }
 
 impl EventSpec {
@@ -141,7 +142,7 @@ impl EventSpec {
         };
         if let Some(verdict) = self.verdict() {
             let is_too_great = |status| status > u16::from(u8::MAX);
-            if self.what == What::FailCommand && self.status.is_some_and(is_too_great) {
+            if self.what == EventKind::FailCommand && self.status.is_some_and(is_too_great) {
                 return Err(wrong("`status` of a command is 255 at most".to_owned()));
             }
             let number = self.command.ok_or_else(|| {
@@ -149,22 +150,22 @@ impl EventSpec {
             })?;
             return Ok(Planned::Verdict(needs_host()?, number, verdict));
         }
-        let blow = self.blow(fleet, &needs_host, &wrong, entry)?;
+        let fault = self.fault(fleet, &needs_host, &wrong, entry)?;
         let when = match (self.at, self.command) {
-            (Some(at), None) => When::At(fleet.elapsed() + at.0),
-            (None, Some(number)) => When::Command(needs_host()?, number),
-            (None, None) => When::At(Duration::ZERO),
+            (Some(at), None) => Trigger::At(fleet.elapsed() + at.0),
+            (None, Some(number)) => Trigger::Command(needs_host()?, number),
+            (None, None) => Trigger::At(Duration::ZERO),
             (Some(_), Some(_)) => {
                 return Err(wrong("set `at` or `command`, not both".to_owned()));
             }
         };
         let host = host.unwrap_or(HostId(0));
-        Ok(Planned::Blow(host, when, blow))
+        Ok(Planned::Blow(host, when, fault))
     }
 
-    fn verdict(&self) -> Option<Verdict> {
+    fn verdict(&self) -> Option<CommandFault> {
         Some(match self.what {
-            What::FailCommand => Verdict::Fail {
+            EventKind::FailCommand => CommandFault::Fail {
                 // `plan` rejects statuses above 255.
                 status: u8::try_from(self.status.unwrap_or(1)).unwrap_or(u8::MAX),
                 said: self
@@ -172,10 +173,10 @@ impl EventSpec {
                     .clone()
                     .unwrap_or_else(|| "failed by the scenario".to_owned()),
             },
-            What::HangCommand => Verdict::Hang,
-            What::LoseCommand => Verdict::LoseBefore,
-            What::LoseAnswer => Verdict::LoseAfter,
-            What::CutAfter => Verdict::CutAfter(self.bytes.map_or(1, |size| size.0)),
+            EventKind::HangCommand => CommandFault::Hang,
+            EventKind::LoseCommand => CommandFault::LoseBefore,
+            EventKind::LoseAnswer => CommandFault::LoseAfter,
+            EventKind::CutAfter => CommandFault::CutAfter(self.bytes.map_or(1, |size| size.0)),
             _ => return None,
         })
     }
@@ -184,7 +185,7 @@ impl EventSpec {
     fn api_answer(
         &self,
         wrong: &dyn Fn(String) -> ScenarioError,
-    ) -> Result<(String, ApiAnswer), ScenarioError> {
+    ) -> Result<(String, ApiResponse), ScenarioError> {
         let path = self.path.clone().filter(|path| path.starts_with('/'));
         let path = path.ok_or_else(|| {
             wrong("`path` is missing: which path of the API, from its `/`?".to_owned())
@@ -195,16 +196,16 @@ impl EventSpec {
         }
         let text = self.text.clone();
         let text = text.unwrap_or_else(|| "failed by the scenario\n".to_owned());
-        Ok((path, ApiAnswer { status, text }))
+        Ok((path, ApiResponse { status, text }))
     }
 
-    fn blow(
+    fn fault(
         &self,
         fleet: &Fleet,
         needs_host: &dyn Fn() -> Result<HostId, ScenarioError>,
         wrong: &dyn Fn(String) -> ScenarioError,
         entry: Entry,
-    ) -> Result<Blow, ScenarioError> {
+    ) -> Result<Fault, ScenarioError> {
         let time = self.time.map(|time| time.0);
         let site = || {
             self.site
@@ -212,77 +213,81 @@ impl EventSpec {
                 .ok_or_else(|| wrong("`site` is missing: which site?".to_owned()))
         };
         let needs_site = [
-            What::SiteDown,
-            What::SiteSilent,
-            What::SiteSlow,
-            What::SiteLimits,
-            What::SiteOwnAuthority,
-            What::SiteBadSignature,
+            EventKind::SiteDown,
+            EventKind::SiteSilent,
+            EventKind::SiteSlow,
+            EventKind::SiteLimits,
+            EventKind::SiteOwnAuthority,
+            EventKind::SiteBadSignature,
         ];
-        let is_of_fleet = [What::BootstrapperFails, What::BootstrapperDies];
+        let is_of_fleet = [EventKind::BootstrapperFails, EventKind::BootstrapperDies];
         if !needs_site.contains(&self.what) && !is_of_fleet.contains(&self.what) {
             needs_host()?;
         }
         Ok(match self.what {
-            What::Undo => Blow::Undo,
-            What::Cut => Blow::Cut,
-            What::RestartSshd => Blow::RestartSshd,
-            What::Reboot => Blow::Reboot,
-            What::PowerOff => Blow::PowerOff(time),
-            What::Freeze => Blow::Freeze(time),
-            What::FillDisk => Blow::FillDisk(time),
-            What::Access => Blow::Access(
+            EventKind::Undo => Fault::Undo,
+            EventKind::Cut => Fault::Cut,
+            EventKind::RestartSshd => Fault::RestartSshd,
+            EventKind::Reboot => Fault::Reboot,
+            EventKind::PowerOff => Fault::PowerOff(time),
+            EventKind::Freeze => Fault::Freeze(time),
+            EventKind::FillDisk => Fault::FillDisk(time),
+            EventKind::Access => Fault::Access(
                 self.trouble.ok_or_else(|| {
                     wrong("`trouble` is missing: what is the matter with the way?".to_owned())
                 })?,
                 time,
             ),
-            What::LockPackages => Blow::LockPackages(time.unwrap_or(Duration::from_secs(120))),
-            What::KillEngine => Blow::KillEngine,
-            What::BreakEngine => Blow::BreakEngine(time),
-            What::HangEngine => Blow::HangEngine(time),
-            What::SkewClock => Blow::SkewClock(self.seconds.unwrap_or(300.0)),
-            What::Unplug => Blow::Unplug(time),
-            What::Part => {
+            EventKind::LockPackages => {
+                Fault::LockPackages(time.unwrap_or(Duration::from_secs(120)))
+            }
+            EventKind::KillEngine => Fault::KillEngine,
+            EventKind::BreakEngine => Fault::BreakEngine(time),
+            EventKind::HangEngine => Fault::HangEngine(time),
+            EventKind::SkewClock => Fault::SkewClock(self.seconds.unwrap_or(300.0)),
+            EventKind::Unplug => Fault::Unplug(time),
+            EventKind::Partition => {
                 let name = self.from.as_deref().ok_or_else(|| {
                     wrong("`from` is missing: from which other host is it cut off?".to_owned())
                 })?;
-                Blow::Part(needs_host()?, find(fleet, name, entry)?, time)
+                Fault::Partition(needs_host()?, find(fleet, name, entry)?, time)
             }
-            What::SiteDown => Blow::SiteDown(site()?, time),
-            What::SiteSilent => Blow::SiteSilent(site()?, time),
-            What::SiteSlow => {
+            EventKind::SiteDown => Fault::SiteDown(site()?, time),
+            EventKind::SiteSilent => Fault::SiteSilent(site()?, time),
+            EventKind::SiteSlow => {
                 let bandwidth = self.bytes.map_or(50_000, |size| size.0);
-                Blow::SiteSlow(site()?, bandwidth)
+                Fault::SiteSlow(site()?, bandwidth)
             }
-            What::SiteLimits => Blow::SiteLimits(site()?, self.pulls.unwrap_or(0), time),
-            What::SiteOwnAuthority => Blow::SiteOwnAuthority(site()?),
-            What::SiteBadSignature => Blow::SiteBadSignature(site()?),
-            What::BootstrapperFails | What::BootstrapperDies => {
+            EventKind::SiteLimits => Fault::SiteLimits(site()?, self.pulls.unwrap_or(0), time),
+            EventKind::SiteOwnAuthority => Fault::SiteOwnAuthority(site()?),
+            EventKind::SiteBadSignature => Fault::SiteBadSignature(site()?),
+            EventKind::BootstrapperFails | EventKind::BootstrapperDies => {
                 let point = self.point.clone().unwrap_or_else(|| "deployed".to_owned());
                 let text = self
                     .text
                     .clone()
                     .unwrap_or_else(|| "failed by the scenario".to_owned());
                 let (name, value) = match self.what {
-                    What::BootstrapperDies => ("UCP_SIM_DIE", "true".to_owned()),
+                    EventKind::BootstrapperDies => ("UCP_SIM_DIE", "true".to_owned()),
                     _ => ("UCP_SIM_FAIL", text),
                 };
-                Blow::Bootstrapper(BTreeMap::from([
+                Fault::Bootstrapper(BTreeMap::from([
                     ("UCP_SIM_AT".to_owned(), point),
                     (name.to_owned(), value),
                 ]))
             }
-            What::ApiAnswers => {
+            EventKind::ApiAnswers => {
                 let (path, answer) = self.api_answer(wrong)?;
-                Blow::ApiAnswers(path, answer, time)
+                Fault::ApiAnswers(path, answer, time)
             }
-            What::SecondOperator => Blow::SecondOperator(time.unwrap_or(Duration::from_secs(120))),
-            What::FailCommand
-            | What::HangCommand
-            | What::LoseCommand
-            | What::LoseAnswer
-            | What::CutAfter => {
+            EventKind::SecondOperator => {
+                Fault::SecondOperator(time.unwrap_or(Duration::from_secs(120)))
+            }
+            EventKind::FailCommand
+            | EventKind::HangCommand
+            | EventKind::LoseCommand
+            | EventKind::LoseAnswer
+            | EventKind::CutAfter => {
                 return Err(wrong("this happens to a command, not to a host".to_owned()));
             }
         })

@@ -21,9 +21,9 @@
 //!   min-available: 1
 //! ```
 
-mod chance;
 mod event;
-mod place;
+mod position;
+mod random;
 mod ssh;
 mod value;
 mod workload;
@@ -32,17 +32,17 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::access::Trouble;
+use crate::access::AccessFault;
 use crate::build::Sudo;
 use crate::handle::Fleet;
 use crate::host::Init;
 use crate::ids::HostId;
-use crate::port::Wall;
+use crate::port::Firewall;
 use crate::selinux::SeLinux;
-pub use chance::{Place, draw};
 use event::Planned;
-pub use event::{EventSpec, What};
-pub use place::{Entry, Places, Position};
+pub use event::{EventKind, EventSpec};
+pub use position::{Entry, Position, Positions};
+pub use random::{InjectionPoint, draw};
 pub use ssh::{Method, Password, SshSpec};
 pub use value::{Amount, Size, Time};
 pub use workload::{KindSpec, WorkloadSpec};
@@ -67,7 +67,7 @@ pub struct Scenario {
     pub workloads: Vec<WorkloadSpec>,
     /// The source positions of the entries.
     #[serde(skip)]
-    pub places: Places,
+    pub places: Positions,
 }
 
 /// The properties of a network link.
@@ -117,9 +117,9 @@ pub struct HostTraits {
     pub sudo: Option<SudoSpec>,
     /// Connection or login problems that are present from the start.
     #[serde(default)]
-    pub troubles: Vec<Trouble>,
+    pub troubles: Vec<AccessFault>,
     /// The ports that its firewall blocks.
-    pub firewall: Option<Wall>,
+    pub firewall: Option<Firewall>,
     /// The clock offset in seconds; positive if the clock is ahead.
     pub clock: Option<f64>,
     /// SSH server settings that replace the scenario's defaults.
@@ -271,9 +271,9 @@ impl Scenario {
             return Ok(Self::default());
         }
         let scenario: Self =
-            serde_saphyr::from_str(text).map_err(|error| place::parse_error(&error))?;
+            serde_saphyr::from_str(text).map_err(|error| position::parse_error(&error))?;
         Ok(Self {
-            places: Places::of(text),
+            places: Positions::of(text),
             ..scenario
         })
     }
@@ -299,7 +299,7 @@ impl Scenario {
     #[must_use]
     pub fn drawn(mut self, fleet: &Fleet, seed: u64) -> Self {
         let count = std::mem::take(&mut self.random_events);
-        self.events.extend(chance::events(fleet, seed, count));
+        self.events.extend(random::events(fleet, seed, count));
         self
     }
 
@@ -367,8 +367,8 @@ impl Scenario {
                 set_link(host, traits.link());
                 host.clock_skew = traits.clock.unwrap_or(host.clock_skew);
             });
-            if let Some(wall) = &traits.firewall {
-                fleet.set_wall(host, wall.clone());
+            if let Some(firewall) = &traits.firewall {
+                fleet.set_firewall(host, firewall.clone());
             }
             for trouble in &traits.troubles {
                 fleet.trouble(host, *trouble, true);
@@ -377,9 +377,9 @@ impl Scenario {
         for planned in planned {
             match planned {
                 Planned::Verdict(host, number, verdict) => {
-                    fleet.plan_verdict(host, number, verdict);
+                    fleet.schedule_command_fault(host, number, verdict);
                 }
-                Planned::Blow(host, when, blow) => fleet.plan_blow(host, when, blow),
+                Planned::Blow(host, when, fault) => fleet.schedule_fault(host, when, fault),
             }
         }
         Ok(())

@@ -1,11 +1,15 @@
 //! Which proxy a client uses.
 
-use fleet::proxy::{Said, choose};
+use fleet::proxy::{ProxyOptions, choose};
 use fleet::web::Url;
 
 fn chosen(url: &str, variables: &[(&str, &str)]) -> Option<String> {
     let environment = variables.iter().copied().collect();
-    let proxy = choose(&Url::parse(url).unwrap(), &Said::default(), &environment)?;
+    let proxy = choose(
+        &Url::parse(url).unwrap(),
+        &ProxyOptions::default(),
+        &environment,
+    )?;
     Some(format!("{}:{}", proxy.host, proxy.port))
 }
 

@@ -159,7 +159,7 @@ fn what_is_sent_comes_back_however_much_it_is() {
 }
 
 #[test]
-fn one_connection_has_as_many_commands_one_after_the_other_as_somebody_likes() {
+fn one_connection_runs_any_number_of_consecutive_commands() {
     let setup = Setup::open();
     let socket = setup.path("mux").display().to_string();
     let master = setup.ssh(&["-fNM", "-S", &socket, "-o", "ControlPersist=yes", "m1"]);

@@ -1,7 +1,7 @@
 //! Hosts as bastions.
 
 use fleet::HostId;
-use fleet::access::Trouble;
+use fleet::access::AccessFault;
 
 use crate::setup::{Plan, Setup, run};
 
@@ -61,6 +61,8 @@ fn a_way_that_is_cut_or_forbidden_is_none() {
         .fleet
         .world(|world| world.network.set_cut(HostId(0), HostId(1), true));
     assert!(refused("m2:22").contains("connect failed: Connection timed out"));
-    setup.fleet.trouble(HostId(0), Trouble::NoForwarding, true);
+    setup
+        .fleet
+        .trouble(HostId(0), AccessFault::NoForwarding, true);
     assert!(refused("m2:22").contains("administratively prohibited: open failed"));
 }

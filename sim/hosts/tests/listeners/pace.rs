@@ -28,7 +28,7 @@ fn hours_of_a_host_pass_at_once_where_time_is_instant() {
 }
 
 #[test]
-fn who_waits_for_his_input_is_not_hurried() {
+fn the_clock_does_not_jump_while_a_command_waits_for_input() {
     let setup = at(Pace::Instant);
     let mut command = setup.client("ssh");
     command.args(["m1", "timeout 3000 cat; echo $?"]);

@@ -59,7 +59,7 @@ where
 }
 
 #[test]
-fn a_registry_proves_who_it_is_and_asks_who_somebody_is() {
+fn a_registry_has_a_certificate_and_requires_authentication() {
     let setup = setup();
     let address = address(&setup, LAB);
 

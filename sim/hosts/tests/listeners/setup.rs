@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use fleet::build::HostSpec;
 use fleet::host::Init;
-use fleet::listener::{Bind, KeyKind, Listeners, Note, Opening, Pace, Simulation, key_of};
+use fleet::listener::{Bind, KeyKind, ListenOptions, Listeners, Note, Pace, Simulation, key_of};
 use fleet::scenario::Scenario;
 use fleet::{Fleet, HostId};
 use russh::keys::ssh_key::LineEnding;
@@ -124,11 +124,11 @@ impl Setup {
                 fleet
             });
             let fleet = fleet.await.unwrap();
-            let opening = Opening {
+            let opening = ListenOptions {
                 bind: Bind::All(crate::address::private_loopback()),
                 port: 0,
                 most: plan.most,
-                most_of_host: plan.most,
+                max_per_host: plan.most,
                 has_certificates: plan.has_certificates,
                 kinds: vec![KeyKind::Ed25519, KeyKind::Ecdsa],
                 apis: BTreeMap::new(),

@@ -6,8 +6,8 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use fleet::HostId;
-use fleet::access::Trouble;
-use fleet::fault::{Blow, Verdict};
+use fleet::access::AccessFault;
+use fleet::fault::{CommandFault, Fault};
 use fleet::host::Init;
 
 use crate::setup::{Plan, Setup, finish};
@@ -71,11 +71,11 @@ fn a_server_that_openrc_stops_is_closed_until_it_is_started() {
 fn troubles_of_the_way_are_met_as_the_client_says_it() {
     let setup = Setup::open();
     let cases = [
-        (Trouble::Refused, "Connection refused"),
-        (Trouble::Reset, "Connection reset by"),
-        (Trouble::LoginRefused, "Permission denied"),
+        (AccessFault::Refused, "Connection refused"),
+        (AccessFault::Reset, "Connection reset by"),
+        (AccessFault::LoginRefused, "Permission denied"),
         (
-            Trouble::HostKeyChanged,
+            AccessFault::HostKeyChanged,
             "REMOTE HOST IDENTIFICATION HAS CHANGED",
         ),
     ];
@@ -95,11 +95,11 @@ fn troubles_of_the_way_are_met_as_the_client_says_it() {
 #[test]
 fn a_client_of_a_host_that_is_filtered_waits_for_a_connection_that_never_comes() {
     let setup = Setup::open();
-    setup.fleet.trouble(FIRST, Trouble::Filtered, true);
+    setup.fleet.trouble(FIRST, AccessFault::Filtered, true);
 
     wait_until_packets_are_dropped(&setup);
 
-    setup.fleet.trouble(FIRST, Trouble::Filtered, false);
+    setup.fleet.trouble(FIRST, AccessFault::Filtered, false);
     setup.until("it is over", || {
         setup.ssh(&["m1", "true"]).status == Some(0)
     });
@@ -125,10 +125,10 @@ fn a_connection_breaks_when_the_server_restarts_by_a_fault() {
         .unwrap();
 
     let fleet = setup.fleet.clone();
-    let strike = async move { fleet.strike(FIRST, Blow::RestartSshd).await };
+    let inject = async move { fleet.inject(FIRST, Fault::RestartSshd).await };
     setup
         .runtime
-        .block_on(setup.simulation.run(strike))
+        .block_on(setup.simulation.run(inject))
         .unwrap();
     let answer = finish(child);
 
@@ -178,10 +178,16 @@ fn faults_of_commands_are_seen_by_clients() {
     let said = "no luck".to_owned();
     setup
         .fleet
-        .plan_verdict(FIRST, 1, Verdict::Fail { status: 9, said });
-    setup.fleet.plan_verdict(FIRST, 2, Verdict::LoseBefore);
-    setup.fleet.plan_verdict(FIRST, 3, Verdict::LoseAfter);
-    setup.fleet.plan_verdict(FIRST, 4, Verdict::CutAfter(3));
+        .schedule_command_fault(FIRST, 1, CommandFault::Fail { status: 9, said });
+    setup
+        .fleet
+        .schedule_command_fault(FIRST, 2, CommandFault::LoseBefore);
+    setup
+        .fleet
+        .schedule_command_fault(FIRST, 3, CommandFault::LoseAfter);
+    setup
+        .fleet
+        .schedule_command_fault(FIRST, 4, CommandFault::CutAfter(3));
 
     let failed = setup.ssh(&["m1", "touch /tmp/1"]);
     let before = setup.ssh(&["m1", "touch /tmp/2"]);

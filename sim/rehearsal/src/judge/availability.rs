@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fleet::HostId;
-use fleet::engine::swarm::history::{Happening, Record};
+use fleet::engine::swarm::history::{Record, SwarmEvent};
 use fleet::engine::swarm::node::Availability as Scheduling;
 use fleet::world::World;
 use phase::Resource;
@@ -158,19 +158,22 @@ impl Swarm {
         let (host, was_unavailable) = (node.host, node.is_unavailable(layout));
         let (name, step) = (&world.hosts[host.0].name, steps.latest_on(host));
         // A host that goes down during its planned reboot was stopped by the run, not by a fault.
-        let is_down = matches!(record.what, Happening::ManagerDown | Happening::WorkerDown);
+        let is_down = matches!(
+            record.what,
+            SwarmEvent::ManagerDown | SwarmEvent::WorkerDown
+        );
         let stopped = Record {
-            what: Happening::Stopped,
+            what: SwarmEvent::Stopped,
             ..record.clone()
         };
         let record = match is_down && step.is_some_and(|step| step.is_rebooting) {
             true => &stopped,
             false => record,
         };
-        let is_stopped = matches!(record.what, Happening::Stopped | Happening::Left);
+        let is_stopped = matches!(record.what, SwarmEvent::Stopped | SwarmEvent::Left);
         // The cleanup of a failed `swarm init` dissolves a swarm that nothing has used.
         let is_undone =
-            matches!(record.what, Happening::Left) && self.managers == 0 && self.nodes.len() == 1;
+            matches!(record.what, SwarmEvent::Left) && self.managers == 0 && self.nodes.len() == 1;
         if is_stopped && node.down.is_none() && !is_undone {
             for lost in self.lost_without(node, steps, record.at) {
                 violations.add(Invariant::Majority, format!("stopping {name} left {lost}"));
@@ -245,7 +248,7 @@ impl Swarm {
     /// Applies a history record. `is_by_run` attributes a stopped engine to the run.
     fn replay(&mut self, record: &Record, is_by_run: bool) {
         self.replayed += 1;
-        if let Happening::Joined(host, is_manager) = record.what {
+        if let SwarmEvent::Joined(host, is_manager) = record.what {
             let node = Node {
                 host,
                 is_manager,
@@ -263,15 +266,15 @@ impl Swarm {
             node.down.or(Some(Down { since, is_by_run }))
         };
         match record.what {
-            Happening::Stopped | Happening::Left => node.down = down(is_by_run),
-            Happening::ManagerDown | Happening::WorkerDown => node.down = down(false),
-            Happening::ManagerUp | Happening::WorkerUp => node.down = None,
-            Happening::Promoted => node.is_manager = true,
-            Happening::Demoted => node.is_manager = false,
-            Happening::AvailabilitySet(scheduling) => node.service.scheduling = scheduling,
-            Happening::Cordoned(is_cordoned) => node.service.is_cordoned = is_cordoned,
-            Happening::Removed => drop(self.nodes.remove(&record.node)),
-            Happening::Joined(..) | Happening::QuorumLost => {}
+            SwarmEvent::Stopped | SwarmEvent::Left => node.down = down(is_by_run),
+            SwarmEvent::ManagerDown | SwarmEvent::WorkerDown => node.down = down(false),
+            SwarmEvent::ManagerUp | SwarmEvent::WorkerUp => node.down = None,
+            SwarmEvent::Promoted => node.is_manager = true,
+            SwarmEvent::Demoted => node.is_manager = false,
+            SwarmEvent::AvailabilitySet(scheduling) => node.service.scheduling = scheduling,
+            SwarmEvent::Cordoned(is_cordoned) => node.service.is_cordoned = is_cordoned,
+            SwarmEvent::Removed => drop(self.nodes.remove(&record.node)),
+            SwarmEvent::Joined(..) | SwarmEvent::QuorumLost => {}
         }
     }
 }

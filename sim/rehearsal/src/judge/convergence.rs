@@ -42,8 +42,8 @@ impl NextPlan {
     pub(super) async fn check(self, fleet: &Fleet, layout: &Layout, violations: &mut Violations) {
         let planned = fleet.uncounted(self.plan(fleet)).await;
         let affected: BTreeSet<HostId> = fleet.world(|world| {
-            let blows = world.struck.iter();
-            let recent = blows.filter(|one| one.ended.is_none_or(|end| end >= layout.began));
+            let faults = world.injected.iter();
+            let recent = faults.filter(|one| one.ended.is_none_or(|end| end >= layout.began));
             recent.map(|one| one.host).collect()
         });
         let is_left = |step: &&PlannedStep| {

@@ -2,7 +2,7 @@
 
 /// A calendar date and time of day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Moment {
+pub(crate) struct DateTime {
     pub(crate) year: u64,
     pub(crate) month: u64,
     pub(crate) day: u64,
@@ -18,7 +18,7 @@ const MONTHS: [&str; 12] = [
 ];
 const WEEKDAYS: [&str; 7] = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
 
-impl Moment {
+impl DateTime {
     /// Converts a Unix timestamp in seconds.
     pub(crate) fn of(seconds: u64) -> Self {
         let text = fake_mke::log::timestamp(seconds);
@@ -51,7 +51,7 @@ impl Moment {
 
 /// Formats a time as `ctime` does: `Wed Nov 25 21:55:07 2026`.
 pub(crate) fn plain(seconds: u64) -> String {
-    let now = Moment::of(seconds);
+    let now = DateTime::of(seconds);
     format!(
         "{} {} {:2} {:02}:{:02}:{:02} {}",
         now.weekday_name(),
@@ -66,7 +66,7 @@ pub(crate) fn plain(seconds: u64) -> String {
 
 /// Formats a time as systemd does: `Wed 2026-11-25 21:15:41 UTC`.
 pub(crate) fn systemd(seconds: u64) -> String {
-    let moment = Moment::of(seconds);
+    let moment = DateTime::of(seconds);
     let stamp = fake_mke::log::timestamp(seconds);
     format!(
         "{} {} {} UTC",
@@ -78,7 +78,7 @@ pub(crate) fn systemd(seconds: u64) -> String {
 
 /// Formats a time as syslog does: `Nov 25 21:15:41`.
 pub(crate) fn syslog(seconds: u64) -> String {
-    let moment = Moment::of(seconds);
+    let moment = DateTime::of(seconds);
     format!(
         "{} {:02} {:02}:{:02}:{:02}",
         moment.month_name(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::{Invocation, Program};
-use fleet::web::{self, Page, Request, Unfetched, Url};
+use fleet::web::{self, FetchError, HttpResponse, Request, Url};
 use fleet::{fetch, proxy};
 
 pub(crate) const PROGRAMS: &[Program] = &[Program {
@@ -34,7 +34,7 @@ struct Args {
     socket: Option<String>,
     authority: Option<String>,
     user: Option<String>,
-    proxies: proxy::Said,
+    proxies: proxy::ProxyOptions,
     urls: Vec<String>,
 }
 
@@ -369,7 +369,7 @@ async fn transfer(
     args: &Args,
     url: &str,
     body: &[u8],
-) -> Result<Page, Failure> {
+) -> Result<HttpResponse, Failure> {
     if url.starts_with("file://") {
         return from_file(invocation, url);
     }
@@ -456,20 +456,20 @@ async fn through_proxy(
     proxy: &Url,
     url: &Url,
     request: &Request<'_>,
-) -> Result<Page, Failure> {
+) -> Result<HttpResponse, Failure> {
     match proxy::fetch(&invocation.fleet, invocation.host, proxy, url, request) {
         Ok(Ok(page)) => Ok(page),
         Ok(Err(status)) if url.scheme == "https" => Err(Failure {
             status: 56,
             said: format!("CONNECT tunnel failed, response {status}"),
         }),
-        Ok(Err(status)) => Ok(Page {
+        Ok(Err(status)) => Ok(HttpResponse {
             status,
             body: Vec::new(),
             bandwidth: 1 << 20,
             is_trusted: true,
         }),
-        Err(Unfetched::NoName) => Err(Failure {
+        Err(FetchError::NoName) => Err(Failure {
             status: 5,
             said: format!("Could not resolve proxy: {}", proxy.host),
         }),
@@ -477,10 +477,10 @@ async fn through_proxy(
     }
 }
 
-fn from_file(invocation: &Invocation, url: &str) -> Result<Page, Failure> {
+fn from_file(invocation: &Invocation, url: &str) -> Result<HttpResponse, Failure> {
     let path = url.trim_start_matches("file://");
     match invocation.read_file(path) {
-        Ok(body) => Ok(Page {
+        Ok(body) => Ok(HttpResponse {
             status: 0,
             body,
             bandwidth: 500 << 20,
@@ -499,7 +499,7 @@ async fn through_socket(
     socket: &str,
     url: &Url,
     request: &Request<'_>,
-) -> Result<Page, Failure> {
+) -> Result<HttpResponse, Failure> {
     let (fleet, host) = (invocation.fleet.clone(), invocation.host);
     let who = invocation.credentials.clone();
     let asked = fleet::daemon::seam::ask(&fleet, host, &who, socket, url, request);
@@ -522,20 +522,20 @@ async fn within_max_time<T>(args: &Args, response: impl Future<Output = T>) -> R
     })
 }
 
-async fn failure(invocation: &mut Invocation, args: &Args, url: &Url, why: Unfetched) -> Failure {
+async fn failure(invocation: &mut Invocation, args: &Args, url: &Url, why: FetchError) -> Failure {
     let (host, port) = (&url.host, url.port);
     match why {
-        Unfetched::NoName => Failure {
+        FetchError::NoName => Failure {
             status: 6,
             said: format!("Could not resolve host: {host}"),
         },
-        Unfetched::Refused | Unfetched::NoRoute => Failure {
+        FetchError::Refused | FetchError::NoRoute => Failure {
             status: 7,
             said: format!(
                 "Failed to connect to {host} port {port} after 0 ms: Couldn't connect to server"
             ),
         },
-        Unfetched::Silent => {
+        FetchError::Silent => {
             let limits = [args.connect_timeout, args.max_time];
             let limit = limits.into_iter().flatten().min();
             let limit = limit.unwrap_or(Duration::from_secs(130));
@@ -552,14 +552,14 @@ async fn failure(invocation: &mut Invocation, args: &Args, url: &Url, why: Unfet
             };
             Failure { status: 28, said }
         }
-        Unfetched::Garbled => Failure {
+        FetchError::Garbled => Failure {
             status: 35,
             said: "OpenSSL/3.0.20: error:0A00010B:SSL routines::wrong version number".to_owned(),
         },
     }
 }
 
-async fn deliver(invocation: &mut Invocation, args: &Args, url: &str, page: Page) -> u8 {
+async fn deliver(invocation: &mut Invocation, args: &Args, url: &str, page: HttpResponse) -> u8 {
     let size = page.body.len();
     if args.fails && page.status >= 400 {
         if !args.is_silent || args.shows_errors {
@@ -628,7 +628,7 @@ fn write_out(
     invocation: &mut Invocation,
     args: &Args,
     status: u16,
-    page: Option<&Page>,
+    page: Option<&HttpResponse>,
     url: &str,
 ) {
     let size = page.map_or(0, |page| page.body.len());

@@ -8,7 +8,7 @@ use super::options::{self, Options, Value};
 use super::text::{lines_of, without_end};
 use super::{Invocation, Program};
 use fleet::files::{Errno, Follow};
-use fleet::posix::{self, Syntax, Wrong};
+use fleet::posix::{self, RegexError, Syntax};
 
 pub(crate) const PROGRAMS: &[Program] = &[
     Program {
@@ -25,7 +25,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-const LONG: &[options::Long] = &[
+const LONG: &[options::LongOption] = &[
     ("extended-regexp", 'E', Value::None),
     ("fixed-strings", 'F', Value::None),
     ("basic-regexp", 'G', Value::None),
@@ -101,8 +101,8 @@ async fn grep(invocation: &mut Invocation, syntax: Syntax) -> u8 {
     }
     let regex = match compile(&patterns, &options, syntax) {
         Ok(regex) => regex,
-        Err(Wrong::NotSimulated(what)) => return invocation.not_simulated(what),
-        Err(Wrong::Invalid) => {
+        Err(RegexError::NotSimulated(what)) => return invocation.not_simulated(what),
+        Err(RegexError::Invalid) => {
             invocation.error("Invalid regular expression");
             return 2;
         }
@@ -219,7 +219,11 @@ fn files_of(
     (files, failed)
 }
 
-fn compile(patterns: &[String], options: &Options, syntax: Syntax) -> Result<Arc<Regex>, Wrong> {
+fn compile(
+    patterns: &[String],
+    options: &Options,
+    syntax: Syntax,
+) -> Result<Arc<Regex>, RegexError> {
     let syntax = match options
         .flags
         .iter()

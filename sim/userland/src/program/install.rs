@@ -120,7 +120,7 @@ fn make_directories(invocation: &mut Invocation, args: &Args, operands: &[String
                 },
             );
         let done = match made {
-            Ok(()) => adorn(invocation, args, operand),
+            Ok(()) => set_owner_and_mode(invocation, args, operand),
             Err(errno) => Err(format!("cannot create directory '{operand}': {errno}")),
         };
         match done {
@@ -207,11 +207,15 @@ fn write(
         files.write(&to, content, 0o600, who, now)
     });
     written.map_err(|errno| invocation.coreutils.install_file(target, errno))?;
-    adorn(invocation, args, target)
+    set_owner_and_mode(invocation, args, target)
 }
 
 /// Sets the owner and mode of an installed file or directory.
-fn adorn(invocation: &mut Invocation, args: &Args, target: &str) -> Result<(), String> {
+fn set_owner_and_mode(
+    invocation: &mut Invocation,
+    args: &Args,
+    target: &str,
+) -> Result<(), String> {
     let path = invocation.path(target);
     let (uid, gid) = args.ids;
     let done = invocation.files(|files, who, _| {

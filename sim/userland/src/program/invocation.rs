@@ -11,13 +11,13 @@ use fleet::host::Host;
 use fleet::launch::absolute;
 use fleet::open::Opener;
 use fleet::pipe::WriteError;
-use fleet::process::{Control, Ended, Pid, Signal};
+use fleet::process::{Control, Pid, ProcessExit, Signal};
 use fleet::stream::{Reader, Writer};
 use fleet::world::World;
 use fleet::{Fleet, HostId};
 
 /// Simulated time accumulates up to this threshold before a process sleeps, to avoid many short timers.
-pub(crate) const WORTH_SLEEPING: Duration = Duration::from_millis(20);
+pub(crate) const SLEEP_THRESHOLD: Duration = Duration::from_millis(20);
 /// The exit status for an unsupported operation.
 const NOT_SIMULATED: u8 = 70;
 
@@ -220,10 +220,10 @@ impl Invocation {
         self.host(|host| work(&mut host.files, &self.credentials, now))
     }
 
-    /// Adds simulated time, and sleeps once the total reaches `WORTH_SLEEPING`.
+    /// Adds simulated time, and sleeps once the total reaches `SLEEP_THRESHOLD`.
     pub(crate) async fn spend(&mut self, time: Duration) {
         self.owed += time;
-        if self.owed >= WORTH_SLEEPING {
+        if self.owed >= SLEEP_THRESHOLD {
             self.flush().await;
             let owed = std::mem::take(&mut self.owed);
             tokio::time::sleep(owed).await;
@@ -331,8 +331,8 @@ impl Invocation {
         let (ended, owed) = launch.become_process(pid, control).await;
         self.owed += owed;
         match ended {
-            Ended::Code(code) => code,
-            Ended::Signal(_) | Ended::Long(_) => ended.status(),
+            ProcessExit::Code(code) => code,
+            ProcessExit::Signal(_) | ProcessExit::Long(_) => ended.status(),
         }
     }
 }

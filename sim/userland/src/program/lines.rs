@@ -1,4 +1,4 @@
-//! Text filters: `sort`, `uniq`, `cut`, `tr`.
+//! Text filters: `sort`, `uniq`, `disconnect`, `tr`.
 
 use std::cmp::Ordering;
 

@@ -8,7 +8,6 @@ mod account;
 mod activate;
 mod apt;
 mod archive;
-mod around;
 mod attribute;
 mod awk;
 mod busybox;
@@ -28,6 +27,7 @@ mod find;
 mod firewall;
 pub(crate) mod gpg;
 mod grep;
+mod host_access;
 mod identity;
 mod install;
 mod invocation;
@@ -70,7 +70,7 @@ mod zypper;
 
 use futures_util::future::BoxFuture;
 
-pub(crate) use invocation::{Invocation, WORTH_SLEEPING};
+pub(crate) use invocation::{Invocation, SLEEP_THRESHOLD};
 
 /// A simulated program.
 pub(crate) struct Program {

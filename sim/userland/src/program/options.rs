@@ -4,7 +4,7 @@ use super::Invocation;
 use super::coreutils::{Coreutils, usage};
 
 /// A long option: its name, the letter that stands for it, and whether it takes a value.
-pub(crate) type Long = (&'static str, char, Value);
+pub(crate) type LongOption = (&'static str, char, Value);
 
 /// Whether an option takes a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,7 +51,11 @@ impl Options {
 /// # Errors
 ///
 /// Returns the exit status if an option is not simulated or lacks its value.
-pub(crate) fn read(invocation: &mut Invocation, short: &str, long: &[Long]) -> Result<Options, u8> {
+pub(crate) fn read(
+    invocation: &mut Invocation,
+    short: &str,
+    long: &[LongOption],
+) -> Result<Options, u8> {
     let mut options = Options::default();
     let mut words = invocation.arguments.clone().into_iter();
     let stops = short.starts_with('+');

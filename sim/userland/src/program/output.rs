@@ -94,7 +94,7 @@ async fn yes(invocation: &mut Invocation) -> u8 {
 fn answer(invocation: &mut Invocation, words: &[String]) -> u8 {
     let terminals = invocation.terminals();
     let answer = invocation.host(|host| {
-        let probe = test::Probe {
+        let probe = test::TestContext {
             files: &host.files,
             who: &invocation.credentials,
             directory: &invocation.directory,

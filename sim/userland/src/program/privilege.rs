@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use fleet::environment::Environment;
 use fleet::files::{Credentials, Files};
-use fleet::process::Ended;
+use fleet::process::ProcessExit;
 use fleet::profile::Family;
 use fleet::systemd::Entry;
 use fleet::{accounts, pam};
@@ -32,11 +32,11 @@ pub(super) enum Verdict {
     /// Denied: none of the user's rules covers the program.
     Refused,
     /// Denied: no rule applies to the user.
-    Stranger,
+    NotInSudoers,
 }
 
 /// Logs the start or end of a session to the journal, as PAM does.
-fn tell_journal(invocation: &Invocation, uid: u32, what: &str) {
+fn log_session(invocation: &Invocation, uid: u32, what: &str) {
     let at = invocation.now().as_micros() as u64;
     let by = match what {
         "opened" => format!("(uid=0) by (uid={uid})"),
@@ -55,9 +55,9 @@ fn tell_journal(invocation: &Invocation, uid: u32, what: &str) {
 
 /// A request to run a command as another user.
 #[derive(Debug, Clone)]
-pub(super) struct Transition {
+pub(super) struct RunAs {
     /// The sudo implementation to imitate.
-    pub(super) maker: Maker,
+    pub(super) flavor: SudoFlavor,
     /// The target user.
     pub(super) target: String,
     /// Whether to preserve the environment (`-E`).
@@ -70,7 +70,7 @@ pub(super) struct Transition {
 /// Returns the environment in which the target user runs the command.
 fn environment_of(
     invocation: &Invocation,
-    transition: &Transition,
+    transition: &RunAs,
     account: &accounts::Account,
 ) -> Environment {
     let before = &invocation.credentials;
@@ -98,12 +98,12 @@ fn environment_of(
             environment.insert_new(&name, &value);
         }
     }
-    match transition.maker {
-        Maker::Ws => {
+    match transition.flavor {
+        SudoFlavor::Ws => {
             environment.insert("MAIL", format!("/var/mail/{}", account.name));
             environment.insert("SUDO_COMMAND", command.join(" "));
         }
-        Maker::Rs => {
+        SudoFlavor::Rs => {
             let find = |name: &String| invocation.find_program_in(Some(SECURE_PATH), name);
             let path = command.first().map(find);
             let words: Vec<String> = path
@@ -122,13 +122,13 @@ fn environment_of(
 }
 
 /// Reports that a command was not found or is not executable.
-pub(super) fn complain_of_command(invocation: &mut Invocation, maker: Maker, name: &str) {
+pub(super) fn complain_of_command(invocation: &mut Invocation, flavor: SudoFlavor, name: &str) {
     let path = invocation.path(name);
     let is_there = name.contains('/') && invocation.host(|host| host.files.exists(&path));
-    let text = match (maker, is_there) {
-        (Maker::Ws, _) => format!("sudo: {name}: command not found"),
-        (Maker::Rs, false) => format!("sudo: '{name}': command not found"),
-        (Maker::Rs, true) => {
+    let text = match (flavor, is_there) {
+        (SudoFlavor::Ws, _) => format!("sudo: {name}: command not found"),
+        (SudoFlavor::Rs, false) => format!("sudo: '{name}': command not found"),
+        (SudoFlavor::Rs, true) => {
             format!("sudo: cannot execute '{name}': Permission denied (os error 13)")
         }
     };
@@ -136,18 +136,18 @@ pub(super) fn complain_of_command(invocation: &mut Invocation, maker: Maker, nam
 }
 
 /// Runs a command as the target user.
-pub(super) async fn become_user(invocation: &mut Invocation, transition: Transition) -> u8 {
-    let Transition { maker, target, .. } = &transition;
+pub(super) async fn become_user(invocation: &mut Invocation, transition: RunAs) -> u8 {
+    let RunAs { flavor, target, .. } = &transition;
     let found = invocation.host(|host| {
         let account = accounts::account(&host.files, target);
         account.zip(accounts::credentials(&host.files, target))
     });
     let Some((account, credentials)) = found else {
-        invocation.complain(&match maker {
-            Maker::Ws => format!(
+        invocation.complain(&match flavor {
+            SudoFlavor::Ws => format!(
                 "sudo: unknown user {target}\nsudo: error initializing audit plugin sudoers_audit\n"
             ),
-            Maker::Rs => format!("sudo: user '{target}' not found"),
+            SudoFlavor::Rs => format!("sudo: user '{target}' not found"),
         });
         return 1;
     };
@@ -164,7 +164,7 @@ pub(super) async fn become_user(invocation: &mut Invocation, transition: Transit
     }
     invocation.credentials = credentials;
     invocation.environment = environment;
-    tell_journal(invocation, before.uid, "opened");
+    log_session(invocation, before.uid, "opened");
     invocation.flush().await;
     let ended = match invocation.launch(command) {
         Ok(launch) => {
@@ -172,10 +172,10 @@ pub(super) async fn become_user(invocation: &mut Invocation, transition: Transit
             invocation.owed += owed;
             ended
         }
-        Err(status) => Ended::Code(status),
+        Err(status) => ProcessExit::Code(status),
     };
-    tell_journal(invocation, before.uid, "closed");
-    if let (Maker::Rs, Ended::Signal(signal)) = (maker, ended) {
+    log_session(invocation, before.uid, "closed");
+    if let (SudoFlavor::Rs, ProcessExit::Signal(signal)) = (flavor, ended) {
         // sudo-rs kills itself with the signal that killed the command.
         invocation.control.signal(signal);
         std::future::pending::<()>().await;
@@ -202,7 +202,7 @@ pub(super) fn judge(files: &Files, who: &Credentials, program: &str) -> Verdict 
         .filter(|group| who.gid == group.gid || who.groups.contains(&group.gid))
         .map(|group| format!("%{}", group.name))
         .collect();
-    let mut verdict = Verdict::Stranger;
+    let mut verdict = Verdict::NotInSudoers;
     for line in text.lines().map(str::trim) {
         let Some((subject, rest)) = line.split_once(char::is_whitespace) else {
             continue;
@@ -231,7 +231,7 @@ pub(super) fn judge(files: &Files, who: &Credentials, program: &str) -> Verdict 
             } else {
                 Verdict::WithPassword
             };
-        } else if verdict == Verdict::Stranger {
+        } else if verdict == Verdict::NotInSudoers {
             verdict = Verdict::Refused;
         }
     }
@@ -292,8 +292,8 @@ fn doas(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
             invocation.complain(&said);
             return 1;
         }
-        let transition = Transition {
-            maker: Maker::Ws,
+        let transition = RunAs {
+            flavor: SudoFlavor::Ws,
             target: "root".to_owned(),
             keeps: false,
             logs_in: false,
@@ -305,7 +305,7 @@ fn doas(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
 
 /// An implementation of sudo.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Maker {
+pub(super) enum SudoFlavor {
     /// The original sudo, from sudo.ws.
     Ws,
     /// sudo-rs.

@@ -7,7 +7,7 @@ use regex::bytes::Regex;
 use super::options::{self, Value};
 use super::text::{lines_of, without_end};
 use super::{Invocation, Program};
-use fleet::posix::{self, Syntax, Wrong};
+use fleet::posix::{self, RegexError, Syntax};
 
 pub(crate) const PROGRAMS: &[Program] = &[Program {
     name: "sed",
@@ -71,11 +71,11 @@ enum Refusal {
     Wrong(String),
 }
 
-impl From<Wrong> for Refusal {
-    fn from(wrong: Wrong) -> Self {
-        match wrong {
-            Wrong::NotSimulated(what) => Self::NotSimulated(what.to_owned()),
-            Wrong::Invalid => Self::NotSimulated("this expression".to_owned()),
+impl From<RegexError> for Refusal {
+    fn from(error: RegexError) -> Self {
+        match error {
+            RegexError::NotSimulated(what) => Self::NotSimulated(what.to_owned()),
+            RegexError::Invalid => Self::NotSimulated("this expression".to_owned()),
         }
     }
 }

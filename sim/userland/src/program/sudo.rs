@@ -8,18 +8,18 @@ use futures_util::future::BoxFuture;
 use sha_crypt::{PasswordVerifier as _, ShaCrypt};
 
 use super::privilege::{
-    Maker, SECURE_PATH, Transition, Verdict, become_user, complain_of_command, judge,
+    RunAs, SECURE_PATH, SudoFlavor, Verdict, become_user, complain_of_command, judge,
 };
 use super::{Invocation, Program};
 
 pub(crate) const PROGRAMS: &[Program] = &[
     Program {
         name: "sudo",
-        run: |invocation| run(invocation, Maker::Ws),
+        run: |invocation| run(invocation, SudoFlavor::Ws),
     },
     Program {
         name: "sudo-rs",
-        run: |invocation| run(invocation, Maker::Rs),
+        run: |invocation| run(invocation, SudoFlavor::Rs),
     },
 ];
 
@@ -60,31 +60,31 @@ struct Call {
     command: Vec<String>,
 }
 
-fn run(invocation: &mut Invocation, maker: Maker) -> BoxFuture<'_, u8> {
+fn run(invocation: &mut Invocation, flavor: SudoFlavor) -> BoxFuture<'_, u8> {
     Box::pin(async move {
         invocation.spend(fleet::time::of("sudo")).await;
-        let call = match read(invocation, maker) {
+        let call = match read(invocation, flavor) {
             Ok(call) => call,
             Err(status) => return status,
         };
         if call.command.is_empty() && !call.validates && !call.logs_in && !call.lists {
-            match maker {
-                Maker::Ws => invocation.complain("usage: sudo -h | -K | -k | -V\n"),
-                Maker::Rs => invocation.print_error(&format!("{ACTIONS}\n{USAGE}")),
+            match flavor {
+                SudoFlavor::Ws => invocation.complain("usage: sudo -h | -K | -k | -V\n"),
+                SudoFlavor::Rs => invocation.print_error(&format!("{ACTIONS}\n{USAGE}")),
             }
             return 1;
         }
-        let mut verdict = verdict(invocation, maker, &call);
+        let mut verdict = verdict(invocation, flavor, &call);
         // sudo-rs reads its rules first; sudo.ws reveals them only to an authenticated user.
-        let asks = match maker {
-            Maker::Ws => !matches!(verdict, Verdict::Free | Verdict::WithoutTerminal),
-            Maker::Rs => verdict == Verdict::WithPassword,
+        let asks = match flavor {
+            SudoFlavor::Ws => !matches!(verdict, Verdict::Free | Verdict::WithoutTerminal),
+            SudoFlavor::Rs => verdict == Verdict::WithPassword,
         };
         if asks && call.reads_input && !call.never_asks {
-            if !authenticate(invocation, maker, &call).await {
+            if !authenticate(invocation, flavor, &call).await {
                 return 1;
             }
-            if verdict == Verdict::Stranger {
+            if verdict == Verdict::NotInSudoers {
                 let user = invocation.credentials.user.clone();
                 invocation.complain(&format!("{user} is not in the sudoers file."));
                 return 1;
@@ -93,11 +93,11 @@ fn run(invocation: &mut Invocation, maker: Maker) -> BoxFuture<'_, u8> {
                 verdict = Verdict::Free;
             }
         }
-        if let Some(status) = refuse(invocation, maker, &call, verdict) {
+        if let Some(status) = refuse(invocation, flavor, &call, verdict) {
             return status;
         }
         if call.lists {
-            return list(invocation, maker, &call);
+            return list(invocation, flavor, &call);
         }
         if call.validates {
             return 0;
@@ -105,11 +105,11 @@ fn run(invocation: &mut Invocation, maker: Maker) -> BoxFuture<'_, u8> {
         if let Some(name) = call.command.first().filter(|_| !call.logs_in)
             && find(invocation, name).is_none()
         {
-            complain_of_command(invocation, maker, name);
+            complain_of_command(invocation, flavor, name);
             return 1;
         }
         let mut keeps = call.keeps.is_some();
-        if let (Maker::Rs, Some(option)) = (maker, &call.keeps)
+        if let (SudoFlavor::Rs, Some(option)) = (flavor, &call.keeps)
             && !option.contains('=')
         {
             invocation.complain(&format!(
@@ -117,8 +117,8 @@ fn run(invocation: &mut Invocation, maker: Maker) -> BoxFuture<'_, u8> {
             ));
             keeps = false;
         }
-        let transition = Transition {
-            maker,
+        let transition = RunAs {
+            flavor,
             target: call.target,
             keeps,
             logs_in: call.logs_in,
@@ -129,7 +129,7 @@ fn run(invocation: &mut Invocation, maker: Maker) -> BoxFuture<'_, u8> {
 }
 
 /// Parses the arguments. Returns `Err` with the exit status if sudo should exit immediately.
-fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
+fn read(invocation: &mut Invocation, flavor: SudoFlavor) -> Result<Call, u8> {
     let mut call = Call {
         target: "root".to_owned(),
         ..Call::default()
@@ -146,13 +146,13 @@ fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
             "-i" | "--login" => call.logs_in = true,
             "-v" | "--validate" => call.validates = true,
             "-l" | "--list" => call.lists = true,
-            "-V" | "--version" if maker == Maker::Rs => {
+            "-V" | "--version" if flavor == SudoFlavor::Rs => {
                 invocation.print("sudo-rs 0.2.13-0ubuntu1\n");
                 return Err(0);
             }
             "-u" | "--user" => match words.next() {
                 Some(name) => call.target = name,
-                None if maker == Maker::Rs => {
+                None if flavor == SudoFlavor::Rs => {
                     let option = if word == "-u" { "-u" } else { "--user" };
                     return Err(misused(
                         invocation,
@@ -163,7 +163,7 @@ fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
             },
             _ => match word.strip_prefix("--user=") {
                 Some(name) => name.clone_into(&mut call.target),
-                None => return Err(strange(invocation, maker, &word)),
+                None => return Err(strange(invocation, flavor, &word)),
             },
         }
     }
@@ -172,12 +172,12 @@ fn read(invocation: &mut Invocation, maker: Maker) -> Result<Call, u8> {
 }
 
 /// Prompts for the user's password and reads it from stdin. Returns whether authentication succeeded.
-async fn authenticate(invocation: &mut Invocation, maker: Maker, call: &Call) -> bool {
+async fn authenticate(invocation: &mut Invocation, flavor: SudoFlavor, call: &Call) -> bool {
     let user = invocation.credentials.user.clone();
-    let prompt = match (maker, &call.prompt) {
-        (Maker::Ws, Some(prompt)) => prompt.clone(),
-        (Maker::Ws, None) => format!("[sudo] password for {user}: "),
-        (Maker::Rs, prompt) => {
+    let prompt = match (flavor, &call.prompt) {
+        (SudoFlavor::Ws, Some(prompt)) => prompt.clone(),
+        (SudoFlavor::Ws, None) => format!("[sudo] password for {user}: "),
+        (SudoFlavor::Rs, prompt) => {
             let prompt = prompt.as_deref().unwrap_or("authenticate");
             format!("[sudo: {prompt}] Password: ")
         }
@@ -190,9 +190,9 @@ async fn authenticate(invocation: &mut Invocation, maker: Maker, call: &Call) ->
     let mut failures = 0;
     while failures < ATTEMPTS {
         if failures > 0 {
-            invocation.complain(match maker {
-                Maker::Ws => "Sorry, try again.",
-                Maker::Rs => "sudo: Authentication failed, try again.",
+            invocation.complain(match flavor {
+                SudoFlavor::Ws => "Sorry, try again.",
+                SudoFlavor::Rs => "sudo: Authentication failed, try again.",
             });
         }
         invocation.print_error(&prompt);
@@ -222,9 +222,9 @@ fn find(invocation: &Invocation, name: &str) -> Option<String> {
 }
 
 /// Reports an option as invalid or not simulated.
-fn strange(invocation: &mut Invocation, maker: Maker, word: &str) -> u8 {
+fn strange(invocation: &mut Invocation, flavor: SudoFlavor, word: &str) -> u8 {
     let is_group = !word.starts_with("--") && word.len() > 2;
-    if maker == Maker::Ws || is_group || OTHER.contains(&word) || word.contains('=') {
+    if flavor == SudoFlavor::Ws || is_group || OTHER.contains(&word) || word.contains('=') {
         return invocation.not_simulated(&format!("option {word}"));
     }
     misused(invocation, "invalid option provided")
@@ -236,7 +236,7 @@ fn misused(invocation: &mut Invocation, what: &str) -> u8 {
 }
 
 /// Checks a call against the sudoers rules and any host-wide password or terminal requirement.
-fn verdict(invocation: &mut Invocation, maker: Maker, call: &Call) -> Verdict {
+fn verdict(invocation: &mut Invocation, flavor: SudoFlavor, call: &Call) -> Verdict {
     let program = call.command.first();
     let program = program.and_then(|name| find(invocation, name));
     let program = program.unwrap_or_default();
@@ -244,9 +244,9 @@ fn verdict(invocation: &mut Invocation, maker: Maker, call: &Call) -> Verdict {
     let requirement = invocation
         .host(|host| host.sudo_requires)
         .filter(|_| who.uid != 0);
-    match (requirement, maker) {
-        (Some(SudoRequirement::Terminal), Maker::Ws) => Verdict::WithoutTerminal,
-        (Some(SudoRequirement::Terminal), Maker::Rs) => {
+    match (requirement, flavor) {
+        (Some(SudoRequirement::Terminal), SudoFlavor::Ws) => Verdict::WithoutTerminal,
+        (Some(SudoRequirement::Terminal), SudoFlavor::Rs) => {
             // sudo-rs does not support `requiretty`: it warns and continues.
             invocation.complain(
                 "/etc/sudoers:1:10: unknown setting: 'requiretty'\nDefaults requiretty\n         ^~~~~~~~~~",
@@ -259,37 +259,42 @@ fn verdict(invocation: &mut Invocation, maker: Maker, call: &Call) -> Verdict {
 }
 
 /// If the call is denied, prints the error and returns the exit status.
-fn refuse(invocation: &mut Invocation, maker: Maker, call: &Call, verdict: Verdict) -> Option<u8> {
+fn refuse(
+    invocation: &mut Invocation,
+    flavor: SudoFlavor,
+    call: &Call,
+    verdict: Verdict,
+) -> Option<u8> {
     let user = invocation.credentials.user.clone();
     let name = invocation.host(|host| host.host_name().to_owned());
     // sudo-rs allows `-l` and `-v` for any user who has at least one rule.
-    let wants_little = maker == Maker::Rs && (call.lists || call.validates);
-    let diagnostic = match (maker, verdict) {
+    let wants_little = flavor == SudoFlavor::Rs && (call.lists || call.validates);
+    let diagnostic = match (flavor, verdict) {
         (_, Verdict::Free) => return None,
-        (Maker::Rs, Verdict::Refused) if wants_little => return None,
-        (Maker::Rs, Verdict::Stranger) if call.lists => {
+        (SudoFlavor::Rs, Verdict::Refused) if wants_little => return None,
+        (SudoFlavor::Rs, Verdict::NotInSudoers) if call.lists => {
             format!("sudo: Sorry, user {user} may not run sudo on {name}.")
         }
-        (Maker::Rs, Verdict::Stranger | Verdict::Refused) => {
+        (SudoFlavor::Rs, Verdict::NotInSudoers | Verdict::Refused) => {
             format!("sudo: I'm sorry {user}. I'm afraid I can't do that")
         }
-        (Maker::Rs, Verdict::WithPassword | Verdict::WithoutTerminal) => match call.never_asks {
+        (SudoFlavor::Rs, Verdict::WithPassword | Verdict::WithoutTerminal) => match call.never_asks {
             true => "sudo: interactive authentication is required".to_owned(),
             false => "sudo: A terminal is required to authenticate".to_owned(),
         },
-        (Maker::Ws, Verdict::WithoutTerminal) => {
+        (SudoFlavor::Ws, Verdict::WithoutTerminal) => {
             "sudo: sorry, you must have a tty to run sudo".to_owned()
         }
-        (Maker::Ws, _) if call.lists && call.command.is_empty() => {
-            return Some(invocation.not_simulated("-l for somebody who may not do everything"));
+        (SudoFlavor::Ws, _) if call.lists && call.command.is_empty() => {
+            return Some(invocation.not_simulated("-l for a user with limited rights"));
         }
-        (Maker::Ws, _) if call.never_asks => "sudo: a password is required".to_owned(),
-        (Maker::Ws, Verdict::WithPassword | Verdict::Stranger) => {
+        (SudoFlavor::Ws, _) if call.never_asks => "sudo: a password is required".to_owned(),
+        (SudoFlavor::Ws, Verdict::WithPassword | Verdict::NotInSudoers) => {
             "sudo: a terminal is required to read the password; either use the -S option to read from \
              standard input or configure an askpass helper\nsudo: a password is required"
                 .to_owned()
         }
-        (Maker::Ws, Verdict::Refused) => {
+        (SudoFlavor::Ws, Verdict::Refused) => {
             let (words, target) = (call.command.join(" "), &call.target);
             format!("Sorry, user {user} is not allowed to execute '{words}' as {target} on {name}.")
         }
@@ -299,9 +304,9 @@ fn refuse(invocation: &mut Invocation, maker: Maker, call: &Call, verdict: Verdi
 }
 
 /// `sudo -l`: prints the user's privileges according to `judge`, or the full path of the given command.
-fn list(invocation: &mut Invocation, maker: Maker, call: &Call) -> u8 {
+fn list(invocation: &mut Invocation, flavor: SudoFlavor, call: &Call) -> u8 {
     if let Some(name) = call.command.first() {
-        if maker == Maker::Ws {
+        if flavor == SudoFlavor::Ws {
             return invocation.not_simulated("-l with a command");
         }
         let Some(path) = find(invocation, name) else {
@@ -318,16 +323,16 @@ fn list(invocation: &mut Invocation, maker: Maker, call: &Call) -> u8 {
         (host.host_name().to_owned(), is_free)
     });
     if !is_free {
-        return invocation.not_simulated("-l for somebody who may not do everything");
+        return invocation.not_simulated("-l for a user with limited rights");
     }
     let user = &who.user;
-    let defaults = match maker {
-        Maker::Ws => format!(
+    let defaults = match flavor {
+        SudoFlavor::Ws => format!(
             "Matching Defaults entries for {user} on {name}:\n    env_reset, mail_badpass,\n    \
              secure_path=/usr/local/sbin\\:/usr/local/bin\\:/usr/sbin\\:/usr/bin\\:/sbin\\:/bin,\n    \
              use_pty\n\n"
         ),
-        Maker::Rs => String::new(),
+        SudoFlavor::Rs => String::new(),
     };
     invocation.print(&format!(
         "{defaults}User {user} may run the following commands on {name}:\n    (ALL) NOPASSWD: ALL\n"

@@ -152,7 +152,7 @@ fn with_old_counts(invocation: &mut Invocation) {
     }
 }
 
-const COUNTS: &[options::Long] = &[
+const COUNTS: &[options::LongOption] = &[
     ("lines", 'n', Value::Needed),
     ("bytes", 'c', Value::Needed),
     ("quiet", 'q', Value::None),

@@ -8,13 +8,13 @@ use fleet::files::{Credentials, Files, Follow};
 
 use super::arithmetic::{self, Variables};
 use super::parse::Dialect;
-use super::tree::{Command, Name, Operation, Parameter, Part, Word};
+use super::tree::{Command, Name, Operation, Parameter, Word, WordPart};
 use super::{Shell, SplitMode};
 use fleet::pattern::Pattern;
 
 /// A shell error, such as a failed expansion or redirection. The caller decides whether the shell exits.
 #[derive(Debug)]
-pub(super) struct Fault {
+pub(super) struct ShellError {
     /// The message for stderr.
     pub(super) text: String,
     /// The exit status.
@@ -139,16 +139,19 @@ enum Value {
 
 impl Shell {
     /// Expands words to fields.
-    pub(super) async fn expand_fields(&mut self, words: &[Word]) -> Result<Vec<String>, Fault> {
+    pub(super) async fn expand_fields(
+        &mut self,
+        words: &[Word],
+    ) -> Result<Vec<String>, ShellError> {
         let mut all = Vec::with_capacity(words.len());
         for word in words {
-            if let [Part::Text(text)] = word.parts.as_slice()
+            if let [WordPart::Text(text)] = word.parts.as_slice()
                 && !text.contains(['*', '?', '[', '{'])
             {
                 all.push(text.clone());
                 continue;
             }
-            if let [Part::Quoted(text)] = word.parts.as_slice() {
+            if let [WordPart::Quoted(text)] = word.parts.as_slice() {
                 all.push(text.clone());
                 continue;
             }
@@ -166,19 +169,19 @@ impl Shell {
     }
 
     /// Expands a word to one string, without field splitting or globbing.
-    pub(super) async fn expand_text(&mut self, word: &Word) -> Result<String, Fault> {
-        if let [Part::Quoted(text) | Part::Text(text)] = word.parts.as_slice() {
+    pub(super) async fn expand_text(&mut self, word: &Word) -> Result<String, ShellError> {
+        if let [WordPart::Quoted(text) | WordPart::Text(text)] = word.parts.as_slice() {
             return Ok(text.clone());
         }
         Ok(self.expand_one(word).await?.text)
     }
 
     /// Expands a word to a pattern.
-    pub(super) async fn expand_pattern(&mut self, word: &Word) -> Result<Pattern, Fault> {
+    pub(super) async fn expand_pattern(&mut self, word: &Word) -> Result<Pattern, ShellError> {
         Ok(Pattern::new(&self.expand_one(word).await?.pattern))
     }
 
-    async fn expand_one(&mut self, word: &Word) -> Result<Field, Fault> {
+    async fn expand_one(&mut self, word: &Word) -> Result<Field, ShellError> {
         let mut fields = Fields::new(SplitMode::Never, String::new());
         self.expand_parts(&word.parts, &mut fields, false).await?;
         fields.finish();
@@ -195,31 +198,31 @@ impl Shell {
     /// Expands the parts of a word. With `splits_text`, unquoted literal text is split too, as in `${x-a b}`.
     fn expand_parts<'a>(
         &'a mut self,
-        parts: &'a [Part],
+        parts: &'a [WordPart],
         fields: &'a mut Fields,
         splits_text: bool,
-    ) -> BoxFuture<'a, Result<(), Fault>> {
+    ) -> BoxFuture<'a, Result<(), ShellError>> {
         Box::pin(async move {
             for part in parts {
                 match part {
-                    Part::Text(text) if splits_text => fields.expanded(text),
-                    Part::Text(text) => fields.plain(text),
-                    Part::Quoted(text) => fields.quoted(text),
-                    Part::Tilde(name) => {
+                    WordPart::Text(text) if splits_text => fields.expanded(text),
+                    WordPart::Text(text) => fields.plain(text),
+                    WordPart::Quoted(text) => fields.quoted(text),
+                    WordPart::Tilde(name) => {
                         let home = self.home_of(name);
                         match home {
                             Some(home) => fields.quoted(&home),
                             None => fields.plain(&format!("~{name}")),
                         }
                     }
-                    Part::Parameter(parameter) => {
+                    WordPart::Parameter(parameter) => {
                         self.expand_parameter(parameter, fields).await?;
                     }
-                    Part::Substitution { body, is_quoted } => {
+                    WordPart::Substitution { body, is_quoted } => {
                         let text = self.substitute(body).await;
                         fields.add(&text, *is_quoted);
                     }
-                    Part::Arithmetic { body, is_quoted } => {
+                    WordPart::Arithmetic { body, is_quoted } => {
                         let text = self.expand_text(body).await?;
                         let value = self.arithmetic(&text)?;
                         fields.add(&value.to_string(), *is_quoted);
@@ -244,7 +247,7 @@ impl Shell {
     }
 
     /// Evaluates an arithmetic expression.
-    pub(super) fn arithmetic(&mut self, text: &str) -> Result<i64, Fault> {
+    pub(super) fn arithmetic(&mut self, text: &str) -> Result<i64, ShellError> {
         let result = arithmetic::evaluate(text, self);
         result.map_err(|error| self.fail(&error))
     }
@@ -278,7 +281,7 @@ impl Shell {
         &mut self,
         parameter: &Parameter,
         fields: &mut Fields,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ShellError> {
         let value = self.value_of(&parameter.name);
         let is_quoted = parameter.is_quoted;
         let is_set = |with_colon: bool| match &value {
@@ -343,7 +346,7 @@ impl Shell {
         word: &Word,
         fields: &mut Fields,
         is_quoted: bool,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ShellError> {
         if word.parts.is_empty() && is_quoted {
             fields.quoted("");
         }
@@ -381,7 +384,7 @@ impl Shell {
     }
 
     /// Applies an operation such as `${#x}` or `${x%suffix}` to a value.
-    async fn changed(&mut self, value: Value, operation: &Operation) -> Result<Value, Fault> {
+    async fn changed(&mut self, value: Value, operation: &Operation) -> Result<Value, ShellError> {
         if matches!(operation, Operation::Plain) {
             return Ok(value);
         }
@@ -405,7 +408,11 @@ impl Shell {
         self.changed_text(text, operation).await.map(Value::One)
     }
 
-    async fn changed_text(&mut self, text: String, operation: &Operation) -> Result<String, Fault> {
+    async fn changed_text(
+        &mut self,
+        text: String,
+        operation: &Operation,
+    ) -> Result<String, ShellError> {
         Ok(match operation {
             Operation::Length => text.chars().count().to_string(),
             Operation::RemovePrefix(is_longest, word) => {

@@ -13,7 +13,7 @@ pub(crate) enum Style {
 
 /// The output of `printf`.
 #[derive(Debug, Default)]
-pub(crate) struct Printed {
+pub(crate) struct PrintfOutput {
     /// The bytes for stdout.
     pub(crate) bytes: Vec<u8>,
     /// The messages for stderr.
@@ -197,8 +197,8 @@ pub(crate) fn echoed(
 }
 
 /// Formats `arguments` as `printf` does, repeating the format until all are consumed.
-pub(crate) fn printf(format: &str, arguments: &[String], style: Style) -> Printed {
-    let mut printed = Printed::default();
+pub(crate) fn printf(format: &str, arguments: &[String], style: Style) -> PrintfOutput {
+    let mut printed = PrintfOutput::default();
     let mut arguments = Arguments {
         all: arguments,
         next: 0,
@@ -217,7 +217,7 @@ pub(crate) fn printf(format: &str, arguments: &[String], style: Style) -> Printe
     printed
 }
 
-fn once(format: &[u8], arguments: &mut Arguments<'_>, printed: &mut Printed) -> bool {
+fn once(format: &[u8], arguments: &mut Arguments<'_>, printed: &mut PrintfOutput) -> bool {
     let mut at = 0;
     while let Some(byte) = format.get(at) {
         at += 1;
@@ -319,7 +319,7 @@ fn convert(
     conversion: &Conversion,
     letter: u8,
     arguments: &mut Arguments<'_>,
-    printed: &mut Printed,
+    printed: &mut PrintfOutput,
 ) -> Option<bool> {
     match letter {
         b's' => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use fleet::environment::Environment;
 use fleet::handle::Launch;
 use fleet::launch;
-use fleet::process::{Birth, Child, Ended, Signal};
+use fleet::process::{Child, ProcessExit, ProcessSpec, Signal};
 use fleet::stream::{Reader, Writer};
 
 use super::tree::Command;
@@ -26,7 +26,7 @@ impl Shell {
         shell.loops = 0;
         shell.owed = std::time::Duration::ZERO;
         shell.depth = 0;
-        let birth = Birth {
+        let birth = ProcessSpec {
             parent: self.process,
             session: self.session,
             user: self.credentials.user.clone(),
@@ -94,14 +94,14 @@ impl Shell {
     pub(super) async fn wait_for(&mut self, child: &Child) -> u8 {
         let (ended, owed) = child.wait().await;
         self.owed += owed;
-        self.say_how(ended).await;
+        self.report_fatal_signal(ended).await;
         self.settle().await;
         ended.status()
     }
 
     /// Prints the description of the signal that killed a process, if any.
-    pub(super) async fn say_how(&mut self, ended: Ended) {
-        if let Ended::Signal(signal) = ended {
+    pub(super) async fn report_fatal_signal(&mut self, ended: ProcessExit) {
+        if let ProcessExit::Signal(signal) = ended {
             let text = signal.description();
             if !text.is_empty() {
                 self.print_to(2, format!("{text}\n").as_bytes()).await;
@@ -109,9 +109,9 @@ impl Shell {
         }
     }
 
-    /// Sleeps for the accumulated simulated time once it reaches `WORTH_SLEEPING`.
+    /// Sleeps for the accumulated simulated time once it reaches `SLEEP_THRESHOLD`.
     pub(super) async fn settle(&mut self) {
-        if self.owed >= crate::program::WORTH_SLEEPING {
+        if self.owed >= crate::program::SLEEP_THRESHOLD {
             let owed = std::mem::take(&mut self.owed);
             tokio::time::sleep(owed).await;
         }
@@ -145,7 +145,7 @@ impl Shell {
                 failed = status;
             }
             if index + 1 == count {
-                self.say_how(ended).await;
+                self.report_fatal_signal(ended).await;
             }
         }
         self.owed += longest;

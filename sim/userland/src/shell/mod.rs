@@ -31,7 +31,7 @@ use fleet::process::{Child, Control, Pid, Signal};
 use fleet::stream::{Reader, Writer};
 use fleet::{Fleet, HostId};
 
-use expand::Fault;
+use expand::ShellError;
 use parse::Dialect;
 use tree::Command;
 use variable::Variable;
@@ -205,8 +205,8 @@ impl Shell {
     }
 
     /// Builds an error for the current line. The caller that handles the error prints it.
-    fn fail(&mut self, text: &str) -> Fault {
-        Fault {
+    fn fail(&mut self, text: &str) -> ShellError {
+        ShellError {
             text: self.placed(text),
             status: match self.dialect {
                 Dialect::Posix => 2,
@@ -216,20 +216,20 @@ impl Shell {
     }
 
     /// Records an unsupported feature and returns the error for it.
-    fn not_simulated(&mut self, what: &str) -> Fault {
+    fn not_simulated(&mut self, what: &str) -> ShellError {
         let name = match self.dialect {
             Dialect::Posix => "sh",
             Dialect::Bash => "bash",
         };
         self.fleet.note_not_simulated(self.host, name, what);
-        Fault {
+        ShellError {
             text: format!("{name}: not simulated: {what}\n"),
             status: 70,
         }
     }
 
     /// Prints an error and sets the exit status.
-    async fn show(&mut self, fault: Fault) {
+    async fn show(&mut self, fault: ShellError) {
         self.print_to(2, fault.text.as_bytes()).await;
         self.status = fault.status;
     }

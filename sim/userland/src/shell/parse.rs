@@ -823,7 +823,7 @@ impl<'a> Parser<'a> {
 
 fn plain_word(text: &str) -> Word {
     Word {
-        parts: vec![super::tree::Part::Text(text.to_owned())],
+        parts: vec![super::tree::WordPart::Text(text.to_owned())],
     }
 }
 

@@ -1,17 +1,17 @@
 //! Descriptors and redirections.
 
 use fleet::files::Errno;
-use fleet::network::Barred;
+use fleet::network::Unreachable;
 use fleet::open::{Mode, Opened, Opener};
 use fleet::stream::{Reader, Writer};
 
-use super::expand::Fault;
+use super::expand::ShellError;
 use super::parse::Dialect;
 use super::tree::{Redirection, Target, Word};
 use super::{Descriptor, Shell};
 
 /// The previous state of redirected file descriptors; `None` means closed.
-pub(super) type Saved = Vec<(u32, Option<Descriptor>)>;
+pub(super) type SavedDescriptors = Vec<(u32, Option<Descriptor>)>;
 
 impl Shell {
     /// Applies redirections. Returns the previous descriptors, for `restore`.
@@ -19,8 +19,11 @@ impl Shell {
     /// # Errors
     ///
     /// If a redirection fails, restores all descriptors and returns the error for the caller to print.
-    pub(super) async fn redirect(&mut self, redirections: &[Redirection]) -> Result<Saved, Fault> {
-        let mut saved = Saved::new();
+    pub(super) async fn redirect(
+        &mut self,
+        redirections: &[Redirection],
+    ) -> Result<SavedDescriptors, ShellError> {
+        let mut saved = SavedDescriptors::new();
         for redirection in redirections {
             if let Err(fault) = self.redirect_one(redirection, &mut saved).await {
                 self.restore(saved);
@@ -31,7 +34,7 @@ impl Shell {
     }
 
     /// Undoes `redirect`.
-    pub(super) fn restore(&mut self, saved: Saved) {
+    pub(super) fn restore(&mut self, saved: SavedDescriptors) {
         for (number, descriptor) in saved.into_iter().rev() {
             match descriptor {
                 Some(descriptor) => self.descriptors.insert(number, descriptor),
@@ -43,8 +46,8 @@ impl Shell {
     async fn redirect_one(
         &mut self,
         redirection: &Redirection,
-        saved: &mut Saved,
-    ) -> Result<(), Fault> {
+        saved: &mut SavedDescriptors,
+    ) -> Result<(), ShellError> {
         let number = redirection.descriptor;
         let descriptor = match &redirection.target {
             Target::Read(word) => self.open_to_read(word).await?,
@@ -88,7 +91,7 @@ impl Shell {
         Ok(())
     }
 
-    fn duplicate(&mut self, text: &str) -> Result<Descriptor, Fault> {
+    fn duplicate(&mut self, text: &str) -> Result<Descriptor, ShellError> {
         let Ok(number) = text.parse::<u32>() else {
             return Err(self.fail("Syntax error: Bad fd number"));
         };
@@ -107,7 +110,7 @@ impl Shell {
         }
     }
 
-    async fn open_to_read(&mut self, word: &Word) -> Result<Descriptor, Fault> {
+    async fn open_to_read(&mut self, word: &Word) -> Result<Descriptor, ShellError> {
         let name = self.expand_text(word).await?;
         let path = self.absolute(&name);
         match self.opener().read(&path) {
@@ -118,7 +121,7 @@ impl Shell {
     }
 
     /// Opens a socket for `/dev/tcp/<host>/<port>` or `/dev/udp/…`, as bash does. Returns `None` for other paths.
-    async fn connect(&mut self, name: &str) -> Option<Result<Descriptor, Fault>> {
+    async fn connect(&mut self, name: &str) -> Option<Result<Descriptor, ShellError>> {
         if self.dialect != Dialect::Bash {
             return None;
         }
@@ -127,7 +130,7 @@ impl Shell {
         let port: u16 = port.parse().ok()?;
         let opened = match protocol {
             "tcp" => {
-                let knocked = self.fleet.knock(self.host, host, port).await;
+                let knocked = self.fleet.probe_port(self.host, host, port).await;
                 knocked.map(|()| Writer::null())
             }
             "udp" => self.fleet.datagrams(self.host, host, port),
@@ -139,26 +142,26 @@ impl Shell {
                 let writer = Some(writer);
                 return Some(Ok(Descriptor { reader, writer }));
             }
-            Err(Barred::NoName) => {
+            Err(Unreachable::NoName) => {
                 let unknown = "Name or service not known";
                 format!("bash: {host}: {unknown}\nbash: {name}: Invalid argument\n")
             }
             Err(barred) => {
                 let why = match barred {
-                    Barred::Refused => "Connection refused",
-                    Barred::Silent => "Connection timed out",
-                    Barred::NoRoute | Barred::NoName => "No route to host",
+                    Unreachable::Refused => "Connection refused",
+                    Unreachable::Silent => "Connection timed out",
+                    Unreachable::NoRoute | Unreachable::NoName => "No route to host",
                 };
                 format!("bash: connect: {why}\nbash: {name}: {why}\n")
             }
         };
-        Some(Err(Fault {
+        Some(Err(ShellError {
             text: said,
             status: 1,
         }))
     }
 
-    async fn open_to_write(&mut self, word: &Word, mode: Mode) -> Result<Descriptor, Fault> {
+    async fn open_to_write(&mut self, word: &Word, mode: Mode) -> Result<Descriptor, ShellError> {
         let name = self.expand_text(word).await?;
         if let Some(connected) = self.connect(&name).await {
             return connected;
@@ -171,7 +174,7 @@ impl Shell {
         }
     }
 
-    async fn open_for_both(&mut self, word: &Word) -> Result<Descriptor, Fault> {
+    async fn open_for_both(&mut self, word: &Word) -> Result<Descriptor, ShellError> {
         let name = self.expand_text(word).await?;
         if let Some(connected) = self.connect(&name).await {
             return connected;

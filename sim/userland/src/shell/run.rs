@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use fleet::launch::{DEFAULT_PATH, find_executable};
 
 use super::builtin::{self, Builtin};
-use super::expand::Fault;
+use super::expand::ShellError;
 use super::parse::Dialect;
 use super::script::{self, Script};
 use super::tree::{Command, Redirection, Simple, Word};
@@ -229,7 +229,7 @@ impl Shell {
         }
     }
 
-    async fn end(&mut self, fault: Fault) -> Flow {
+    async fn end(&mut self, fault: ShellError) -> Flow {
         self.show(fault).await;
         Flow::Exit
     }
@@ -406,7 +406,7 @@ impl Shell {
             return flow;
         }
         let before = match function.is_some() || builtin.is_some() {
-            true => self.set_for_a_while(&assigned),
+            true => self.export_temporarily(&assigned),
             false => Ok(Vec::new()),
         };
         let before = match before {
@@ -430,7 +430,7 @@ impl Shell {
 
     /// Expands the words of a command. Arguments of the form `name=value` are not split into fields after
     /// `export`, `readonly`, `local` or `alias`.
-    async fn expand_command(&mut self, words: &[Word]) -> Result<Vec<String>, Fault> {
+    async fn expand_command(&mut self, words: &[Word]) -> Result<Vec<String>, ShellError> {
         let declares = words
             .first()
             .and_then(Word::plain)
@@ -485,7 +485,7 @@ impl Shell {
         Flow::Next
     }
 
-    async fn assign(&mut self, simple: &Simple) -> Result<Vec<(String, String)>, Fault> {
+    async fn assign(&mut self, simple: &Simple) -> Result<Vec<(String, String)>, ShellError> {
         let mut assigned = Vec::with_capacity(simple.assignments.len());
         for assignment in &simple.assignments {
             let value = self.expand_text(&assignment.value).await?;
@@ -508,10 +508,10 @@ impl Shell {
     }
 
     /// Sets and exports variables for one command. Returns their previous state, for `put_back`.
-    fn set_for_a_while(
+    fn export_temporarily(
         &mut self,
         assigned: &[(String, String)],
-    ) -> Result<Vec<(String, Option<Variable>)>, Fault> {
+    ) -> Result<Vec<(String, Option<Variable>)>, ShellError> {
         let mut before = Vec::new();
         for (name, value) in assigned {
             before.push((name.clone(), self.variables.get(name.as_str()).cloned()));
@@ -660,7 +660,7 @@ impl Shell {
         );
         match found {
             Ok(path) => Some(path),
-            Err(127) if self.fleet.takes_for_done(self.host, self.session, name) => {
+            Err(127) if self.fleet.assumes_success(self.host, self.session, name) => {
                 self.status = 0;
                 None
             }
@@ -679,7 +679,7 @@ impl Shell {
     }
 
     /// Evaluates bash's `[[ … ]]`.
-    async fn extended_test(&mut self, words: &[Word]) -> Result<bool, Fault> {
+    async fn extended_test(&mut self, words: &[Word]) -> Result<bool, ShellError> {
         let mut answer = true;
         let mut is_or = false;
         for (index, part) in words.split(|word| word.plain() == Some("&&")).enumerate() {
@@ -701,7 +701,7 @@ impl Shell {
         Ok(answer)
     }
 
-    async fn simple_test(&mut self, words: &[Word]) -> Result<bool, Fault> {
+    async fn simple_test(&mut self, words: &[Word]) -> Result<bool, ShellError> {
         if let [first, rest @ ..] = words
             && first.plain() == Some("!")
             && !rest.is_empty()

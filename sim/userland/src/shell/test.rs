@@ -5,7 +5,7 @@ use fleet::files::{Credentials, Files, Follow};
 use super::format::Style;
 
 /// The context in which an expression is evaluated.
-pub(crate) struct Probe<'a> {
+pub(crate) struct TestContext<'a> {
     pub(crate) files: &'a Files,
     /// The credentials for permission checks.
     pub(crate) who: &'a Credentials,
@@ -33,7 +33,7 @@ type Answer = Result<bool, String>;
 /// # Errors
 ///
 /// Returns the error message for an invalid expression.
-pub(crate) fn evaluate(words: &[String], probe: &Probe<'_>) -> Answer {
+pub(crate) fn evaluate(words: &[String], probe: &TestContext<'_>) -> Answer {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     if let Some(answer) = by_count(&words, probe) {
         return answer;
@@ -51,7 +51,7 @@ pub(crate) fn evaluate(words: &[String], probe: &Probe<'_>) -> Answer {
 }
 
 /// Applies the POSIX rules for up to four arguments. Returns `None` if no rule matches.
-fn by_count(words: &[&str], probe: &Probe<'_>) -> Option<Answer> {
+fn by_count(words: &[&str], probe: &TestContext<'_>) -> Option<Answer> {
     match words {
         [] => Some(Ok(false)),
         [one] => Some(Ok(!one.is_empty())),
@@ -72,7 +72,7 @@ fn by_count(words: &[&str], probe: &Probe<'_>) -> Option<Answer> {
 struct Reader<'a> {
     words: &'a [&'a str],
     at: usize,
-    probe: &'a Probe<'a>,
+    probe: &'a TestContext<'a>,
 }
 
 impl Reader<'_> {
@@ -138,7 +138,7 @@ impl Reader<'_> {
     }
 }
 
-impl Probe<'_> {
+impl TestContext<'_> {
     fn unexpected(&self, word: &str) -> String {
         match self.style {
             Style::Dash => format!("{word}: unexpected operator"),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use fleet::process::{Ended, Signal};
+use fleet::process::{ProcessExit, Signal};
 
 use super::{Context, Flow, Shell};
 
@@ -58,7 +58,7 @@ impl Shell {
     }
 
     /// Runs the `EXIT` trap. Returns the exit status and the simulated time not yet slept.
-    pub(super) async fn finish(&mut self) -> (Ended, Duration) {
+    pub(super) async fn finish(&mut self) -> (ProcessExit, Duration) {
         // Remove the trap first, so that it does not run again if it calls `exit`.
         if let Some(action) = self.traps.remove(&0)
             && !action.is_empty()
@@ -70,6 +70,6 @@ impl Shell {
                 self.status = status;
             }
         }
-        (Ended::Code(self.status), self.owed)
+        (ProcessExit::Code(self.status), self.owed)
     }
 }

@@ -117,14 +117,14 @@ pub(crate) enum Target {
 /// A word before expansion.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Word {
-    pub(crate) parts: Vec<Part>,
+    pub(crate) parts: Vec<WordPart>,
 }
 
 impl Word {
     /// Returns the text if the word is a single unquoted literal.
     pub(crate) fn plain(&self) -> Option<&str> {
         match self.parts.as_slice() {
-            [Part::Text(text)] => Some(text),
+            [WordPart::Text(text)] => Some(text),
             _ => None,
         }
     }
@@ -132,7 +132,7 @@ impl Word {
 
 /// A part of a word.
 #[derive(Debug, Clone)]
-pub(crate) enum Part {
+pub(crate) enum WordPart {
     /// Text without quotes.
     Text(String),
     /// Text in quotes.

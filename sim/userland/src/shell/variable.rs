@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::expand::Fault;
+use super::expand::ShellError;
 use super::{Dialect, Shell};
 use fleet::environment::Environment;
 
@@ -67,7 +67,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the variable is read-only.
-    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), Fault> {
+    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), ShellError> {
         self.try_set(name, value).map_err(|text| self.fail(&text))
     }
 

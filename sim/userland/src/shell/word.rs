@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use super::parse::{Dialect, Parsed, Parser};
-use super::tree::{Name, Operation, Parameter, Part, Word};
+use super::tree::{Name, Operation, Parameter, Word, WordPart};
 
 /// Returns a word that consists of one quoted literal.
 pub(super) fn quoted(text: String) -> Word {
     Word {
-        parts: vec![Part::Quoted(text)],
+        parts: vec![WordPart::Quoted(text)],
     }
 }
 
 /// Splits `name=value`. The returned flag is set for `name+=value`.
 pub(super) fn split_assignment(word: &Word, dialect: Dialect) -> Option<(String, Word, bool)> {
-    let Some(Part::Text(first)) = word.parts.first() else {
+    let Some(WordPart::Text(first)) = word.parts.first() else {
         return None;
     };
     let (name, value) = first.split_once('=')?;
@@ -27,19 +27,19 @@ pub(super) fn split_assignment(word: &Word, dialect: Dialect) -> Option<(String,
     }
     let mut parts = Vec::with_capacity(word.parts.len());
     if !value.is_empty() {
-        parts.push(Part::Text(value.to_owned()));
+        parts.push(WordPart::Text(value.to_owned()));
     }
     parts.extend(word.parts[1..].iter().cloned());
     Some((name.to_owned(), with_tildes(parts, true), appends))
 }
 
 /// Marks tilde prefixes for expansion: at the start of a word and, in an assignment, after each colon.
-fn with_tildes(parts: Vec<Part>, is_assignment: bool) -> Word {
+fn with_tildes(parts: Vec<WordPart>, is_assignment: bool) -> Word {
     let mut done = Vec::with_capacity(parts.len());
     let count = parts.len();
     for (index, part) in parts.into_iter().enumerate() {
         match part {
-            Part::Text(text) if text.contains('~') => {
+            WordPart::Text(text) if text.contains('~') => {
                 let is_last = index + 1 == count;
                 tildes_of(&text, index == 0, is_last, is_assignment, &mut done);
             }
@@ -49,7 +49,13 @@ fn with_tildes(parts: Vec<Part>, is_assignment: bool) -> Word {
     Word { parts: done }
 }
 
-fn tildes_of(text: &str, is_first: bool, is_last: bool, is_assignment: bool, done: &mut Vec<Part>) {
+fn tildes_of(
+    text: &str,
+    is_first: bool,
+    is_last: bool,
+    is_assignment: bool,
+    done: &mut Vec<WordPart>,
+) {
     let pieces: Vec<&str> = match is_assignment {
         true => text.split_inclusive(':').collect(),
         false => vec![text],
@@ -61,12 +67,12 @@ fn tildes_of(text: &str, is_first: bool, is_last: bool, is_assignment: bool, don
         // `~"user"` is not expanded, because part of the user name is quoted.
         let is_whole = end < piece.len() || (index == last && is_last);
         if starts && is_whole && (is_assignment || !piece[..end].contains(':')) {
-            done.push(Part::Tilde(piece[1..end].to_owned()));
+            done.push(WordPart::Tilde(piece[1..end].to_owned()));
             if end < piece.len() {
-                done.push(Part::Text(piece[end..].to_owned()));
+                done.push(WordPart::Text(piece[end..].to_owned()));
             }
         } else {
-            done.push(Part::Text((*piece).to_owned()));
+            done.push(WordPart::Text((*piece).to_owned()));
         }
     }
 }
@@ -99,20 +105,20 @@ impl Place {
 
 /// The parts of a word that is being read.
 #[derive(Default)]
-struct Parts(Vec<Part>);
+struct Parts(Vec<WordPart>);
 
 impl Parts {
     fn text(&mut self, text: &str) {
         match self.0.last_mut() {
-            Some(Part::Text(last)) => last.push_str(text),
-            _ => self.0.push(Part::Text(text.to_owned())),
+            Some(WordPart::Text(last)) => last.push_str(text),
+            _ => self.0.push(WordPart::Text(text.to_owned())),
         }
     }
 
     fn quoted(&mut self, text: &str) {
         match self.0.last_mut() {
-            Some(Part::Quoted(last)) => last.push_str(text),
-            _ => self.0.push(Part::Quoted(text.to_owned())),
+            Some(WordPart::Quoted(last)) => last.push_str(text),
+            _ => self.0.push(WordPart::Quoted(text.to_owned())),
         }
     }
 }
@@ -330,7 +336,7 @@ impl Parser<'_> {
                 });
             }
             self.at += 2;
-            parts.0.push(Part::Arithmetic {
+            parts.0.push(WordPart::Arithmetic {
                 body: Word { parts: body.0 },
                 is_quoted,
             });
@@ -339,20 +345,20 @@ impl Parser<'_> {
         if self.follows("(") {
             self.at += 1;
             let body = Arc::new(self.substitution()?);
-            parts.0.push(Part::Substitution { body, is_quoted });
+            parts.0.push(WordPart::Substitution { body, is_quoted });
             return Ok(());
         }
         if self.follows("{") {
             self.at += 1;
             let parameter = self.deeper(|parser| parser.braced(place))?;
-            parts.0.push(Part::Parameter(Box::new(parameter)));
+            parts.0.push(WordPart::Parameter(Box::new(parameter)));
             return Ok(());
         }
         if self.dialect == Dialect::Bash && place == Place::Plain && self.follows("'") {
             return self.ansi_quoted(parts);
         }
         match self.name() {
-            Some(name) => parts.0.push(Part::Parameter(Box::new(Parameter {
+            Some(name) => parts.0.push(WordPart::Parameter(Box::new(Parameter {
                 name,
                 operation: Operation::Plain,
                 is_quoted,
@@ -547,7 +553,7 @@ impl Parser<'_> {
         })
     }
 
-    fn backquoted(&mut self, is_quoted: bool) -> Parsed<Part> {
+    fn backquoted(&mut self, is_quoted: bool) -> Parsed<WordPart> {
         self.step('`');
         let mut text = String::new();
         loop {
@@ -570,7 +576,7 @@ impl Parser<'_> {
             }
         }
         let body = self.within(&text, 1).whole()?;
-        Ok(Part::Substitution {
+        Ok(WordPart::Substitution {
             body: Arc::new(body),
             is_quoted,
         })
@@ -585,15 +591,15 @@ fn newlines(text: &str) -> u32 {
 /// Splits a word at the first occurrence of a character in plain text.
 fn split_at(word: &Word, separator: char) -> Option<(Word, Word)> {
     for (index, part) in word.parts.iter().enumerate() {
-        let (Part::Text(text) | Part::Quoted(text)) = part else {
+        let (WordPart::Text(text) | WordPart::Quoted(text)) = part else {
             continue;
         };
         let Some((left, right)) = text.split_once(separator) else {
             continue;
         };
         let again = |text: &str| match part {
-            Part::Text(_) => Part::Text(text.to_owned()),
-            _ => Part::Quoted(text.to_owned()),
+            WordPart::Text(_) => WordPart::Text(text.to_owned()),
+            _ => WordPart::Quoted(text.to_owned()),
         };
         let mut before = word.parts[..index].to_vec();
         before.push(again(left));

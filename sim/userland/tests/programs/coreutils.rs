@@ -1,8 +1,8 @@
 //! Tests uutils and sudo-rs on Ubuntu 26.04, compared with Ubuntu 24.04.
 
-use crate::testing::{self, Ran};
+use crate::testing::{self, CommandOutput};
 
-async fn on(profile: &str, script: &str) -> Ran {
+async fn on(profile: &str, script: &str) -> CommandOutput {
     let (fleet, host) = testing::host_of(profile, |_| {});
     testing::bash(&fleet, host, script).await
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::testing::{Ran, bash, host_of};
+use crate::testing::{CommandOutput, bash, host_of};
 use fleet::host::Init;
 use fleet::{Fleet, HostId};
 
@@ -24,7 +24,7 @@ fn host() -> (Fleet, HostId) {
     host_of("ubuntu-22.04", |spec| spec.init = Init::OpenRc)
 }
 
-async fn run(fleet: &Fleet, host: HostId, script: &str) -> Ran {
+async fn run(fleet: &Fleet, host: HostId, script: &str) -> CommandOutput {
     let path = "PATH=/usr/sbin:/usr/bin:/sbin:/bin\n";
     bash(fleet, host, &format!("{path}{script}")).await
 }

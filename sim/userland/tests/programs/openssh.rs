@@ -19,7 +19,7 @@ ClientAliveInterval 15
 ";
 
 /// Writes keys and a configuration, runs the script `change`, and connects to a local `sshd`. Returns `ssh`'s result.
-async fn connect(change: &str, port: u16) -> testing::Ran {
+async fn connect(change: &str, port: u16) -> testing::CommandOutput {
     let (fleet, host) = testing::fleet();
     let key = |name: &str| key_of(1, KeyKind::Ecdsa, &[name]).unwrap();
     let mut script = "umask 077\n".to_owned();

@@ -1,8 +1,8 @@
 //! Tests the commands that report a host's status.
 
-use crate::testing::{self, Ran};
+use crate::testing::{self, CommandOutput};
 
-async fn on_ubuntu(script: &str) -> Ran {
+async fn on_ubuntu(script: &str) -> CommandOutput {
     let (fleet, host) = testing::host_of("ubuntu-22.04", |_| {});
     testing::bash(&fleet, host, script).await
 }
@@ -34,7 +34,7 @@ async fn processors_and_memory_are_those_of_proc() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_is_remembered_to_have_logged_in() {
+async fn logins_are_not_recorded() {
     let ran = on_ubuntu("lastlog -u root; lastlog -u nobody-at-all; last; lastb").await;
 
     assert!(

@@ -25,7 +25,7 @@ async fn what_comes_to_a_port_is_for_the_program() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_port_can_be_dialled_as_long_as_somebody_listens() {
+async fn a_port_can_be_dialled_while_a_process_listens() {
     let (fleet, host) = fleet();
     let script = "timeout 5 systemd-socket-activate -l 2377 -l 443 sleep 60 2>/dev/null &
         sleep 1

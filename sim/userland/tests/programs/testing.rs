@@ -11,7 +11,7 @@ use fleet::{Fleet, HostId};
 
 /// The output and exit status of a command.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Ran {
+pub(crate) struct CommandOutput {
     pub(crate) stdout: String,
     pub(crate) stderr: String,
     pub(crate) status: u8,
@@ -82,7 +82,7 @@ pub(crate) fn host_of(profile: &str, change: impl FnOnce(&mut HostSpec)) -> (Fle
 }
 
 /// Runs a script with `bash -c` on a host.
-pub(crate) async fn bash(fleet: &Fleet, host: HostId, script: &str) -> Ran {
+pub(crate) async fn bash(fleet: &Fleet, host: HostId, script: &str) -> CommandOutput {
     run_with(fleet, host, &["bash", "-c", script], "").await
 }
 
@@ -115,7 +115,12 @@ pub(crate) fn launch(fleet: &Fleet, host: HostId, words: &[&str]) -> Launch {
 }
 
 /// Runs a program to completion and captures its output.
-pub(crate) async fn run_with(fleet: &Fleet, host: HostId, words: &[&str], stdin: &str) -> Ran {
+pub(crate) async fn run_with(
+    fleet: &Fleet,
+    host: HostId,
+    words: &[&str],
+    stdin: &str,
+) -> CommandOutput {
     let (stdout, out) = pipe();
     let (stderr, err) = pipe();
     let launch = Launch {
@@ -128,7 +133,7 @@ pub(crate) async fn run_with(fleet: &Fleet, host: HostId, words: &[&str], stdin:
     let (out, err) = tokio::join!(out.read_to_end(), err.read_to_end());
     let (ended, owed) = child.wait().await;
     tokio::time::sleep(owed).await;
-    Ran {
+    CommandOutput {
         stdout: String::from_utf8_lossy(&out.unwrap()).into_owned(),
         stderr: String::from_utf8_lossy(&err.unwrap()).into_owned(),
         status: ended.status(),
@@ -136,7 +141,7 @@ pub(crate) async fn run_with(fleet: &Fleet, host: HostId, words: &[&str], stdin:
 }
 
 /// Runs a script with `sh -c` on a new host.
-pub(crate) async fn run(script: &str) -> Ran {
+pub(crate) async fn run(script: &str) -> CommandOutput {
     let (fleet, host) = fleet();
     run_with(&fleet, host, &["sh", "-c", script], "").await
 }

@@ -113,7 +113,9 @@ fn tag(call: &mut Call) -> BoxFuture<'_, Outcome> {
 fn join(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
         let request = call.text().await;
-        let (status, said) = call.ask_for_long("POST", "/swarm/join", &request).await?;
+        let (status, said) = call
+            .ask_with_long_timeout("POST", "/swarm/join", &request)
+            .await?;
         if status != 200 {
             call.complain(format!("the engine refused: {said} {status}"))
                 .await;
@@ -128,7 +130,7 @@ fn join(call: &mut Call) -> BoxFuture<'_, Outcome> {
 fn leave(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
         let (status, said) = call
-            .ask_for_long("POST", "/swarm/leave?force=1", "")
+            .ask_with_long_timeout("POST", "/swarm/leave?force=1", "")
             .await?;
         if status != 200 && !said.contains("not part of a swarm") {
             call.complain(said).await;

@@ -185,12 +185,12 @@ fn receive(call: &mut Call) -> BoxFuture<'_, Outcome> {
             Some(old) => call.say(format!("there {}", sum(&old.whole()))).await,
             None => call.say("new").await,
         }
-        if call.next_piece().await.as_deref() == Some(b"keep\n") {
+        if call.next_chunk().await.as_deref() == Some(b"keep\n") {
             call.say(format!("same {path}")).await;
             return Ok(0);
         }
-        let (mut content, mut last) = (Vec::new(), call.next_piece().await.unwrap_or_default());
-        while let Some(piece) = call.next_piece().await {
+        let (mut content, mut last) = (Vec::new(), call.next_chunk().await.unwrap_or_default());
+        while let Some(piece) = call.next_chunk().await {
             content.extend(std::mem::replace(&mut last, piece));
         }
         if content.len() as u64 != size {

@@ -3,9 +3,9 @@
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 
-use super::{Scene, adopted, converged};
+use super::{TestContext, adopted, converged};
 use crate::lab::config::NAME;
-use crate::lab::inventory::{BY_ITSELF, Compare, listed};
+use crate::lab::inventory::{Compare, VOLATILE, listed};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Host, cluster};
 use crate::recipe::host::USER;
@@ -28,54 +28,54 @@ END
     systemctl restart docker
 "#;
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let made = make_cluster(scene).await;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let made = make_cluster(test).await;
     made.context("cannot install the cluster")?;
-    let path = scene.lab.dir().join("adopted.yaml").display().to_string();
-    adopt(scene, &path).await?;
+    let path = test.lab.dir().join("adopted.yaml").display().to_string();
+    adopt(test, &path).await?;
 
-    let hosts = scene.lab.hosts.clone();
+    let hosts = test.lab.hosts.clone();
     let before = try_join_all(hosts.iter().map(engine)).await?;
-    scene.moment("before-apply").await?;
-    let launchpad = scene.launchpad()?.clone();
+    test.moment("before-apply").await?;
+    let launchpad = test.launchpad()?.clone();
     let launchpad = launchpad.env("HOST_HTTP_PROXY_PASSWORD", PASSWORD);
     launchpad.run(&["apply", "-c", &path]).await?.expect(0)?;
     for (host, (starts, files)) in hosts.iter().zip(before) {
         let after = engine(host).await?;
         let name = host.name;
-        scene.check_equal(
+        test.check_equal(
             &format!("the starts of the engine of {name}"),
             after.0,
             starts,
         );
-        scene.check_equal(
+        test.check_equal(
             &format!("the files of the engine of {name}"),
             after.1,
             files,
         );
     }
     let plan = launchpad.run(&["plan", "-c", &path]).await?;
-    scene.check_equal("the exit status of a plan after the apply", plan.code, 0);
-    converged::check(scene, MKE_VERSIONS[0]).await.map(drop)
+    test.check_equal("the exit status of a plan after the apply", plan.code, 0);
+    converged::check(test, MKE_VERSIONS[0]).await.map(drop)
 }
 
-async fn make_cluster(scene: &mut Scene) -> Result<()> {
-    adopted::install(scene).await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    let manager = scene.lab.host("m1")?.clone();
+async fn make_cluster(test: &mut TestContext) -> Result<()> {
+    adopted::install(test).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    let manager = test.lab.host("m1")?.clone();
     manager.update_node("w1", "--label-add zone=east").await?;
     let settings = SETTINGS.replace("PASSWORD", PASSWORD);
-    scene.lab.host("w1")?.sh(&settings).await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
+    test.lab.host("w1")?.sh(&settings).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
     cluster::wait_named(&manager).await
 }
 
 /// Runs `init --from-cluster`, checks the configuration written to `path`, and checks that no host has changed.
-async fn adopt(scene: &mut Scene, path: &str) -> Result<()> {
-    let hosts = scene.lab.hosts.clone();
+async fn adopt(test: &mut TestContext, path: &str) -> Result<()> {
+    let hosts = test.lab.hosts.clone();
     let before = try_join_all(hosts.iter().map(Host::inventory)).await?;
-    let manager = format!("{USER}@{}", scene.lab.host("m1")?.ip);
-    let key = scene.lab.key().display().to_string();
+    let manager = format!("{USER}@{}", test.lab.host("m1")?.ip);
+    let key = test.lab.key().display().to_string();
     let words = [
         "init",
         "--from-cluster",
@@ -86,11 +86,11 @@ async fn adopt(scene: &mut Scene, path: &str) -> Result<()> {
         NAME,
     ];
     let words = [&words[..], &["--output", path, "--force"]].concat();
-    let run = scene.launchpad()?.run(&words).await?.expect(0)?;
+    let run = test.launchpad()?.run(&words).await?.expect(0)?;
     for (host, before) in hosts.iter().zip(before) {
         let after = host.inventory().await?;
-        let differences = before.differences(&after, Compare::Writes, &[BY_ITSELF]);
-        scene.check(differences.is_empty(), || {
+        let differences = before.differences(&after, Compare::Writes, &[VOLATILE]);
+        test.check(differences.is_empty(), || {
             let list = listed(&differences).unwrap_or_default();
             format!("`init` changed {}:\n{list}", host.name)
         });
@@ -103,11 +103,11 @@ async fn adopt(scene: &mut Scene, path: &str) -> Result<()> {
         "zone: east",
         "ann:${HOST_HTTP_PROXY_PASSWORD}@",
     ] {
-        scene.check(file.contains(part), || {
+        test.check(file.contains(part), || {
             format!("the configuration lacks `{part}`:\n{file}")
         });
     }
-    scene.check(
+    test.check(
         !file.contains(PASSWORD) && !run.text().contains(PASSWORD),
         || "`init` has written the password of the proxy".to_owned(),
     );

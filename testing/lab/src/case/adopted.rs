@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 use serde_json::json;
 
-use super::{Scene, again, converged};
+use super::{TestContext, again, converged};
 use crate::lab::Host;
 use crate::lab::cluster;
 use crate::lab::config::{ADMIN, ADMIN_PASSWORD, NAME};
@@ -36,59 +36,59 @@ END
     systemctl enable --now docker
 "#;
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    install(scene).await.context("cannot install the cluster")?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    let config = scene.lab.config();
-    let path = scene.save(&config)?;
-    scene.moment("before-plan").await?;
-    let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
-    scene.check_equal("the exit status of a plan for it", plan.code, 0);
-    again::check(scene, &path).await?;
-    converged::check_name(scene, None).await?;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    install(test).await.context("cannot install the cluster")?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    let config = test.lab.config();
+    let path = test.save(&config)?;
+    test.moment("before-plan").await?;
+    let plan = test.launchpad()?.run(&["plan", "-c", &path]).await?;
+    test.check_equal("the exit status of a plan for it", plan.code, 0);
+    again::check(test, &path).await?;
+    converged::check_name(test, None).await?;
 
-    let worker = scene.lab.host("w1")?.clone();
+    let worker = test.lab.host("w1")?.clone();
     let changed = config
         .clone()
         .with_host(&worker, "mcrConfig", json!({ "debug": true }));
-    let path = scene.save(&changed)?;
-    let run = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+    let path = test.save(&changed)?;
+    let run = test.launchpad()?.run(&["apply", "-c", &path]).await?;
     run.expect(0)?;
     // The first change records the cluster name.
-    converged::check_name(scene, Some(NAME)).await?;
+    converged::check_name(test, Some(NAME)).await?;
     let settings = worker.sh("cat /etc/docker/daemon.json").await?.stdout;
     for key in ["max-size", "debug"] {
-        scene.check(settings.contains(key), || {
+        test.check(settings.contains(key), || {
             format!("the settings of the engine lack `{key}` after a change: {settings}")
         });
     }
 
     for (prune, wanted) in [(false, "there"), (true, "gone")] {
-        let path = scene.save(&config.clone().with("/spec/mcr/prune", json!(prune)))?;
-        let launchpad = scene.launchpad()?;
+        let path = test.save(&config.clone().with("/spec/mcr/prune", json!(prune)))?;
+        let launchpad = test.launchpad()?;
         let reset = launchpad.run(&["reset", "--force", "-c", &path]).await?;
         reset.expect(0)?;
-        for host in scene.lab.hosts.clone() {
+        for host in test.lab.hosts.clone() {
             let script = "if [ -e /var/lib/containerd ] || dpkg-query -W -f '${db:Status-Abbrev}' \
                           containerd.io 2>/dev/null | grep -q ^ii; then echo there; else echo gone; fi";
             let found = host.sh(script).await?;
             let what = format!("containerd of {} after a reset, prune: {prune}", host.name);
-            scene.check_equal(&what, found.text(), wanted);
+            test.check_equal(&what, found.text(), wanted);
         }
     }
 
-    let path = scene.save(&config)?;
-    let run = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+    let path = test.save(&config)?;
+    let run = test.launchpad()?.run(&["apply", "-c", &path]).await?;
     run.expect(0)?;
-    converged::check(scene, MKE_VERSIONS[0]).await.map(drop)
+    converged::check(test, MKE_VERSIONS[0]).await.map(drop)
 }
 
 /// Installs the cluster with the commands of the Go Launchpad, joining one host at a time.
-pub(super) async fn install(scene: &Scene) -> Result<()> {
-    let hosts = scene.lab.hosts.clone();
+pub(super) async fn install(test: &TestContext) -> Result<()> {
+    let hosts = test.lab.hosts.clone();
     let engine = ENGINE.replace("CHANNEL", OLD_CHANNEL);
     try_join_all(hosts.iter().map(|host| host.sh(&engine))).await?;
-    let leader = scene.lab.host("m1")?;
+    let leader = test.lab.host("m1")?;
     let sans = hosts.iter().filter(|host| host.name.is_manager());
     let sans: Vec<String> = sans.map(|host| host.ip.to_string()).collect();
     let flags: String = sans.iter().map(|name| format!(" --san={name}")).collect();

@@ -5,19 +5,19 @@ use std::time::Instant;
 use anyhow::Result;
 use futures_util::future::try_join_all;
 
-use super::Scene;
+use super::TestContext;
 use crate::lab::cluster;
-use crate::lab::inventory::{BY_ITSELF, Compare, listed};
-use crate::talk::seconds;
+use crate::lab::inventory::{Compare, VOLATILE, listed};
+use crate::progress::seconds;
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let config = scene.save(&scene.lab.config())?;
-    check(scene, &config).await
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let config = test.save(&test.lab.config())?;
+    check(test, &config).await
 }
 
 /// Applies `config` to a cluster that already matches it, and checks that nothing changes.
-pub(super) async fn check(scene: &mut Scene, config: &str) -> Result<()> {
-    let hosts = scene.lab.hosts.clone();
+pub(super) async fn check(test: &mut TestContext, config: &str) -> Result<()> {
+    let hosts = test.lab.hosts.clone();
     if let Some(manager) = hosts.first() {
         cluster::wait_named(manager).await?;
     }
@@ -25,27 +25,26 @@ pub(super) async fn check(scene: &mut Scene, config: &str) -> Result<()> {
     let counted = try_join_all(hosts.iter().map(|host| host.ssh_count())).await?;
 
     let started = Instant::now();
-    scene
-        .launchpad()?
+    test.launchpad()?
         .run(&["apply", "-c", config])
         .await?
         .expect(0)?;
     let took = started.elapsed();
-    scene.moment("after-second-apply").await?;
+    test.moment("after-second-apply").await?;
 
     let counts = try_join_all(hosts.iter().map(|host| host.ssh_count())).await?;
     let after = try_join_all(hosts.iter().map(|host| host.inventory())).await?;
     let mut commands = Vec::new();
     for (index, host) in hosts.iter().enumerate() {
-        let differences = before[index].differences(&after[index], Compare::Writes, &[BY_ITSELF]);
-        scene.check(differences.is_empty(), || {
+        let differences = before[index].differences(&after[index], Compare::Writes, &[VOLATILE]);
+        test.check(differences.is_empty(), || {
             let list = listed(&differences).unwrap_or_default();
             format!("an apply with nothing to do changed {}:\n{list}", host.name)
         });
         commands.push(counts[index].since(counted[index]).commands);
     }
     let shown: Vec<String> = commands.iter().map(ToString::to_string).collect();
-    scene.say(format!(
+    test.say(format!(
         "an apply with nothing to do took {} and {} commands over ssh",
         seconds(took),
         shown.join(" ")
@@ -53,16 +52,16 @@ pub(super) async fn check(scene: &mut Scene, config: &str) -> Result<()> {
     // One script per host, plus at most one command to read the cluster's CA from a manager.
     let total: usize = commands.iter().sum();
     let most = commands.iter().copied().max().unwrap_or_default();
-    scene.check(most <= 2 && total <= hosts.len() + 1, || {
+    test.check(most <= 2 && total <= hosts.len() + 1, || {
         format!(
             "an apply with nothing to do sent {} commands",
             shown.join(" ")
         )
     });
-    scene.check(commands.iter().all(|count| *count >= 1), || {
+    test.check(commands.iter().all(|count| *count >= 1), || {
         format!("a host was not asked at all: {} commands", shown.join(" "))
     });
-    let plan = scene.launchpad()?.run(&["plan", "-c", config]).await?;
-    scene.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
+    let plan = test.launchpad()?.run(&["plan", "-c", config]).await?;
+    test.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
     Ok(())
 }

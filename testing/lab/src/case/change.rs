@@ -7,11 +7,11 @@ use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 use serde_json::json;
 
-use super::{Scene, converged};
-use crate::https::Trust;
+use super::{TestContext, converged};
+use crate::https::TrustedCa;
 use crate::lab::cluster::{self, HealthWatch};
 use crate::lab::config::literal;
-use crate::lab::inventory::{BY_ITSELF, Compare, Ignored, Inventory, ignored, listed};
+use crate::lab::inventory::{Compare, IgnoreRule, Inventory, VOLATILE, ignored, listed};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Config, Flavour, Host};
 
@@ -25,7 +25,7 @@ const PROXY: (&str, &str) = ("NO_PROXY", "10.77.0.0/16,*.lab");
 const NOTE: (&str, &str) = ("LAB_NOTE", "two words * and $HOME");
 
 /// Inventory entries that change when other nodes do.
-const OF_OTHERS: &[Ignored] = &[
+const OF_OTHERS: &[IgnoreRule] = &[
     ignored("node", "*", "managers see every node of the cluster"),
     ignored(
         "rule",
@@ -34,14 +34,14 @@ const OF_OTHERS: &[Ignored] = &[
     ),
 ];
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let plain = scene.lab.config();
-    let manager = quiet_manager(scene).await?;
-    let worker = scene.lab.host(WORKER)?.clone();
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let plain = test.lab.config();
+    let manager = quiet_manager(test).await?;
+    let worker = test.lab.host(WORKER)?.clone();
     let ca = cluster::ca(&manager, MKE_VERSIONS[0]).await?;
 
-    scene.lab.add_hosts(&[NEW.parse()?], Flavour::Bare).await?;
-    let grown = scene.lab.config();
+    test.lab.add_hosts(&[NEW.parse()?], Flavour::Bare).await?;
+    let grown = test.lab.config();
     let changed = grown
         .clone()
         .with_host(&manager, "mcrConfig", json!({ "debug": true }))
@@ -51,29 +51,29 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
             "environment",
             json!({ PROXY.0: PROXY.1, NOTE.0: literal(NOTE.1) }),
         );
-    scene.check(plain != grown && grown != changed, || {
+    test.check(plain != grown && grown != changed, || {
         "the configurations are equal".to_owned()
     });
     let by_hand = "--label-add site.rack=7";
     manager.update_node(WORKER, by_hand).await?;
-    scene.moment("before-change").await?;
+    test.moment("before-change").await?;
     let touched = [manager.clone(), worker.clone()];
-    apply(scene, &changed, &touched, &ca).await?;
-    scene.moment("after-change").await?;
-    check_changed(scene, &manager, &worker).await?;
-    check_labels(scene, &manager, &["site.rack=7", "site.zone=east"]).await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
+    apply(test, &changed, &touched, &ca).await?;
+    test.moment("after-change").await?;
+    check_changed(test, &manager, &worker).await?;
+    check_labels(test, &manager, &["site.rack=7", "site.zone=east"]).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
 
-    apply(scene, &grown, &touched, &ca).await?;
-    check_taken_back(scene, &manager, &worker).await?;
-    check_labels(scene, &manager, &["site.rack=7"]).await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
+    apply(test, &grown, &touched, &ca).await?;
+    check_taken_back(test, &manager, &worker).await?;
+    check_labels(test, &manager, &["site.rack=7"]).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
     Ok(())
 }
 
 /// Returns a manager that does not lead the swarm, so that its restart starts no election.
-async fn quiet_manager(scene: &Scene) -> Result<Host> {
-    let managers = scene.lab.managers();
+async fn quiet_manager(test: &TestContext) -> Result<Host> {
+    let managers = test.lab.managers();
     let nodes = cluster::nodes(managers[0]).await?;
     let is_leader = |host: &Host| {
         nodes
@@ -85,9 +85,14 @@ async fn quiet_manager(scene: &Scene) -> Result<Host> {
 }
 
 /// Applies `config`, and checks that the engines of `touched` restart once and the other hosts are unaffected.
-async fn apply(scene: &mut Scene, config: &Config, touched: &[Host], ca: &Trust) -> Result<()> {
+async fn apply(
+    test: &mut TestContext,
+    config: &Config,
+    touched: &[Host],
+    ca: &TrustedCa,
+) -> Result<()> {
     let is_touched = |host: &Host| touched.iter().any(|one| one.name == host.name);
-    let hosts: Vec<Host> = scene
+    let hosts: Vec<Host> = test
         .lab
         .hosts
         .iter()
@@ -108,14 +113,14 @@ async fn apply(scene: &mut Scene, config: &Config, touched: &[Host], ca: &Trust)
         .collect();
     let health = HealthWatch::start(&managers, ca);
 
-    let path = scene.save(config)?;
-    let run = scene.launchpad()?.run(&["apply", "-c", &path]).await;
+    let path = test.save(config)?;
+    let run = test.launchpad()?.run(&["apply", "-c", &path]).await;
     let health = health.stop().await?;
     run?.expect(0)?;
-    scene.moment("before-comparing").await?;
+    test.moment("before-comparing").await?;
 
     for watched in health {
-        scene.check(watched.bad.is_empty() && watched.good > 0, || {
+        test.check(watched.bad.is_empty() && watched.good > 0, || {
             format!(
                 "the API of {} answered {} times and failed: {:?}",
                 watched.host, watched.good, watched.bad
@@ -125,9 +130,9 @@ async fn apply(scene: &mut Scene, config: &Config, touched: &[Host], ca: &Trust)
     let after = inventories(&others).await?;
     for host in &others {
         let name = host.name.to_string();
-        let allowed = [BY_ITSELF, OF_OTHERS];
+        let allowed = [VOLATILE, OF_OTHERS];
         let differences = before[&name].differences(&after[&name], Compare::Writes, &allowed);
-        scene.check(differences.is_empty(), || {
+        test.check(differences.is_empty(), || {
             let list = listed(&differences).unwrap_or_default();
             format!("{name} was not to be touched:\n{list}")
         });
@@ -137,7 +142,7 @@ async fn apply(scene: &mut Scene, config: &Config, touched: &[Host], ca: &Trust)
         let name = host.name.to_string();
         let wanted = usize::from(is_touched(host));
         let restarts = added[&name] - starts[&name];
-        scene.check_equal(&format!("engine starts on {name}"), restarts, wanted);
+        test.check_equal(&format!("engine starts on {name}"), restarts, wanted);
     }
     Ok(())
 }
@@ -162,44 +167,44 @@ async fn engine_starts(hosts: &[Host]) -> Result<BTreeMap<String, usize>> {
     .map(|pairs| pairs.into_iter().collect())
 }
 
-async fn check_changed(scene: &mut Scene, manager: &Host, worker: &Host) -> Result<()> {
+async fn check_changed(test: &mut TestContext, manager: &Host, worker: &Host) -> Result<()> {
     let debug = manager
         .exec(["docker", "info", "--format", "{{.Debug}}"])
         .run()
         .await?;
-    scene.check_equal("the engine's debug mode", debug.text(), "true");
+    test.check_equal("the engine's debug mode", debug.text(), "true");
     let login = worker.ssh(&["env"]).run().await?.stdout;
     for (name, value) in [PROXY, NOTE] {
         let line = format!("{name}={value}");
-        scene.check(login.lines().any(|found| found == line), || {
+        test.check(login.lines().any(|found| found == line), || {
             format!("a new login on {} does not see `{line}`", worker.name)
         });
     }
     let engine = engine_environment(worker).await?;
     let line = format!("{}={}", PROXY.0, PROXY.1);
-    scene.check(engine.lines().any(|found| found == line), || {
+    test.check(engine.lines().any(|found| found == line), || {
         format!("the engine of {} runs without `{line}`", worker.name)
     });
     Ok(())
 }
 
 /// Compares the labels of the worker's node that begin with `site.`.
-async fn check_labels(scene: &mut Scene, manager: &Host, wanted: &[&str]) -> Result<()> {
+async fn check_labels(test: &mut TestContext, manager: &Host, wanted: &[&str]) -> Result<()> {
     let format = "{{range $key, $value := .Spec.Labels}}{{$key}}={{$value}} {{end}}";
     let inspect = ["docker", "node", "inspect", "--format", format, WORKER];
     let all = manager.exec(inspect).run().await?.stdout;
     let labels = all.split(' ').filter(|label| label.starts_with("site."));
     let labels: Vec<&str> = labels.collect();
-    scene.check_equal("the labels of the worker", labels.as_slice(), wanted);
+    test.check_equal("the labels of the worker", labels.as_slice(), wanted);
     Ok(())
 }
 
-async fn check_taken_back(scene: &mut Scene, manager: &Host, worker: &Host) -> Result<()> {
+async fn check_taken_back(test: &mut TestContext, manager: &Host, worker: &Host) -> Result<()> {
     let debug = manager
         .exec(["docker", "info", "--format", "{{.Debug}}"])
         .run()
         .await?;
-    scene.check_equal(
+    test.check_equal(
         "the engine's debug mode after its key is gone",
         debug.text(),
         "false",
@@ -209,7 +214,7 @@ async fn check_taken_back(scene: &mut Scene, manager: &Host, worker: &Host) -> R
         .finish()
         .await?
         .stdout;
-    scene.check(!file.contains("debug"), || {
+    test.check(!file.contains("debug"), || {
         format!("daemon.json still has the key: {file}")
     });
     let login = worker.ssh(&["env"]).run().await?.stdout;
@@ -217,10 +222,10 @@ async fn check_taken_back(scene: &mut Scene, manager: &Host, worker: &Host) -> R
     for (name, _) in [PROXY, NOTE] {
         let start = format!("{name}=");
         let is_left = |text: &str| text.lines().any(|line| line.starts_with(&start));
-        scene.check(!is_left(&login), || {
+        test.check(!is_left(&login), || {
             format!("a new login still sees {name}")
         });
-        scene.check(!is_left(&engine), || format!("the engine still has {name}"));
+        test.check(!is_left(&engine), || format!("the engine still has {name}"));
     }
     Ok(())
 }

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::Scene;
-use crate::https::Trust;
+use super::TestContext;
+use crate::https::TrustedCa;
 use crate::lab::Host;
 use crate::lab::cluster::{self, SANS};
 
@@ -23,26 +23,26 @@ const HEALTHY: Duration = Duration::from_secs(60);
 const KNOWN: Duration = Duration::from_secs(30);
 
 /// Checks nodes, roles, labels, certificates, health, and the engines of all hosts.
-pub(crate) async fn check(scene: &mut Scene, version: &str) -> Result<Trust> {
-    let hosts = scene.lab.hosts.clone();
-    let ca = check_hosts(scene, &hosts, "", version).await?;
-    check_repositories(scene, &hosts, 1).await?;
+pub(crate) async fn check(test: &mut TestContext, version: &str) -> Result<TrustedCa> {
+    let hosts = test.lab.hosts.clone();
+    let ca = check_hosts(test, &hosts, "", version).await?;
+    check_repositories(test, &hosts, 1).await?;
     Ok(ca)
 }
 
 /// Checks the name of the cluster that every manager has recorded; workers have none.
-pub(crate) async fn check_name(scene: &mut Scene, name: Option<&str>) -> Result<()> {
-    for node in cluster::nodes(scene.lab.managers()[0]).await? {
+pub(crate) async fn check_name(test: &mut TestContext, name: Option<&str>) -> Result<()> {
+    for node in cluster::nodes(test.lab.managers()[0]).await? {
         let what = format!("label {CLUSTER} of {}", node.hostname);
         let found = node.labels.get(CLUSTER).map(String::as_str);
-        scene.check_equal(&what, found, name.filter(|_| node.role == "manager"));
+        test.check_equal(&what, found, name.filter(|_| node.role == "manager"));
     }
     Ok(())
 }
 
 /// Checks that each host has `wanted` Mirantis repository files.
 pub(crate) async fn check_repositories(
-    scene: &mut Scene,
+    test: &mut TestContext,
     hosts: &[Host],
     wanted: usize,
 ) -> Result<()> {
@@ -52,30 +52,35 @@ pub(crate) async fn check_repositories(
     for host in hosts {
         let found = host.sh(&script).await?;
         let what = format!("the repositories of the product on {}", host.name);
-        scene.check_equal(&what, found.text(), &wanted.to_string());
+        test.check_equal(&what, found.text(), &wanted.to_string());
     }
     Ok(())
 }
 
 /// Checks the nodes, the API and the engines of `hosts`. `domain` is the suffix of their host names.
 pub(crate) async fn check_hosts(
-    scene: &mut Scene,
+    test: &mut TestContext,
     hosts: &[Host],
     domain: &str,
     version: &str,
-) -> Result<Trust> {
+) -> Result<TrustedCa> {
     let managers: Vec<&Host> = hosts.iter().filter(|host| host.name.is_manager()).collect();
-    check_nodes(scene, hosts, domain, managers[0]).await?;
+    check_nodes(test, hosts, domain, managers[0]).await?;
     let ca = cluster::ca(managers[0], version).await?;
     // Connecting by IP address also verifies that each certificate covers it and is signed by the cluster's CA.
     cluster::wait_healthy(&managers, &ca, HEALTHY).await?;
     for host in hosts {
-        check_engine(scene, host, version).await?;
+        check_engine(test, host, version).await?;
     }
     Ok(ca)
 }
 
-async fn check_nodes(scene: &mut Scene, hosts: &[Host], domain: &str, leader: &Host) -> Result<()> {
+async fn check_nodes(
+    test: &mut TestContext,
+    hosts: &[Host],
+    domain: &str,
+    leader: &Host,
+) -> Result<()> {
     let started = Instant::now();
     let nodes = loop {
         let nodes = cluster::nodes(leader).await?;
@@ -106,7 +111,7 @@ async fn check_nodes(scene: &mut Scene, hosts: &[Host], domain: &str, leader: &H
         })
         .collect();
     wanted.sort();
-    scene.check_equal("the nodes of the swarm", found, wanted);
+    test.check_equal("the nodes of the swarm", found, wanted);
     let addresses: BTreeSet<String> = hosts
         .iter()
         .filter(|host| host.name.is_manager())
@@ -114,7 +119,7 @@ async fn check_nodes(scene: &mut Scene, hosts: &[Host], domain: &str, leader: &H
         .collect();
     for node in nodes {
         let managed = node.labels.get(MANAGED).map(String::as_str);
-        scene.check_equal(
+        test.check_equal(
             &format!("label {MANAGED} of {}", node.hostname),
             managed,
             Some("true"),
@@ -124,12 +129,12 @@ async fn check_nodes(scene: &mut Scene, hosts: &[Host], domain: &str, leader: &H
         if let Some(sans) = &mut sans {
             sans.remove(&node.hostname);
             // Existing SANs are kept, including the addresses of lost managers.
-            for lost in &scene.lab.lost {
+            for lost in &test.lab.lost {
                 sans.remove(&lost.ip.to_string());
             }
         }
         let wanted = (node.role == "manager").then(|| addresses.clone());
-        scene.check_equal(&format!("label {SANS} of {}", node.hostname), sans, wanted);
+        test.check_equal(&format!("label {SANS} of {}", node.hostname), sans, wanted);
     }
     Ok(())
 }
@@ -139,7 +144,7 @@ fn names(list: &str) -> BTreeSet<String> {
 }
 
 /// Checks that the MCR packages are installed, that the engine is enabled and active, and that MKE's proxy runs.
-async fn check_engine(scene: &mut Scene, host: &Host, version: &str) -> Result<()> {
+async fn check_engine(test: &mut TestContext, host: &Host, version: &str) -> Result<()> {
     let script = r#"
         if command -v dpkg-query >/dev/null; then
             dpkg-query -W -f '${Package} ${db:Status-Abbrev}\n' docker-ee docker-ee-cli containerd.io
@@ -159,10 +164,10 @@ async fn check_engine(scene: &mut Scene, host: &Host, version: &str) -> Result<(
         "active",
         "active",
     ];
-    scene.check_equal(&format!("the engine of {}", host.name), lines, wanted);
+    test.check_equal(&format!("the engine of {}", host.name), lines, wanted);
     let wanted = format!("mirantis/ucp-proxy:{version} true");
     let proxy = wait_proxy(host, &wanted).await?;
-    scene.check_equal(
+    test.check_equal(
         &format!("container ucp-proxy of {}", host.name),
         proxy,
         wanted,
@@ -197,10 +202,10 @@ async fn wait_proxy(host: &Host, wanted: &str) -> Result<String> {
 }
 
 /// Checks that a run left no temporary file, lock, package manager process or half-installed package.
-pub(crate) async fn check_clean(scene: &mut Scene, when: &str) -> Result<()> {
-    for host in scene.lab.hosts.clone() {
+pub(crate) async fn check_clean(test: &mut TestContext, when: &str) -> Result<()> {
+    for host in test.lab.hosts.clone() {
         let left = leftovers(&host).await?;
-        scene.check(left.is_empty(), || {
+        test.check(left.is_empty(), || {
             format!("{when}, {} has left on it: {left}", host.name)
         });
     }

@@ -12,7 +12,7 @@ use crate::lab::Lab;
 pub(crate) struct Fault {
     pub(crate) name: &'static str,
     pub(crate) case: &'static str,
-    /// The injection point, as passed to `Scene::moment`.
+    /// The injection point, as passed to `TestContext::moment`.
     pub(crate) moment: &'static str,
     /// A one-line description.
     pub(crate) about: &'static str,

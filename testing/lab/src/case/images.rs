@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-use super::Scene;
+use super::TestContext;
 use crate::lab::PREFIX;
 
 /// The size of the archive in MB.
@@ -17,39 +17,39 @@ const SAVE: &str = "cd /var/tmp && head -c 100000000 /dev/urandom >blob && tar c
 const LEFT: &str =
     "ls -d /run/launchpad-ima* 2>/dev/null; pgrep -f '[l]aunchpad-images|[d]ocker save'; :";
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let images = scene.lab.dir().join("images");
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let images = test.lab.dir().join("images");
     std::fs::create_dir_all(&images).context("cannot create a directory for images")?;
     let images = images.display().to_string();
-    let path = scene.save(&scene.lab.config())?;
-    scene.lab.host("m1")?.sh(SAVE).await?;
+    let path = test.save(&test.lab.config())?;
+    test.lab.host("m1")?.sh(SAVE).await?;
     let target = format!("{images}/all.tar");
     let download = ["download", "-c", &path, "--target", "10.77.1.1"];
     let download = [&download[..], &["/var/tmp/all.tar", &target]].concat();
-    scene.launchpad()?.run(&download).await?.expect(0)?;
-    let hosts = scene.lab.hosts.clone();
-    let config = hosts.iter().fold(scene.lab.config(), |config, host| {
+    test.launchpad()?.run(&download).await?.expect(0)?;
+    let hosts = test.lab.hosts.clone();
+    let config = hosts.iter().fold(test.lab.config(), |config, host| {
         config.with_host(host, "imageDir", Value::from(images.as_str()))
     });
-    let path = scene.save(&config)?;
-    scene.moment("before-apply").await?;
+    let path = test.save(&config)?;
+    test.moment("before-apply").await?;
     let before = sent()?;
 
-    let applied = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+    let applied = test.launchpad()?.run(&["apply", "-c", &path]).await?;
 
     let sent = (sent()? - before) / 1_000_000;
     applied.expect(0)?;
-    scene.say(format!("{sent} MB were sent to {} hosts", hosts.len()));
-    scene.check(sent <= SIZE * 12 / 10, || {
+    test.say(format!("{sent} MB were sent to {} hosts", hosts.len()));
+    test.check(sent <= SIZE * 12 / 10, || {
         format!("an archive of {SIZE} MB was sent more than once: {sent} MB")
     });
     for host in hosts {
         let id = host.sh("docker image ls -q lab/big:1").await?;
-        scene.check(!id.text().is_empty(), || {
+        test.check(!id.text().is_empty(), || {
             format!("the image is not on {}", host.name)
         });
         let left = host.sh(LEFT).await?;
-        scene.check_equal(&format!("left on {}", host.name), left.text(), "");
+        test.check_equal(&format!("left on {}", host.name), left.text(), "");
     }
     Ok(())
 }

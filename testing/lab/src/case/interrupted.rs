@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::{Scene, converged};
+use super::{TestContext, converged};
 use crate::lab::Host;
 use crate::lab::launchpad::{Run, Running};
 use crate::lab::services::MKE_VERSIONS;
@@ -55,33 +55,33 @@ struct Point {
     seen: &'static str,
 }
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let path = scene.save(&scene.lab.config())?;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let path = test.save(&test.lab.config())?;
     for point in POINTS {
-        interrupt(scene, &path, point)
+        interrupt(test, &path, point)
             .await
             .with_context(|| point.name.to_owned())?;
     }
-    take_up(scene, &path).await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    converged::check_clean(scene, "after all interruptions").await?;
-    two_at_once(scene).await
+    take_up(test, &path).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    converged::check_clean(test, "after all interruptions").await?;
+    two_at_once(test).await
 }
 
 /// Sends SIGINT at `point`, and checks for leftovers.
-async fn interrupt(scene: &mut Scene, path: &str, point: &Point) -> Result<()> {
-    let host = scene.lab.host(point.host)?.clone();
-    let mut running = scene.launchpad()?.start(&["apply", "-c", path])?;
+async fn interrupt(test: &mut TestContext, path: &str, point: &Point) -> Result<()> {
+    let host = test.lab.host(point.host)?.clone();
+    let mut running = test.launchpad()?.start(&["apply", "-c", path])?;
     running.until(wait_for(&host, point.seen)).await?;
     running.signal(Signal::INT)?;
     let run = running.finish(END).await?;
-    scene.check_equal(
+    test.check_equal(
         &format!("the exit status {}", point.name),
         run.code,
         INTERRUPTED,
     );
-    scene.moment("after-interrupt").await?;
-    converged::check_clean(scene, &format!("after Ctrl-C {}", point.name)).await
+    test.moment("after-interrupt").await?;
+    converged::check_clean(test, &format!("after Ctrl-C {}", point.name)).await
 }
 
 /// Waits until a command on a host succeeds.
@@ -92,30 +92,29 @@ pub(super) async fn wait_for(host: &Host, seen: &str) -> Result<()> {
 }
 
 /// Kills one run and disconnects another while the installer is paused. A third run must then succeed.
-async fn take_up(scene: &mut Scene, path: &str) -> Result<()> {
-    let leader = scene.lab.host("m1")?.clone();
+async fn take_up(test: &mut TestContext, path: &str) -> Result<()> {
+    let leader = test.lab.host("m1")?.clone();
     let held = installer(&leader).await?;
     let since = leader.exec(["date", "+%s.%N"]).run().await?;
-    scene.moment("held").await?;
+    test.moment("held").await?;
 
-    let mut running = follow(scene, &leader, path).await?;
+    let mut running = follow(test, &leader, path).await?;
     running.signal(Signal::KILL)?;
     running.finish(END).await?;
     // Wait for sshd to close the killed run's session, so that any later session belongs to the next run.
     let quiet = wait_for(&leader, "! pgrep -f '^sshd: lab@'").await;
     quiet.context("the session of a killed run goes on")?;
-    running = follow(scene, &leader, path).await?;
+    running = follow(test, &leader, path).await?;
     leader.kill_ssh_sessions().await?;
     leader
         .exec(["docker", "unpause", BOOTSTRAPPER])
         .finish()
         .await?;
     let cut = running.finish(REACH).await?;
-    scene.check(cut.code == 0 || cut.code == 1, || {
+    test.check(cut.code == 0 || cut.code == 1, || {
         format!("a cut run ended with {}", cut.code)
     });
-    scene
-        .launchpad()?
+    test.launchpad()?
         .run(&["apply", "-c", path])
         .await?
         .expect(0)?;
@@ -127,14 +126,14 @@ async fn take_up(scene: &mut Scene, path: &str) -> Result<()> {
         .run()
         .await?;
     if let Err(problem) = one_installer(&events.stdout, &held) {
-        scene.problem(problem);
+        test.problem(problem);
     }
     Ok(())
 }
 
 /// Starts an `apply`, and waits until it follows the existing installer.
-async fn follow(scene: &Scene, leader: &Host, path: &str) -> Result<Running> {
-    let mut running = scene.launchpad()?.start(&["apply", "-c", path])?;
+async fn follow(test: &TestContext, leader: &Host, path: &str) -> Result<Running> {
+    let mut running = test.launchpad()?.start(&["apply", "-c", path])?;
     let seen =
         "pgrep -f '^sshd: lab@' && pgrep -f 'docker (container )?(logs|wait|attach)( .*)? ucp'";
     running
@@ -176,25 +175,25 @@ fn one_installer(events: &str, held: &str) -> Result<(), String> {
 }
 
 /// Starts two identical runs at once. The change is applied once, and a run that fails names the lock holder.
-async fn two_at_once(scene: &mut Scene) -> Result<()> {
-    let worker = scene.lab.host("w1")?.clone();
+async fn two_at_once(test: &mut TestContext) -> Result<()> {
+    let worker = test.lab.host("w1")?.clone();
     let environment = json!({ "NO_PROXY": "10.77.0.0/16" });
-    let path = scene.save(
-        &scene
+    let path = test.save(
+        &test
             .lab
             .config()
             .with_host(&worker, "environment", environment),
     )?;
     let before = worker.engine_starts().await?;
-    let start = || scene.launchpad()?.start(&["apply", "-c", &path]);
+    let start = || test.launchpad()?.start(&["apply", "-c", &path]);
     let (one, two) = (start()?, start()?);
     let (one, two) = tokio::try_join!(one.finish(REACH), two.finish(REACH))?;
     let starts = worker.engine_starts().await? - before;
-    scene.check_equal("engine starts on w1 after two applies at once", starts, 1);
+    test.check_equal("engine starts on w1 after two applies at once", starts, 1);
     if let Err(problem) = one_waits(&one, &two, &machine_name()?) {
-        scene.problem(problem);
+        test.problem(problem);
     }
-    converged::check_clean(scene, "after two applies at once").await
+    converged::check_clean(test, "after two applies at once").await
 }
 
 /// Checks that at least one run succeeded, and that the other succeeded or named the lock holder.

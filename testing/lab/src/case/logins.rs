@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 
-use super::refusal::{Before, Refusal, refused};
-use super::{Scene, converged};
+use super::refusal::{Baseline, ExpectedRefusal, refused};
+use super::{TestContext, converged};
 use crate::lab::Host;
 use crate::lab::services::MKE_VERSIONS;
 
@@ -77,31 +77,30 @@ const FIRST_LOOK: Duration = Duration::from_secs(20);
 /// How long an sshd may take to listen again.
 const BACK: Duration = Duration::from_secs(30);
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    set_up(scene).await?;
-    let path = scene.save(&scene.lab.config())?;
-    no_shell(scene, &path).await?;
-    no_privilege(scene, &path).await?;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    set_up(test).await?;
+    let path = test.save(&test.lab.config())?;
+    no_shell(test, &path).await?;
+    no_privilege(test, &path).await?;
 
-    let before = Before::of(&scene.lab.hosts).await?;
-    let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
-    scene.check_equal("the exit status of a plan", plan.code, 3);
-    before.check_unchanged(scene, "in a plan").await?;
-    scene
-        .launchpad()?
+    let before = Baseline::of(&test.lab.hosts).await?;
+    let plan = test.launchpad()?.run(&["plan", "-c", &path]).await?;
+    test.check_equal("the exit status of a plan", plan.code, 3);
+    before.check_unchanged(test, "in a plan").await?;
+    test.launchpad()?
         .run(&["apply", "-c", &path])
         .await?
         .expect(0)?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    converged::check_clean(scene, "after an apply").await?;
-    let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
-    scene.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    converged::check_clean(test, "after an apply").await?;
+    let plan = test.launchpad()?.run(&["plan", "-c", &path]).await?;
+    test.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
     Ok(())
 }
 
 /// Configures the login environments, and verifies them.
-async fn set_up(scene: &mut Scene) -> Result<()> {
-    let lab = &scene.lab;
+async fn set_up(test: &mut TestContext) -> Result<()> {
+    let lab = &test.lab;
     let found = try_join_all(LOGINS.iter().map(|login| async move {
         let host = lab.host(login.host)?;
         let Login {
@@ -134,8 +133,8 @@ async fn set_up(scene: &mut Scene) -> Result<()> {
     .context("the hosts cannot be made strange")?;
     for (login, (limit, greeting)) in LOGINS.iter().zip(found) {
         let wanted = format!("maxsessions {}", login.sessions);
-        scene.check_equal(&format!("the sshd of {}", login.host), limit, wanted);
-        scene.check(greeting.contains("greets"), || {
+        test.check_equal(&format!("the sshd of {}", login.host), limit, wanted);
+        test.check(greeting.contains("greets"), || {
             format!("the shell of {} does not greet: {greeting}", login.host)
         });
     }
@@ -143,11 +142,11 @@ async fn set_up(scene: &mut Scene) -> Result<()> {
 }
 
 /// Checks the error for a user whose shell is `nologin`.
-async fn no_shell(scene: &mut Scene, path: &str) -> Result<()> {
-    let host = scene.lab.host("w2")?.clone();
+async fn no_shell(test: &mut TestContext, path: &str) -> Result<()> {
+    let host = test.lab.host("w2")?.clone();
     host.sh("usermod -s /usr/sbin/nologin lab").await?;
     let address = host.ip.to_string();
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "with a login shell that ends at once",
         within: FIRST_LOOK,
         says: &[
@@ -157,21 +156,21 @@ async fn no_shell(scene: &mut Scene, path: &str) -> Result<()> {
         ],
         never_says: &[],
     };
-    refused(scene, &["apply", "-c", path], &refusal).await?;
+    refused(test, &["apply", "-c", path], &refusal).await?;
     host.sh("usermod -s /usr/bin/tcsh lab").await?;
     Ok(())
 }
 
 /// Checks that one run reports all three: sudo requires a terminal, sudo requires a password, doas requires a password.
-async fn no_privilege(scene: &mut Scene, path: &str) -> Result<()> {
-    let host = |name: &str| scene.lab.host(name).cloned();
+async fn no_privilege(test: &mut TestContext, path: &str) -> Result<()> {
+    let host = |name: &str| test.lab.host(name).cloned();
     let (tty, password, doas) = (host("w1")?, host("w2")?, host("w3")?);
     tty.sh("echo 'Defaults requiretty' >/etc/sudoers.d/tty")
         .await?;
     let rule = |rule: &str| format!("echo 'lab ALL=(ALL) {rule}' >/etc/sudoers.d/lab");
     password.sh(&rule("ALL")).await?;
     doas.sh("echo 'permit lab' >/etc/doas.conf").await?;
-    let before = Before::of(&scene.lab.hosts).await?;
+    let before = Baseline::of(&test.lab.hosts).await?;
     let addresses: Vec<String> = [&tty, &password, &doas]
         .map(|host| host.ip.to_string())
         .into();
@@ -185,31 +184,31 @@ async fn no_privilege(scene: &mut Scene, path: &str) -> Result<()> {
         "`permit nopass lab`",
     ];
     says.extend(addresses.iter().map(String::as_str));
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "without a way to become root",
         within: FIRST_LOOK,
         says: &says,
         never_says: &["MKE needs are already in use"],
     };
-    refused(scene, &["apply", "-c", path], &refusal).await?;
-    scene.moment("after-refusal").await?;
+    refused(test, &["apply", "-c", path], &refusal).await?;
+    test.moment("after-refusal").await?;
     before
-        .check_unchanged(scene, "without a way to become root")
+        .check_unchanged(test, "without a way to become root")
         .await?;
     // Follow the hints verbatim.
     tty.sh("echo 'Defaults:lab !requiretty' >/etc/sudoers.d/zz-tty")
         .await?;
     password.sh(&rule("NOPASSWD: ALL")).await?;
     doas.sh("echo 'permit nopass lab' >/etc/doas.conf").await?;
-    check_modes(scene, &[tty, password]).await
+    check_modes(test, &[tty, password]).await
 }
 
 /// Checks that sudo accepts the new sudoers files. Otherwise the test would prove nothing.
-async fn check_modes(scene: &mut Scene, hosts: &[Host]) -> Result<()> {
+async fn check_modes(test: &mut TestContext, hosts: &[Host]) -> Result<()> {
     for host in hosts {
         let id = host.ssh(&["sudo", "-n", "id", "-u"]).run().await?;
         let last = id.text().lines().last().unwrap_or_default().to_owned();
-        scene.check_equal(&format!("sudo on {}", host.name), last, "0".to_owned());
+        test.check_equal(&format!("sudo on {}", host.name), last, "0".to_owned());
     }
     Ok(())
 }

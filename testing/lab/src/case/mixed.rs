@@ -8,19 +8,19 @@ use anyhow::Result;
 use futures_util::future::try_join_all;
 use serde_json::json;
 
-use super::{Scene, again, converged};
-use crate::lab::inventory::{AFTER_RESET, BY_ITSELF, Compare, Ignored, ignored, listed};
+use super::{TestContext, again, converged};
+use crate::lab::inventory::{AFTER_RESET, Compare, IgnoreRule, VOLATILE, ignored, listed};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Flavour, Name, cluster};
+use crate::progress::seconds;
 use crate::recipe::packages::{NEW_CHANNEL, OLD_CHANNEL};
-use crate::talk::seconds;
 
 /// The hosts added to the initial Ubuntu host.
 const ROCKY: &[&str] = &["m2", "w2"];
 const SLES: &[&str] = &["m3", "w1"];
 
 /// Differences allowed on an RPM-based host after `apply` and `reset`.
-const AFTER_RESET_RPM: &[Ignored] = &[
+const AFTER_RESET_RPM: &[IgnoreRule] = &[
     ignored(
         "file",
         "/var/lib/rpm/*",
@@ -45,68 +45,66 @@ const AFTER_RESET_RPM: &[Ignored] = &[
     ),
 ];
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     for (names, flavour) in [(ROCKY, Flavour::Rocky), (SLES, Flavour::Sles)] {
         let names: Vec<Name> = names
             .iter()
             .map(|name| name.parse())
             .collect::<Result<_>>()?;
-        scene.lab.add_hosts(&names, flavour).await?;
+        test.lab.add_hosts(&names, flavour).await?;
     }
-    let hosts = scene.lab.hosts.clone();
+    let hosts = test.lab.hosts.clone();
     let before = try_join_all(hosts.iter().map(|host| host.inventory())).await?;
-    let config = scene.lab.config().with("/spec/mcr/prune", json!(true));
-    let path = scene.save(&config)?;
-    history::before_install(scene, &path).await?;
+    let config = test.lab.config().with("/spec/mcr/prune", json!(true));
+    let path = test.save(&config)?;
+    history::before_install(test, &path).await?;
     let started = Instant::now();
-    scene
-        .launchpad()?
+    test.launchpad()?
         .run(&["apply", "-c", &path])
         .await?
         .expect(0)?;
-    scene.say(format!("a fresh apply took {}", seconds(started.elapsed())));
-    scene.moment("after-apply").await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    converged::check_clean(scene, "after an apply").await?;
-    check_engines(scene, OLD_CHANNEL).await?;
-    again::check(scene, &path).await?;
+    test.say(format!("a fresh apply took {}", seconds(started.elapsed())));
+    test.moment("after-apply").await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    converged::check_clean(test, "after an apply").await?;
+    check_engines(test, OLD_CHANNEL).await?;
+    again::check(test, &path).await?;
 
-    cluster::wait_named(scene.lab.managers()[0]).await?;
-    let path = scene.save(&config.with("/spec/mcr/channel", json!(NEW_CHANNEL)))?;
-    history::upgrade(scene, &path).await?;
-    check_engines(scene, NEW_CHANNEL).await?;
+    cluster::wait_named(test.lab.managers()[0]).await?;
+    let path = test.save(&config.with("/spec/mcr/channel", json!(NEW_CHANNEL)))?;
+    history::upgrade(test, &path).await?;
+    check_engines(test, NEW_CHANNEL).await?;
 
-    history::before_reset(scene, &path).await?;
+    history::before_reset(test, &path).await?;
     let started = Instant::now();
-    scene
-        .launchpad()?
+    test.launchpad()?
         .run(&["reset", "--force", "-c", &path])
         .await?
         .expect(0)?;
-    scene.say(format!("a reset took {}", seconds(started.elapsed())));
-    history::forget(scene).await?;
+    test.say(format!("a reset took {}", seconds(started.elapsed())));
+    history::forget(test).await?;
     let after = try_join_all(hosts.iter().map(|host| host.inventory())).await?;
     for (host, (before, after)) in hosts.iter().zip(before.iter().zip(&after)) {
-        let allowed = [BY_ITSELF, AFTER_RESET, AFTER_RESET_RPM];
+        let allowed = [VOLATILE, AFTER_RESET, AFTER_RESET_RPM];
         let differences = before.differences(after, Compare::Content, &allowed);
-        scene.check(differences.is_empty(), || {
+        test.check(differences.is_empty(), || {
             let list = listed(&differences).unwrap_or_default();
             format!("a reset left on {}:\n{list}", host.name)
         });
     }
-    converged::check_clean(scene, "after a reset").await
+    converged::check_clean(test, "after a reset").await
 }
 
 /// Checks that every engine and client has the version of `channel`.
-async fn check_engines(scene: &mut Scene, channel: &str) -> Result<()> {
-    for host in scene.lab.hosts.clone() {
+async fn check_engines(test: &mut TestContext, channel: &str) -> Result<()> {
+    for host in test.lab.hosts.clone() {
         let version = host
             .sh("docker version --format '{{.Server.Version}} {{.Client.Version}}'")
             .await?;
         let found: Vec<&str> = version.stdout.split_whitespace().collect();
         let wanted = channel.trim_start_matches("stable-");
         let is_right = found.len() == 2 && found.iter().all(|version| version.starts_with(wanted));
-        scene.check(is_right, || {
+        test.check(is_right, || {
             format!("the engine of {} is {found:?} and not {wanted}", host.name)
         });
     }

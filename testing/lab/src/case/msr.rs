@@ -5,10 +5,10 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
-use super::Scene;
+use super::TestContext;
 use crate::lab::services::MSR_VERSIONS;
 use crate::lab::{Config, Flavour, Host};
-use crate::talk::seconds;
+use crate::progress::seconds;
 
 /// The MSR hosts added to the initial Ubuntu worker.
 const OTHERS: [(&str, Flavour); 2] = [("w2", Flavour::Rocky), ("w3", Flavour::Sles)];
@@ -16,48 +16,48 @@ const OTHERS: [(&str, Flavour); 2] = [("w2", Flavour::Rocky), ("w3", Flavour::Sl
 /// The host that replaces the lost one.
 const NEW: &str = "w4";
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     for (name, flavour) in OTHERS {
-        scene.lab.add_hosts(&[name.parse()?], flavour).await?;
+        test.lab.add_hosts(&[name.parse()?], flavour).await?;
     }
-    apply(scene, MSR_VERSIONS[0], "a fresh apply").await?;
-    scene.moment("after-apply").await?;
-    check(scene, MSR_VERSIONS[0]).await?;
-    let config = config(scene, MSR_VERSIONS[0]);
-    let path = scene.save(&config)?;
+    apply(test, MSR_VERSIONS[0], "a fresh apply").await?;
+    test.moment("after-apply").await?;
+    check(test, MSR_VERSIONS[0]).await?;
+    let config = config(test, MSR_VERSIONS[0]);
+    let path = test.save(&config)?;
     // A plan with pending changes would exit with 3.
-    let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
+    let plan = test.launchpad()?.run(&["plan", "-c", &path]).await?;
     plan.expect(0)?;
 
-    apply(scene, MSR_VERSIONS[1], "the upgrade of MSR").await?;
-    check(scene, MSR_VERSIONS[1]).await?;
+    apply(test, MSR_VERSIONS[1], "the upgrade of MSR").await?;
+    check(test, MSR_VERSIONS[1]).await?;
 
-    let lost = scene.lab.host(OTHERS[1].0)?.clone();
-    scene.lab.lose(&lost).await?;
+    let lost = test.lab.host(OTHERS[1].0)?.clone();
+    test.lab.lose(&lost).await?;
     let new = [NEW.parse()?];
-    scene.lab.add_hosts(&new, Flavour::Bare).await?;
-    apply(scene, MSR_VERSIONS[1], "the replacement of a lost host").await?;
-    check(scene, MSR_VERSIONS[1]).await?;
+    test.lab.add_hosts(&new, Flavour::Bare).await?;
+    apply(test, MSR_VERSIONS[1], "the replacement of a lost host").await?;
+    check(test, MSR_VERSIONS[1]).await?;
 
-    let config = self::config(scene, MSR_VERSIONS[1]);
-    let path = scene.save(&config)?;
-    let launchpad = scene.launchpad()?;
+    let config = self::config(test, MSR_VERSIONS[1]);
+    let path = test.save(&config)?;
+    let launchpad = test.launchpad()?;
     launchpad
         .run(&["reset", "--force", "-c", &path])
         .await?
         .expect(0)?;
-    for host in registries(scene) {
+    for host in registries(test) {
         let left = host.sh("ls /var/lib/docker/volumes | grep ^dtr- || true");
         let left = left.await?.stdout;
-        scene.check(left.is_empty(), || {
+        test.check(left.is_empty(), || {
             format!("a reset left on {}: {left}", host.name)
         });
     }
     Ok(())
 }
 
-fn registries(scene: &Scene) -> Vec<Host> {
-    let hosts = scene.lab.hosts.iter();
+fn registries(test: &TestContext) -> Vec<Host> {
+    let hosts = test.lab.hosts.iter();
     hosts
         .filter(|host| !host.name.is_manager())
         .cloned()
@@ -65,9 +65,9 @@ fn registries(scene: &Scene) -> Vec<Host> {
 }
 
 /// Returns a configuration for the running hosts, in which every worker has the role `msr`.
-fn config(scene: &Scene, version: &str) -> Config {
-    let config = scene.lab.config();
-    let config = registries(scene).iter().fold(config, |config, host| {
+fn config(test: &TestContext, version: &str) -> Config {
+    let config = test.lab.config();
+    let config = registries(test).iter().fold(config, |config, host| {
         config.with_host(host, "role", json!("msr"))
     });
     config
@@ -75,18 +75,18 @@ fn config(scene: &Scene, version: &str) -> Config {
         .with("/spec/msr", json!({ "version": version }))
 }
 
-async fn apply(scene: &mut Scene, version: &str, what: &str) -> Result<()> {
-    let path = scene.save(&config(scene, version))?;
+async fn apply(test: &mut TestContext, version: &str, what: &str) -> Result<()> {
+    let path = test.save(&config(test, version))?;
     let started = Instant::now();
-    let launchpad = scene.launchpad()?;
+    let launchpad = test.launchpad()?;
     launchpad.run(&["apply", "-c", &path]).await?.expect(0)?;
-    scene.say(format!("{what} took {}", seconds(started.elapsed())));
+    test.say(format!("{what} took {}", seconds(started.elapsed())));
     Ok(())
 }
 
 /// Checks that every replica runs `version`, and reports all replicas as healthy.
-async fn check(scene: &mut Scene, version: &str) -> Result<()> {
-    let hosts = registries(scene);
+async fn check(test: &mut TestContext, version: &str) -> Result<()> {
+    let hosts = registries(test);
     for host in &hosts {
         let label = "{{index .Config.Labels \"com.docker.dtr.version\"}}";
         let script = format!(
@@ -100,12 +100,12 @@ async fn check(scene: &mut Scene, version: &str) -> Result<()> {
             .with_context(|| format!("the replica on {} says {said}", host.name))?;
         let health = status["replica_health"].as_object();
         let well = health.map_or(0, |all| all.values().filter(|one| *one == "OK").count());
-        scene.check_equal(
+        test.check_equal(
             &format!("the replicas that the one on {} finds well", host.name),
             well,
             hosts.len(),
         );
-        scene.check_equal(
+        test.check_equal(
             &format!("the version of the replica on {}", host.name),
             lines.next().unwrap_or_default().to_owned(),
             version.to_owned(),

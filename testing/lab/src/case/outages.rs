@@ -7,10 +7,10 @@ use anyhow::{Context, Result};
 use serde_json::json;
 
 use super::interrupted::wait_for;
-use super::refusal::{Before, Refusal, refused};
-use super::{Scene, converged, engine};
+use super::refusal::{Baseline, ExpectedRefusal, refused};
+use super::{TestContext, converged, engine};
 use crate::command::Cmd;
-use crate::lab::inventory::{Ignored, ignored};
+use crate::lab::inventory::{IgnoreRule, ignored};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::slow::SlowLink;
 use crate::lab::{Config, Flavour, Host, cluster};
@@ -35,7 +35,7 @@ const DISTURBED: Duration = Duration::from_secs(180);
 const SLOW: (Duration, u8) = (Duration::from_millis(25), 2);
 
 /// Changes that the swarm itself makes after a node was frozen.
-const OF_A_FROZEN_HOST: &[Ignored] = &[
+const OF_A_FROZEN_HOST: &[IgnoreRule] = &[
     ignored(
         "container",
         "*",
@@ -48,29 +48,29 @@ const OF_A_FROZEN_HOST: &[Ignored] = &[
     ),
 ];
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let path = scene.save(&scene.lab.config())?;
-    leader_without_engine(scene, &path).await?;
-    frozen_and_exchanged(scene, &path).await?;
-    stranger(scene).await?;
-    slow_way(scene).await?;
-    reboot(scene).await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    converged::check_clean(scene, "after all outages").await
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let path = test.save(&test.lab.config())?;
+    leader_without_engine(test, &path).await?;
+    frozen_and_exchanged(test, &path).await?;
+    stranger(test).await?;
+    slow_way(test).await?;
+    reboot(test).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    converged::check_clean(test, "after all outages").await
 }
 
-async fn leader(scene: &Scene) -> Result<Host> {
-    let managers = scene.lab.managers();
+async fn leader(test: &TestContext) -> Result<Host> {
+    let managers = test.lab.managers();
     let nodes = cluster::nodes(managers[0]).await?;
     let leads = nodes.iter().find(|node| node.is_leader);
-    let leads = leads.context("nobody leads the swarm")?;
-    Ok(scene.lab.host(&leads.hostname)?.clone())
+    let leads = leads.context("the swarm has no leader")?;
+    Ok(test.lab.host(&leads.hostname)?.clone())
 }
 
 /// Stops the raft leader's engine. `apply` must start it, and restart no other engine.
-async fn leader_without_engine(scene: &mut Scene, path: &str) -> Result<()> {
-    let leader = leader(scene).await?;
-    let others: Vec<Host> = scene
+async fn leader_without_engine(test: &mut TestContext, path: &str) -> Result<()> {
+    let leader = leader(test).await?;
+    let others: Vec<Host> = test
         .lab
         .hosts
         .iter()
@@ -89,40 +89,40 @@ async fn leader_without_engine(scene: &mut Scene, path: &str) -> Result<()> {
     let other = other.context("there is one manager only")?;
     let elected = "docker node ls --format '{{.ManagerStatus}}' | grep -qx Leader";
     wait_for(other, elected).await?;
-    let run = scene
+    let run = test
         .launchpad()?
         .run(&["apply", "-c", path])
         .await?
         .expect(0)
         .context("with a dead engine on the leader")?;
     let text = run.text();
-    scene.check(text.contains("Then plan again"), || {
+    test.check(text.contains("Then plan again"), || {
         format!("with a dead engine, launchpad does not announce a second plan:\n{text}")
     });
-    scene.moment("after-restart").await?;
+    test.moment("after-restart").await?;
     for (host, before) in others.iter().zip(starts) {
         let added = host.engine_starts().await? - before;
-        scene.check_equal(&format!("engine starts on {}", host.name), added, 0);
+        test.check_equal(&format!("engine starts on {}", host.name), added, 0);
     }
-    converged::check(scene, MKE_VERSIONS[0]).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
     Ok(())
 }
 
 /// One host does not answer, another has a new host key: both are named, and nothing is changed.
-async fn frozen_and_exchanged(scene: &mut Scene, path: &str) -> Result<()> {
-    let (exchanged, frozen) = (scene.lab.host("w1")?.clone(), scene.lab.host("w2")?.clone());
+async fn frozen_and_exchanged(test: &mut TestContext, path: &str) -> Result<()> {
+    let (exchanged, frozen) = (test.lab.host("w1")?.clone(), test.lab.host("w2")?.clone());
     exchanged
         .sh(
             "cd /etc/ssh && mkdir /root/keys && mv ssh_host_* /root/keys && \
              ssh-keygen -q -t ed25519 -N '' -f ssh_host_ed25519_key && systemctl restart ssh",
         )
         .await?;
-    let before = Before::of(&scene.lab.hosts).await?.but(OF_A_FROZEN_HOST);
+    let before = Baseline::of(&test.lab.hosts).await?.but(OF_A_FROZEN_HOST);
     frozen.pause().await?;
     let addresses = [&exchanged, &frozen].map(|host| host.ip.to_string());
     let remove = format!("ssh-keygen -R '{}'", addresses[0]);
     let when = "with a frozen host and an exchanged one";
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when,
         within: CONNECTING,
         says: &[
@@ -139,21 +139,20 @@ async fn frozen_and_exchanged(scene: &mut Scene, path: &str) -> Result<()> {
         ],
         never_says: &[],
     };
-    let run = refused(scene, &["apply", "-c", path], &refusal).await;
+    let run = refused(test, &["apply", "-c", path], &refusal).await;
     frozen.unpause().await?;
     run?;
-    scene.moment("after-refusal").await?;
+    test.moment("after-refusal").await?;
     frozen.wait_ssh(BACK).await?;
-    cluster::wait_ready(scene.lab.managers()[0], scene.lab.hosts.len()).await?;
-    before.check_unchanged(scene, when).await?;
+    cluster::wait_ready(test.lab.managers()[0], test.lab.hosts.len()).await?;
+    before.check_unchanged(test, when).await?;
     // Follow the hint.
     Cmd::new("ssh-keygen")
         .args(["-q", "-R", &addresses[0], "-f"])
-        .arg(scene.lab.home().join(".ssh/known_hosts"))
+        .arg(test.lab.home().join(".ssh/known_hosts"))
         .run()
         .await?;
-    scene
-        .launchpad()?
+    test.launchpad()?
         .run(&["apply", "-c", path])
         .await?
         .expect(0)
@@ -162,12 +161,11 @@ async fn frozen_and_exchanged(scene: &mut Scene, path: &str) -> Result<()> {
 }
 
 /// A host that is to join is already the manager of another swarm.
-async fn stranger(scene: &mut Scene) -> Result<()> {
-    scene
-        .lab
+async fn stranger(test: &mut TestContext) -> Result<()> {
+    test.lab
         .add_hosts(&[STRANGER.parse()?], Flavour::Bare)
         .await?;
-    let host = scene.lab.host(STRANGER)?.clone();
+    let host = test.lab.host(STRANGER)?.clone();
     engine::install(&host).await?;
     let address = host.ip.to_string();
     host.exec(["docker", "swarm", "init", "--advertise-addr", &address])
@@ -177,10 +175,10 @@ async fn stranger(scene: &mut Scene) -> Result<()> {
     let settled = "docker network inspect ingress | grep -q ingress-sbox && \
                    docker node ls --format '{{.Status}} {{.ManagerStatus}}' | grep -qx 'Ready Leader'";
     wait_for(&host, settled).await?;
-    let path = scene.save(&scene.lab.config())?;
-    let before = Before::of(&scene.lab.hosts).await?;
+    let path = test.save(&test.lab.config())?;
+    let before = Baseline::of(&test.lab.hosts).await?;
     let when = "with a host of another swarm";
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when,
         within: FIRST_LOOK,
         says: &[
@@ -190,8 +188,8 @@ async fn stranger(scene: &mut Scene) -> Result<()> {
         ],
         never_says: &["different swarms"],
     };
-    refused(scene, &["apply", "-c", &path], &refusal).await?;
-    before.check_unchanged(scene, when).await?;
+    refused(test, &["apply", "-c", &path], &refusal).await?;
+    before.check_unchanged(test, when).await?;
     host.exec(["docker", "swarm", "leave", "--force"])
         .run()
         .await?;
@@ -199,42 +197,42 @@ async fn stranger(scene: &mut Scene) -> Result<()> {
 }
 
 /// Joins the host that left the other swarm, over a slow link, while every sshd is restarted.
-async fn slow_way(scene: &mut Scene) -> Result<()> {
-    let hosts = scene.lab.hosts.clone();
-    let worker = scene.lab.host("w3")?.clone();
-    let config = scene
+async fn slow_way(test: &mut TestContext) -> Result<()> {
+    let hosts = test.lab.hosts.clone();
+    let worker = test.lab.host("w3")?.clone();
+    let config = test
         .lab
         .config()
         .with_host(&worker, "mcrConfig", json!({ "debug": true }));
-    let path = scene.save(&config)?;
+    let path = test.save(&config)?;
     let way = SlowLink::lay(&hosts, SLOW.0, SLOW.1).await?;
-    let file = scene.lab.home().join(".ssh/config");
+    let file = test.lab.home().join(".ssh/config");
     write(&file, way.ssh_config())?;
-    let done = over(scene, &path, &worker).await;
+    let done = over(test, &path, &worker).await;
     let (carried, lost) = way.close().await?;
     crate::cache::remove(&file)?;
     done?;
-    scene.say(format!(
+    test.say(format!(
         "{carried} bytes took the slow way, and {lost} packets were lost"
     ));
-    scene.check(carried > 10_000 && lost > 0, || {
+    test.check(carried > 10_000 && lost > 0, || {
         format!("only {carried} bytes took the slow way, and {lost} packets were lost")
     });
     // The run over the slow link must have left nothing to do.
-    let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
-    scene.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
-    converged::check(scene, MKE_VERSIONS[0]).await?;
+    let plan = test.launchpad()?.run(&["plan", "-c", &path]).await?;
+    test.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
+    converged::check(test, MKE_VERSIONS[0]).await?;
     Ok(())
 }
 
-async fn over(scene: &mut Scene, path: &str, worker: &Host) -> Result<()> {
-    let plan = scene.launchpad()?.run(&["plan", "-c", path]).await?;
-    scene.check_equal("the exit status of a plan over a slow way", plan.code, 3);
-    let mut running = scene.launchpad()?.start(&["apply", "-c", path])?;
+async fn over(test: &mut TestContext, path: &str, worker: &Host) -> Result<()> {
+    let plan = test.launchpad()?.run(&["plan", "-c", path]).await?;
+    test.check_equal("the exit status of a plan over a slow way", plan.code, 3);
+    let mut running = test.launchpad()?.start(&["apply", "-c", path])?;
     running
         .until(async {
             wait_for(worker, "pgrep -f 'systemctl restart docker'").await?;
-            for host in &scene.lab.hosts {
+            for host in &test.lab.hosts {
                 host.sh("systemctl restart ssh").await?;
             }
             Ok(())
@@ -249,19 +247,16 @@ async fn over(scene: &mut Scene, path: &str, worker: &Host) -> Result<()> {
 }
 
 /// Reboots a manager during its engine restart. The run waits for it or fails with a hint, and a rerun converges.
-async fn reboot(scene: &mut Scene) -> Result<()> {
-    let leader = leader(scene).await?;
-    let managers = scene.lab.managers();
+async fn reboot(test: &mut TestContext) -> Result<()> {
+    let leader = leader(test).await?;
+    let managers = test.lab.managers();
     let manager = managers.into_iter().find(|host| host.name != leader.name);
     let manager = manager.context("there is one manager only")?.clone();
     let settings = json!({ "debug": true });
-    let config: Config = scene
-        .lab
-        .config()
-        .with_host(&manager, "mcrConfig", settings);
-    let path = scene.save(&config)?;
+    let config: Config = test.lab.config().with_host(&manager, "mcrConfig", settings);
+    let path = test.save(&config)?;
     let boot = manager.boot_id().await?;
-    let mut running = scene.launchpad()?.start(&["apply", "-c", &path])?;
+    let mut running = test.launchpad()?.start(&["apply", "-c", &path])?;
     running
         .until(async {
             wait_for(&manager, "pgrep -f 'systemctl restart docker'").await?;
@@ -272,18 +267,17 @@ async fn reboot(scene: &mut Scene) -> Result<()> {
     let run = running.finish(DISTURBED).await?;
     let (text, address) = (run.text(), manager.ip.to_string());
     let is_told = run.code == 1 && text.contains(&address) && text.contains("hint: ");
-    scene.check(run.code == 0 || is_told, || {
+    test.check(run.code == 0 || is_told, || {
         format!(
             "a run whose manager reboots ended with {}:\n{text}",
             run.code
         )
     });
-    scene.check(!text.contains("check `mcrConfig`"), || {
+    test.check(!text.contains("check `mcrConfig`"), || {
         format!("the reboot of a manager is told of as a wrong setting:\n{text}")
     });
     manager.wait_reboot(&boot, BACK).await?;
-    scene
-        .launchpad()?
+    test.launchpad()?
         .run(&["apply", "-c", &path])
         .await?
         .expect(0)
@@ -292,7 +286,7 @@ async fn reboot(scene: &mut Scene) -> Result<()> {
         .exec(["docker", "info", "--format", "{{.Debug}}"])
         .run()
         .await?;
-    scene.check_equal(
+    test.check_equal(
         "the debug mode of the rebooted manager",
         debug.text(),
         "true",

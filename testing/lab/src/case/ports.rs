@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::refusal::{Before, Refusal, refused};
-use super::{Scene, converged};
+use super::refusal::{Baseline, ExpectedRefusal, refused};
+use super::{TestContext, converged};
 use crate::lab::services::MKE_VERSIONS;
 
 /// Timeout for `check ports` if packets are dropped. It waits 4 s for each host.
@@ -20,40 +20,40 @@ const CLOSE: &[(&str, &str)] = &[
     ("w2", "-p tcp --dport 7946 -j REJECT"),
 ];
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let path = scene.save(&scene.lab.config())?;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let path = test.save(&test.lab.config())?;
     let check = ["check", "ports", "-c", &path];
-    scene.launchpad()?.run(&check).await?.expect(0)?;
+    test.launchpad()?.run(&check).await?.expect(0)?;
     for (host, rule) in CLOSE {
-        let host = scene.lab.host(host)?;
+        let host = test.lab.host(host)?;
         host.sh(&format!("iptables -A INPUT {rule}")).await?;
     }
-    let before = Before::of(&scene.lab.hosts).await?;
+    let before = Baseline::of(&test.lab.hosts).await?;
     let says = [
         "4789/udp is closed to 10.77.1.1 and 10.77.1.12: packets are dropped",
         "7946/tcp is closed to 10.77.1.1 and 10.77.1.11: packets are rejected",
     ];
-    let mut refusal = Refusal {
+    let mut refusal = ExpectedRefusal {
         when: "with firewalls between the hosts",
         within: TESTED,
         says: &says,
         never_says: &["2377/tcp", "10250"],
     };
-    refused(scene, &check, &refusal).await?;
-    scene.moment("after-test").await?;
-    before.check_unchanged(scene, refusal.when).await?;
-    for host in scene.lab.hosts.clone() {
+    refused(test, &check, &refusal).await?;
+    test.moment("after-test").await?;
+    before.check_unchanged(test, refusal.when).await?;
+    for host in test.lab.hosts.clone() {
         let open = "ss -Hlntu | grep -cE ':(12376|7946|4789) ' || :";
         let open = host.sh(open).await?;
         let what = format!("ports left open on {}", host.name);
-        scene.check_equal(&what, open.text(), "0");
+        test.check_equal(&what, open.text(), "0");
     }
     refusal.within = APPLIED;
-    refused(scene, &["apply", "-c", &path], &refusal).await?;
+    refused(test, &["apply", "-c", &path], &refusal).await?;
     for (host, rule) in CLOSE {
-        let host = scene.lab.host(host)?.clone();
+        let host = test.lab.host(host)?.clone();
         let engine = host.sh("command -v dockerd || :").await?;
-        scene.check(engine.text().is_empty(), || {
+        test.check(engine.text().is_empty(), || {
             format!(
                 "an engine was installed on {} before its ports were tested",
                 host.name
@@ -61,8 +61,8 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
         });
         host.sh(&format!("iptables -D INPUT {rule}")).await?;
     }
-    let applied = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+    let applied = test.launchpad()?.run(&["apply", "-c", &path]).await?;
     applied.expect(0)?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
     Ok(())
 }

@@ -4,10 +4,10 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
 use super::interrupted::wait_for;
-use super::{Scene, converged};
+use super::{TestContext, converged};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Flavour, Host, Name};
-use crate::talk::seconds;
+use crate::progress::seconds;
 
 /// Creates a config, a secret, and a service that uses both. The registry of the lab has only images of MKE.
 const PLANT: &str = "set -e
@@ -31,11 +31,11 @@ const SETTINGS: &str = "docker info --format '{{with .Swarm.Cluster}}{{.DefaultA
 /// The engine's record of the addresses of its node.
 const NODE_STATE: &str = "/var/lib/docker/swarm/docker-state.json";
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let config = save_config(scene)?;
-    launchpad(scene, &["apply", "-c", &config]).await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    let survivor = scene.lab.host("m1")?.clone();
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let config = save_config(test)?;
+    launchpad(test, &["apply", "-c", &config]).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    let survivor = test.lab.host("m1")?.clone();
     survivor.sh(PLANT).await?;
     wait_for(&survivor, RUNS).await?;
     let planted = survivor.sh(IDS).await?.stdout;
@@ -43,47 +43,47 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     // The configuration still has the lost managers.
     let mut lost = Vec::new();
     for name in ["m2", "m3"] {
-        let host = scene.lab.host(name)?.clone();
-        scene.lab.lose(&host).await?;
+        let host = test.lab.host(name)?.clone();
+        test.lab.lose(&host).await?;
         lost.push(host.ip.to_string());
     }
     let lost = lost.join(",");
     wait_for(&survivor, "! docker node ls").await?;
-    launchpad(scene, &["recover", "--lost", &lost, "--yes", "-c", &config]).await?;
+    launchpad(test, &["recover", "--lost", &lost, "--yes", "-c", &config]).await?;
     let states = survivor.sh("docker node ls --format '{{.Status}}'").await?;
     let what = "the states of the survivor and the worker";
-    scene.check_equal(what, states.stdout.trim(), "Ready\nReady");
-    add_hosts(scene, &["m4", "m5"]).await?;
-    let config = save_config(scene)?;
-    launchpad(scene, &["apply", "-c", &config]).await?;
-    scene.moment("after-recover").await?;
-    check(scene, &planted, "after recover").await?;
+    test.check_equal(what, states.stdout.trim(), "Ready\nReady");
+    add_hosts(test, &["m4", "m5"]).await?;
+    let config = save_config(test)?;
+    launchpad(test, &["apply", "-c", &config]).await?;
+    test.moment("after-recover").await?;
+    check(test, &planted, "after recover").await?;
 
     // Any follower may be backed up, and launchpad joins nodes with the default addresses.
     for name in ["m4", "m5"] {
-        let host = scene.lab.host(name)?;
+        let host = test.lab.host(name)?;
         let ip = host.ip;
         let edit = format!(r#"s/0.0.0.0:/{ip}:/; s/"DataPathAddr":""/"DataPathAddr":"{ip}"/"#);
         host.sh(&format!("sed -i '{edit}' {NODE_STATE}")).await?;
     }
-    let backup = launchpad(scene, &["backup", "--swarm", "--yes", "-c", &config]).await?;
+    let backup = launchpad(test, &["backup", "--swarm", "--yes", "-c", &config]).await?;
     let backup = backup.lines().find(|line| line.starts_with('/'));
     let backup = backup.context("`backup` has printed no path")?;
-    for host in Vec::from_iter(scene.lab.managers().into_iter().cloned()) {
-        scene.lab.lose(&host).await?;
+    for host in Vec::from_iter(test.lab.managers().into_iter().cloned()) {
+        test.lab.lose(&host).await?;
     }
-    scene.lab.forget_host_keys()?;
+    test.lab.forget_host_keys()?;
     // Any of the followers may have been backed up.
-    add_hosts(scene, &["m1", "m4", "m5"]).await?;
-    let config = save_config(scene)?;
+    add_hosts(test, &["m1", "m4", "m5"]).await?;
+    let config = save_config(test)?;
     let restore = ["restore", backup, "--swarm", "--yes", "-c", &config];
-    launchpad(scene, &restore).await?;
-    check(scene, &planted, "after restore").await
+    launchpad(test, &restore).await?;
+    check(test, &planted, "after restore").await
 }
 
 /// Saves a configuration in which the swarm and the node of `m1` have non-default settings.
-fn save_config(scene: &Scene) -> Result<String> {
-    let ip = scene.lab.host("m1")?.ip;
+fn save_config(test: &TestContext) -> Result<String> {
+    let ip = test.lab.host("m1")?.ip;
     let flags = json!([
         "--default-addr-pool=10.200.0.0/16",
         "--default-addr-pool-mask-length=25",
@@ -92,41 +92,41 @@ fn save_config(scene: &Scene) -> Result<String> {
         format!("--data-path-addr={ip}"),
         format!("--listen-addr={ip}:2377"),
     ]);
-    let config = scene.lab.config();
-    scene.save(&config.with("/spec/mcr/swarmInstallFlags", flags))
+    let config = test.lab.config();
+    test.save(&config.with("/spec/mcr/swarmInstallFlags", flags))
 }
 
 /// Runs a command that must succeed, and returns its output.
-async fn launchpad(scene: &Scene, words: &[&str]) -> Result<String> {
-    let run = scene.launchpad()?.run(words).await?;
+async fn launchpad(test: &TestContext, words: &[&str]) -> Result<String> {
+    let run = test.launchpad()?.run(words).await?;
     let run = run.expect(0).with_context(|| words[0].to_owned())?;
-    scene.say(format!("{} took {}", words[0], seconds(run.took)));
+    test.say(format!("{} took {}", words[0], seconds(run.took)));
     Ok(run.text())
 }
 
-async fn add_hosts(scene: &mut Scene, names: &[&str]) -> Result<()> {
+async fn add_hosts(test: &mut TestContext, names: &[&str]) -> Result<()> {
     let names = names.iter().map(|name| name.parse());
     let names = names.collect::<Result<Vec<Name>>>()?;
-    scene.lab.add_hosts(&names, Flavour::Bare).await
+    test.lab.add_hosts(&names, Flavour::Bare).await
 }
 
 /// Checks that the cluster is healthy, that every manager has the planted objects and the settings,
 /// and that the service runs.
-async fn check(scene: &mut Scene, planted: &str, when: &str) -> Result<()> {
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    let managers: Vec<Host> = scene.lab.managers().into_iter().cloned().collect();
+async fn check(test: &mut TestContext, planted: &str, when: &str) -> Result<()> {
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    let managers: Vec<Host> = test.lab.managers().into_iter().cloned().collect();
     let mut with_addresses = 0;
     for host in &managers {
         let what = format!("{when}, the swarm and its objects on {}", host.name);
-        scene.check_equal(&what, host.sh(IDS).await?.stdout.as_str(), planted);
+        test.check_equal(&what, host.sh(IDS).await?.stdout.as_str(), planted);
         let what = format!("{when}, the settings of the swarm on {}", host.name);
         let wanted = "[10.200.0.0/16] 25 4790 1000h0m0s";
-        scene.check_equal(&what, host.sh(SETTINGS).await?.text(), wanted);
+        test.check_equal(&what, host.sh(SETTINGS).await?.text(), wanted);
         with_addresses += usize::from(has_own_addresses(host).await?);
     }
     // The other managers have joined since.
     let what = format!("{when}, the managers that have kept their addresses");
-    scene.check_equal(&what, with_addresses, 1);
+    test.check_equal(&what, with_addresses, 1);
     wait_for(&managers[0], RUNS).await
 }
 

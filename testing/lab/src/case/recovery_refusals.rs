@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::Scene;
+use super::TestContext;
 use super::interrupted::wait_for;
-use super::refusal::{Refusal, refused};
+use super::refusal::{ExpectedRefusal, refused};
 use crate::lab::Host;
 
 /// Includes the 30 s for which launchpad waits for an election.
@@ -14,22 +14,22 @@ const WITHIN: Duration = Duration::from_secs(120);
 
 const KEYS: &str = "/run/lab/authorized_keys";
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    scene.install().await?;
-    let config = scene.save(&scene.lab.config())?;
-    let survivor = scene.lab.host("m1")?.clone();
-    let others = [scene.lab.host("m2")?.clone(), scene.lab.host("m3")?.clone()];
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    test.install().await?;
+    let config = test.save(&test.lab.config())?;
+    let survivor = test.lab.host("m1")?.clone();
+    let others = [test.lab.host("m2")?.clone(), test.lab.host("m3")?.clone()];
     let lost = format!("{},{}", others[0].ip, others[1].ip);
     let recover = ["recover", "--lost", &lost, "--yes", "-c", &config];
 
-    while_others_run(scene, &survivor, &others, &recover).await?;
-    with_autolock(scene, &survivor, &others, &recover).await?;
-    after_failed_force(scene, &survivor, &config).await
+    while_others_run(test, &survivor, &others, &recover).await?;
+    with_autolock(test, &survivor, &others, &recover).await?;
+    after_failed_force(test, &survivor, &config).await
 }
 
 /// The other managers are cut off from the survivor and reject the login, but the worker reaches them.
 async fn while_others_run(
-    scene: &mut Scene,
+    test: &mut TestContext,
     survivor: &Host,
     others: &[Host; 2],
     recover: &[&str],
@@ -41,15 +41,15 @@ async fn while_others_run(
     }
     wait_for(survivor, "! docker node ls").await?;
     wait_for(&others[0], "docker node ls").await?;
-    let worker = scene.lab.host("w1")?.ip;
+    let worker = test.lab.host("w1")?.ip;
     let reached = |host: &Host| format!("`{}` is not lost: {worker} reached it", host.ip);
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "while the other managers run",
         within: WITHIN,
         says: &[&reached(&others[0]), &reached(&others[1]), "fix the login"],
         never_says: &["autolock"],
     };
-    refused(scene, recover, &refusal).await?;
+    refused(test, recover, &refusal).await?;
 
     // The survivor rejoins only if it was not forced.
     survivor.sh(&format!("iptables -D {rule}")).await?;
@@ -58,7 +58,7 @@ async fn while_others_run(
 }
 
 async fn with_autolock(
-    scene: &mut Scene,
+    test: &mut TestContext,
     survivor: &Host,
     others: &[Host; 2],
     recover: &[&str],
@@ -67,39 +67,39 @@ async fn with_autolock(
     let key = "/var/lib/docker/swarm/certificates/swarm-node.key";
     wait_for(survivor, &format!("grep -q ENCRYPTED {key}")).await?;
     for host in others {
-        scene.lab.lose(host).await?;
+        test.lab.lose(host).await?;
     }
     wait_for(survivor, "! docker node ls").await?;
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "with autolock",
         within: WITHIN,
         says: &["autolock enabled", "docker swarm unlock", "backup list"],
         never_says: &["is not lost", "no host could test"],
     };
-    refused(scene, recover, &refusal).await?;
-    scene.moment("after-autolock").await?;
+    refused(test, recover, &refusal).await?;
+    test.moment("after-autolock").await?;
     let what = "the swarm state of the survivor";
-    scene.check_equal(what, swarm_state(survivor).await?.as_str(), "active");
+    test.check_equal(what, swarm_state(survivor).await?.as_str(), "active");
     Ok(())
 }
 
 /// Forces the swarm by hand, which fails and leaves the engine `inactive` with its raft files.
-async fn after_failed_force(scene: &mut Scene, survivor: &Host, config: &str) -> Result<()> {
+async fn after_failed_force(test: &mut TestContext, survivor: &Host, config: &str) -> Result<()> {
     if swarm_state(survivor).await? == "active" {
         survivor
             .sh("! docker swarm init --force-new-cluster")
             .await?;
     }
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "after a failed `--force-new-cluster`",
         within: WITHIN,
         says: &["the state of a swarm manager", "systemctl restart docker"],
         never_says: &["swarm leave", "not in the swarm"],
     };
-    refused(scene, &["status", "-c", config], &refusal).await?;
+    refused(test, &["status", "-c", config], &refusal).await?;
     survivor.sh("systemctl restart docker").await?;
     let what = "the swarm state after the suggested restart";
-    scene.check_equal(what, swarm_state(survivor).await?.as_str(), "locked");
+    test.check_equal(what, swarm_state(survivor).await?.as_str(), "locked");
     Ok(())
 }
 

@@ -5,13 +5,13 @@ use std::time::Duration;
 use anyhow::Result;
 use futures_util::future::try_join_all;
 
-use super::Scene;
+use super::TestContext;
 use crate::lab::Host;
-use crate::lab::inventory::{BY_ITSELF, Compare, Ignored, Inventory, listed};
+use crate::lab::inventory::{Compare, IgnoreRule, Inventory, VOLATILE, listed};
 use crate::lab::launchpad::Run;
 
 /// The expectations for a run that must refuse.
-pub(crate) struct Refusal<'a> {
+pub(crate) struct ExpectedRefusal<'a> {
     /// Describes the situation in failure messages.
     pub(crate) when: &'a str,
     /// The maximum duration of the run.
@@ -24,29 +24,29 @@ pub(crate) struct Refusal<'a> {
 
 /// Runs launchpad, and records a problem for each unmet expectation.
 pub(crate) async fn refused(
-    scene: &mut Scene,
+    test: &mut TestContext,
     command: &[&str],
-    refusal: &Refusal<'_>,
+    refusal: &ExpectedRefusal<'_>,
 ) -> Result<Run> {
-    let run = scene.launchpad()?.run(command).await?;
+    let run = test.launchpad()?.run(command).await?;
     let when = refusal.when;
-    scene.check_equal(&format!("the exit status {when}"), run.code, 1);
+    test.check_equal(&format!("the exit status {when}"), run.code, 1);
     let text = run.text();
     for words in refusal.says {
-        scene.check(text.contains(words), || {
+        test.check(text.contains(words), || {
             format!("{when}, launchpad does not say `{words}`:\n{text}")
         });
     }
     for words in refusal.never_says {
-        scene.check(!text.contains(words), || {
+        test.check(!text.contains(words), || {
             format!("{when}, launchpad says `{words}`:\n{text}")
         });
     }
     let hints = text.matches("hint: ").count();
-    scene.check(hints > 0, || {
+    test.check(hints > 0, || {
         format!("{when}, launchpad names no next move:\n{text}")
     });
-    scene.check(run.took <= refusal.within, || {
+    test.check(run.took <= refusal.within, || {
         format!(
             "{when}, launchpad took {:.1} s to say so, and may take {} s",
             run.took.as_secs_f64(),
@@ -57,13 +57,13 @@ pub(crate) async fn refused(
 }
 
 /// The inventories of hosts before a run.
-pub(crate) struct Before {
+pub(crate) struct Baseline {
     hosts: Vec<Host>,
     inventories: Vec<Inventory>,
-    allowed: &'static [Ignored],
+    allowed: &'static [IgnoreRule],
 }
 
-impl Before {
+impl Baseline {
     /// Takes the inventory of each host.
     pub(crate) async fn of(hosts: &[Host]) -> Result<Self> {
         let inventories = try_join_all(hosts.iter().map(Host::inventory)).await?;
@@ -75,19 +75,19 @@ impl Before {
     }
 
     /// Ignores changes that the test situation causes independently of launchpad.
-    pub(crate) fn but(mut self, allowed: &'static [Ignored]) -> Self {
+    pub(crate) fn but(mut self, allowed: &'static [IgnoreRule]) -> Self {
         self.allowed = allowed;
         self
     }
 
     /// Records a problem for each host that has changed.
-    pub(crate) async fn check_unchanged(&self, scene: &mut Scene, when: &str) -> Result<()> {
+    pub(crate) async fn check_unchanged(&self, test: &mut TestContext, when: &str) -> Result<()> {
         let after = try_join_all(self.hosts.iter().map(Host::inventory)).await?;
         for (index, host) in self.hosts.iter().enumerate() {
-            let allowed = [BY_ITSELF, self.allowed];
+            let allowed = [VOLATILE, self.allowed];
             let differences =
                 self.inventories[index].differences(&after[index], Compare::Writes, &allowed);
-            scene.check(differences.is_empty(), || {
+            test.check(differences.is_empty(), || {
                 let list = listed(&differences).unwrap_or_default();
                 format!("{when}, launchpad has changed {}:\n{list}", host.name)
             });

@@ -6,9 +6,11 @@ use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 use serde_json::json;
 
-use super::refusal::{Before, Refusal, refused};
-use super::{Scene, converged};
-use crate::lab::inventory::{AFTER_RESET, BY_ITSELF, Compare, Ignored, Inventory, ignored, listed};
+use super::refusal::{Baseline, ExpectedRefusal, refused};
+use super::{TestContext, converged};
+use crate::lab::inventory::{
+    AFTER_RESET, Compare, IgnoreRule, Inventory, VOLATILE, ignored, listed,
+};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Config, cluster};
 
@@ -16,7 +18,7 @@ use crate::lab::{Config, cluster};
 const REFUSING: Duration = Duration::from_secs(40);
 
 /// The engine's data and settings, which are kept without `prune`.
-const DATA: &[Ignored] = &[
+const DATA: &[IgnoreRule] = &[
     ignored(
         "file",
         "/var/lib/docker",
@@ -35,23 +37,23 @@ const DATA: &[Ignored] = &[
     ),
 ];
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let before = inventories(scene).await?;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let before = inventories(test).await?;
     for prune in [false, true] {
-        let config = scene.lab.config().with("/spec/mcr/prune", json!(prune));
-        cycle(scene, &config, prune, &before).await?;
+        let config = test.lab.config().with("/spec/mcr/prune", json!(prune));
+        cycle(test, &config, prune, &before).await?;
     }
-    wrong_files(scene).await
+    wrong_files(test).await
 }
 
 /// Checks that `reset` refuses a configuration that has another cluster name, or omits a running manager.
-async fn wrong_files(scene: &mut Scene) -> Result<()> {
-    let renamed = scene.lab.config().with("/metadata/name", json!("other"));
-    let mut hosts = scene.lab.hosts.clone();
+async fn wrong_files(test: &mut TestContext) -> Result<()> {
+    let renamed = test.lab.config().with("/metadata/name", json!("other"));
+    let mut hosts = test.lab.hosts.clone();
     hosts.retain(|host| host.name.to_string() != "m3");
-    let partial = scene.lab.signed(Config::of(&hosts, &scene.lab.key()));
-    cluster::wait_named(scene.lab.managers()[0]).await?;
-    let before = Before::of(&scene.lab.hosts).await?;
+    let partial = test.lab.signed(Config::of(&hosts, &test.lab.key()));
+    cluster::wait_named(test.lab.managers()[0]).await?;
+    let before = Baseline::of(&test.lab.hosts).await?;
     for (config, when, says) in [
         (
             renamed,
@@ -64,73 +66,74 @@ async fn wrong_files(scene: &mut Scene) -> Result<()> {
             ["`m3`", "is a running manager"],
         ),
     ] {
-        let refusal = Refusal {
+        let refusal = ExpectedRefusal {
             when,
             within: REFUSING,
             says: &says,
             never_says: &[],
         };
-        let path = scene.save(&config)?;
-        refused(scene, &["reset", "--force", "-c", &path], &refusal).await?;
+        let path = test.save(&config)?;
+        refused(test, &["reset", "--force", "-c", &path], &refusal).await?;
     }
-    before.check_unchanged(scene, "in a refused reset").await
+    before.check_unchanged(test, "in a refused reset").await
 }
 
 /// Applies, resets twice, and applies again after the last reset.
 async fn cycle(
-    scene: &mut Scene,
+    test: &mut TestContext,
     config: &Config,
     prune: bool,
     before: &[Inventory],
 ) -> Result<()> {
-    let path = scene.save(config)?;
+    let path = test.save(config)?;
     let title = if prune { "with prune" } else { "without prune" };
-    apply(scene, &path)
+    apply(test, &path)
         .await
         .with_context(|| format!("before a reset {title}"))?;
-    scene
-        .launchpad()?
+    test.launchpad()?
         .run(&["reset", "--force", "-c", &path])
         .await?
         .expect(0)?;
-    scene
-        .moment(if prune { "after-prune" } else { "after-reset" })
+    test.moment(if prune { "after-prune" } else { "after-reset" })
         .await?;
-    compare(scene, before, prune, title).await?;
-    converged::check_clean(scene, &format!("after a reset {title}")).await?;
-    scene
-        .launchpad()?
+    compare(test, before, prune, title).await?;
+    converged::check_clean(test, &format!("after a reset {title}")).await?;
+    test.launchpad()?
         .run(&["reset", "--force", "-c", &path])
         .await?
         .expect(0)?;
-    compare(scene, before, prune, &format!("a second time {title}")).await?;
-    apply(scene, &path)
+    compare(test, before, prune, &format!("a second time {title}")).await?;
+    apply(test, &path)
         .await
         .with_context(|| format!("after a reset {title}"))
 }
 
-async fn apply(scene: &mut Scene, path: &str) -> Result<()> {
-    scene
-        .launchpad()?
+async fn apply(test: &mut TestContext, path: &str) -> Result<()> {
+    test.launchpad()?
         .run(&["apply", "-c", path])
         .await?
         .expect(0)?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
     Ok(())
 }
 
-async fn inventories(scene: &Scene) -> Result<Vec<Inventory>> {
-    try_join_all(scene.lab.hosts.iter().map(|host| host.inventory())).await
+async fn inventories(test: &TestContext) -> Result<Vec<Inventory>> {
+    try_join_all(test.lab.hosts.iter().map(|host| host.inventory())).await
 }
 
-async fn compare(scene: &mut Scene, before: &[Inventory], prune: bool, title: &str) -> Result<()> {
-    let after = inventories(scene).await?;
+async fn compare(
+    test: &mut TestContext,
+    before: &[Inventory],
+    prune: bool,
+    title: &str,
+) -> Result<()> {
+    let after = inventories(test).await?;
     let data = if prune { &[] } else { DATA };
-    let hosts = scene.lab.hosts.clone();
+    let hosts = test.lab.hosts.clone();
     for (host, (before, after)) in hosts.iter().zip(before.iter().zip(&after)) {
-        let allowed = [BY_ITSELF, AFTER_RESET, data];
+        let allowed = [VOLATILE, AFTER_RESET, data];
         let differences = before.differences(after, Compare::Content, &allowed);
-        scene.check(differences.is_empty(), || {
+        test.check(differences.is_empty(), || {
             let list = listed(&differences).unwrap_or_default();
             format!("a reset {title} left on {}:\n{list}", host.name)
         });

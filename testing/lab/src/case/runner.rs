@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use futures_util::FutureExt;
 
-use super::{Case, Fault, Outcome, Scene, State, by_name};
+use super::{Case, Fault, Outcome, State, TestContext, by_name};
 use crate::lab::{Lab, logs};
 
 /// Runs the test cases in order, continuing after failures.
@@ -16,13 +16,13 @@ pub(crate) async fn run_all(
     cases: &[&'static Case],
     launchpad: &Path,
 ) -> Result<Vec<Outcome>> {
-    let mut scene = Scene::new(lab);
+    let mut test = TestContext::new(lab);
     let mut state = State::Used;
     let mut outcomes = Vec::new();
     for case in cases {
-        scene.say(format!("test case {}: {}", case.name, case.about));
-        let (outcome, left) = run(&mut scene, case, launchpad, state).await?;
-        scene.say(outcome.to_string());
+        test.say(format!("test case {}: {}", case.name, case.about));
+        let (outcome, left) = run(&mut test, case, launchpad, state).await?;
+        test.say(outcome.to_string());
         state = left;
         outcomes.push(outcome);
     }
@@ -35,19 +35,19 @@ pub(crate) async fn run_faults(
     faults: &[&'static Fault],
     launchpad: &Path,
 ) -> Result<Vec<Outcome>> {
-    let mut scene = Scene::new(lab);
+    let mut test = TestContext::new(lab);
     let mut outcomes = Vec::new();
     for fault in faults {
         // A fault may have broken a service.
-        scene.lab.renew().await?;
+        test.lab.renew().await?;
         let case = by_name(fault.case)?;
-        scene.say(format!("fault {} in test case {}", fault.name, case.name));
-        scene.fault = Some(fault);
-        scene.is_planted = false;
-        let (outcome, _) = run(&mut scene, case, launchpad, State::Used).await?;
+        test.say(format!("fault {} in test case {}", fault.name, case.name));
+        test.fault = Some(fault);
+        test.is_planted = false;
+        let (outcome, _) = run(&mut test, case, launchpad, State::Used).await?;
         let problem = if outcome.is_green() {
             Some("the test case did not see it".to_owned())
-        } else if !scene.is_planted {
+        } else if !test.is_planted {
             Some("the test case failed before the fault was planted".to_owned())
         } else if !outcome
             .problems
@@ -73,31 +73,31 @@ pub(crate) async fn run_faults(
 
 /// Prepares the hosts and runs one test case. Returns the outcome and the new state of the hosts.
 async fn run(
-    scene: &mut Scene,
+    test: &mut TestContext,
     case: &'static Case,
     launchpad: &Path,
     state: State,
 ) -> Result<(Outcome, State)> {
     let started = Instant::now();
-    scene.problems.clear();
+    test.problems.clear();
     let running = async {
-        set(scene, case, launchpad, state)
+        set(test, case, launchpad, state)
             .await
             .context("cannot set the scene")?;
-        (case.run)(scene).await
+        (case.run)(test).await
     };
     if let Err(error) = caught(running).await {
-        scene.problem(format!("{error:#}"));
+        test.problem(format!("{error:#}"));
     }
-    let problems = scene.take_problems();
+    let problems = test.take_problems();
     if problems.is_empty() {
         let outcome = Outcome::new(case.name, started.elapsed(), problems);
         return Ok((outcome, case.leaves));
     }
-    let title = scene.fault.map_or(case.name, |fault| fault.name);
-    match logs::collect(&scene.lab, title).await {
-        Ok(dir) => scene.say(format!("the logs of all hosts are in `{}`", dir.display())),
-        Err(error) => scene.say(format!("logs cannot be collected: {error:#}")),
+    let title = test.fault.map_or(case.name, |fault| fault.name);
+    match logs::collect(&test.lab, title).await {
+        Ok(dir) => test.say(format!("the logs of all hosts are in `{}`", dir.display())),
+        Err(error) => test.say(format!("logs cannot be collected: {error:#}")),
     }
     Ok((
         Outcome::new(case.name, started.elapsed(), problems),
@@ -121,20 +121,20 @@ pub(crate) async fn caught<T>(work: impl Future<Output = Result<T>>) -> Result<T
 }
 
 /// Brings the hosts into the state that a test case starts from.
-async fn set(scene: &mut Scene, case: &Case, launchpad: &Path, state: State) -> Result<()> {
-    if case.from == State::Installed && state == State::Installed && has_hosts(scene, case) {
+async fn set(test: &mut TestContext, case: &Case, launchpad: &Path, state: State) -> Result<()> {
+    if case.from == State::Installed && state == State::Installed && has_hosts(test, case) {
         return Ok(());
     }
-    scene.start_hosts(case.hosts, case.flavour).await?;
-    scene.use_launchpad(launchpad)?;
+    test.start_hosts(case.hosts, case.flavour).await?;
+    test.use_launchpad(launchpad)?;
     if case.from == State::Installed {
-        scene.say("installing the cluster that the test case starts from");
-        scene.install().await?;
+        test.say("installing the cluster that the test case starts from");
+        test.install().await?;
     }
     Ok(())
 }
 
-fn has_hosts(scene: &Scene, case: &Case) -> bool {
-    let running = scene.lab.hosts.iter().map(|host| host.name.to_string());
+fn has_hosts(test: &TestContext, case: &Case) -> bool {
+    let running = test.lab.hosts.iter().map(|host| host.name.to_string());
     running.eq(case.hosts.iter().map(|name| (*name).to_owned()))
 }

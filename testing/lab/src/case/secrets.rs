@@ -5,11 +5,11 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
-use super::Scene;
+use super::TestContext;
 use crate::lab::config::{ADMIN, literal};
 use crate::lab::launchpad::Launchpad;
 use crate::lab::services::{MKE_VERSIONS, PRIVATE_PASSWORD_FILE, PRIVATE_USER};
-use crate::lab::watch::{Place, Secret, Seen, Watch};
+use crate::lab::watch::{ProcessField, ScanResults, Secret, SecretScanner};
 use crate::lab::{Host, cluster};
 
 /// A password with special characters, to expose quoting bugs.
@@ -34,8 +34,8 @@ const LOG_INPUT: &str = "echo 'Defaults log_input, log_output, !compress_io' >>/
 const PLACES: &str = "/etc /root /home /tmp /var/tmp /var/log /var/cache /var/spool /opt /usr/local \
     /run /dev/shm /var/lib/docker/containers";
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let registry = std::fs::read_to_string(scene.lab.dir().join(PRIVATE_PASSWORD_FILE))
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let registry = std::fs::read_to_string(test.lab.dir().join(PRIVATE_PASSWORD_FILE))
         .context("cannot read the password of the private registry")?;
     let secrets = vec![
         Secret::new("admin password", ADMIN_PASSWORD),
@@ -43,12 +43,12 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
         Secret::new("sudo password", SUDO_PASSWORD),
     ];
     let planted = Secret::new("planted secret", PLANTED);
-    for host in &scene.lab.hosts {
+    for host in &test.lab.hosts {
         let account = format!("lab:{SUDO_PASSWORD}\n");
         host.exec(["chpasswd"]).input(account).run().await?;
         host.sh(HARDEN).await?;
     }
-    let config = scene
+    let config = test
         .lab
         .config()
         .with(
@@ -64,36 +64,36 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
             "/spec/hostDefaults/all/hooks/maintenance",
             json!({ "before": ["sudo touch /root/hook"], "after": ["sudo -u root rm /root/hook"] }),
         );
-    let path = scene.save(&config)?;
-    let launchpad = scene
+    let path = test.save(&config)?;
+    let launchpad = test
         .launchpad()?
         .clone()
         .env("REGISTRY_USERNAME", PRIVATE_USER)
         .env("REGISTRY_PASSWORD", &registry);
-    check_wrong_password(scene, &launchpad, &path).await?;
+    check_wrong_password(test, &launchpad, &path).await?;
     let launchpad = launchpad.env("SUDO_PASSWORD", SUDO_PASSWORD);
 
-    let watch = Watch::start([&secrets[..], std::slice::from_ref(&planted)].concat())?;
-    let printed = use_cluster(scene, &launchpad, &path).await;
+    let watch = SecretScanner::start([&secrets[..], std::slice::from_ref(&planted)].concat())?;
+    let printed = use_cluster(test, &launchpad, &path).await;
     let mut seen = watch.stop()?;
     let printed = printed?;
-    scene.moment("after-apply").await?;
+    test.moment("after-apply").await?;
 
-    check_searches(scene, &mut seen, &planted).await?;
-    check_processes(scene, &seen);
-    check_arrived(scene).await?;
+    check_searches(test, &mut seen, &planted).await?;
+    check_processes(test, &seen);
+    check_arrived(test).await?;
     for secret in &secrets {
-        scene.check(!secret.is_in(printed.as_bytes()), || {
+        test.check(!secret.is_in(printed.as_bytes()), || {
             format!("the {} is in launchpad's output", secret.name)
         });
-        let home = scene.lab.home();
+        let home = test.lab.home();
         let files = files_with(&home, secret)?;
-        scene.check(files.is_empty(), || {
+        test.check(files.is_empty(), || {
             format!("the {} is in {files:?}", secret.name)
         });
-        for host in scene.lab.hosts.clone() {
+        for host in test.lab.hosts.clone() {
             for problem in search_host(&host, secret).await? {
-                scene.problem(problem);
+                test.problem(problem);
             }
         }
     }
@@ -101,16 +101,20 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
 }
 
 /// Checks that a wrong password is tried only once, on one host, because repeated failures lock accounts.
-async fn check_wrong_password(scene: &mut Scene, launchpad: &Launchpad, path: &str) -> Result<()> {
+async fn check_wrong_password(
+    test: &mut TestContext,
+    launchpad: &Launchpad,
+    path: &str,
+) -> Result<()> {
     let launchpad = launchpad.clone().env("SUDO_PASSWORD", "not-the-password");
     let run = launchpad.run(&["apply", "-c", path]).await?.expect(1)?;
     for text in ["sudo rejects the password", "was not tried", "is not root"] {
-        scene.check(run.text().contains(text), || {
+        test.check(run.text().contains(text), || {
             format!("`{text}` is not in: {}", run.text())
         });
     }
     let mut attempts = Vec::new();
-    for host in &scene.lab.hosts {
+    for host in &test.lab.hosts {
         let script =
             "journalctl --sync; journalctl -t sudo | grep -o '[0-9]* incorrect password.' || :";
         attempts.extend(
@@ -122,25 +126,25 @@ async fn check_wrong_password(scene: &mut Scene, launchpad: &Launchpad, path: &s
         );
     }
     let once = vec!["1 incorrect password".to_owned()];
-    scene.check_equal("the failures that sudo has logged", attempts, once);
+    test.check_equal("the failures that sudo has logged", attempts, once);
     Ok(())
 }
 
 /// Installs the cluster, uploads a file and reboots a host. Returns the output of launchpad.
-async fn use_cluster(scene: &mut Scene, launchpad: &Launchpad, path: &str) -> Result<String> {
+async fn use_cluster(test: &mut TestContext, launchpad: &Launchpad, path: &str) -> Result<String> {
     let run = async |words: &[&str]| {
         let words = [words, &["--debug", "-c", path]].concat();
         anyhow::Ok(launchpad.run(&words).await?.expect(0)?.text())
     };
-    let worker = scene.lab.host("w1")?.clone();
-    scene.moment("during-apply").await?;
+    let worker = test.lab.host("w1")?.clone();
+    test.moment("during-apply").await?;
     let plant = worker.exec(["sh", "-c", "echo \"$0\" >/root/planted; sleep 2", PLANTED]);
     let (installed, planted) = tokio::join!(run(&["apply"]), plant.run());
     let mut printed = installed?;
     planted?;
 
     worker.sh(LOG_INPUT).await?;
-    let (file, content) = (scene.lab.dir().join("upload"), "the content of an upload");
+    let (file, content) = (test.lab.dir().join("upload"), "the content of an upload");
     std::fs::write(&file, content).context("cannot write a file")?;
     let file = file.display().to_string();
     printed += &run(&[
@@ -153,7 +157,7 @@ async fn use_cluster(scene: &mut Scene, launchpad: &Launchpad, path: &str) -> Re
     ])
     .await?;
     let uploaded = worker.exec(["cat", "/root/uploaded"]).run().await?;
-    scene.check_equal("the uploaded file", uploaded.text(), content);
+    test.check_equal("the uploaded file", uploaded.text(), content);
     worker
         .sh(&format!("grep -rq '{content}' /var/log/sudo-io"))
         .await
@@ -162,22 +166,27 @@ async fn use_cluster(scene: &mut Scene, launchpad: &Launchpad, path: &str) -> Re
     let boot = worker.boot_id().await?;
     printed += &run(&["roll", "--yes", "--reboot", "--only", "worker"]).await?;
     let is_rebooted = worker.boot_id().await? != boot;
-    scene.check(is_rebooted, || "the worker was not rebooted".to_owned());
+    test.check(is_rebooted, || "the worker was not rebooted".to_owned());
     Ok(printed)
 }
 
 /// Checks that the process scan and the file search find the planted secret, and removes it from `seen`.
-async fn check_searches(scene: &mut Scene, seen: &mut Seen, planted: &Secret) -> Result<()> {
+async fn check_searches(
+    test: &mut TestContext,
+    seen: &mut ScanResults,
+    planted: &Secret,
+) -> Result<()> {
     let mut sightings = seen.sightings.iter();
     let is_seen = sightings.any(|one| {
-        (one.secret, one.place, one.program.as_str()) == (planted.name, Place::Arguments, "sh")
+        (one.secret, one.place, one.program.as_str())
+            == (planted.name, ProcessField::Arguments, "sh")
     });
-    scene.check(is_seen, || {
+    test.check(is_seen, || {
         "the watch has missed the planted secret".to_owned()
     });
     seen.sightings.retain(|one| one.secret != planted.name);
-    let found = search_host(scene.lab.host("w1")?, planted).await?;
-    scene.check(
+    let found = search_host(test.lab.host("w1")?, planted).await?;
+    test.check(
         found.iter().any(|text| text.contains("/root/planted")),
         || format!("the search has missed the planted secret: {found:?}"),
     );
@@ -185,16 +194,17 @@ async fn check_searches(scene: &mut Scene, seen: &mut Seen, planted: &Secret) ->
 }
 
 /// Checks that no secret was in process arguments, or in an environment other than launchpad's or a container's.
-fn check_processes(scene: &mut Scene, seen: &Seen) {
-    scene.say(format!("all processes were looked at {} times", seen.looks));
-    scene.check(seen.looks > 0, || "no process was inspected".to_owned());
+fn check_processes(test: &mut TestContext, seen: &ScanResults) {
+    test.say(format!("all processes were looked at {} times", seen.looks));
+    test.check(seen.looks > 0, || "no process was inspected".to_owned());
     for sighting in &seen.sightings {
         // Each host is a container, so a container on a host is the second one in the cgroup path.
         let depth = sighting.group.matches("docker").count();
         let is_launchpad = Path::new(&sighting.program).ends_with("launchpad");
         let is_in_installer = depth >= 2 && sighting.secret != "sudo password";
-        let is_allowed = sighting.place == Place::Environment && (is_in_installer || is_launchpad);
-        scene.check(is_allowed, || {
+        let is_allowed =
+            sighting.place == ProcessField::Environment && (is_in_installer || is_launchpad);
+        test.check(is_allowed, || {
             format!(
                 "the {} was in the {:?} of `{}` ({})",
                 sighting.secret, sighting.place, sighting.program, sighting.group
@@ -204,21 +214,21 @@ fn check_processes(scene: &mut Scene, seen: &Seen) {
 }
 
 /// Checks that the passwords were actually used. Otherwise the absence of leaks would prove nothing.
-async fn check_arrived(scene: &mut Scene) -> Result<()> {
-    let manager = scene.lab.host("m1")?.clone();
+async fn check_arrived(test: &mut TestContext) -> Result<()> {
+    let manager = test.lab.host("m1")?.clone();
     let ca = cluster::ca(&manager, MKE_VERSIONS[0]).await?;
     cluster::wait_healthy(&[&manager], &ca, std::time::Duration::from_secs(60)).await?;
     let is_let_in = cluster::log_in(&manager, &ca, ADMIN, ADMIN_PASSWORD).await?;
-    scene.check(is_let_in, || {
+    test.check(is_let_in, || {
         "the administrator's password does not open MKE".to_owned()
     });
     let other = cluster::log_in(&manager, &ca, ADMIN, "another").await?;
-    scene.check(!other, || "any password opens MKE".to_owned());
-    let log = scene.lab.service_log("private").await?;
+    test.check(!other, || "any password opens MKE".to_owned());
+    let log = test.lab.service_log("private").await?;
     let pulls = log
         .lines()
         .filter(|line| line.contains("/manifests/") && line.contains("ucp"));
-    scene.check(pulls.count() > 0, || {
+    test.check(pulls.count() > 0, || {
         "nothing was pulled from the private registry".to_owned()
     });
     Ok(())

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use serde_json::json;
 
-use super::refusal::{Before, Refusal, refused};
-use super::{Scene, converged};
+use super::refusal::{Baseline, ExpectedRefusal, refused};
+use super::{TestContext, converged};
 use crate::command::Cmd;
 use crate::lab::launchpad::Launchpad;
 use crate::lab::services::{self, MKE_VERSIONS, PRIVATE_USER};
@@ -26,32 +26,32 @@ const MIDWAY: Duration = Duration::from_secs(120);
 /// The host that joins after the registry has switched to a private CA.
 const NEW: &str = "w2";
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let done = shortages(scene).await;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let done = shortages(test).await;
     // Restore the services for later test cases, even after a failure.
     let repositories = Cmd::new("docker").args(["start", &service("repositories")]);
     repositories.run().await?;
-    services::renew_private(&scene.lab.images, scene.lab.dir()).await?;
+    services::renew_private(&test.lab.images, test.lab.dir()).await?;
     done
 }
 
-async fn shortages(scene: &mut Scene) -> Result<()> {
-    let config = scene
+async fn shortages(test: &mut TestContext) -> Result<()> {
+    let config = test
         .lab
         .config()
         .with("/spec/mke/imageRepo", json!("private.lab/mirantis"));
-    let path = scene.save(&config)?;
-    no_repository(scene, &path).await?;
-    no_room(scene, &path).await?;
-    let launchpad = wrong_password(scene, &path).await?;
+    let path = test.save(&config)?;
+    no_repository(test, &path).await?;
+    no_room(test, &path).await?;
+    let launchpad = wrong_password(test, &path).await?;
     let run = launchpad.run(&["apply", "-c", &path]).await?.expect(0)?;
-    scene.check(!run.text().contains(PASSWORD), || {
+    test.check(!run.text().contains(PASSWORD), || {
         "the password of the registry is in launchpad's output".to_owned()
     });
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    own_authority(scene, &launchpad).await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    converged::check_clean(scene, "after all shortages").await
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    own_authority(test, &launchpad).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    converged::check_clean(test, "after all shortages").await
 }
 
 fn service(name: &str) -> String {
@@ -59,15 +59,15 @@ fn service(name: &str) -> String {
 }
 
 /// An unreachable package repository is detected before any host is changed.
-async fn no_repository(scene: &mut Scene, path: &str) -> Result<()> {
+async fn no_repository(test: &mut TestContext, path: &str) -> Result<()> {
     let when = "without its package repository";
-    let before = Before::of(&scene.lab.hosts).await?;
+    let before = Baseline::of(&test.lab.hosts).await?;
     let repositories = service("repositories");
     Cmd::new("docker")
         .args(["stop", "--time", "0", &repositories])
         .run()
         .await?;
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when,
         within: PROBED,
         says: &[
@@ -77,9 +77,9 @@ async fn no_repository(scene: &mut Scene, path: &str) -> Result<()> {
         ],
         never_says: &[],
     };
-    refused(scene, &["apply", "-c", path], &refusal).await?;
-    scene.moment("after-refusal").await?;
-    before.check_unchanged(scene, when).await?;
+    refused(test, &["apply", "-c", path], &refusal).await?;
+    test.moment("after-refusal").await?;
+    before.check_unchanged(test, when).await?;
     Cmd::new("docker")
         .args(["start", &repositories])
         .run()
@@ -88,21 +88,21 @@ async fn no_repository(scene: &mut Scene, path: &str) -> Result<()> {
 }
 
 /// A small data disk is detected before any change. A full disk that is not checked fails the step with a clear error.
-async fn no_room(scene: &mut Scene, path: &str) -> Result<()> {
-    let host = scene.lab.host("w1")?.clone();
+async fn no_room(test: &mut TestContext, path: &str) -> Result<()> {
+    let host = test.lab.host("w1")?.clone();
     let address = host.ip.to_string();
-    let others: Vec<Host> = scene
+    let others: Vec<Host> = test
         .lab
         .hosts
         .iter()
         .filter(|one| one.name != host.name)
         .cloned()
         .collect();
-    let before = Before::of(&others).await?;
+    let before = Baseline::of(&others).await?;
     host.sh("mkdir /var/lib/docker && mount -t tmpfs -o size=300m lab /var/lib/docker")
         .await?;
     let when = "with a disk that is too small";
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when,
         within: PROBED,
         says: &[
@@ -113,14 +113,14 @@ async fn no_room(scene: &mut Scene, path: &str) -> Result<()> {
         ],
         never_says: &[],
     };
-    refused(scene, &["apply", "-c", path], &refusal).await?;
-    before.check_unchanged(scene, when).await?;
+    refused(test, &["apply", "-c", path], &refusal).await?;
+    before.check_unchanged(test, when).await?;
     host.sh("umount /var/lib/docker && rmdir /var/lib/docker")
         .await?;
 
     host.sh("mount -t tmpfs -o size=1m lab /var/cache/apt")
         .await?;
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "with a full disk",
         within: MIDWAY,
         says: &[
@@ -130,12 +130,12 @@ async fn no_room(scene: &mut Scene, path: &str) -> Result<()> {
         ],
         never_says: &["journalctl", "REGISTRY_"],
     };
-    refused(scene, &["apply", "-c", path], &refusal).await?;
+    refused(test, &["apply", "-c", path], &refusal).await?;
     let engine = host
         .exec(["sh", "-c", "command -v dockerd"])
         .finish()
         .await?;
-    scene.check(engine.text().is_empty(), || {
+    test.check(engine.text().is_empty(), || {
         "w1 has an engine, although its disk was full".to_owned()
     });
     host.sh("umount /var/cache/apt").await?;
@@ -143,11 +143,11 @@ async fn no_room(scene: &mut Scene, path: &str) -> Result<()> {
 }
 
 /// Checks the error for a wrong registry password. Returns a `Launchpad` with the correct password.
-async fn wrong_password(scene: &mut Scene, path: &str) -> Result<Launchpad> {
-    let authority = (scene.lab.images.keys.ca(), scene.lab.images.keys.tls());
+async fn wrong_password(test: &mut TestContext, path: &str) -> Result<Launchpad> {
+    let authority = (test.lab.images.keys.ca(), test.lab.images.keys.tls());
     let authority = (authority.0.as_path(), authority.1.as_path());
-    services::start_private(&scene.lab.images, scene.lab.dir(), PASSWORD, authority).await?;
-    let right = scene
+    services::start_private(&test.lab.images, test.lab.dir(), PASSWORD, authority).await?;
+    let right = test
         .launchpad()?
         .clone()
         .env("REGISTRY_USERNAME", PRIVATE_USER);
@@ -155,9 +155,9 @@ async fn wrong_password(scene: &mut Scene, path: &str) -> Result<Launchpad> {
     let wrong = right
         .clone()
         .env("REGISTRY_PASSWORD", &PASSWORD.replace('\\', ""));
-    let manager = scene.lab.host("m1")?.clone();
+    let manager = test.lab.host("m1")?.clone();
     let address = manager.ip.to_string();
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "with a password that the registry does not take",
         within: MIDWAY,
         says: &[
@@ -168,36 +168,36 @@ async fn wrong_password(scene: &mut Scene, path: &str) -> Result<Launchpad> {
         ],
         never_says: &["pa$s"],
     };
-    scene.launchpad = Some(wrong);
-    refused(scene, &["apply", "-c", path], &refusal).await?;
+    test.launchpad = Some(wrong);
+    refused(test, &["apply", "-c", path], &refusal).await?;
     let swarm = manager
         .exec(["docker", "info", "--format", "{{.Swarm.LocalNodeState}}"])
         .run()
         .await?;
-    scene.check_equal("the swarm of m1", swarm.text(), "inactive");
+    test.check_equal("the swarm of m1", swarm.text(), "inactive");
     let right = right.env("REGISTRY_PASSWORD", PASSWORD);
-    scene.launchpad = Some(right.clone());
+    test.launchpad = Some(right.clone());
     Ok(right)
 }
 
 /// Switches the registry to a private CA. A new host can join only once it trusts that CA.
-async fn own_authority(scene: &mut Scene, launchpad: &Launchpad) -> Result<()> {
-    let dir = scene.lab.dir().join("own-authority");
+async fn own_authority(test: &mut TestContext, launchpad: &Launchpad) -> Result<()> {
+    let dir = test.lab.dir().join("own-authority");
     keys::make_certificates(&dir, "Another CA")?;
     let authority = (dir.join("ca.crt"), dir.join("tls"));
     let paths = (authority.0.as_path(), authority.1.as_path());
-    services::start_private(&scene.lab.images, scene.lab.dir(), PASSWORD, paths).await?;
-    scene.lab.add_hosts(&[NEW.parse()?], Flavour::Bare).await?;
-    let path = scene.save(
-        &scene
+    services::start_private(&test.lab.images, test.lab.dir(), PASSWORD, paths).await?;
+    test.lab.add_hosts(&[NEW.parse()?], Flavour::Bare).await?;
+    let path = test.save(
+        &test
             .lab
             .config()
             .with("/spec/mke/imageRepo", json!("private.lab/mirantis")),
     )?;
-    let host = scene.lab.host(NEW)?.clone();
-    let before = Before::of(&scene.lab.hosts).await?;
+    let host = test.lab.host(NEW)?.clone();
+    let before = Baseline::of(&test.lab.hosts).await?;
     let (when, address) = ("with a registry of an unknown CA", host.ip.to_string());
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when,
         within: PROBED,
         says: &[
@@ -208,8 +208,8 @@ async fn own_authority(scene: &mut Scene, launchpad: &Launchpad) -> Result<()> {
         ],
         never_says: &[],
     };
-    refused(scene, &["apply", "-c", &path], &refusal).await?;
-    before.check_unchanged(scene, when).await?;
+    refused(test, &["apply", "-c", &path], &refusal).await?;
+    before.check_unchanged(test, when).await?;
 
     let ca = std::fs::read_to_string(&authority.0).context("cannot read the other CA")?;
     host.exec([
@@ -221,11 +221,11 @@ async fn own_authority(scene: &mut Scene, launchpad: &Launchpad) -> Result<()> {
     .run()
     .await?;
     launchpad.run(&["apply", "-c", &path]).await?.expect(0)?;
-    let log = scene.lab.service_log("private").await?;
+    let log = test.lab.service_log("private").await?;
     let pulls = log
         .lines()
         .filter(|line| line.contains("/manifests/") && line.contains(&address));
-    scene.check(pulls.count() > 0, || {
+    test.check(pulls.count() > 0, || {
         format!("{NEW} has pulled nothing from the registry of the unknown CA")
     });
     Ok(())

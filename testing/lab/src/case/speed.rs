@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 
-use super::{Flavour, Scene, engine};
+use super::{Flavour, TestContext, engine};
 use crate::lab::Host;
 use crate::lab::config::Config;
 use crate::lab::launchpad::Launchpad;
@@ -26,84 +26,84 @@ const INSTALLS: usize = 3;
 const UNLABEL: &str = "--label-rm com.mirantis.launchpad.managed";
 
 /// Measures thirty hosts.
-pub(crate) async fn thirty(scene: &mut Scene) -> Result<()> {
-    let path = scene.save(&scene.lab.config())?;
-    let installed = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
-    say(scene, "apply on bare hosts", installed.expect(0)?.took);
+pub(crate) async fn thirty(test: &mut TestContext) -> Result<()> {
+    let path = test.save(&test.lab.config())?;
+    let installed = test.launchpad()?.run(&["apply", "-c", &path]).await?;
+    say(test, "apply on bare hosts", installed.expect(0)?.took);
 
-    let manager = scene.lab.host("m1")?;
-    for host in &scene.lab.hosts {
+    let manager = test.lab.host("m1")?;
+    for host in &test.lab.hosts {
         manager.update_node(host.name, UNLABEL).await?;
     }
-    let labelled = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+    let labelled = test.launchpad()?.run(&["apply", "-c", &path]).await?;
     let labelled = labelled.expect(0)?.text();
     let took = labelled
         .lines()
         .find(|line| line.contains("Label nodes: done"));
-    scene.say(took.context("no node was labelled")?);
+    test.say(took.context("no node was labelled")?);
 
     for (role, name) in [("manager", "m1"), ("worker", "w1")] {
-        let host = scene.lab.host(name)?.clone();
+        let host = test.lab.host(name)?.clone();
         let spent = median(try_times(|| discover(&host)).await?);
-        say(scene, &format!("processor time of a {role}'s facts"), spent);
+        say(test, &format!("processor time of a {role}'s facts"), spent);
     }
-    let own = scene.launchpad()?.clone();
+    let own = test.launchpad()?.clone();
     let other = std::env::var_os("OTHER_LAUNCHPAD").map(PathBuf::from);
-    let other = other.map(|path| beside(scene, &path)).transpose()?;
+    let other = other.map(|path| beside(test, &path)).transpose()?;
     if other.is_some() {
         // The Go Launchpad treats the engine and MKE as absent if the login user has no access to the engine.
         let joins = format!("usermod -aG docker {USER}");
-        try_join_all(scene.lab.hosts.iter().map(|host| host.sh(&joins))).await?;
+        try_join_all(test.lab.hosts.iter().map(|host| host.sh(&joins))).await?;
     }
     // The Go Launchpad rejects `spec.mcr.repoKeys`.
-    let other_path = scene.lab.dir().join("other.yaml");
-    Config::of(&scene.lab.hosts, &scene.lab.key()).save(&other_path)?;
+    let other_path = test.lab.dir().join("other.yaml");
+    Config::of(&test.lab.hosts, &test.lab.key()).save(&other_path)?;
     let other_path = other_path.display().to_string();
     for words in [&["apply"][..], &["describe", "hosts"]] {
         let what = format!("{} with nothing to do", words.join(" "));
         let took = median(try_times(|| time(&own, words, &path)).await?);
-        say(scene, &what, took);
+        say(test, &what, took);
         if let Some(other) = &other {
             let took = time(other, words, &other_path).await?;
-            say(scene, &format!("{what}, the other launchpad"), took);
+            say(test, &format!("{what}, the other launchpad"), took);
         }
     }
     Ok(())
 }
 
 /// Compares a fresh install on four hosts with its lower bound, the time to install the engine packages.
-pub(crate) async fn four(scene: &mut Scene) -> Result<()> {
+pub(crate) async fn four(test: &mut TestContext) -> Result<()> {
     let names = ["m1", "m2", "m3", "w1"];
     let (mut engines, mut clusters) = (Vec::new(), Vec::new());
     for _ in 0..INSTALLS {
-        scene.start_hosts(&names, Flavour::Bare).await?;
+        test.start_hosts(&names, Flavour::Bare).await?;
         let started = Instant::now();
-        try_join_all(scene.lab.hosts.iter().map(engine::install)).await?;
+        try_join_all(test.lab.hosts.iter().map(engine::install)).await?;
         engines.push(started.elapsed());
 
-        scene.start_hosts(&names, Flavour::Bare).await?;
-        let path = scene.save(&scene.lab.config())?;
-        let installed = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+        test.start_hosts(&names, Flavour::Bare).await?;
+        let path = test.save(&test.lab.config())?;
+        let installed = test.launchpad()?.run(&["apply", "-c", &path]).await?;
         let installed = installed.expect(0)?;
         clusters.push(installed.took);
         for line in installed.text().lines() {
             if line.contains(": done in") && !line.contains("INFO  1") {
-                scene.say(line);
+                test.say(line);
             }
         }
     }
-    say(scene, "the engine alone on 4 bare hosts", median(engines));
-    say(scene, "apply on 4 bare hosts", median(clusters));
+    say(test, "the engine alone on 4 bare hosts", median(engines));
+    say(test, "apply on 4 bare hosts", median(clusters));
     Ok(())
 }
 
-fn beside(scene: &Scene, binary: &Path) -> Result<Launchpad> {
-    let dir = scene.lab.dir();
+fn beside(test: &TestContext, binary: &Path) -> Result<Launchpad> {
+    let dir = test.lab.dir();
     Launchpad::new(binary, &dir.join("other-home"), &dir.join("other-output"))
 }
 
-fn say(scene: &Scene, what: &str, took: Duration) {
-    scene.say(format!("{what}: {:.2} s", took.as_secs_f64()));
+fn say(test: &TestContext, what: &str, took: Duration) {
+    test.say(format!("{what}: {:.2} s", took.as_secs_f64()));
 }
 
 async fn time(launchpad: &Launchpad, words: &[&str], config: &str) -> Result<Duration> {

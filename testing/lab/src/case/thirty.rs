@@ -6,53 +6,53 @@ use anyhow::Result;
 use futures_util::future::try_join_all;
 use serde_json::json;
 
-use super::{Scene, again, converged};
+use super::{TestContext, again, converged};
 use crate::lab::services::MKE_VERSIONS;
-use crate::talk::seconds;
+use crate::progress::seconds;
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let config = scene.lab.config().with("/spec/mcr/prune", json!(true));
-    let path = scene.save(&config)?;
-    launchpad(scene, "a fresh apply", &["apply", "-c", &path]).await?;
-    scene.moment("after-apply").await?;
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    again::check(scene, &path).await?;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let config = test.lab.config().with("/spec/mcr/prune", json!(true));
+    let path = test.save(&config)?;
+    launchpad(test, "a fresh apply", &["apply", "-c", &path]).await?;
+    test.moment("after-apply").await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    again::check(test, &path).await?;
 
     let mut changed = config.clone();
-    for host in &scene.lab.hosts {
+    for host in &test.lab.hosts {
         let settings = json!({ "log-opts": { "max-size": "10m" } });
         changed = changed.with_host(host, "mcrConfig", settings);
     }
-    let path = scene.save(&changed)?;
-    let before = engine_starts(scene).await?;
-    launchpad(scene, "a change of every engine", &["apply", "-c", &path]).await?;
-    scene.moment("after-change").await?;
-    for (name, starts) in engine_starts(scene).await? {
+    let path = test.save(&changed)?;
+    let before = engine_starts(test).await?;
+    launchpad(test, "a change of every engine", &["apply", "-c", &path]).await?;
+    test.moment("after-change").await?;
+    for (name, starts) in engine_starts(test).await? {
         let restarts = starts - before[&name];
-        scene.check_equal(&format!("engine starts on {name}"), restarts, 1);
+        test.check_equal(&format!("engine starts on {name}"), restarts, 1);
     }
-    converged::check(scene, MKE_VERSIONS[0]).await?;
+    converged::check(test, MKE_VERSIONS[0]).await?;
 
-    launchpad(scene, "a reset", &["reset", "--force", "-c", &path]).await?;
-    for host in scene.lab.hosts.clone() {
+    launchpad(test, "a reset", &["reset", "--force", "-c", &path]).await?;
+    for host in test.lab.hosts.clone() {
         let left = "ls -d /var/lib/docker /var/lib/containerd /etc/docker 2>/dev/null || true";
         let left = host.sh(left).await?.stdout;
-        scene.check(left.is_empty(), || {
+        test.check(left.is_empty(), || {
             format!("a reset left on {}: {left}", host.name)
         });
     }
-    converged::check_clean(scene, "after a reset").await
+    converged::check_clean(test, "after a reset").await
 }
 
-async fn launchpad(scene: &Scene, what: &str, args: &[&str]) -> Result<()> {
-    let ran = scene.launchpad()?.run(args).await?.expect(0)?;
-    let (took, hosts) = (seconds(ran.took), scene.lab.hosts.len());
-    scene.say(format!("{what} took {took} on {hosts} hosts"));
+async fn launchpad(test: &TestContext, what: &str, args: &[&str]) -> Result<()> {
+    let ran = test.launchpad()?.run(args).await?.expect(0)?;
+    let (took, hosts) = (seconds(ran.took), test.lab.hosts.len());
+    test.say(format!("{what} took {took} on {hosts} hosts"));
     Ok(())
 }
 
-async fn engine_starts(scene: &Scene) -> Result<BTreeMap<String, usize>> {
-    let hosts = scene.lab.hosts.iter();
+async fn engine_starts(test: &TestContext) -> Result<BTreeMap<String, usize>> {
+    let hosts = test.lab.hosts.iter();
     let counts = hosts.map(|host| async {
         let name = host.name.to_string();
         Ok::<_, anyhow::Error>((name, host.engine_starts().await?))

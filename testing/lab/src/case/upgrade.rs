@@ -17,12 +17,12 @@ use serde_json::json;
 use self::canary::Canaries;
 use self::clients::Clients;
 use super::interrupted::wait_for;
-use super::{Scene, again, converged};
+use super::{TestContext, again, converged};
 use crate::lab::config::NAME;
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Config, Flavour, Host, cluster};
+use crate::progress::seconds;
 use crate::recipe::packages::NEW_CHANNEL;
-use crate::talk::seconds;
 
 /// The host that replaces a lost manager.
 const REPLACEMENT: &str = "m4";
@@ -37,98 +37,98 @@ const BACK: Duration = Duration::from_secs(90);
 ///
 /// The lab has only two engine versions, so the two upgrades of engines share the hosts: the first one takes two
 /// managers, and the second one the leader and the workers.
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    install(scene).await?;
-    let canaries = Canaries::plant(scene).await?;
-    damaged::change_data_root(scene).await?;
-    scene.moment("after-data-root").await?;
-    canaries.check(scene, "after a changed data-root").await?;
-    history::second_source_and_hold(scene).await?;
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    install(test).await?;
+    let canaries = Canaries::plant(test).await?;
+    damaged::change_data_root(test).await?;
+    test.moment("after-data-root").await?;
+    canaries.check(test, "after a changed data-root").await?;
+    history::second_source_and_hold(test).await?;
 
-    let leader = leader(scene).await?;
-    let [stopped, lost] = followers(scene, &leader)?;
-    damaged::upgrade_with_stopped_manager(scene, &stopped, &lost).await?;
-    canaries.check(scene, "after a stopped manager").await?;
+    let leader = leader(test).await?;
+    let [stopped, lost] = followers(test, &leader)?;
+    damaged::upgrade_with_stopped_manager(test, &stopped, &lost).await?;
+    canaries.check(test, "after a stopped manager").await?;
 
-    let config = replace(scene, &lost).await?;
-    damaged::upgrade_without_prune(scene, &config).await?;
+    let config = replace(test, &lost).await?;
+    damaged::upgrade_without_prune(test, &config).await?;
     let config = config.with("/spec/cluster/prune", json!(true));
-    damaged::upgrade_with_replacement(scene, &config, &lost, &leader).await?;
-    scene.moment("after-engines").await?;
-    check_upgraded(scene).await?;
-    converged::check_name(scene, Some(NAME)).await?;
-    canaries.check(scene, "after a lost manager").await?;
+    damaged::upgrade_with_replacement(test, &config, &lost, &leader).await?;
+    test.moment("after-engines").await?;
+    check_upgraded(test).await?;
+    converged::check_name(test, Some(NAME)).await?;
+    canaries.check(test, "after a lost manager").await?;
 
     let config = config.with("/spec/mke/version", json!(MKE_VERSIONS[1]));
-    mke(scene, &config).await?;
-    canaries.check(scene, "after the upgrade of MKE").await
+    mke(test, &config).await?;
+    canaries.check(test, "after the upgrade of MKE").await
 }
 
 /// Upgrades the engines and MKE of a healthy cluster, and then replaces a lost manager.
-pub(crate) async fn healthy(scene: &mut Scene) -> Result<()> {
-    install(scene).await?;
-    let config = with_new_engines(scene);
-    engines(scene, &config, 1).await?;
+pub(crate) async fn healthy(test: &mut TestContext) -> Result<()> {
+    install(test).await?;
+    let config = with_new_engines(test);
+    engines(test, &config, 1).await?;
     let version = json!(MKE_VERSIONS[1]);
-    mke(scene, &config.with("/spec/mke/version", version.clone())).await?;
+    mke(test, &config.with("/spec/mke/version", version.clone())).await?;
 
-    let [lost, _] = followers(scene, &leader(scene).await?)?;
-    let config = replace(scene, &lost).await?;
+    let [lost, _] = followers(test, &leader(test).await?)?;
+    let config = replace(test, &lost).await?;
     let config = config.with("/spec/mke/version", version);
     let config = config.with("/spec/cluster/prune", json!(true));
-    let took = run_to_end(scene, &config, "with a manager that is lost").await?;
-    scene.say(format!("{} was replaced in {}", lost.name, seconds(took)));
-    converged::check(scene, MKE_VERSIONS[1]).await.map(drop)
+    let took = run_to_end(test, &config, "with a manager that is lost").await?;
+    test.say(format!("{} was replaced in {}", lost.name, seconds(took)));
+    converged::check(test, MKE_VERSIONS[1]).await.map(drop)
 }
 
 /// Upgrades the engines of more hosts, a quarter of the workers at a time.
-pub(crate) async fn window(scene: &mut Scene) -> Result<()> {
-    install(scene).await?;
-    let config = with_new_engines(scene);
+pub(crate) async fn window(test: &mut TestContext) -> Result<()> {
+    install(test).await?;
+    let config = with_new_engines(test);
     let config = config.with("/spec/update", json!({ "maxUnavailable": "25%" }));
-    let workers = scene.lab.hosts.len() - scene.lab.managers().len();
-    engines(scene, &config, workers / 4).await
+    let workers = test.lab.hosts.len() - test.lab.managers().len();
+    engines(test, &config, workers / 4).await
 }
 
 /// Runs a command on every host and reboots it, while clients poll all hosts.
-pub(crate) async fn roll(scene: &mut Scene) -> Result<()> {
-    install(scene).await?;
-    let canaries = Canaries::plant(scene).await?;
-    let hosts = scene.lab.hosts.clone();
+pub(crate) async fn roll(test: &mut TestContext) -> Result<()> {
+    install(test).await?;
+    let canaries = Canaries::plant(test).await?;
+    let hosts = test.lab.hosts.clone();
     let boots = try_join_all(hosts.iter().map(Host::boot_id)).await?;
-    let path = scene.save(&scene.lab.config())?;
+    let path = test.save(&test.lab.config())?;
     let patch = ["--sudo", "--", "sh", "-c", "echo patched >>/root/patched"];
     let words = [&["roll", "-c", &path, "--yes", "--reboot"], &patch[..]].concat();
-    damaged::reboot_with_pending_data_root(scene, &words).await?;
+    damaged::reboot_with_pending_data_root(test, &words).await?;
 
-    let clients = Clients::start(scene, scene.lab.managers()[0]).await?;
-    let run = scene.launchpad()?.run(&words).await;
-    clients.check(scene, 1, "the roll").await?;
+    let clients = Clients::start(test, test.lab.managers()[0]).await?;
+    let run = test.launchpad()?.run(&words).await;
+    clients.check(test, 1, "the roll").await?;
     let took = run?.expect(0).context("the roll")?.took;
-    scene.say(format!("all hosts were rolled in {}", seconds(took)));
+    test.say(format!("all hosts were rolled in {}", seconds(took)));
 
-    scene.moment("after-roll").await?;
+    test.moment("after-roll").await?;
     for (host, boot) in hosts.iter().zip(boots) {
         let (name, is_new) = (host.name, host.boot_id().await? != boot);
-        scene.check(is_new, || format!("{name} has not rebooted"));
+        test.check(is_new, || format!("{name} has not rebooted"));
         let runs = host.sh("cat /root/patched").await?.stdout;
-        scene.check_equal(
+        test.check_equal(
             &format!("the runs of the command on {name}"),
             runs.as_str(),
             "patched\n",
         );
     }
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    canaries.check(scene, "after the roll").await
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    canaries.check(test, "after the roll").await
 }
 
 /// Runs an upgrade in which the leader loses its power.
-pub(crate) async fn power_cut(scene: &mut Scene) -> Result<()> {
-    install(scene).await?;
-    let new = with_new_engines(scene);
-    let path = scene.save(&new)?;
-    let leader = leader(scene).await?;
-    let mut running = scene.launchpad()?.start(&["apply", "-c", &path])?;
+pub(crate) async fn power_cut(test: &mut TestContext) -> Result<()> {
+    install(test).await?;
+    let new = with_new_engines(test);
+    let path = test.save(&new)?;
+    let leader = leader(test).await?;
+    let mut running = test.launchpad()?.start(&["apply", "-c", &path])?;
     running
         .until(async {
             // The leader is the last manager: the others have new engines by then.
@@ -138,7 +138,7 @@ pub(crate) async fn power_cut(scene: &mut Scene) -> Result<()> {
         .await?;
     let run = running.finish(DISTURBED).await?;
     let address = leader.ip.to_string();
-    scene.check(run.code == 1 && run.text().contains(&address), || {
+    test.check(run.code == 1 && run.text().contains(&address), || {
         format!(
             "the run without a leader ended with {}:\n{}",
             run.code,
@@ -150,31 +150,31 @@ pub(crate) async fn power_cut(scene: &mut Scene) -> Result<()> {
     // Until the other managers reach it again, a run refuses to restart one of them.
     let is_reachable = "sleep 1; docker node inspect self --format '{{.ManagerStatus.Reachability}}' | grep -x reachable";
     wait_for(&leader, is_reachable).await?;
-    let took = run_to_end(scene, &new, "the same command, with the power back").await?;
-    scene.say(format!("the cluster was whole {} later", seconds(took)));
-    scene.moment("after-power-cut").await?;
-    check_upgraded(scene).await
+    let took = run_to_end(test, &new, "the same command, with the power back").await?;
+    test.say(format!("the cluster was whole {} later", seconds(took)));
+    test.moment("after-power-cut").await?;
+    check_upgraded(test).await
 }
 
-async fn install(scene: &mut Scene) -> Result<()> {
-    scene.install().await?;
-    clients::serve(scene).await
+async fn install(test: &mut TestContext) -> Result<()> {
+    test.install().await?;
+    clients::serve(test).await
 }
 
-fn with_new_engines(scene: &Scene) -> Config {
-    let config = scene.lab.config();
+fn with_new_engines(test: &TestContext) -> Config {
+    let config = test.lab.config();
     config.with("/spec/mcr/channel", json!(NEW_CHANNEL))
 }
 
-async fn leader(scene: &Scene) -> Result<Host> {
-    let nodes = cluster::nodes(scene.lab.managers()[0]).await?;
+async fn leader(test: &TestContext) -> Result<Host> {
+    let nodes = cluster::nodes(test.lab.managers()[0]).await?;
     let leads = nodes.iter().find(|node| node.is_leader);
-    let leads = leads.context("nobody leads the swarm")?;
-    Ok(scene.lab.host(&leads.hostname)?.clone())
+    let leads = leads.context("the swarm has no leader")?;
+    Ok(test.lab.host(&leads.hostname)?.clone())
 }
 
-fn followers(scene: &Scene, leader: &Host) -> Result<[Host; 2]> {
-    let mut managers = scene.lab.managers();
+fn followers(test: &TestContext, leader: &Host) -> Result<[Host; 2]> {
+    let mut managers = test.lab.managers();
     managers.retain(|host| host.name != leader.name);
     match managers[..] {
         [one, other] => Ok([one.clone(), other.clone()]),
@@ -183,12 +183,12 @@ fn followers(scene: &Scene, leader: &Host) -> Result<[Host; 2]> {
 }
 
 /// Destroys a manager and starts a bare host in its place; returns the configuration with new engines.
-async fn replace(scene: &mut Scene, lost: &Host) -> Result<Config> {
-    scene.lab.lose(lost).await?;
+async fn replace(test: &mut TestContext, lost: &Host) -> Result<Config> {
+    test.lab.lose(lost).await?;
     let names = [REPLACEMENT.parse()?];
-    scene.lab.add_hosts(&names, Flavour::Bare).await?;
-    wait_unreachable(scene.lab.managers()[0], lost).await?;
-    Ok(with_new_engines(scene))
+    test.lab.add_hosts(&names, Flavour::Bare).await?;
+    wait_unreachable(test.lab.managers()[0], lost).await?;
+    Ok(with_new_engines(test))
 }
 
 /// Waits until a manager reports that it cannot reach another one.
@@ -201,34 +201,34 @@ async fn wait_unreachable(witness: &Host, manager: &Host) -> Result<()> {
     wait_for(witness, &seen).await
 }
 
-async fn run_to_end(scene: &Scene, config: &Config, what: &str) -> Result<Duration> {
-    let path = scene.save(config)?;
-    let run = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
+async fn run_to_end(test: &TestContext, config: &Config, what: &str) -> Result<Duration> {
+    let path = test.save(config)?;
+    let run = test.launchpad()?.run(&["apply", "-c", &path]).await?;
     Ok(run.expect(0).with_context(|| what.to_owned())?.took)
 }
 
 /// Upgrades all engines while clients poll all hosts.
-async fn engines(scene: &mut Scene, config: &Config, most: usize) -> Result<()> {
-    let took = watched(scene, config, most, "the upgrade of all engines").await?;
-    scene.say(format!("all engines were upgraded in {}", seconds(took)));
-    scene.moment("after-engines").await?;
-    check_upgraded(scene).await?;
-    let path = scene.save(config)?;
-    again::check(scene, &path).await
+async fn engines(test: &mut TestContext, config: &Config, most: usize) -> Result<()> {
+    let took = watched(test, config, most, "the upgrade of all engines").await?;
+    test.say(format!("all engines were upgraded in {}", seconds(took)));
+    test.moment("after-engines").await?;
+    check_upgraded(test).await?;
+    let path = test.save(config)?;
+    again::check(test, &path).await
 }
 
 /// Checks that the cluster has converged, and that every engine is upgraded.
-async fn check_upgraded(scene: &mut Scene) -> Result<()> {
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    check_engines(scene, &scene.lab.hosts.clone()).await
+async fn check_upgraded(test: &mut TestContext) -> Result<()> {
+    converged::check(test, MKE_VERSIONS[0]).await?;
+    check_engines(test, &test.lab.hosts.clone()).await
 }
 
-async fn check_engines(scene: &mut Scene, hosts: &[Host]) -> Result<()> {
+async fn check_engines(test: &mut TestContext, hosts: &[Host]) -> Result<()> {
     let wanted = NEW_CHANNEL.trim_start_matches("stable-");
     for host in hosts {
         let version = host.exec(["docker", "version", "--format", "{{.Server.Version}}"]);
         let version = version.run().await?;
-        scene.check(version.text().starts_with(wanted), || {
+        test.check(version.text().starts_with(wanted), || {
             format!("the engine of {} is {}", host.name, version.text())
         });
     }
@@ -236,18 +236,23 @@ async fn check_engines(scene: &mut Scene, hosts: &[Host]) -> Result<()> {
 }
 
 /// Upgrades MKE, which must not interrupt swarm services.
-async fn mke(scene: &mut Scene, config: &Config) -> Result<()> {
-    let took = watched(scene, config, 0, "the upgrade of MKE").await?;
-    scene.say(format!("MKE was upgraded in {}", seconds(took)));
-    converged::check(scene, MKE_VERSIONS[1]).await?;
-    let path = scene.save(config)?;
-    again::check(scene, &path).await
+async fn mke(test: &mut TestContext, config: &Config) -> Result<()> {
+    let took = watched(test, config, 0, "the upgrade of MKE").await?;
+    test.say(format!("MKE was upgraded in {}", seconds(took)));
+    converged::check(test, MKE_VERSIONS[1]).await?;
+    let path = test.save(config)?;
+    again::check(test, &path).await
 }
 
 /// Applies `config` while clients poll all hosts. Up to `most` workers may be unresponsive at once.
-async fn watched(scene: &mut Scene, config: &Config, most: usize, what: &str) -> Result<Duration> {
-    let clients = Clients::start(scene, scene.lab.managers()[0]).await?;
-    let took = run_to_end(scene, config, what).await;
-    clients.check(scene, most, what).await?;
+async fn watched(
+    test: &mut TestContext,
+    config: &Config,
+    most: usize,
+    what: &str,
+) -> Result<Duration> {
+    let clients = Clients::start(test, test.lab.managers()[0]).await?;
+    let took = run_to_end(test, config, what).await;
+    clients.check(test, most, what).await?;
     took
 }

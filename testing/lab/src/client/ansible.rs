@@ -4,7 +4,7 @@
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-use super::{Bench, Check, ensure_same, ensure_so};
+use super::{Check, Fixture, ensure_same, ensure_true};
 use crate::command::{Cmd, Finished};
 use crate::paths::write_mode;
 
@@ -35,7 +35,7 @@ const HOSTS: &[(&str, &str)] = &[
     ("w4", "ubuntu"),
 ];
 
-fn ansible(bench: &Bench, words: &[&str]) -> Cmd {
+fn ansible(bench: &Fixture, words: &[&str]) -> Cmd {
     Cmd::new("ansible")
         .arg("-i")
         .arg(bench.sim.file("inventory.yaml"))
@@ -49,7 +49,7 @@ fn ansible(bench: &Bench, words: &[&str]) -> Cmd {
 }
 
 /// Runs an ad hoc command, and returns the result that `--tree` has saved for each host.
-async fn results(bench: &Bench, words: &[&str]) -> Result<(Finished, Vec<(String, Value)>)> {
+async fn results(bench: &Fixture, words: &[&str]) -> Result<(Finished, Vec<(String, Value)>)> {
     let tree = tempfile::tempdir_in(&bench.directory)?;
     let finished = ansible(bench, words)
         .arg("--tree")
@@ -67,7 +67,7 @@ async fn results(bench: &Bench, words: &[&str]) -> Result<(Finished, Vec<(String
     Ok((finished, found))
 }
 
-async fn raw(bench: &Bench) -> Result<()> {
+async fn raw(bench: &Fixture) -> Result<()> {
     let line = "echo $(hostname) $(id -un) && tty >/dev/null && echo terminal && exit 3";
     let (finished, found) = results(bench, &["all", "-m", "raw", "-a", line]).await?;
 
@@ -85,19 +85,19 @@ async fn raw(bench: &Bench) -> Result<()> {
     ensure_same("the status of ansible", finished.code(), 2)
 }
 
-async fn become_root(bench: &Bench) -> Result<()> {
+async fn become_root(bench: &Fixture) -> Result<()> {
     let line = "umask 027; echo raw > /etc/raw; uptime";
     let words = ["m1:w2:w3", "--become", "-m", "raw", "-a", line];
     let (finished, found) = results(bench, &words).await?;
 
-    ensure_so(
+    ensure_true(
         finished.code() == 0 && found.len() == 3,
         "it succeeds",
         &finished,
     )?;
     for (host, result) in found {
         let said = result["stdout"].as_str().unwrap_or_default();
-        ensure_so(
+        ensure_true(
             said.contains(",  0 users,  load average: 0."),
             "uptime",
             said,
@@ -111,7 +111,7 @@ async fn become_root(bench: &Bench) -> Result<()> {
     Ok(())
 }
 
-async fn groups(bench: &Bench) -> Result<()> {
+async fn groups(bench: &Fixture) -> Result<()> {
     for (group, expected) in [
         ("managers", "m1"),
         ("bastions", "bastion1"),
@@ -124,7 +124,7 @@ async fn groups(bench: &Bench) -> Result<()> {
     Ok(())
 }
 
-async fn script(bench: &Bench) -> Result<()> {
+async fn script(bench: &Fixture) -> Result<()> {
     let path = bench.path("judge.sh");
     let text = "#!/bin/sh\necho \"$1 on $(hostname)\"; stat -c %a \"$0\" > /tmp/mode; exit 4\n";
     write_mode(&path, text, 0o755)?;
@@ -153,7 +153,7 @@ async fn script(bench: &Bench) -> Result<()> {
 }
 
 /// Uploads and downloads files by calling the connection plugin directly, as Ansible's actions do.
-async fn transfers(bench: &Bench) -> Result<()> {
+async fn transfers(bench: &Fixture) -> Result<()> {
     let sent = bench.path("transfer");
     let text: String = (0..40_000).map(|number| format!("{number}\n")).collect();
     write_mode(&sent, &text, 0o644)?;
@@ -181,7 +181,7 @@ async fn transfers(bench: &Bench) -> Result<()> {
             kept.split(' ').next(),
             here.split(' ').next(),
         )?;
-        ensure_so(
+        ensure_true(
             std::fs::read_to_string(&back)? == text,
             "what comes back",
             method,
@@ -190,7 +190,7 @@ async fn transfers(bench: &Bench) -> Result<()> {
     Ok(())
 }
 
-async fn python(bench: &Bench) -> Result<()> {
+async fn python(bench: &Fixture) -> Result<()> {
     let (_, found) = results(bench, &["w1", "-m", "command", "-a", "uptime"]).await?;
     let (_, result) = found.first().context("no result")?;
     ensure_same(
@@ -214,14 +214,14 @@ async fn python(bench: &Bench) -> Result<()> {
     let is_warned = finished
         .stderr
         .contains("No python interpreters found for host 'w2'");
-    ensure_so(is_warned, "the warning", &finished.stderr)?;
+    ensure_true(is_warned, "the warning", &finished.stderr)?;
 
     let words = ["w1", "-m", "copy", "-a", "content=x dest=/tmp/copied"];
     let (_, found) = results(bench, &words).await?;
     let (_, result) = found.first().context("no result")?;
     let said = result["msg"].as_str().unwrap_or_default();
     let is_said = said.contains("Failed to get information on remote file (/tmp/copied)");
-    ensure_so(is_said, "the message of copy", said)?;
+    ensure_true(is_said, "the message of copy", said)?;
     let kept = bench
         .sim
         .root("w1", "test -e /tmp/copied || echo none")

@@ -9,7 +9,7 @@ use tokio::process::{Child, Command};
 
 use crate::command::{Cmd, Finished};
 use crate::paths::write;
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 /// How long a fleet may take to come up.
 const COME_UP: Duration = Duration::from_secs(60);
@@ -121,7 +121,7 @@ impl Sim {
     }
 
     /// Stops the fleet. Returns `false` if a check used a feature that is not simulated.
-    pub(super) async fn stop(self, talk: Talk) -> Result<bool> {
+    pub(super) async fn stop(self, progress: Progress) -> Result<bool> {
         let told = self
             .fleet("inspect")
             .args(["--output", "json"])
@@ -130,7 +130,7 @@ impl Sim {
         let told: serde_json::Value = serde_json::from_str(&told.stdout)?;
         let unknown = told["notSimulated"].as_array().context("no list")?;
         for one in unknown {
-            talk.say(format!("asked for, and not simulated: {one}"));
+            progress.say(format!("asked for, and not simulated: {one}"));
         }
         self.fleet("down").run().await?;
         Ok(unknown.is_empty())

@@ -6,7 +6,7 @@ mod transfer;
 
 use anyhow::{Context, Result};
 
-use super::{Bench, Check, ensure_same, ensure_so};
+use super::{Check, Fixture, ensure_same, ensure_true};
 use crate::command::Cmd;
 use crate::paths::write_mode;
 
@@ -69,7 +69,7 @@ pub(super) const CHECKS: &[(&str, Check)] = &[
     }),
 ];
 
-async fn commands(bench: &Bench) -> Result<()> {
+async fn commands(bench: &Fixture) -> Result<()> {
     let came = bench
         .sim
         .ssh("m1", "echo out; echo err >&2; exit 7")
@@ -83,7 +83,7 @@ async fn commands(bench: &Bench) -> Result<()> {
         .client("ssh")
         .args(["w2", "tee /tmp/sent; exit 0"]);
     let sent = sent.input(text.clone()).run().await?;
-    ensure_so(
+    ensure_true(
         sent.stdout == text,
         "what was sent comes back",
         sent.stdout.len(),
@@ -98,7 +98,7 @@ async fn commands(bench: &Bench) -> Result<()> {
     let numbers: String = (1..=1_000_000)
         .map(|number| format!("{number}\n"))
         .collect();
-    ensure_so(
+    ensure_true(
         long.stdout == numbers,
         "an answer of three windows",
         long.stdout.len(),
@@ -106,7 +106,7 @@ async fn commands(bench: &Bench) -> Result<()> {
 
     let missing = bench.sim.ssh("w3", "no-such-program").await?;
     ensure_same("the status of what is missing", missing.code(), 127)?;
-    ensure_so(
+    ensure_true(
         missing
             .stderr
             .contains("no-such-program: command not found"),
@@ -115,12 +115,12 @@ async fn commands(bench: &Bench) -> Result<()> {
     )
 }
 
-async fn signals(bench: &Bench) -> Result<()> {
+async fn signals(bench: &Fixture) -> Result<()> {
     let killed = bench.sim.client("ssh").args(["-v", "m1", "kill -TERM $$"]);
     let killed = killed.finish().await?;
 
     ensure_same("the status", killed.code(), 255)?;
-    ensure_so(
+    ensure_true(
         killed.stderr.contains("rtype exit-signal"),
         "how it ended",
         &killed.stderr,
@@ -133,7 +133,7 @@ async fn signals(bench: &Bench) -> Result<()> {
 }
 
 /// Uses `script` to give `ssh` a local pseudo-terminal.
-async fn terminal(bench: &Bench) -> Result<()> {
+async fn terminal(bench: &Fixture) -> Result<()> {
     let line = format!(
         "stty rows 37 cols 123; {} -tt m1 'stty size; test -t 0 && echo $TERM; exit 5'",
         bench.sim.ssh_line()
@@ -149,7 +149,7 @@ async fn terminal(bench: &Bench) -> Result<()> {
 
     ensure_same("the status", shown.code(), 5)?;
     let expected = "37 123\r\nxterm-256color\r\n";
-    ensure_so(
+    ensure_true(
         shown.stdout.contains(expected),
         "the terminal",
         &shown.stdout,
@@ -162,7 +162,7 @@ async fn terminal(bench: &Bench) -> Result<()> {
     ensure_same("its status", without.code(), 1)
 }
 
-async fn jumps(bench: &Bench) -> Result<()> {
+async fn jumps(bench: &Fixture) -> Result<()> {
     for arguments in [
         &["w4", "hostname"][..],
         &["-J", "bastion1", "w4", "hostname"],
@@ -178,7 +178,7 @@ async fn jumps(bench: &Bench) -> Result<()> {
     )
 }
 
-async fn keys(bench: &Bench) -> Result<()> {
+async fn keys(bench: &Fixture) -> Result<()> {
     let known = std::fs::read_to_string(bench.sim.file("known_hosts"))?;
     let key = |line: &str| {
         let words: Vec<String> = line.split(' ').skip(1).map(str::to_owned).collect();
@@ -202,10 +202,10 @@ async fn keys(bench: &Bench) -> Result<()> {
         .sim
         .root("m1", &format!("cut -d' ' -f2 {path}"))
         .await?;
-    ensure_so(known.contains(kept.trim()), "the key in its file", kept)
+    ensure_true(known.contains(kept.trim()), "the key in its file", kept)
 }
 
-async fn control_master(bench: &Bench) -> Result<()> {
+async fn control_master(bench: &Fixture) -> Result<()> {
     let socket = bench.path("master");
     let master = |words: &[&str]| {
         let cmd = bench.sim.client("ssh").arg("-S").arg(&socket).args(words);
@@ -244,7 +244,7 @@ async fn control_master(bench: &Bench) -> Result<()> {
         ])
         .finish()
         .await?;
-    ensure_so(
+    ensure_true(
         fourth.stderr.contains("Session open refused by peer"),
         "a fourth session",
         &fourth.stderr,
@@ -253,7 +253,7 @@ async fn control_master(bench: &Bench) -> Result<()> {
     ensure_same("how many wait", running.as_str(), "3\n")?;
     for mut child in waiting {
         drop(child.stdin.take());
-        ensure_so(child.wait().await?.success(), "a session that ends", ())?;
+        ensure_true(child.wait().await?.success(), "a session that ends", ())?;
     }
     master(&["-O", "check"]).run().await?;
     master(&["-O", "exit"]).run().await?;
@@ -261,7 +261,7 @@ async fn control_master(bench: &Bench) -> Result<()> {
 }
 
 /// Changes to a node and a container made over SSH are visible through `fleet exec`.
-async fn engine(bench: &Bench) -> Result<()> {
+async fn engine(bench: &Fixture) -> Result<()> {
     let told = "sudo docker node update --label-add tier=front --availability pause w2";
     let told = bench.sim.ssh("m1", told).await?;
     ensure_same("a label", (told.code(), told.text()), (0, "w2"))?;
@@ -273,7 +273,7 @@ async fn engine(bench: &Bench) -> Result<()> {
     let line = "sudo docker run -d --name judged --env TIER=front --label judged=yes alpine \
                 sleep infinity";
     let run = bench.sim.ssh("w1", line).await?;
-    ensure_so(
+    ensure_true(
         run.code() == 0 && run.text().len() == 64,
         "a container",
         &run,
@@ -290,7 +290,7 @@ async fn engine(bench: &Bench) -> Result<()> {
 }
 
 /// Runs `ssh-copy-id` against `w1`, which also accepts passwords.
-async fn copy_id(bench: &Bench) -> Result<()> {
+async fn copy_id(bench: &Fixture) -> Result<()> {
     let key = bench.path("another");
     Cmd::new("ssh-keygen")
         .args(["-q", "-t", "ed25519", "-N", "", "-C", "another", "-f"])
@@ -327,7 +327,7 @@ async fn copy_id(bench: &Bench) -> Result<()> {
     };
 
     let before = identity(by_password("ssh", "")).finish().await?;
-    ensure_so(
+    ensure_true(
         before.stderr.contains("Permission denied"),
         "before",
         &before,
@@ -336,7 +336,7 @@ async fn copy_id(bench: &Bench) -> Result<()> {
         .args(["w1", "true"])
         .finish()
         .await?;
-    ensure_so(
+    ensure_true(
         wrong.stderr.contains("Permission denied"),
         "a wrong password",
         &wrong,
@@ -346,8 +346,8 @@ async fn copy_id(bench: &Bench) -> Result<()> {
         .arg(&key)
         .arg("w1");
     let copied = copied.finish().await?;
-    ensure_so(copied.code() == 0, "ssh-copy-id", &copied)?;
-    ensure_so(
+    ensure_true(copied.code() == 0, "ssh-copy-id", &copied)?;
+    ensure_true(
         copied.stdout.contains("Number of key(s) added: 1"),
         "it says so",
         &copied,
@@ -362,7 +362,7 @@ async fn copy_id(bench: &Bench) -> Result<()> {
 }
 
 /// `w3` uses keyboard-interactive authentication, and allows retries up to the client's `NumberOfPasswordPrompts`.
-async fn asked_again(bench: &Bench) -> Result<()> {
+async fn asked_again(bench: &Fixture) -> Result<()> {
     let (answers, asked) = (bench.path("second"), bench.path("asked"));
     let script = "#!/bin/sh\necho \"$1\" >> \"$ASKED\"\n\
                   [ $(wc -l < \"$ASKED\") = 1 ] && echo guessed || echo a-password\n";
@@ -382,7 +382,7 @@ async fn asked_again(bench: &Bench) -> Result<()> {
     ensure_same("asked once", once.code(), 255)?;
     std::fs::remove_file(&asked)?;
     let twice = login("NumberOfPasswordPrompts=2").finish().await?;
-    ensure_so(twice.code() == 0, "asked twice", &twice)?;
+    ensure_true(twice.code() == 0, "asked twice", &twice)?;
     ensure_same("who it is", twice.text(), "sles")?;
     let questions = std::fs::read_to_string(&asked)?;
     ensure_same("how often it asked", questions.lines().count(), 2)

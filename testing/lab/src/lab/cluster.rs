@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::Host;
-use crate::https::{Connection, Trust};
+use crate::https::{Connection, TrustedCa};
 
 /// The node label that lists the SANs of a manager's certificate.
 pub(crate) const SANS: &str = "com.docker.ucp.SANs";
@@ -118,7 +118,7 @@ pub(crate) async fn wait_ready(leader: &Host, count: usize) -> Result<()> {
 }
 
 /// Returns the CA of the cluster, as the bootstrapper prints it.
-pub(crate) async fn ca(manager: &Host, version: &str) -> Result<Trust> {
+pub(crate) async fn ca(manager: &Host, version: &str) -> Result<TrustedCa> {
     let image = format!("mirantis/ucp:{version}");
     let socket = "/var/run/docker.sock:/var/run/docker.sock";
     let printed = manager
@@ -136,18 +136,23 @@ pub(crate) async fn ca(manager: &Host, version: &str) -> Result<Trust> {
         .await?;
     let start = printed.stdout.find("-----BEGIN CERTIFICATE-----");
     let start = start.context("the bootstrapper prints no certificate")?;
-    Trust::only(&printed.stdout[start..])
+    TrustedCa::only(&printed.stdout[start..])
 }
 
 /// Requests `/_ping` at a manager's IP address, trusting only the cluster's CA.
-pub(crate) async fn ping(host: &Host, ca: &Trust) -> Result<StatusCode> {
+pub(crate) async fn ping(host: &Host, ca: &TrustedCa) -> Result<StatusCode> {
     let mut connection = open(host, ca).await?;
     let request = request(host, Method::GET, "/_ping")?.body(Full::new(Bytes::new()))?;
     Ok(connection.send(request).await?.status())
 }
 
 /// Logs in to a manager's API, and returns whether it issued a token.
-pub(crate) async fn log_in(host: &Host, ca: &Trust, user: &str, password: &str) -> Result<bool> {
+pub(crate) async fn log_in(
+    host: &Host,
+    ca: &TrustedCa,
+    user: &str,
+    password: &str,
+) -> Result<bool> {
     let mut connection = open(host, ca).await?;
     let body = serde_json::json!({ "username": user, "password": password }).to_string();
     let request = request(host, Method::POST, "/auth/login")?
@@ -158,7 +163,7 @@ pub(crate) async fn log_in(host: &Host, ca: &Trust, user: &str, password: &str) 
     Ok(answer.status() == StatusCode::OK && body["auth_token"].is_string())
 }
 
-async fn open(host: &Host, ca: &Trust) -> Result<Connection> {
+async fn open(host: &Host, ca: &TrustedCa) -> Result<Connection> {
     let address = SocketAddr::from((host.ip, 443));
     Connection::open(address, &host.ip.to_string(), ca).await
 }
@@ -171,7 +176,11 @@ fn request(host: &Host, method: Method, path: &str) -> Result<hyper::http::reque
 }
 
 /// Waits until every manager's API is healthy.
-pub(crate) async fn wait_healthy(managers: &[&Host], ca: &Trust, deadline: Duration) -> Result<()> {
+pub(crate) async fn wait_healthy(
+    managers: &[&Host],
+    ca: &TrustedCa,
+    deadline: Duration,
+) -> Result<()> {
     let started = Instant::now();
     for host in managers {
         loop {
@@ -209,7 +218,7 @@ pub(crate) struct Health {
 }
 
 impl HealthWatch {
-    pub(crate) fn start(managers: &[Host], ca: &Trust) -> Self {
+    pub(crate) fn start(managers: &[Host], ca: &TrustedCa) -> Self {
         let (stop, stopped) = watch::channel(false);
         let tasks = managers
             .iter()
@@ -228,7 +237,7 @@ impl HealthWatch {
     }
 }
 
-async fn ask(host: Host, ca: Trust, mut stopped: watch::Receiver<bool>) -> Health {
+async fn ask(host: Host, ca: TrustedCa, mut stopped: watch::Receiver<bool>) -> Health {
     let started = Instant::now();
     let mut health = Health {
         host: host.name.to_string(),

@@ -213,7 +213,7 @@ impl Host {
             if started.elapsed() > deadline {
                 let shown = last.trim();
                 bail!(
-                    "{} lets nobody in after {} s: {shown}",
+                    "{} accepts no login after {} s: {shown}",
                     self.name,
                     deadline.as_secs()
                 );

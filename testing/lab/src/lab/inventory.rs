@@ -39,7 +39,7 @@ pub(crate) enum Compare {
 
 /// A rule that excludes entries from a comparison.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ignored {
+pub(crate) struct IgnoreRule {
     kind: &'static str,
     /// The entry name. A trailing `*` matches any suffix.
     name: &'static str,
@@ -48,12 +48,16 @@ pub(crate) struct Ignored {
     why: &'static str,
 }
 
-pub(crate) const fn ignored(kind: &'static str, name: &'static str, why: &'static str) -> Ignored {
-    Ignored { kind, name, why }
+pub(crate) const fn ignored(
+    kind: &'static str,
+    name: &'static str,
+    why: &'static str,
+) -> IgnoreRule {
+    IgnoreRule { kind, name, why }
 }
 
 /// Entries that change without any action by launchpad.
-pub(crate) const BY_ITSELF: &[Ignored] = &[
+pub(crate) const VOLATILE: &[IgnoreRule] = &[
     ignored(
         "active",
         "user@*",
@@ -94,7 +98,7 @@ pub(crate) const BY_ITSELF: &[Ignored] = &[
 ];
 
 /// Differences allowed after `apply` and `reset`.
-pub(crate) const AFTER_RESET: &[Ignored] = &[
+pub(crate) const AFTER_RESET: &[IgnoreRule] = &[
     ignored(
         "file",
         "/var/lib/apt/*",
@@ -207,7 +211,7 @@ impl Inventory {
         &self,
         later: &Self,
         compare: Compare,
-        allowed: &[&[Ignored]],
+        allowed: &[&[IgnoreRule]],
     ) -> Vec<Difference> {
         let is_allowed = |key: &Key| {
             allowed
@@ -234,7 +238,7 @@ impl Inventory {
     }
 }
 
-impl Ignored {
+impl IgnoreRule {
     fn covers(&self, key: &Key) -> bool {
         let names = match self.name.strip_suffix('*') {
             Some(start) => key.name.starts_with(start),
@@ -355,10 +359,7 @@ mod tests {
         let (before, after) = (inventory(BEFORE), inventory(&after));
 
         assert_eq!(before.differences(&after, Compare::Writes, &[]).len(), 1);
-        assert_eq!(
-            before.differences(&after, Compare::Writes, &[BY_ITSELF]),
-            []
-        );
+        assert_eq!(before.differences(&after, Compare::Writes, &[VOLATILE]), []);
     }
 
     #[test]

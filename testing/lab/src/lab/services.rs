@@ -199,7 +199,7 @@ async fn fill(images: &Images) -> Result<()> {
         })
         .collect();
     registry.push(&ucp, &references).await?;
-    let dtr = Image::of(&images.ucp, &[], &["tmp"], &["/ucp", "dtr"])?.told_its_name();
+    let dtr = Image::of(&images.ucp, &[], &["tmp"], &["/ucp", "dtr"])?.with_image_variable();
     let references: Vec<String> = MSR_IMAGES
         .into_iter()
         .flat_map(|name| MSR_VERSIONS.map(|version| format!("mirantis/{name}:{version}")))

@@ -215,7 +215,7 @@ mod tests {
         let (to, mut far) = tokio::io::duplex(1 << 10);
         let carried = AtomicU64::new(0);
         let started = Instant::now();
-        let talk = async {
+        let progress = async {
             near.write_all(b"one ").await.unwrap();
             near.write_all(b"two").await.unwrap();
             drop(near);
@@ -224,7 +224,10 @@ mod tests {
             text
         };
 
-        let ((), text) = tokio::join!(carry(from, to, Duration::from_millis(25), &carried), talk);
+        let ((), text) = tokio::join!(
+            carry(from, to, Duration::from_millis(25), &carried),
+            progress
+        );
 
         assert_eq!(text, "one two");
         assert_eq!(carried.load(Ordering::Relaxed), 7);

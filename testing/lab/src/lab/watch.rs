@@ -66,7 +66,7 @@ fn contains(bytes: &[u8], wanted: &[u8]) -> bool {
 
 /// The part of a process that exposed a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Place {
+pub(crate) enum ProcessField {
     /// Its arguments, which every user can read.
     Arguments,
     /// Its environment, which its user and root can read.
@@ -76,7 +76,7 @@ pub(crate) enum Place {
 /// A secret found in a process.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Sighting {
-    pub(crate) place: Place,
+    pub(crate) place: ProcessField,
     pub(crate) secret: &'static str,
     /// The program, without its arguments.
     pub(crate) program: String,
@@ -86,20 +86,20 @@ pub(crate) struct Sighting {
 
 /// The results of all scans.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct ScanResults {
     pub(crate) sightings: BTreeSet<Sighting>,
     /// The number of completed scans.
     pub(crate) looks: u64,
 }
 
 /// A thread that repeatedly scans all processes on this machine, including those inside the hosts.
-pub(crate) struct Watch {
+pub(crate) struct SecretScanner {
     stop: Arc<AtomicBool>,
     looks: Arc<AtomicU64>,
     thread: std::thread::JoinHandle<BTreeSet<Sighting>>,
 }
 
-impl Watch {
+impl SecretScanner {
     /// Starts scanning. Requires root.
     pub(crate) fn start(secrets: Vec<Secret>) -> Result<Self> {
         if !is_root() {
@@ -127,12 +127,12 @@ impl Watch {
         })
     }
 
-    pub(crate) fn stop(self) -> Result<Seen> {
+    pub(crate) fn stop(self) -> Result<ScanResults> {
         self.stop.store(true, Ordering::Relaxed);
         let Ok(sightings) = self.thread.join() else {
             bail!("the watch has panicked");
         };
-        Ok(Seen {
+        Ok(ScanResults {
             sightings,
             looks: self.looks.load(Ordering::Relaxed),
         })
@@ -163,8 +163,8 @@ fn look_at(process: &Path, secrets: &[Secret], sightings: &mut BTreeSet<Sighting
         return;
     }
     for (place, bytes) in [
-        (Place::Environment, read("environ")),
-        (Place::Arguments, arguments.clone()),
+        (ProcessField::Environment, read("environ")),
+        (ProcessField::Arguments, arguments.clone()),
     ] {
         for secret in secrets.iter().filter(|secret| secret.is_in(&bytes)) {
             let program = arguments
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn a_process_that_shows_a_secret_is_seen() {
         let value = format!("planted-{}", std::process::id());
-        let watch = Watch::start(vec![Secret::new("planted", &value)]);
+        let watch = SecretScanner::start(vec![Secret::new("planted", &value)]);
         let Ok(watch) = watch else {
             assert!(!is_root(), "root may watch");
             return;
@@ -237,11 +237,11 @@ mod tests {
         child.kill().unwrap();
         child.wait().unwrap();
 
-        let places: Vec<Place> = seen
+        let places: Vec<ProcessField> = seen
             .sightings
             .iter()
             .map(|sighting| sighting.place)
             .collect();
-        assert_eq!(places, [Place::Environment]);
+        assert_eq!(places, [ProcessField::Environment]);
     }
 }

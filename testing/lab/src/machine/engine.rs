@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use super::tools::is_root;
 use crate::command::{Cmd, last_lines};
 use crate::paths::Paths;
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 /// How long a starting engine may take to answer.
 const START: Duration = Duration::from_secs(90);
@@ -21,21 +21,21 @@ const LIMITS: &[(&str, u64)] = &[
 ];
 
 /// Starts the engine if necessary, and raises the kernel limits.
-pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<()> {
+pub(crate) async fn ensure(paths: &Paths, progress: Progress) -> Result<()> {
     if !answers().await {
-        start(paths, talk).await?;
+        start(paths, progress).await?;
     }
-    raise_limits(talk);
+    raise_limits(progress);
     Ok(())
 }
 
 /// Restarts the engine to clear stale network endpoints. Fails if it has any containers.
-pub(crate) async fn restart_idle(paths: &Paths, talk: Talk) -> Result<()> {
+pub(crate) async fn restart_idle(paths: &Paths, progress: Progress) -> Result<()> {
     let running = Cmd::new("docker").args(["ps", "-aq"]).run().await?;
     if !running.text().is_empty() {
         bail!("the engine has to be restarted, and containers that are not the lab's run in it");
     }
-    talk.say("restarting the container engine");
+    progress.say("restarting the container engine");
     let script = r#"
         if [ -d /run/systemd/system ]; then exec systemctl restart docker; fi
         id=$(cat /var/run/docker.pid) && kill "$id" || exit 1
@@ -46,7 +46,7 @@ pub(crate) async fn restart_idle(paths: &Paths, talk: Talk) -> Result<()> {
         .within(START)
         .run()
         .await?;
-    ensure(paths, talk).await
+    ensure(paths, progress).await
 }
 
 async fn answers() -> bool {
@@ -57,7 +57,7 @@ async fn answers() -> bool {
         .await
 }
 
-async fn start(paths: &Paths, talk: Talk) -> Result<()> {
+async fn start(paths: &Paths, progress: Progress) -> Result<()> {
     if !is_root() {
         bail!(
             "the container engine does not answer, and only root can start it: \
@@ -66,13 +66,13 @@ async fn start(paths: &Paths, talk: Talk) -> Result<()> {
     }
     let log = paths.lab.join("dockerd.log");
     if Path::new("/run/systemd/system").exists() {
-        talk.say("starting the container engine (systemctl start docker)");
+        progress.say("starting the container engine (systemctl start docker)");
         Cmd::new("systemctl")
             .args(["start", "docker"])
             .run()
             .await?;
     } else {
-        talk.say(format!(
+        progress.say(format!(
             "starting the container engine, its log is `{}`",
             log.display()
         ));
@@ -101,10 +101,10 @@ async fn start(paths: &Paths, talk: Talk) -> Result<()> {
 }
 
 /// Raises limits that are too low. Failures are only reported, because a small lab works with the defaults.
-fn raise_limits(talk: Talk) {
+fn raise_limits(progress: Progress) {
     for (path, wanted) in LIMITS {
         if let Err(error) = raise(path, *wanted) {
-            talk.say(format!("the limit {path} stays low: {error:#}"));
+            progress.say(format!("the limit {path} stays low: {error:#}"));
         }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 
 use crate::command::Cmd;
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 /// A program or file, and the Debian or Ubuntu package that provides it.
 struct Tool {
@@ -79,7 +79,7 @@ pub(crate) fn is_root() -> bool {
 }
 
 /// Installs missing packages. Without root or `apt-get`, fails with the command to run.
-pub(crate) async fn ensure(talk: Talk) -> Result<()> {
+pub(crate) async fn ensure(progress: Progress) -> Result<()> {
     let missing = missing_packages(&search_path());
     if missing.is_empty() {
         return Ok(());
@@ -91,7 +91,7 @@ pub(crate) async fn ensure(talk: Talk) -> Result<()> {
     if !is_root() || !found("apt-get", &search_path()) {
         bail!("the lab needs more programs; install them with: sudo {command}");
     }
-    talk.say(format!("installing {}", missing.join(" ")));
+    progress.say(format!("installing {}", missing.join(" ")));
     let apt = |args: &[&str]| {
         Cmd::new("apt-get")
             .args(args)

@@ -9,7 +9,7 @@ use super::keys::Keys;
 use super::repository::{pool, publish};
 use crate::cache::{Cache, Recipe};
 use crate::paths::Paths;
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 /// Packages that are not preinstalled on hosts.
 const ABSENT: &[&str] = &[
@@ -52,7 +52,7 @@ pub(crate) async fn ensure(
     paths: &Paths,
     keys: &Keys,
     base: &Base,
-    talk: Talk,
+    progress: Progress,
 ) -> Result<Archive> {
     let id = Recipe::new("archive")
         .with(&keys.id)
@@ -67,7 +67,7 @@ pub(crate) async fn ensure(
         None => {
             let part = cache.start(&id)?;
             make(&part, paths, keys, base).await?;
-            talk.say("the hosts' distribution archive is ready");
+            progress.say("the hosts' distribution archive is ready");
             cache.finish(&id, &part)?
         }
     };

@@ -10,7 +10,7 @@ use crate::command::Cmd;
 use crate::machine::mirror;
 use crate::machine::tools::is_root;
 use crate::paths::{Paths, write};
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 /// The Debian release of every root file system. Its systemd supports cgroup v1 and v2.
 const SUITE: &str = "bookworm";
@@ -32,7 +32,7 @@ pub(crate) struct Base {
 }
 
 /// Builds the base unless it is cached.
-pub(crate) async fn ensure(cache: &Cache, paths: &Paths, talk: Talk) -> Result<Base> {
+pub(crate) async fn ensure(cache: &Cache, paths: &Paths, progress: Progress) -> Result<Base> {
     let id = Recipe::new("base")
         .with(SUITE)
         .with(PACKAGES)
@@ -46,7 +46,7 @@ pub(crate) async fn ensure(cache: &Cache, paths: &Paths, talk: Talk) -> Result<B
             }
             let part = cache.start(&id)?;
             make(&part, paths).await?;
-            talk.say("the base root file system is ready");
+            progress.say("the base root file system is ready");
             cache.finish(&id, &part)?
         }
     };
@@ -96,7 +96,7 @@ async fn make(archive: &Path, paths: &Paths) -> Result<()> {
 
 impl Base {
     /// Unpacks the base into a directory of its own.
-    pub(crate) async fn unpack(&self, paths: &Paths, name: &str) -> Result<Root> {
+    pub(crate) async fn unpack(&self, paths: &Paths, name: &str) -> Result<RootFs> {
         let dir = paths.work().join(name);
         remove(&dir)?;
         std::fs::create_dir_all(&dir)
@@ -109,16 +109,16 @@ impl Base {
             .within(Duration::from_secs(300))
             .run()
             .await?;
-        Ok(Root { dir })
+        Ok(RootFs { dir })
     }
 }
 
 /// An unpacked root file system that is being customised.
-pub(crate) struct Root {
+pub(crate) struct RootFs {
     pub(crate) dir: PathBuf,
 }
 
-impl Root {
+impl RootFs {
     /// Resolves a path relative to this root.
     pub(crate) fn path(&self, path: &str) -> PathBuf {
         self.dir.join(path)

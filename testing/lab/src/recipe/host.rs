@@ -4,13 +4,13 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use super::base::{Base, Root};
+use super::base::{Base, RootFs};
 use super::keys::Keys;
 use super::packages::{OLD_CHANNEL, Packages};
 use super::repository::SUITE;
 use crate::cache::{Id, Recipe, remove};
 use crate::paths::{Paths, write, write_mode};
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 const INIT: &str = include_str!("../../files/lab-init");
 const HOST_KEYS: &str = include_str!("../../files/lab-hostkeys.service");
@@ -97,21 +97,21 @@ pub(crate) async fn make(
     keys: &Keys,
     base: &Base,
     packages: &Packages,
-    talk: Talk,
+    progress: Progress,
 ) -> Result<()> {
     let root = base.unpack(paths, "host").await?;
     trust_archive(&root, keys).await?;
-    dress(&root, keys, OS_RELEASE).await?;
+    configure_host(&root, keys, OS_RELEASE).await?;
     root.import(&images.bare.image(), CHANGES).await?;
-    talk.say("the image of bare hosts is ready");
+    progress.say("the image of bare hosts is ready");
     install_engine(&root, &packages.of_channel(OLD_CHANNEL)).await?;
     root.import(&images.engine.image(), CHANGES).await?;
-    talk.say("the image of hosts with an engine is ready");
+    progress.say("the image of hosts with an engine is ready");
     root.discard()
 }
 
 /// Turns a root file system into a bootable host that identifies itself with `os_release`.
-pub(super) async fn dress(root: &Root, keys: &Keys, os_release: &str) -> Result<()> {
+pub(super) async fn configure_host(root: &RootFs, keys: &Keys, os_release: &str) -> Result<()> {
     write_mode(&root.path("usr/local/sbin/lab-init"), INIT, 0o755)?;
     write(
         &root.path("etc/systemd/system/lab-hostkeys.service"),
@@ -143,7 +143,7 @@ pub(super) async fn dress(root: &Root, keys: &Keys, os_release: &str) -> Result<
 }
 
 /// Removes the SSH host keys and the machine ID, which must be unique to each host.
-fn forget_identity(root: &Root) -> Result<()> {
+fn forget_identity(root: &RootFs) -> Result<()> {
     let ssh = root.path("etc/ssh");
     for entry in std::fs::read_dir(&ssh).context("cannot read the configuration of sshd")? {
         let path = entry
@@ -163,7 +163,7 @@ fn forget_identity(root: &Root) -> Result<()> {
 }
 
 /// Makes the hosts trust the lab's CA.
-async fn trust(root: &Root, keys: &Keys) -> Result<()> {
+async fn trust(root: &RootFs, keys: &Keys) -> Result<()> {
     let ca = std::fs::read(keys.ca()).context("cannot read the CA of the lab")?;
     write(
         &root.path("usr/local/share/ca-certificates/launchpad-lab.crt"),
@@ -174,7 +174,7 @@ async fn trust(root: &Root, keys: &Keys) -> Result<()> {
 }
 
 /// Configures the lab's archive and its signing key as the apt source.
-async fn trust_archive(root: &Root, keys: &Keys) -> Result<()> {
+async fn trust_archive(root: &RootFs, keys: &Keys) -> Result<()> {
     let signer = keys.signer().await?;
     signer
         .export(&root.path("etc/apt/trusted.gpg.d/launchpad-lab.gpg"))
@@ -184,7 +184,7 @@ async fn trust_archive(root: &Root, keys: &Keys) -> Result<()> {
     write(&root.path("etc/apt/sources.list"), source)
 }
 
-async fn add_user(root: &Root) -> Result<()> {
+async fn add_user(root: &RootFs) -> Result<()> {
     root.chroot("useradd")
         .args(["-m", "-s", "/bin/bash", USER])
         .run()
@@ -193,7 +193,7 @@ async fn add_user(root: &Root) -> Result<()> {
     write_mode(&root.path("etc/sudoers.d/lab"), rule, 0o440)
 }
 
-async fn install_engine(root: &Root, debs: &Path) -> Result<()> {
+async fn install_engine(root: &RootFs, debs: &Path) -> Result<()> {
     let inside = root.path("tmp/debs");
     std::fs::create_dir_all(&inside).context("cannot create a directory for packages")?;
     let mut install = root.chroot("dpkg").arg("-i");

@@ -16,7 +16,7 @@ use super::services;
 use crate::cache::{Cache, Id};
 use crate::command::Cmd;
 use crate::paths::Paths;
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 /// The images, repositories and keys that a lab needs.
 #[derive(Clone, Debug)]
@@ -54,12 +54,12 @@ pub(crate) enum Systems {
 }
 
 /// Builds the artefacts that are not cached.
-pub(crate) async fn ensure(paths: &Paths, systems: Systems, talk: Talk) -> Result<Images> {
+pub(crate) async fn ensure(paths: &Paths, systems: Systems, progress: Progress) -> Result<Images> {
     let cache = Cache::new(paths.cache());
     let keys = keys::ensure(&cache).await?;
     let (base, packages, ucp) = tokio::try_join!(
-        base::ensure(&cache, paths, talk),
-        packages::ensure(&cache, paths, &keys, talk),
+        base::ensure(&cache, paths, progress),
+        packages::ensure(&cache, paths, &keys, progress),
         fake_mke::files(paths),
     )?;
     let hosts = host::ids(&base.id, &keys, &packages);
@@ -68,23 +68,25 @@ pub(crate) async fn ensure(paths: &Paths, systems: Systems, talk: Talk) -> Resul
         if is_there(&hosts.bare).await && is_there(&hosts.engine).await {
             return Ok(());
         }
-        host::make(&hosts, paths, &keys, &base, &packages, talk).await
+        host::make(&hosts, paths, &keys, &base, &packages, progress).await
     };
     let make_services = async {
         if is_there(&services).await {
             return Ok(());
         }
-        services::make(&services, paths, &base, talk).await
+        services::make(&services, paths, &base, progress).await
     };
     let make_rpm_hosts = async {
         if systems == Systems::Ubuntu {
             return Ok(None);
         }
-        let rpms = rpms::ensure(&cache, paths, &keys, &base, &packages, talk).await?;
+        let rpms = rpms::ensure(&cache, paths, &keys, &base, &packages, progress).await?;
         let image = async |system: &System| {
             let id = system.id(&base.id, &keys, &rpms);
             if !is_there(&id).await {
-                system.make(&id, paths, &keys, &base, &rpms, talk).await?;
+                system
+                    .make(&id, paths, &keys, &base, &rpms, progress)
+                    .await?;
             }
             anyhow::Ok(id.image())
         };
@@ -96,7 +98,7 @@ pub(crate) async fn ensure(paths: &Paths, systems: Systems, talk: Talk) -> Resul
         }))
     };
     let (archive, (), (), rpm) = tokio::try_join!(
-        archive::ensure(&cache, paths, &keys, &base, talk),
+        archive::ensure(&cache, paths, &keys, &base, progress),
         make_hosts,
         make_services,
         make_rpm_hosts

@@ -11,7 +11,7 @@ use crate::cache::{Cache, Recipe, remove};
 use crate::command::Cmd;
 use crate::machine::mirror;
 use crate::paths::{Paths, write, write_mode};
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 const DOCKER_SERVICE: &str = include_str!("../../../../sim/fleet/data/engine/docker.service");
 const DOCKER_SOCKET: &str = include_str!("../../../../sim/fleet/data/engine/docker.socket");
@@ -97,7 +97,7 @@ pub(crate) async fn ensure(
     cache: &Cache,
     paths: &Paths,
     keys: &Keys,
-    talk: Talk,
+    progress: Progress,
 ) -> Result<Packages> {
     let sources = ENGINES
         .iter()
@@ -129,7 +129,7 @@ pub(crate) async fn ensure(
                 keys,
             )
             .await?;
-            talk.say("the package repository is ready");
+            progress.say("the package repository is ready");
             cache.finish(&id, &part)?
         }
     };

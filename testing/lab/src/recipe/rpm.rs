@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use conformance::Package;
 
-use super::base::{Base, Root};
+use super::base::{Base, RootFs};
 use super::keys::{Keys, SIGNER};
 use super::packages;
 use crate::paths::{Paths, write};
@@ -49,11 +49,11 @@ gpgconf --kill gpg-agent
 "#;
 
 /// A chroot with the RPM tools. Packages are built in its `/build`.
-pub(super) struct Workshop {
-    root: Root,
+pub(super) struct RpmBuilder {
+    root: RootFs,
 }
 
-impl Workshop {
+impl RpmBuilder {
     /// Unpacks the base and installs the tools.
     pub(super) async fn open(base: &Base, paths: &Paths) -> Result<Self> {
         let root = base.unpack(paths, "rpms").await?;

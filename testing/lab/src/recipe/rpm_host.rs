@@ -4,13 +4,13 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use super::base::{Base, Root};
+use super::base::{Base, RootFs};
 use super::host::{self, CHANGES};
 use super::keys::Keys;
 use super::rpms::{self, Distribution, Rpms};
 use crate::cache::{Id, Recipe, remove};
 use crate::paths::{Paths, write, write_mode};
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 /// Files on every RPM-based host: the location of the RPM database, and the systemd preset for the engine.
 const COMMON: &[(&str, &str)] = &[
@@ -98,7 +98,7 @@ impl System {
             .with_all(files.flat_map(|(path, text)| [*path, *text]))
             .with_all(FOREIGN)
             .with_all(PLUGINS)
-            .with_all([MOVE_IN, RPM])
+            .with_all([REGISTER_PACKAGES, RPM])
             .with("2")
             .id()
     }
@@ -111,12 +111,12 @@ impl System {
         keys: &Keys,
         base: &Base,
         rpms: &Rpms,
-        talk: Talk,
+        progress: Progress,
     ) -> Result<()> {
         let mark = self.distribution.mark;
         let root = base.unpack(paths, mark).await?;
         root.install(self.tools).await?;
-        host::dress(&root, keys, self.os_release).await?;
+        host::configure_host(&root, keys, self.os_release).await?;
         for (path, text) in COMMON.iter().chain(self.files) {
             write(&root.path(path), text)?;
         }
@@ -126,15 +126,15 @@ impl System {
                 .with_context(|| format!("cannot make the link `{path}`"))?;
         }
         replace_rpm(&root)?;
-        self.move_in(&root, keys, rpms).await?;
+        self.register_packages(&root, keys, rpms).await?;
         forget_debian(&root)?;
         root.import(&id.image(), CHANGES).await?;
-        talk.say(format!("the image of hosts {mark} is ready"));
+        progress.say(format!("the image of hosts {mark} is ready"));
         root.discard()
     }
 
     /// Registers the preinstalled packages in the RPM database only. The actual files come from the Debian base.
-    async fn move_in(&self, root: &Root, keys: &Keys, rpms: &Rpms) -> Result<()> {
+    async fn register_packages(&self, root: &RootFs, keys: &Keys, rpms: &Rpms) -> Result<()> {
         let inside = root.path("tmp/installed");
         std::fs::create_dir_all(&inside).context("cannot create a directory for packages")?;
         let from = rpms.installed(self.distribution);
@@ -146,12 +146,15 @@ impl System {
         if self.trusts_key {
             std::fs::copy(keys.repository_public(), &key).context("cannot copy the signing key")?;
         }
-        root.chroot("sh").args(["-c", MOVE_IN]).run().await?;
+        root.chroot("sh")
+            .args(["-c", REGISTER_PACKAGES])
+            .run()
+            .await?;
         remove(&inside)
     }
 }
 
-const MOVE_IN: &str = r#"
+const REGISTER_PACKAGES: &str = r#"
 set -eu
 rm -rf /root/.rpmdb
 rpm --initdb
@@ -159,7 +162,7 @@ rpm -i --justdb --nodeps --noscripts --nosignature /tmp/installed/*.rpm
 if [ -f /tmp/installed/key ]; then rpm --import /tmp/installed/key; fi
 "#;
 
-fn replace_rpm(root: &Root) -> Result<()> {
+fn replace_rpm(root: &RootFs) -> Result<()> {
     let to = root.path("usr/lib/rpm/debian/rpm");
     std::fs::create_dir_all(root.path("usr/lib/rpm/debian"))
         .context("cannot create a directory for rpm")?;
@@ -174,7 +177,7 @@ fn copy_into(file: &Path, directory: &Path) -> Result<()> {
 }
 
 /// Removes apt, dpkg and other Debian-specific files, so that scripts cannot use them by accident.
-fn forget_debian(root: &Root) -> Result<()> {
+fn forget_debian(root: &RootFs) -> Result<()> {
     let programs = root.path("usr/bin");
     for entry in std::fs::read_dir(&programs).context("cannot read `/usr/bin`")? {
         let path = entry.context("cannot read `/usr/bin`")?.path();

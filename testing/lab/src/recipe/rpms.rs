@@ -9,11 +9,11 @@ use conformance::Package;
 use super::base::Base;
 use super::keys::Keys;
 use super::packages::{NEW_CHANNEL, OLD_CHANNEL, Packages, one_deb, upstream_version, version_of};
-use super::rpm::{BUILD, INDEX, SIGN, TOOLS, Workshop, specification};
+use super::rpm::{BUILD, INDEX, RpmBuilder, SIGN, TOOLS, specification};
 use crate::cache::{Cache, Recipe};
 use crate::command::Cmd;
 use crate::paths::{Paths, write};
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 /// The distributions' packages, and stubs of the MCR packages.
 const TABLE: &str = include_str!("../../../conformance/packages.txt");
@@ -148,7 +148,7 @@ pub(crate) async fn ensure(
     keys: &Keys,
     base: &Base,
     packages: &Packages,
-    talk: Talk,
+    progress: Progress,
 ) -> Result<Rpms> {
     let scripts = ENGINES.iter().flat_map(|engine| engine.scripts);
     let relations = ENGINES.iter().flat_map(|engine| engine.relations);
@@ -167,7 +167,7 @@ pub(crate) async fn ensure(
         None => {
             let part = cache.start(&id)?;
             make(&part, paths, keys, base, packages).await?;
-            talk.say("the repositories of the hosts with rpm are ready");
+            progress.say("the repositories of the hosts with rpm are ready");
             cache.finish(&id, &part)?
         }
     };
@@ -184,7 +184,7 @@ async fn make(
     base: &Base,
     packages: &Packages,
 ) -> Result<()> {
-    let workshop = Workshop::open(base, paths).await?;
+    let workshop = RpmBuilder::open(base, paths).await?;
     for distribution in DISTRIBUTIONS {
         add_table(&workshop, distribution)?;
         for channel in CHANNELS {
@@ -227,7 +227,7 @@ async fn make(
 }
 
 /// Adds a spec file for each package of `distribution` in `packages.txt`.
-fn add_table(workshop: &Workshop, distribution: Distribution) -> Result<()> {
+fn add_table(workshop: &RpmBuilder, distribution: Distribution) -> Result<()> {
     let mark = distribution.mark;
     for package in Package::read_all(TABLE, mark)? {
         let base = format!("archive/{mark}/base");

@@ -5,7 +5,7 @@ use anyhow::Result;
 use super::base::Base;
 use crate::cache::{Id, Recipe};
 use crate::paths::{Paths, write};
-use crate::talk::Talk;
+use crate::progress::Progress;
 
 const NGINX: &str = include_str!("../../files/nginx.conf");
 const REGISTRY: &str = include_str!("../../files/registry.yml");
@@ -29,7 +29,7 @@ pub(crate) fn id(base: &str) -> Id {
 }
 
 /// Builds the image.
-pub(crate) async fn make(id: &Id, paths: &Paths, base: &Base, talk: Talk) -> Result<()> {
+pub(crate) async fn make(id: &Id, paths: &Paths, base: &Base, progress: Progress) -> Result<()> {
     let root = base.unpack(paths, "services").await?;
     root.install(PACKAGES).await?;
     root.close_apt().await?;
@@ -44,6 +44,6 @@ pub(crate) async fn make(id: &Id, paths: &Paths, base: &Base, talk: Talk) -> Res
         REGISTRY_PRIVATE,
     )?;
     root.import(&id.image(), &[]).await?;
-    talk.say("the image of the services is ready");
+    progress.say("the image of the services is ready");
     root.discard()
 }

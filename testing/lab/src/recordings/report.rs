@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::Writes;
+use super::RefreshMode;
 use crate::lab::Host;
 use crate::lab::services::MKE_VERSIONS;
+use crate::progress::{Progress, seconds};
 use crate::recipe::packages::OLD_CHANNEL;
-use crate::talk::{Talk, seconds};
 
 /// The maximum number of diff lines to print.
 const SHOWN_LINES: usize = 20;
@@ -25,12 +25,12 @@ const MARK: usize = 2;
 pub(super) struct Outcome {
     pub(super) path: String,
     pub(super) took: Duration,
-    pub(super) end: End,
+    pub(super) end: Verdict,
 }
 
 /// The verdict on an answer.
 #[derive(Debug)]
-pub(super) enum End {
+pub(super) enum Verdict {
     /// The answer equals the recorded one.
     Equal,
     /// The answer differs. Contains the diff.
@@ -43,15 +43,15 @@ pub(super) enum End {
 
 impl Outcome {
     /// Prints the result, with its diff or error.
-    pub(super) fn say(&self, talk: Talk) {
+    pub(super) fn say(&self, progress: Progress) {
         let (word, detail) = match &self.end {
-            End::Equal => ("equal    ", String::new()),
-            End::Different(difference) => ("DIFFERENT", short(difference)),
-            End::Recorded => ("recorded ", String::new()),
-            End::NoAnswer(why) => ("NO ANSWER", why.clone()),
+            Verdict::Equal => ("equal    ", String::new()),
+            Verdict::Different(difference) => ("DIFFERENT", short(difference)),
+            Verdict::Recorded => ("recorded ", String::new()),
+            Verdict::NoAnswer(why) => ("NO ANSWER", why.clone()),
         };
-        talk.say(format!("{word} {} ({})", self.path, seconds(self.took)));
-        talk.detail(detail);
+        progress.say(format!("{word} {} ({})", self.path, seconds(self.took)));
+        progress.detail(detail);
     }
 }
 
@@ -95,14 +95,14 @@ fn cut(line: &str, place: usize) -> String {
 
 /// The results of all recordings.
 pub(crate) struct Report {
-    writes: Writes,
+    writes: RefreshMode,
     outcomes: Vec<Outcome>,
     /// The date and the software versions, if any answer was recorded.
     pub(super) circumstances: Option<String>,
 }
 
 impl Report {
-    pub(super) fn new(writes: Writes) -> Self {
+    pub(super) fn new(writes: RefreshMode) -> Self {
         Self {
             writes,
             outcomes: Vec::new(),
@@ -116,25 +116,25 @@ impl Report {
 
     /// Returns whether any answer was recorded.
     pub(super) fn has_recorded(&self) -> bool {
-        self.count(|end| matches!(end, End::Recorded)) > 0
+        self.count(|end| matches!(end, Verdict::Recorded)) > 0
     }
 
     /// Prints the failures and a summary.
-    pub(crate) fn say(&self, talk: Talk) {
+    pub(crate) fn say(&self, progress: Progress) {
         for outcome in &self.outcomes {
             let word = match &outcome.end {
-                End::Equal | End::Recorded => continue,
-                End::Different(_) => "differs",
-                End::NoAnswer(_) => "has no answer",
+                Verdict::Equal | Verdict::Recorded => continue,
+                Verdict::Different(_) => "differs",
+                Verdict::NoAnswer(_) => "has no answer",
             };
-            talk.say(format!("{} {word}", outcome.path));
+            progress.say(format!("{} {word}", outcome.path));
         }
-        talk.say(self.summary());
+        progress.say(self.summary());
         if let Some(circumstances) = &self.circumstances {
-            talk.say(
+            progress.say(
                 "bring the paragraph `Recorded on …` of testing/conformance/README.md up to date:",
             );
-            talk.detail(circumstances);
+            progress.detail(circumstances);
         }
     }
 
@@ -142,15 +142,15 @@ impl Report {
         let took: Duration = self.outcomes.iter().map(|outcome| outcome.took).sum();
         let mut parts = vec![
             format!("{} recordings", self.outcomes.len()),
-            format!("{} equal", self.count(|end| matches!(end, End::Equal))),
+            format!("{} equal", self.count(|end| matches!(end, Verdict::Equal))),
         ];
-        let recorded = self.count(|end| matches!(end, End::Recorded));
-        let different = self.count(|end| matches!(end, End::Different(_)));
+        let recorded = self.count(|end| matches!(end, Verdict::Recorded));
+        let different = self.count(|end| matches!(end, Verdict::Different(_)));
         match self.writes {
-            Writes::Nothing => parts.push(format!("{different} different")),
-            Writes::Differing | Writes::All => parts.push(format!("{recorded} recorded")),
+            RefreshMode::Nothing => parts.push(format!("{different} different")),
+            RefreshMode::Differing | RefreshMode::All => parts.push(format!("{recorded} recorded")),
         }
-        let silent = self.count(|end| matches!(end, End::NoAnswer(_)));
+        let silent = self.count(|end| matches!(end, Verdict::NoAnswer(_)));
         parts.push(format!("{silent} without an answer"));
         format!("{} in {}", parts.join(", "), seconds(took))
     }
@@ -165,10 +165,10 @@ impl Report {
     }
 
     fn is_good(&self) -> bool {
-        self.count(|end| matches!(end, End::Different(_) | End::NoAnswer(_))) == 0
+        self.count(|end| matches!(end, Verdict::Different(_) | Verdict::NoAnswer(_))) == 0
     }
 
-    fn count(&self, is_counted: impl Fn(&End) -> bool) -> usize {
+    fn count(&self, is_counted: impl Fn(&Verdict) -> bool) -> usize {
         let ends = self.outcomes.iter().map(|outcome| &outcome.end);
         ends.filter(|end| is_counted(end)).count()
     }
@@ -207,7 +207,7 @@ pub(super) async fn circumstances(host: &Host) -> Result<String> {
 mod tests {
     use super::*;
 
-    fn report(writes: Writes, ends: Vec<End>) -> Report {
+    fn report(writes: RefreshMode, ends: Vec<Verdict>) -> Report {
         let mut report = Report::new(writes);
         for end in ends {
             report.add(Outcome {
@@ -221,7 +221,10 @@ mod tests {
 
     #[test]
     fn equal_and_refreshed_recordings_are_a_success() {
-        let good = report(Writes::Differing, vec![End::Equal, End::Recorded]);
+        let good = report(
+            RefreshMode::Differing,
+            vec![Verdict::Equal, Verdict::Recorded],
+        );
 
         assert!(good.is_good());
         assert_eq!(
@@ -233,12 +236,12 @@ mod tests {
     #[test]
     fn one_recording_that_differs_or_is_silent_is_a_failure() {
         let different = report(
-            Writes::Nothing,
-            vec![End::Equal, End::Different("- a".into())],
+            RefreshMode::Nothing,
+            vec![Verdict::Equal, Verdict::Different("- a".into())],
         );
         let silent = report(
-            Writes::All,
-            vec![End::Recorded, End::NoAnswer("late".into())],
+            RefreshMode::All,
+            vec![Verdict::Recorded, Verdict::NoAnswer("late".into())],
         );
 
         assert!(!different.is_good() && !silent.is_good());

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use conformance::{Answer, Recording, Word};
+use conformance::{Answer, Placeholder, Recording};
 
 use crate::lab::Lab;
 use crate::lab::services::PRIVATE_PASSWORD_FILE;
@@ -45,7 +45,7 @@ pub(super) async fn send(lab: &Lab, recording: &Recording) -> Result<Answer> {
 }
 
 /// Returns the current value of a placeholder.
-async fn value(lab: &Lab, recording: &Recording, word: Word) -> Result<String> {
+async fn value(lab: &Lab, recording: &Recording, word: Placeholder) -> Result<String> {
     let Some((host, command)) = word.question(recording) else {
         let file = lab.dir().join(PRIVATE_PASSWORD_FILE);
         return std::fs::read_to_string(file)

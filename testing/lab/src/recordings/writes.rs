@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 /// Which recorded answers are replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Writes {
+pub(crate) enum RefreshMode {
     /// None: answers are compared.
     Nothing,
     /// Only answers that differ, to avoid noisy diffs.
@@ -17,7 +17,7 @@ pub(crate) enum Writes {
     All,
 }
 
-impl Writes {
+impl RefreshMode {
     /// Reads the flags `--refresh` and `--all`.
     pub(crate) fn from_flags(refresh: bool, all: bool) -> Self {
         match (refresh, all) {
@@ -59,7 +59,7 @@ mod tests {
     #[test]
     fn only_what_differs_is_recorded_unless_all_is_wanted() {
         let wants = |refresh, all| {
-            let writes = Writes::from_flags(refresh, all);
+            let writes = RefreshMode::from_flags(refresh, all);
             (writes.wants(false), writes.wants(true))
         };
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use fake_mke::engine::{Action, ContainerSpec, Payload, Refusal, Reply, Restart, ServiceSpec};
+use fake_mke::engine::{Action, ContainerSpec, EngineError, Payload, Reply, Restart, ServiceSpec};
 use hyper::Method;
 use serde_json::{Map, Value, json};
 
@@ -26,7 +26,7 @@ const PULL: Duration = Duration::from_secs(600);
 /// # Errors
 ///
 /// Fails if an engine, file or certificate operation fails. Removing a missing object succeeds.
-pub(crate) async fn carry_out(engine: &Engine, action: Action) -> Result<Reply, Refusal> {
+pub(crate) async fn carry_out(engine: &Engine, action: Action) -> Result<Reply, EngineError> {
     match action {
         Action::MakeAuthority => return certificate::authority().map(Reply::Identity),
         Action::Issue {
@@ -70,7 +70,7 @@ pub(crate) async fn carry_out(engine: &Engine, action: Action) -> Result<Reply, 
                 .await?;
         }
         Action::Connect(_) => {
-            return Err(Refusal::unanswered(
+            return Err(EngineError::unanswered(
                 "an engine is not connected through itself",
             ));
         }
@@ -90,7 +90,7 @@ pub(crate) async fn carry_out(engine: &Engine, action: Action) -> Result<Reply, 
     Ok(Reply::Done)
 }
 
-async fn remove(engine: &Engine, path: &str) -> Result<(), Refusal> {
+async fn remove(engine: &Engine, path: &str) -> Result<(), EngineError> {
     match engine.call(Method::DELETE, path, None).await {
         Ok(_) => Ok(()),
         Err(refusal) if refusal.is_missing() => Ok(()),
@@ -99,11 +99,11 @@ async fn remove(engine: &Engine, path: &str) -> Result<(), Refusal> {
 }
 
 /// Gives a node a label. A conflict with another client is an error; agents try again.
-async fn set_label(engine: &Engine, id: &str, name: &str, value: &str) -> Result<(), Refusal> {
+async fn set_label(engine: &Engine, id: &str, name: &str, value: &str) -> Result<(), EngineError> {
     let node = engine.json(&format!("/nodes/{id}")).await?;
     let version = node.pointer("/Version/Index").and_then(Value::as_u64);
-    let version =
-        version.ok_or_else(|| Refusal::unanswered("the engine names no version of the node"))?;
+    let version = version
+        .ok_or_else(|| EngineError::unanswered("the engine names no version of the node"))?;
     let mut spec = node.get("Spec").cloned().unwrap_or_default();
     spec["Labels"][name] = value.into();
     let path = format!("/nodes/{id}/update?version={version}");
@@ -113,11 +113,11 @@ async fn set_label(engine: &Engine, id: &str, name: &str, value: &str) -> Result
         .map(drop)
 }
 
-async fn update_service(engine: &Engine, spec: &ServiceSpec) -> Result<(), Refusal> {
+async fn update_service(engine: &Engine, spec: &ServiceSpec) -> Result<(), EngineError> {
     let found = engine.json(&format!("/services/{}", spec.name)).await?;
     let version = found.pointer("/Version/Index").and_then(Value::as_u64);
-    let version =
-        version.ok_or_else(|| Refusal::unanswered("the engine names no version of the service"))?;
+    let version = version
+        .ok_or_else(|| EngineError::unanswered("the engine names no version of the service"))?;
     let path = format!("/services/{}/update?version={version}", spec.name);
     engine
         .call(Method::POST, &path, Some(&service(spec)))
@@ -125,7 +125,7 @@ async fn update_service(engine: &Engine, spec: &ServiceSpec) -> Result<(), Refus
         .map(drop)
 }
 
-async fn run_container(engine: &Engine, spec: &ContainerSpec) -> Result<(), Refusal> {
+async fn run_container(engine: &Engine, spec: &ContainerSpec) -> Result<(), EngineError> {
     let path = format!("/containers/create?name={}", encode(&spec.name));
     let container = container(spec);
     engine.call(Method::POST, &path, Some(&container)).await?;
@@ -213,29 +213,29 @@ async fn read_container_file(
     engine: &Engine,
     container: &str,
     path: &str,
-) -> Result<Payload, Refusal> {
+) -> Result<Payload, EngineError> {
     let path = format!("/containers/{container}/archive?path={}", encode(path));
     let answer = engine.call(Method::GET, &path, None).await?;
-    let file =
-        first_file(&answer.body).ok_or_else(|| Refusal::unanswered("the archive holds no file"))?;
+    let file = first_file(&answer.body)
+        .ok_or_else(|| EngineError::unanswered("the archive holds no file"))?;
     Ok(Payload(file.to_vec()))
 }
 
-fn read_file(path: &str) -> Result<Payload, Refusal> {
+fn read_file(path: &str) -> Result<Payload, EngineError> {
     let content = std::fs::read(path);
-    content.map(Payload).map_err(|error| Refusal {
+    content.map(Payload).map_err(|error| EngineError {
         status: (error.kind() == std::io::ErrorKind::NotFound).then_some(404),
         message: format!("cannot read {path}: {error}"),
     })
 }
 
-fn write_file(path: &str, content: &Payload) -> Result<(), Refusal> {
+fn write_file(path: &str, content: &Payload) -> Result<(), EngineError> {
     let mut options = std::fs::OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);
     options
         .open(path)
         .and_then(|mut file| file.write_all(&content.0))
-        .map_err(|error| Refusal::unanswered(format!("cannot write {path}: {error}")))
+        .map_err(|error| EngineError::unanswered(format!("cannot write {path}: {error}")))
 }
 
 #[cfg(test)]
@@ -243,7 +243,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::fake::{Fake, Seen};
+    use crate::fake::{MockEngine, ReceivedRequest};
 
     fn spec() -> ServiceSpec {
         ServiceSpec {
@@ -256,13 +256,16 @@ mod tests {
         }
     }
 
-    async fn requests(action: Action, answer: fn(&Seen) -> (u16, String)) -> Vec<Seen> {
-        let fake = Fake::start(answer);
+    async fn requests(
+        action: Action,
+        answer: fn(&ReceivedRequest) -> (u16, String),
+    ) -> Vec<ReceivedRequest> {
+        let fake = MockEngine::start(answer);
         carry_out(&fake.engine(), action).await.unwrap();
         fake.requests()
     }
 
-    fn targets(requests: &[Seen]) -> Vec<String> {
+    fn targets(requests: &[ReceivedRequest]) -> Vec<String> {
         let lines = requests.iter();
         lines
             .map(|seen| format!("{} {}", seen.method, seen.target))
@@ -339,7 +342,7 @@ mod tests {
 
             assert_eq!(sent[0].method, "DELETE");
         }
-        let fake = Fake::start(|_| (409, r#"{"message":"in use"}"#.into()));
+        let fake = MockEngine::start(|_| (409, r#"{"message":"in use"}"#.into()));
         let refused = carry_out(&fake.engine(), Action::RemoveConfig("x".to_owned())).await;
         assert_eq!(refused.unwrap_err().message, "in use");
     }

@@ -1,7 +1,7 @@
 //! Creates CAs and certificates with random keys.
 
 use fake_mke::certificate::{self, AUTHORITY};
-use fake_mke::engine::{Identity, Refusal};
+use fake_mke::engine::{EngineError, Identity};
 use rcgen::KeyPair;
 
 /// Creates a CA.
@@ -9,9 +9,9 @@ use rcgen::KeyPair;
 /// # Errors
 ///
 /// Fails if key generation or signing fails.
-pub(crate) fn authority() -> Result<Identity, Refusal> {
+pub(crate) fn authority() -> Result<Identity, EngineError> {
     let made = KeyPair::generate().and_then(|key| certificate::authority(AUTHORITY, &key));
-    made.map_err(|error| Refusal::unanswered(format!("no authority can be made: {error}")))
+    made.map_err(|error| EngineError::unanswered(format!("no authority can be made: {error}")))
 }
 
 /// Issues a server and client certificate. `names` are the DNS names and IP addresses for its SANs.
@@ -23,11 +23,11 @@ pub(crate) fn issue(
     authority: &Identity,
     common_name: &str,
     names: &[String],
-) -> Result<Identity, Refusal> {
+) -> Result<Identity, EngineError> {
     let issuer = (authority, AUTHORITY);
     let made =
         KeyPair::generate().and_then(|key| certificate::issue(issuer, &key, common_name, names));
-    made.map_err(|error| Refusal::unanswered(format!("no certificate can be made: {error}")))
+    made.map_err(|error| EngineError::unanswered(format!("no certificate can be made: {error}")))
 }
 
 #[cfg(test)]

@@ -88,13 +88,13 @@ async fn until_end(
 mod tests {
     use std::sync::{Arc, Mutex};
 
-    use fake_mke::World;
+    use fake_mke::ProcessContext;
     use fake_mke::command::Seed;
     use fake_mke::log::Format;
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::fake::{Fake, Seen};
+    use crate::fake::{MockEngine, ReceivedRequest};
 
     /// A mock engine that stores configs, and lists MKE's containers once a service has been created.
     #[derive(Default)]
@@ -104,7 +104,7 @@ mod tests {
     }
 
     impl Memory {
-        fn answer(&mut self, request: &Seen) -> (u16, String) {
+        fn answer(&mut self, request: &ReceivedRequest) -> (u16, String) {
             let containers = json!([
                 { "Names": ["/ucp-proxy"], "Image": "mirantis/ucp-proxy:3.8.8", "State": "running" },
                 { "Names": ["/ucp-controller"], "Image": "mirantis/ucp-controller:3.8.8",
@@ -134,11 +134,11 @@ mod tests {
         }
     }
 
-    async fn run(fake: &Fake, line: &str, password: &str) -> (Next, String) {
+    async fn run(fake: &MockEngine, line: &str, password: &str) -> (Next, String) {
         let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
         let environment: Environment = [("UCP_ADMIN_PASSWORD", password)].into_iter().collect();
         let command = Command::parse(&words, &environment).unwrap();
-        let world = World {
+        let world = ProcessContext {
             image: "docker.io/mirantis/ucp:3.8.8".to_owned(),
             environment,
             seed: Seed([5; 32]),
@@ -156,7 +156,7 @@ mod tests {
     #[tokio::test]
     async fn an_install_goes_over_the_socket_and_leaves_no_password() {
         let memory = Arc::new(Mutex::new(Memory::default()));
-        let fake = Fake::start(move |request| memory.lock().unwrap().answer(request));
+        let fake = MockEngine::start(move |request| memory.lock().unwrap().answer(request));
         let password = "orca'9 \"$x";
 
         let (end, printed) = run(&fake, "install --debug --san mke.lab", password).await;

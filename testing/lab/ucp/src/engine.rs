@@ -9,7 +9,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE;
 use bytes::Bytes;
-use fake_mke::engine::{Login, Refusal};
+use fake_mke::engine::{EngineError, Login};
 use http_body_util::Full;
 use hyper::{Method, Request, header};
 use serde_json::{Value, json};
@@ -68,7 +68,7 @@ impl Engine {
     /// # Errors
     ///
     /// Fails on a connection error or a timeout.
-    pub(crate) async fn send(&self, request: Request<Full<Bytes>>) -> Result<Answer, Refusal> {
+    pub(crate) async fn send(&self, request: Request<Full<Bytes>>) -> Result<Answer, EngineError> {
         let what = request.uri().path().to_owned();
         let mut exchange = std::pin::pin!(self.exchange(request));
         for limit in [self.limit, GRACE] {
@@ -77,17 +77,19 @@ impl Engine {
             }
         }
         let seconds = self.limit.as_secs();
-        Err(Refusal::unanswered(format!(
+        Err(EngineError::unanswered(format!(
             "the engine did not answer {what} in {seconds} s"
         )))
     }
 
-    async fn exchange(&self, request: Request<Full<Bytes>>) -> Result<Answer, Refusal> {
+    async fn exchange(&self, request: Request<Full<Bytes>>) -> Result<Answer, EngineError> {
         match &self.route {
             Route::Socket(socket) => {
                 let stream = UnixStream::connect(socket).await.map_err(|error| {
                     let socket = socket.display();
-                    Refusal::unanswered(format!("unable to reach the engine at {socket}: {error}"))
+                    EngineError::unanswered(format!(
+                        "unable to reach the engine at {socket}: {error}"
+                    ))
                 })?;
                 exchange(stream, request).await
             }
@@ -100,10 +102,10 @@ impl Engine {
     /// # Errors
     ///
     /// Fails if the request fails, or if the response is not JSON.
-    pub(crate) async fn json(&self, path: &str) -> Result<Value, Refusal> {
+    pub(crate) async fn json(&self, path: &str) -> Result<Value, EngineError> {
         let answer = self.send(request(Method::GET, path, None)?).await?.good()?;
         serde_json::from_slice(&answer.body).map_err(|error| {
-            Refusal::unanswered(format!("the engine's answer to {path} is odd: {error}"))
+            EngineError::unanswered(format!("the engine's answer to {path} is odd: {error}"))
         })
     }
 
@@ -117,7 +119,7 @@ impl Engine {
         method: Method,
         path: &str,
         body: Option<&Value>,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<Answer, EngineError> {
         self.send(request(method, path, body)?).await?.good()
     }
 
@@ -126,7 +128,7 @@ impl Engine {
     /// # Errors
     ///
     /// Fails if the pull fails. The engine may report a registry error in the body of a successful response.
-    pub(crate) async fn pull(&self, image: &str, login: Option<&Login>) -> Result<(), Refusal> {
+    pub(crate) async fn pull(&self, image: &str, login: Option<&Login>) -> Result<(), EngineError> {
         let (name, tag) = match image.rsplit_once(':') {
             Some((name, tag)) if !tag.contains('/') => (name, tag),
             _ => (image, "latest"),
@@ -141,7 +143,7 @@ impl Engine {
             let auth = json!({ "username": login.username, "password": login.password });
             let auth = BASE64_URL_SAFE.encode(auth.to_string());
             let auth = header::HeaderValue::try_from(auth)
-                .map_err(|error| Refusal::unanswered(format!("the login is odd: {error}")))?;
+                .map_err(|error| EngineError::unanswered(format!("the login is odd: {error}")))?;
             request.headers_mut().insert("x-registry-auth", auth);
         }
         let answer = self.send(request).await?.good()?;
@@ -150,7 +152,7 @@ impl Engine {
             .lines()
             .filter_map(|line| serde_json::from_str::<Value>(line).ok())
             .find_map(|line| line.get("error")?.as_str().map(str::to_owned));
-        error.map_or(Ok(()), |error| Err(Refusal::unanswered(&error)))
+        error.map_or(Ok(()), |error| Err(EngineError::unanswered(&error)))
     }
 }
 
@@ -170,11 +172,11 @@ pub(crate) fn encode(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake::Fake;
+    use crate::fake::MockEngine;
 
     #[tokio::test]
     async fn a_refusal_has_the_words_of_the_engine() {
-        let fake = Fake::start(|_| (409, r#"{"message":"name is in use"}"#.into()));
+        let fake = MockEngine::start(|_| (409, r#"{"message":"name is in use"}"#.into()));
 
         let refusal = fake.engine().json("/x").await.unwrap_err();
 
@@ -204,7 +206,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_came_during_a_pause_counts() {
-        let fake = Fake::start(|_| (200, "{}".into()));
+        let fake = MockEngine::start(|_| (200, "{}".into()));
         let limit = Duration::from_millis(20);
         let engine = fake.engine().within(limit);
         let pause = async {
@@ -226,7 +228,8 @@ mod tests {
 
     #[tokio::test]
     async fn an_image_is_pulled_with_a_login() {
-        let fake = Fake::start(|_| (200, "{\"status\":\"a\"}\r\n{\"status\":\"b\"}\r\n".into()));
+        let fake =
+            MockEngine::start(|_| (200, "{\"status\":\"a\"}\r\n{\"status\":\"b\"}\r\n".into()));
         let login = Login {
             username: "u".to_owned(),
             password: "p".to_owned(),
@@ -246,7 +249,7 @@ mod tests {
     #[tokio::test]
     async fn a_pull_that_fails_half_way_is_a_failure() {
         let body = "{\"status\":\"a\"}\n{\"errorDetail\":{},\"error\":\"manifest unknown\"}\n";
-        let fake = Fake::start(move |_| (200, body.into()));
+        let fake = MockEngine::start(move |_| (200, body.into()));
 
         let refusal = fake.engine().pull("mirantis/x:1", None).await.unwrap_err();
 

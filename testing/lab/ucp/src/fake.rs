@@ -17,7 +17,7 @@ use crate::engine::Engine;
 
 /// A received request.
 #[derive(Debug, Clone)]
-pub(crate) struct Seen {
+pub(crate) struct ReceivedRequest {
     pub(crate) method: String,
     pub(crate) path: String,
     /// The path with its query.
@@ -27,14 +27,16 @@ pub(crate) struct Seen {
 }
 
 /// A mock engine, which runs until the test's runtime shuts down.
-pub(crate) struct Fake {
+pub(crate) struct MockEngine {
     directory: TempDir,
-    seen: Arc<Mutex<Vec<Seen>>>,
+    seen: Arc<Mutex<Vec<ReceivedRequest>>>,
 }
 
-impl Fake {
+impl MockEngine {
     /// Starts the server. `answer` returns the status and body for each request.
-    pub(crate) fn start(answer: impl Fn(&Seen) -> (u16, String) + Send + Sync + 'static) -> Self {
+    pub(crate) fn start(
+        answer: impl Fn(&ReceivedRequest) -> (u16, String) + Send + Sync + 'static,
+    ) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let listener = UnixListener::bind(directory.path().join("docker.sock")).unwrap();
         let seen = Arc::new(Mutex::new(Vec::new()));
@@ -67,15 +69,15 @@ impl Fake {
     }
 
     /// Returns the requests received so far.
-    pub(crate) fn requests(&self) -> Vec<Seen> {
+    pub(crate) fn requests(&self) -> Vec<ReceivedRequest> {
         self.seen.lock().unwrap().clone()
     }
 }
 
-async fn read(request: Request<Incoming>) -> Seen {
+async fn read(request: Request<Incoming>) -> ReceivedRequest {
     let (parts, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
-    Seen {
+    ReceivedRequest {
         method: parts.method.to_string(),
         path: parts.uri.path().to_owned(),
         target: parts.uri.to_string(),

@@ -1,7 +1,7 @@
 //! Sends single HTTP requests to an engine.
 
 use bytes::Bytes;
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::handshake;
 use hyper::{Method, Request, header};
@@ -18,7 +18,7 @@ pub(crate) struct Answer {
 
 impl Answer {
     /// Converts a status of 400 or above into an error with the engine's message.
-    pub(crate) fn good(self) -> Result<Self, Refusal> {
+    pub(crate) fn good(self) -> Result<Self, EngineError> {
         if self.status < 400 {
             return Ok(self);
         }
@@ -26,7 +26,7 @@ impl Answer {
             .ok()
             .and_then(|body| body.get("message")?.as_str().map(str::to_owned));
         let text = String::from_utf8_lossy(&self.body).trim().to_owned();
-        Err(Refusal {
+        Err(EngineError {
             status: Some(self.status),
             message: message.unwrap_or(text),
         })
@@ -37,7 +37,7 @@ pub(crate) fn request(
     method: Method,
     path: &str,
     body: Option<&Value>,
-) -> Result<Request<Full<Bytes>>, Refusal> {
+) -> Result<Request<Full<Bytes>>, EngineError> {
     let body = body.map(Value::to_string).unwrap_or_default();
     Request::builder()
         .method(method)
@@ -45,16 +45,17 @@ pub(crate) fn request(
         .header(header::HOST, "docker")
         .header(header::CONTENT_TYPE, "application/json")
         .body(Full::new(Bytes::from(body)))
-        .map_err(|error| Refusal::unanswered(format!("the request for {path} is odd: {error}")))
+        .map_err(|error| EngineError::unanswered(format!("the request for {path} is odd: {error}")))
 }
 
 /// Sends one request on `stream`, and reads the whole response.
 pub(crate) async fn exchange(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     request: Request<Full<Bytes>>,
-) -> Result<Answer, Refusal> {
-    let broken =
-        |error: hyper::Error| Refusal::unanswered(format!("the engine's answer broke: {error}"));
+) -> Result<Answer, EngineError> {
+    let broken = |error: hyper::Error| {
+        EngineError::unanswered(format!("the engine's answer broke: {error}"))
+    };
     let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(broken)?;
     // The task ends when `sender` is dropped. Connection errors surface as a failed request.
     let connection = tokio::spawn(connection);

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use fake_mke::engine::{Connect, Refusal};
+use fake_mke::engine::{Connect, EngineError};
 use fake_mke::msr::ACCESS;
 use http_body_util::Full;
 use hyper::header::{AUTHORIZATION, HeaderValue};
@@ -47,7 +47,7 @@ impl Mke {
     /// # Errors
     ///
     /// Fails if the controller is unreachable or untrusted, or if the credentials or the API version are rejected.
-    pub(crate) async fn log_in(to: &Connect) -> Result<Self, Refusal> {
+    pub(crate) async fn log_in(to: &Connect) -> Result<Self, EngineError> {
         let place = to.url.strip_prefix("https://").unwrap_or(&to.url);
         let place = place.split('/').next().unwrap_or_default();
         let tls = match (to.is_insecure, &to.authority) {
@@ -62,7 +62,7 @@ impl Mke {
         let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let session = body["auth_token"].as_str();
         let unknown = "Authentication failed: invalid username or password";
-        let session = session.ok_or_else(|| Refusal::unanswered(unknown))?;
+        let session = session.ok_or_else(|| EngineError::unanswered(unknown))?;
         mke.session = session.to_owned();
         // This request fails if the engine does not support the API version.
         let ping = mke.sign(request(Method::GET, "/info", None)?)?;
@@ -72,19 +72,19 @@ impl Mke {
             _ => {
                 let said = String::from_utf8_lossy(&answer.body).into_owned();
                 let said = format!("Error response from daemon: {said}");
-                Err(Refusal::unanswered(said))
+                Err(EngineError::unanswered(said))
             }
         }
     }
 
     /// Ends the session.
-    pub(crate) async fn log_out(self) -> Result<(), Refusal> {
+    pub(crate) async fn log_out(self) -> Result<(), EngineError> {
         let asked = self.authorize(request(Method::POST, "/id/logout", None)?)?;
         exchange(self.dial().await?, asked).await.map(drop)
     }
 
     /// Resumes the session of another process.
-    pub(crate) fn resume(place: &str, session: &str) -> Result<Self, Refusal> {
+    pub(crate) fn resume(place: &str, session: &str) -> Result<Self, EngineError> {
         let mut mke = Self::at(place, trusting_all()?);
         session.clone_into(&mut mke.session);
         Ok(mke)
@@ -119,14 +119,15 @@ impl Mke {
     /// # Errors
     ///
     /// Fails if the controller is unreachable, or if its certificate is not trusted.
-    pub(crate) async fn dial(&self) -> Result<TlsStream<TcpStream>, Refusal> {
+    pub(crate) async fn dial(&self) -> Result<TlsStream<TcpStream>, EngineError> {
         let Self { host, port, .. } = self;
-        let broken =
-            |error: std::io::Error| Refusal::unanswered(format!("dial tcp {host}:{port}: {error}"));
+        let broken = |error: std::io::Error| {
+            EngineError::unanswered(format!("dial tcp {host}:{port}: {error}"))
+        };
         let stream = TcpStream::connect((host.as_str(), *port));
         let stream = stream.await.map_err(broken)?;
         let name = ServerName::try_from(host.clone())
-            .map_err(|error| Refusal::unanswered(format!("{host}: {error}")))?;
+            .map_err(|error| EngineError::unanswered(format!("{host}: {error}")))?;
         let connected = TlsConnector::from(Arc::clone(&self.tls)).connect(name, stream);
         connected.await.map_err(broken)
     }
@@ -139,19 +140,19 @@ impl Mke {
     pub(crate) fn sign(
         &self,
         mut request: Request<Full<Bytes>>,
-    ) -> Result<Request<Full<Bytes>>, Refusal> {
+    ) -> Result<Request<Full<Bytes>>, EngineError> {
         let path = format!("/v{}{}", self.api, request.uri());
         *request.uri_mut() =
-            Uri::try_from(path).map_err(|error| Refusal::unanswered(error.to_string()))?;
+            Uri::try_from(path).map_err(|error| EngineError::unanswered(error.to_string()))?;
         self.authorize(request)
     }
 
     fn authorize(
         &self,
         mut request: Request<Full<Bytes>>,
-    ) -> Result<Request<Full<Bytes>>, Refusal> {
+    ) -> Result<Request<Full<Bytes>>, EngineError> {
         let session = HeaderValue::try_from(format!("Bearer {}", self.session))
-            .map_err(|error| Refusal::unanswered(error.to_string()))?;
+            .map_err(|error| EngineError::unanswered(error.to_string()))?;
         request.headers_mut().insert(AUTHORIZATION, session);
         Ok(request)
     }
@@ -159,25 +160,25 @@ impl Mke {
 
 fn config(
     verified: impl FnOnce(rustls::ConfigBuilder<ClientConfig, rustls::WantsVerifier>) -> ClientConfig,
-) -> Result<Arc<ClientConfig>, Refusal> {
+) -> Result<Arc<ClientConfig>, EngineError> {
     let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()
-        .map_err(|error| Refusal::unanswered(error.to_string()))?;
+        .map_err(|error| EngineError::unanswered(error.to_string()))?;
     Ok(Arc::new(verified(builder)))
 }
 
-fn trusting(authority: &str) -> Result<Arc<ClientConfig>, Refusal> {
+fn trusting(authority: &str) -> Result<Arc<ClientConfig>, EngineError> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(authority.as_bytes()) {
         let added = certificate.map(|certificate| roots.add(certificate));
         if !matches!(added, Ok(Ok(()))) {
-            return Err(Refusal::unanswered("--ucp-ca holds no certificate"));
+            return Err(EngineError::unanswered("--ucp-ca holds no certificate"));
         }
     }
     config(|builder| builder.with_root_certificates(roots).with_no_client_auth())
 }
 
-fn trusting_all() -> Result<Arc<ClientConfig>, Refusal> {
+fn trusting_all() -> Result<Arc<ClientConfig>, EngineError> {
     config(|builder| {
         builder
             .dangerous()

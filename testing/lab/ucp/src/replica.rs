@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use fake_mke::Environment;
-use fake_mke::engine::{Connect, Identity, Login, Part, Refusal, View};
+use fake_mke::engine::{Connect, EngineError, Identity, Login, View, ViewSection};
 use fake_mke::http::Request;
 use fake_mke::msr::ACCESS;
 use fake_mke::msr::members::Members;
@@ -142,10 +142,10 @@ impl Replica {
         known.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    async fn ask(&self, controller: &str) -> Result<View, Refusal> {
+    async fn ask(&self, controller: &str) -> Result<View, EngineError> {
         let mke = Mke::resume(controller, &self.session)?;
         let engine = Engine::behind(mke).within(ROUND);
-        view::look(&engine, &[Part::Nodes, Part::Configs]).await
+        view::look(&engine, &[ViewSection::Nodes, ViewSection::Configs]).await
     }
 
     fn keep(&self, controller: String, view: &View) {

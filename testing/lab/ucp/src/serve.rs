@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use fake_mke::command::Seed;
-use fake_mke::controller::{Controller, Handling, Question, Site, Told};
-use fake_mke::engine::{Action, Identity, Part, Refusal, Reply};
+use fake_mke::controller::{Controller, ControllerConfig, Handling, Query, QueryResult};
+use fake_mke::engine::{Action, EngineError, Identity, Reply, ViewSection};
 use fake_mke::http::Answer;
 use fake_mke::kubernetes::{self, Call};
 use fake_mke::wire;
@@ -44,7 +44,11 @@ struct Server {
 /// # Errors
 ///
 /// Fails if the port is in use, or if the certificate is invalid.
-pub(crate) async fn forever(engine: Engine, site: Site, seed: Seed) -> Result<Infallible, String> {
+pub(crate) async fn forever(
+    engine: Engine,
+    site: ControllerConfig,
+    seed: Seed,
+) -> Result<Infallible, String> {
     let port = site.state.port;
     let listener = match TcpListener::bind(SocketAddr::from((Ipv6Addr::UNSPECIFIED, port))).await {
         Ok(listener) => listener,
@@ -59,7 +63,7 @@ pub(crate) async fn forever(engine: Engine, site: Site, seed: Seed) -> Result<In
 async fn serve_on(
     listener: TcpListener,
     engine: Engine,
-    site: Site,
+    site: ControllerConfig,
     seed: Seed,
 ) -> Result<Infallible, String> {
     let config = wire::tls(&site)?;
@@ -123,59 +127,66 @@ impl Server {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn find_out(&self, question: &Question) -> Told {
+    async fn find_out(&self, question: &Query) -> QueryResult {
         let told = match question {
-            Question::Health => view::membership(&self.engine.within(HEALTH))
+            Query::Health => view::membership(&self.engine.within(HEALTH))
                 .await
-                .map(Told::Swarm),
-            Question::Engine(path) => {
+                .map(QueryResult::Swarm),
+            Query::Engine(path) => {
                 let request = crate::http::request(Method::GET, path, None);
                 match request {
-                    Ok(request) => self.engine.send(request).await.map(|answer| Told::Engine {
-                        status: answer.status,
-                        body: answer.body.to_vec(),
-                    }),
+                    Ok(request) => {
+                        self.engine
+                            .send(request)
+                            .await
+                            .map(|answer| QueryResult::Engine {
+                                status: answer.status,
+                                body: answer.body.to_vec(),
+                            })
+                    }
                     Err(refusal) => Err(refusal),
                 }
             }
-            Question::Forward(request) => self.forward(request).await,
-            Question::Backup(_, container) => {
+            Query::Forward(request) => self.forward(request).await,
+            Query::Backup(_, container) => {
                 let run = Action::RunContainer((**container).clone());
-                act::carry_out(&self.engine, run).await.map(|_| Told::Done)
+                act::carry_out(&self.engine, run)
+                    .await
+                    .map(|_| QueryResult::Done)
             }
-            Question::Backups(_) => view::look(&self.engine, &[Part::Configs])
+            Query::Backups(_) => view::look(&self.engine, &[ViewSection::Configs])
                 .await
-                .map(|view| Told::View(Box::new(view))),
-            Question::Kubernetes(call) => ask_kubernetes(&self.engine, call)
+                .map(|view| QueryResult::View(Box::new(view))),
+            Query::Kubernetes(call) => ask_kubernetes(&self.engine, call)
                 .await
-                .map(Told::Kubernetes),
-            Question::Certificate(_) => {
+                .map(QueryResult::Kubernetes),
+            Query::Certificate(_) => {
                 let action = self.controller().user_certificate();
                 act::carry_out(&self.engine, action)
                     .await
                     .map(|reply| match reply {
-                        Reply::Identity(identity) => Told::Identity(identity),
+                        Reply::Identity(identity) => QueryResult::Identity(identity),
                         Reply::Done | Reply::File(_) | Reply::Access(_) => {
-                            Told::Identity(Identity::default())
+                            QueryResult::Identity(Identity::default())
                         }
                     })
             }
         };
-        told.unwrap_or_else(Told::Refused)
+        told.unwrap_or_else(QueryResult::Refused)
     }
 }
 
 impl Server {
     /// Forwards the method, path, query and body of a request to the engine.
-    async fn forward(&self, request: &fake_mke::http::Request) -> Result<Told, Refusal> {
+    async fn forward(&self, request: &fake_mke::http::Request) -> Result<QueryResult, EngineError> {
         let query = request.query.iter().map(|query| format!("?{query}"));
         let path: String = std::iter::once(request.path.clone()).chain(query).collect();
         let method = Method::from_bytes(request.method.as_bytes())
-            .map_err(|error| Refusal::unanswered(error.to_string()))?;
+            .map_err(|error| EngineError::unanswered(error.to_string()))?;
         let mut forwarded = crate::http::request(method, &path, None)?;
         *forwarded.body_mut() = Full::new(Bytes::from(request.body.clone()));
         let answer = self.engine.send(forwarded).await?;
-        Ok(Told::Engine {
+        Ok(QueryResult::Engine {
             status: answer.status,
             body: answer.body.to_vec(),
         })
@@ -183,9 +194,13 @@ impl Server {
 }
 
 /// Answers a request to Kubernetes, whose state all managers share.
-async fn ask_kubernetes(engine: &Engine, call: &Call) -> Result<Answer, Refusal> {
+async fn ask_kubernetes(engine: &Engine, call: &Call) -> Result<Answer, EngineError> {
     for _ in 0..RACES {
-        let view = view::look(engine, &[Part::Nodes, Part::Configs, Part::Time]).await?;
+        let view = view::look(
+            engine,
+            &[ViewSection::Nodes, ViewSection::Configs, ViewSection::Time],
+        )
+        .await?;
         let exchange = kubernetes::exchange(&view, call);
         if let Some(store) = exchange.store {
             match act::carry_out(engine, store).await {
@@ -200,7 +215,7 @@ async fn ask_kubernetes(engine: &Engine, call: &Call) -> Result<Answer, Refusal>
         }
         return Ok(exchange.answer);
     }
-    Err(Refusal::unanswered(
+    Err(EngineError::unanswered(
         "other managers change Kubernetes all the time",
     ))
 }

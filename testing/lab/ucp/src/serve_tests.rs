@@ -14,7 +14,7 @@ use tokio_rustls::TlsConnector;
 
 use super::*;
 use crate::certificate::{authority, issue};
-use crate::fake::Fake;
+use crate::fake::MockEngine;
 
 const PASSWORD: &str = "orca'9 \"$x";
 
@@ -22,11 +22,11 @@ const PASSWORD: &str = "orca'9 \"$x";
 struct Api {
     address: SocketAddr,
     authority: Identity,
-    _fake: Fake,
+    _fake: MockEngine,
 }
 
-fn engine() -> Fake {
-    Fake::start(|request| match request.path.as_str() {
+fn engine() -> MockEngine {
+    MockEngine::start(|request| match request.path.as_str() {
         "/info" => (
             200,
             r#"{"Swarm":{"ControlAvailable":true,"Error":""}}"#.into(),
@@ -36,9 +36,9 @@ fn engine() -> Fake {
     })
 }
 
-fn site(authority: &Identity) -> Site {
+fn site(authority: &Identity) -> ControllerConfig {
     let names = ["127.0.0.1".to_owned(), "mke.lab".to_owned()];
-    Site {
+    ControllerConfig {
         server: issue(authority, "ucp-controller", &names).unwrap(),
         ca: authority.certificate.clone(),
         image: "mirantis/ucp-controller:3.8.8".to_owned(),
@@ -58,7 +58,7 @@ fn site(authority: &Identity) -> Site {
 }
 
 impl Api {
-    async fn start(fake: Fake) -> Self {
+    async fn start(fake: MockEngine) -> Self {
         let authority = authority().unwrap();
         let site = site(&authority);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -149,10 +149,10 @@ async fn every_name_of_the_certificate_is_good_and_no_other() {
 #[tokio::test]
 async fn a_silent_or_leaderless_engine_is_not_well() {
     let lost = r#"{"Swarm":{"ControlAvailable":true,"Error":"no leader"}}"#;
-    let api = Api::start(Fake::start(move |_| (200, lost.into()))).await;
+    let api = Api::start(MockEngine::start(move |_| (200, lost.into()))).await;
 
     assert_eq!(api.get("/_ping", None).await.0, 500);
-    let api = Api::start(Fake::start(|_| (500, "broken".into()))).await;
+    let api = Api::start(MockEngine::start(|_| (500, "broken".into()))).await;
     assert_eq!(api.get("/_ping", None).await.0, 500);
 }
 
@@ -210,10 +210,10 @@ async fn a_certificate_of_another_authority_is_refused() {
 }
 
 /// A mock engine with one worker. It stores configs, but rejects the first with a name conflict.
-fn engine_with_configs() -> Fake {
+fn engine_with_configs() -> MockEngine {
     let configs = Mutex::new(Vec::new());
     let is_first = std::sync::atomic::AtomicBool::new(true);
-    Fake::start(move |request| {
+    MockEngine::start(move |request| {
         let mut configs = configs.lock().unwrap();
         let nodes = json!([{
             "ID": "n1", "Spec": { "Role": "worker" }, "Description": { "Hostname": "W1" },
@@ -278,7 +278,7 @@ async fn a_request_that_is_too_large_is_refused() {
 
 #[tokio::test]
 async fn a_certificate_that_is_none_is_an_error() {
-    let site = Site {
+    let site = ControllerConfig {
         server: Identity::default(),
         ..site(&authority().unwrap())
     };

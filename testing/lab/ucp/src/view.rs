@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use fake_mke::engine::{
-    Config, Container, Node, Part, Payload, Refusal, Service, Swarm, Task, View,
+    Config, Container, EngineError, Node, Payload, Service, Swarm, Task, View, ViewSection,
 };
 use fake_mke::state::POD;
 use serde::Deserialize;
@@ -20,46 +20,46 @@ use crate::engine::{Engine, encode};
 /// # Errors
 ///
 /// Fails if any request fails.
-pub(crate) async fn look(engine: &Engine, parts: &[Part]) -> Result<View, Refusal> {
+pub(crate) async fn look(engine: &Engine, parts: &[ViewSection]) -> Result<View, EngineError> {
     let mut view = View::default();
     for part in parts {
         match part {
-            Part::Swarm => swarm(engine, &mut view).await?,
-            Part::Nodes => {
+            ViewSection::Swarm => swarm(engine, &mut view).await?,
+            ViewSection::Nodes => {
                 let nodes: Vec<ApiNode> = read(engine, "/nodes").await?;
                 view.nodes = nodes.into_iter().map(Node::from).collect();
             }
-            Part::Services => {
+            ViewSection::Services => {
                 let path = filtered("/services", "name", "ucp");
                 let services: Vec<ApiService> = read(engine, &path).await?;
                 view.services = services.into_iter().map(Service::from).collect();
             }
-            Part::Tasks(service) => view.tasks = tasks(engine, service).await?,
-            Part::Containers => {
+            ViewSection::Tasks(service) => view.tasks = tasks(engine, service).await?,
+            ViewSection::Containers => {
                 let names = json!({ "name": { POD: true, "ucp": true } });
                 let path = format!("/containers/json?filters={}", encode(&names.to_string()));
                 let containers: Vec<ApiContainer> = read(engine, &format!("{path}&all=1")).await?;
                 view.containers = containers.into_iter().map(Container::from).collect();
             }
-            Part::Configs => {
+            ViewSection::Configs => {
                 let configs: Vec<ApiConfig> = read(engine, "/configs").await?;
                 view.configs = configs.into_iter().map(Config::from).collect();
             }
-            Part::Labels => {
+            ViewSection::Labels => {
                 let own = own_node(engine).await?;
                 let node: ApiNode = read(engine, &format!("/nodes/{own}")).await?;
                 view.labels = node.spec.labels.unwrap_or_default();
             }
-            Part::Volumes => {
+            ViewSection::Volumes => {
                 let volumes: ApiVolumes = read(engine, "/volumes").await?;
                 let volumes = volumes.volumes.unwrap_or_default();
                 view.volumes = volumes.into_iter().map(|volume| volume.name).collect();
             }
-            Part::Time => {
+            ViewSection::Time => {
                 let time = SystemTime::now().duration_since(UNIX_EPOCH);
                 view.time = time.unwrap_or_default();
             }
-            Part::Images => {
+            ViewSection::Images => {
                 let images: Vec<ApiImage> = read(engine, "/images/json").await?;
                 let tags = images.into_iter().filter_map(|image| image.repo_tags);
                 view.images = tags.flatten().collect();
@@ -74,7 +74,7 @@ pub(crate) async fn look(engine: &Engine, parts: &[Part]) -> Result<View, Refusa
 /// # Errors
 ///
 /// Fails if the request to the engine fails.
-pub(crate) async fn own_node(engine: &Engine) -> Result<String, Refusal> {
+pub(crate) async fn own_node(engine: &Engine) -> Result<String, EngineError> {
     let info: ApiInfo = read(engine, "/info").await?;
     Ok(info.swarm.node_id)
 }
@@ -84,14 +84,16 @@ pub(crate) async fn own_node(engine: &Engine) -> Result<String, Refusal> {
 /// # Errors
 ///
 /// Fails if the request to the engine fails.
-pub(crate) async fn membership(engine: &Engine) -> Result<Swarm, Refusal> {
-    look(engine, &[Part::Swarm]).await.map(|view| view.swarm)
+pub(crate) async fn membership(engine: &Engine) -> Result<Swarm, EngineError> {
+    look(engine, &[ViewSection::Swarm])
+        .await
+        .map(|view| view.swarm)
 }
 
-async fn read<T: DeserializeOwned>(engine: &Engine, path: &str) -> Result<T, Refusal> {
+async fn read<T: DeserializeOwned>(engine: &Engine, path: &str) -> Result<T, EngineError> {
     let value = engine.json(path).await?;
     serde_json::from_value(value).map_err(|error| {
-        Refusal::unanswered(format!("the engine's answer to {path} is odd: {error}"))
+        EngineError::unanswered(format!("the engine's answer to {path} is odd: {error}"))
     })
 }
 
@@ -100,7 +102,7 @@ fn filtered(path: &str, filter: &str, value: &str) -> String {
     format!("{path}?filters={}", encode(&filters.to_string()))
 }
 
-async fn swarm(engine: &Engine, view: &mut View) -> Result<(), Refusal> {
+async fn swarm(engine: &Engine, view: &mut View) -> Result<(), EngineError> {
     let info: ApiInfo = read(engine, "/info").await?;
     view.host_name = info.name;
     view.engine_version = info.server_version;
@@ -114,8 +116,8 @@ async fn swarm(engine: &Engine, view: &mut View) -> Result<(), Refusal> {
     Ok(())
 }
 
-async fn tasks(engine: &Engine, service: &str) -> Result<Vec<Task>, Refusal> {
-    let found: Result<Vec<ApiTask>, Refusal> =
+async fn tasks(engine: &Engine, service: &str) -> Result<Vec<Task>, EngineError> {
+    let found: Result<Vec<ApiTask>, EngineError> =
         read(engine, &filtered("/tasks", "service", service)).await;
     match found {
         Ok(tasks) => Ok(tasks.into_iter().map(Task::from).collect()),
@@ -330,10 +332,10 @@ struct ApiImage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake::{Fake, Seen};
+    use crate::fake::{MockEngine, ReceivedRequest};
 
     /// Answers of engine 20.10, shortened.
-    fn answer(request: &Seen) -> (u16, String) {
+    fn answer(request: &ReceivedRequest) -> (u16, String) {
         let text = match request.path.as_str() {
             "/info" => {
                 r#"{"Name":"m1","ServerVersion":"20.10.24+dfsg1","Swarm":{"NodeID":"n1",
@@ -367,17 +369,17 @@ mod tests {
 
     #[tokio::test]
     async fn an_engine_is_seen_as_it_is() {
-        let fake = Fake::start(answer);
+        let fake = MockEngine::start(answer);
         let parts = [
-            Part::Swarm,
-            Part::Nodes,
-            Part::Services,
-            Part::Tasks("ucp-agent"),
-            Part::Containers,
-            Part::Configs,
-            Part::Labels,
-            Part::Volumes,
-            Part::Images,
+            ViewSection::Swarm,
+            ViewSection::Nodes,
+            ViewSection::Services,
+            ViewSection::Tasks("ucp-agent"),
+            ViewSection::Containers,
+            ViewSection::Configs,
+            ViewSection::Labels,
+            ViewSection::Volumes,
+            ViewSection::Images,
         ];
 
         let view = look(&fake.engine(), &parts).await.unwrap();
@@ -408,9 +410,11 @@ mod tests {
 
     #[tokio::test]
     async fn only_what_is_asked_for_is_looked_at() {
-        let fake = Fake::start(answer);
+        let fake = MockEngine::start(answer);
 
-        look(&fake.engine(), &[Part::Containers]).await.unwrap();
+        look(&fake.engine(), &[ViewSection::Containers])
+            .await
+            .unwrap();
 
         let targets: Vec<String> = fake
             .requests()
@@ -430,20 +434,22 @@ mod tests {
         let worker = r#"{"Swarm":{"NodeID":"n2","ControlAvailable":false,"Cluster":null}}"#;
         let lost = r#"{"Swarm":{"ControlAvailable":true,"Error":"no leader"}}"#;
 
-        let fake = Fake::start(move |_| (200, worker.to_owned()));
+        let fake = MockEngine::start(move |_| (200, worker.to_owned()));
         let swarm = membership(&fake.engine()).await.unwrap();
         assert!(!swarm.is_manager && swarm.error.is_none());
 
-        let fake = Fake::start(move |_| (200, lost.to_owned()));
+        let fake = MockEngine::start(move |_| (200, lost.to_owned()));
         let swarm = membership(&fake.engine()).await.unwrap();
         assert_eq!(swarm.error.as_deref(), Some("no leader"));
     }
 
     #[tokio::test]
     async fn a_service_that_is_not_there_has_no_tasks() {
-        let fake = Fake::start(|_| (404, r#"{"message":"service x not found"}"#.to_owned()));
+        let fake = MockEngine::start(|_| (404, r#"{"message":"service x not found"}"#.to_owned()));
 
-        let view = look(&fake.engine(), &[Part::Tasks("x")]).await.unwrap();
+        let view = look(&fake.engine(), &[ViewSection::Tasks("x")])
+            .await
+            .unwrap();
 
         assert_eq!(view.tasks, []);
     }

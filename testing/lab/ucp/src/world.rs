@@ -1,8 +1,8 @@
 //! The context of the process: its environment variables, its image, and a random seed.
 
 use fake_mke::command::Seed;
-use fake_mke::engine::Refusal;
-use fake_mke::{Environment, World};
+use fake_mke::engine::EngineError;
+use fake_mke::{Environment, ProcessContext};
 use serde_json::Value;
 
 use crate::engine::Engine;
@@ -38,19 +38,22 @@ fn variables() -> impl Iterator<Item = (String, String)> {
 /// # Errors
 ///
 /// Fails if `UCP_IMAGE` is unset and the engine cannot find this container.
-pub(crate) async fn look(engine: &Engine, environment: Environment) -> Result<World, Refusal> {
+pub(crate) async fn look(
+    engine: &Engine,
+    environment: Environment,
+) -> Result<ProcessContext, EngineError> {
     let image = match environment.value("UCP_IMAGE") {
         Some(image) => image.to_owned(),
         None => own_image(engine).await?,
     };
-    Ok(World {
+    Ok(ProcessContext {
         image,
         environment,
         seed: seed()?,
     })
 }
 
-async fn own_image(engine: &Engine) -> Result<String, Refusal> {
+async fn own_image(engine: &Engine) -> Result<String, EngineError> {
     let id = std::fs::read_to_string(HOST_NAME).unwrap_or_default();
     let mut last = None;
     for name in [id.trim(), BOOTSTRAPPER] {
@@ -67,28 +70,28 @@ async fn own_image(engine: &Engine) -> Result<String, Refusal> {
         }
     }
     Err(last.unwrap_or_else(|| {
-        Refusal::unanswered("the engine does not name the image of this container")
+        EngineError::unanswered("the engine does not name the image of this container")
     }))
 }
 
 /// Returns a cryptographically random seed.
-pub(crate) fn seed() -> Result<Seed, Refusal> {
+pub(crate) fn seed() -> Result<Seed, EngineError> {
     let mut seed = [0; 32];
     let random = rustls::crypto::aws_lc_rs::default_provider().secure_random;
-    random
-        .fill(&mut seed)
-        .map_err(|error| Refusal::unanswered(format!("there are no random bytes: {error:?}")))?;
+    random.fill(&mut seed).map_err(|error| {
+        EngineError::unanswered(format!("there are no random bytes: {error:?}"))
+    })?;
     Ok(Seed(seed))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake::Fake;
+    use crate::fake::MockEngine;
 
     #[tokio::test]
     async fn the_image_is_that_of_the_own_container() {
-        let fake = Fake::start(|request| match request.path.as_str() {
+        let fake = MockEngine::start(|request| match request.path.as_str() {
             "/containers/ucp/json" => (
                 200,
                 r#"{"Config":{"Image":"docker.io/mirantis/ucp:3.8.8"}}"#.into(),
@@ -114,7 +117,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_container_that_the_engine_does_not_know_has_no_image() {
-        let fake = Fake::start(|_| (404, r#"{"message":"No such container: x"}"#.into()));
+        let fake = MockEngine::start(|_| (404, r#"{"message":"No such container: x"}"#.into()));
 
         let refusal = look(&fake.engine(), Environment::default())
             .await

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use fleet::listener::{Listeners, Said, Simulation};
+use fleet::listener::{Listeners, OutputChunk, Simulation};
 use fleet::scenario::Scenario;
 use fleet::{Fleet, HostId};
 use serde_json::{Value, json};
@@ -171,9 +171,9 @@ impl ControlServer {
     }
 }
 
-fn frame_of(piece: Said) -> Frame {
+fn frame_of(piece: OutputChunk) -> Frame {
     match piece {
-        Said::Out(bytes) => Frame::Out(bytes),
-        Said::Err(bytes) => Frame::Err(bytes),
+        OutputChunk::Out(bytes) => Frame::Out(bytes),
+        OutputChunk::Err(bytes) => Frame::Err(bytes),
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use config::{Config, Endpoint, Secrets, SshEndpoint, WinRmEndpoint, WinRmTls};
-use fleet::listener::{KeyKind, Listeners, Opened, key_of};
+use fleet::listener::{KeyKind, Listeners, OpenedHost, key_of};
 use fleet::{Fleet, HostId};
 use localfile::private::{self, PrivateError};
 
@@ -71,7 +71,7 @@ impl Files {
 
 /// A host as clients see it.
 struct ClientHost<'a> {
-    listener: &'a Opened,
+    listener: &'a OpenedHost,
     user: String,
     /// The addresses and names of the host within the simulated network.
     aliases: Vec<String>,
@@ -343,7 +343,7 @@ fn win_rm_outside(win_rm: &WinRmEndpoint, fleet: &Fleet, listeners: &Listeners) 
     outside
 }
 
-fn listener_of(listeners: &Listeners, host: HostId) -> Option<&Opened> {
+fn listener_of(listeners: &Listeners, host: HostId) -> Option<&OpenedHost> {
     listeners
         .opened()
         .iter()

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use cli::world::Capture;
 use fleet::Fleet;
-use fleet::access::Trouble;
-use fleet::fault::{Blow, When};
+use fleet::access::AccessFault;
+use fleet::fault::{Fault, Trigger};
 use fleet::host::Power;
 use product::run::lock::LocalProcess;
 
-use super::{strike, three_managers};
+use super::{inject, three_managers};
 use crate::harness::{run_unjudged, world};
 use crate::site::{Site, assert_has};
 use crate::{CONFIG, PASSWORD, bare, installed, run};
@@ -19,7 +19,7 @@ use crate::{CONFIG, PASSWORD, bare, installed, run};
 #[tokio::test(start_paused = true)]
 async fn plan_gives_up_on_a_dead_worker_after_one_timeout() {
     let hosts = installed().await;
-    strike(&hosts, 1, Blow::PowerOff(None)).await;
+    inject(&hosts, 1, Fault::PowerOff(None)).await;
     let started = hosts.elapsed();
 
     let ran = run(&hosts, CONFIG, "plan").await;
@@ -35,7 +35,7 @@ async fn plan_gives_up_on_a_dead_worker_after_one_timeout() {
 async fn booting_hosts_are_awaited_if_the_command_needs_them() {
     for (command, host, status) in [("apply", 1, 0), ("plan", 0, 3)] {
         let hosts = bare();
-        strike(&hosts, host, Blow::Unplug(Some(Duration::from_secs(40)))).await;
+        inject(&hosts, host, Fault::Unplug(Some(Duration::from_secs(40)))).await;
 
         let ran = run(&hosts, CONFIG, command).await;
 
@@ -44,38 +44,38 @@ async fn booting_hosts_are_awaited_if_the_command_needs_them() {
 }
 
 /// Reboots `w1`, which comes back with `trouble`. Returns standard error and the time taken.
-async fn reboot_into(site: &Site, trouble: Blow, status: u8) -> (String, Duration) {
+async fn reboot_into(site: &Site, trouble: Fault, status: u8) -> (String, Duration) {
     let (id, started) = (site.id("w1"), site.fleet.elapsed());
-    let strike = async {
+    let inject = async {
         for power_is_on in [true, false] {
             while site.fleet.host(id, |host| host.power == Power::On) == power_is_on {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         }
-        let now = When::At(site.fleet.elapsed());
-        site.fleet.plan_blow(id, now, trouble);
+        let now = Trigger::At(site.fleet.elapsed());
+        site.fleet.schedule_fault(id, now, trouble);
     };
-    let (ran, ()) = tokio::join!(site.expect("roll --yes --reboot --only w1", status), strike);
+    let (ran, ()) = tokio::join!(site.expect("roll --yes --reboot --only w1", status), inject);
     (ran.stderr, site.fleet.elapsed() - started)
 }
 
 #[tokio::test(start_paused = true)]
 async fn permanent_errors_end_the_wait_for_a_reboot_with_their_own_hint() {
     let site = Site::installed(&["m1", "w1"], &[]).await;
-    let brief = Blow::Access(Trouble::LoginRefused, Some(Duration::from_secs(100)));
+    let brief = Fault::Access(AccessFault::LoginRefused, Some(Duration::from_secs(100)));
     reboot_into(&site, brief, 0).await;
 
     for (trouble, hint) in [
-        (Trouble::HostKeyChanged, "ssh-keygen -R"),
-        (Trouble::LoginRefused, "set `keyPath`"),
-        (Trouble::ShellEnds, "ForceCommand"),
-        (Trouble::SudoPassword, "NOPASSWD"),
+        (AccessFault::HostKeyChanged, "ssh-keygen -R"),
+        (AccessFault::LoginRefused, "set `keyPath`"),
+        (AccessFault::ShellEnds, "ForceCommand"),
+        (AccessFault::SudoPassword, "NOPASSWD"),
     ] {
-        let (stderr, took) = reboot_into(&site, Blow::Access(trouble, None), 1).await;
+        let (stderr, took) = reboot_into(&site, Fault::Access(trouble, None), 1).await;
 
         assert_has(&stderr, hint);
         assert!(took < Duration::from_mins(6), "{took:?}: {stderr}");
-        site.fleet.end_troubles();
+        site.fleet.clear_access_faults();
     }
 }
 
@@ -83,7 +83,7 @@ async fn permanent_errors_end_the_wait_for_a_reboot_with_their_own_hint() {
 async fn missing_programs_end_a_wait_with_their_own_hint() {
     let site = Site::installed(&["m1", "w1"], &[]).await;
     site.fleet
-        .trouble(site.id("m1"), Trouble::NoForwarding, true);
+        .trouble(site.id("m1"), AccessFault::NoForwarding, true);
     site.on("m1", "rm /usr/bin/socat").await;
 
     for (line, hint, seconds) in [

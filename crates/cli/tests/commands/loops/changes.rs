@@ -14,7 +14,7 @@ use cli::world::AmendPhases;
 use config::Role;
 use fleet::build::HostSpec;
 use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
-use fleet::scenario::{self, Place};
+use fleet::scenario::{self, InjectionPoint};
 use fleet::{Fleet, HostId};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
@@ -290,7 +290,7 @@ fn draw_fault(rng: &mut SmallRng, fleet: &Fleet, machines: &[Machine]) -> (Event
     let latest = *[8, 20, 50].choose(rng).unwrap();
     let command = rng.random_range(1..=latest);
     let mut others: Vec<String> = machines.iter().map(|one| one.name.clone()).collect();
-    let place = Place {
+    let place = InjectionPoint {
         host: others.remove(host),
         command,
     };

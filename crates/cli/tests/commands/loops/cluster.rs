@@ -447,7 +447,7 @@ pub(crate) fn is_scratch(line: &str) -> bool {
 async fn wait_for_probes(fleet: &Fleet) {
     let has_scratch = || fleet.snapshots().keys().any(|key| is_scratch(key));
     let deadline = fleet.elapsed() + PROBE_TIMEOUT;
-    while !fleet.breaches().is_empty() && fleet.elapsed() < deadline && has_scratch() {
+    while !fleet.violations().is_empty() && fleet.elapsed() < deadline && has_scratch() {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }

@@ -3,14 +3,14 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use fleet::access::Trouble;
+use fleet::access::AccessFault;
 use fleet::build::HostSpec;
-use fleet::fault::Blow;
-use fleet::scenario::{Scenario, What};
+use fleet::fault::Fault;
+use fleet::scenario::{EventKind, Scenario};
 use fleet::{Fleet, HostId};
 
 use crate::EPOCH;
-use crate::describe::strike;
+use crate::describe::inject;
 use crate::loops::cluster::{block_on_simulated, settle};
 
 #[derive(Debug, Clone)]
@@ -51,7 +51,7 @@ pub(crate) enum Harm {
     FailedPromotion,
     /// The victim is the bastion of the other hosts, and refuses connections.
     BastionDown,
-    Access(Trouble),
+    Access(AccessFault),
     /// The `do` of a scenario's event that does not end.
     Fault(String),
 }
@@ -219,7 +219,7 @@ pub(crate) fn all() -> Vec<Damage> {
             "sudo refused",
             THREE,
             THREE,
-            Harm::Access(Trouble::SudoPassword),
+            Harm::Access(AccessFault::SudoPassword),
             &[],
         ),
         state("cloned worker", "m1 w1 w2", "w2", Harm::Clone, &[]),
@@ -251,7 +251,7 @@ pub(crate) fn all() -> Vec<Damage> {
 /// Returns every fault of scenarios that strikes one host and can last. `api-answers` makes MKE unhealthy.
 fn lasting_faults() -> Vec<String> {
     // Only serde lists the variants.
-    let error = serde_json::from_str::<What>("\"\"")
+    let error = serde_json::from_str::<EventKind>("\"\"")
         .unwrap_err()
         .to_string();
     let names = error.split('`').skip(3).step_by(2).map(str::to_owned);
@@ -268,7 +268,7 @@ fn lasting_faults() -> Vec<String> {
                 return false;
             }
             tokio::time::sleep(Duration::from_secs(600)).await;
-            fleet.world(|world| world.struck.iter().any(|one| one.ended.is_none()))
+            fleet.world(|world| world.injected.iter().any(|one| one.ended.is_none()))
         })
     };
     let found: Vec<String> = names.filter(lasts).collect();
@@ -334,15 +334,15 @@ impl Harm {
             }
             Self::FailedPromotion => {
                 fleet.host(victim, |host| {
-                    host.ports.wall.drop.push("2377".parse().unwrap())
+                    host.ports.firewall.drop.push("2377".parse().unwrap())
                 });
                 (HostId(0), format!("docker node promote {name}"))
             }
             Self::BastionDown => {
-                return strike(fleet, victim.0, Blow::Access(Trouble::Refused, None)).await;
+                return inject(fleet, victim.0, Fault::Access(AccessFault::Refused, None)).await;
             }
             Self::Access(trouble) => {
-                return strike(fleet, victim.0, Blow::Access(*trouble, None)).await;
+                return inject(fleet, victim.0, Fault::Access(*trouble, None)).await;
             }
             Self::Fault(what) => {
                 if what == "api-answers" {
@@ -384,7 +384,7 @@ pub(crate) fn new_address(host: HostId) -> IpAddr {
 async fn cut_off(fleet: &Fleet, victim: HostId) {
     let hosts = (0..fleet.world(|world| world.hosts.len())).map(HostId);
     for other in hosts.filter(|other| *other != victim) {
-        strike(fleet, victim.0, Blow::Part(victim, other, None)).await;
+        inject(fleet, victim.0, Fault::Partition(victim, other, None)).await;
     }
 }
 
@@ -393,7 +393,7 @@ async fn end_with_mke(fleet: Fleet, victim: HostId) {
     while fleet.world(|world| world.swarm(0).find_service("ucp-agent").is_ok()) {
         tokio::time::sleep(Duration::from_secs(5)).await;
     }
-    fleet.strike(victim, Blow::Undo).await;
+    fleet.inject(victim, Fault::Undo).await;
 }
 
 /// Replaces a host with the bare host `fresh` of another fleet.

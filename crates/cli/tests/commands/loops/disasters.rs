@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use fleet::HostId;
-use fleet::access::Trouble;
+use fleet::access::AccessFault;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{Rng as _, SeedableRng as _};
@@ -135,7 +135,7 @@ impl Trial {
         let backup = estate.launchpad(backup).await?;
         must_succeed(&backup)?;
         settle().await;
-        self.strike(scenario, &backup).await?;
+        self.inject(scenario, &backup).await?;
 
         self.follow_hints().await?;
 
@@ -152,7 +152,7 @@ impl Trial {
         Ok(())
     }
 
-    async fn strike(&mut self, scenario: Scenario, backup: &Ran) -> Result<(), String> {
+    async fn inject(&mut self, scenario: Scenario, backup: &Ran) -> Result<(), String> {
         let (estate, rng) = (&mut self.estate, &mut self.rng);
         let mut victims = match scenario.disaster {
             Disaster::Managers(_) => MANAGERS.to_vec(),
@@ -216,14 +216,16 @@ impl Trial {
                 estate.recover_without(&[first, third]).await?;
             }
             Disaster::BastionDown => {
-                let trouble = *[Trouble::Refused, Trouble::Filtered].choose(rng).unwrap();
+                let trouble = *[AccessFault::Refused, AccessFault::Filtered]
+                    .choose(rng)
+                    .unwrap();
                 estate.has_bastion = true;
                 Harm::Access(trouble).inflict(&estate.fleet, BASTION).await;
             }
             Disaster::SudoRefused => {
                 let count = rng.random_range(1..=estate.listed.len());
                 for host in &estate.listed[..count] {
-                    Harm::Access(Trouble::SudoPassword)
+                    Harm::Access(AccessFault::SudoPassword)
                         .inflict(&estate.fleet, *host)
                         .await;
                 }

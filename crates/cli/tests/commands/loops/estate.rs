@@ -5,7 +5,7 @@
 
 use base64::Engine as _;
 use fleet::build::HostSpec;
-use fleet::fault::Blow;
+use fleet::fault::Fault;
 use fleet::{Fleet, HostId};
 use serde_json::{Value, json};
 
@@ -175,7 +175,7 @@ impl Estate {
     /// Ends the faults of the network and of logins.
     pub(crate) async fn repair_access(&self) {
         for host in (0..NAMES.len()).map(HostId) {
-            self.fleet.strike(host, Blow::Undo).await;
+            self.fleet.inject(host, Fault::Undo).await;
         }
     }
 

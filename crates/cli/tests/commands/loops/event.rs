@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use fleet::access::Trouble;
-use fleet::scenario::{self, EventSpec, Place, Scenario, Time, What};
+use fleet::access::AccessFault;
+use fleet::scenario::{self, EventKind, EventSpec, InjectionPoint, Scenario, Time};
 use fleet::world::World;
 use fleet::{Fleet, HostId};
 use rand::rngs::SmallRng;
@@ -55,7 +55,7 @@ pub(crate) enum Event {
 }
 
 /// How a trial gets its fault.
-pub(crate) enum Fault {
+pub(crate) enum FaultPlan {
     Drawn(SmallRng),
     /// An event at the first command of the host that starts with this title.
     At(HostId, &'static str, Event),
@@ -76,34 +76,34 @@ pub(crate) struct Plan {
 }
 
 /// The possible bastion faults, each with its maximum duration in seconds.
-const STRIKES: [(What, Option<u64>); 7] = [
-    (What::Cut, None),
-    (What::RestartSshd, None),
-    (What::Reboot, None),
-    (What::Freeze, Some(60)),
-    (What::Unplug, Some(60)),
-    (What::PowerOff, Some(120)),
-    (What::Access, Some(240)),
+const STRIKES: [(EventKind, Option<u64>); 7] = [
+    (EventKind::Cut, None),
+    (EventKind::RestartSshd, None),
+    (EventKind::Reboot, None),
+    (EventKind::Freeze, Some(60)),
+    (EventKind::Unplug, Some(60)),
+    (EventKind::PowerOff, Some(120)),
+    (EventKind::Access, Some(240)),
 ];
 
 /// Picks a bastion fault that begins during the first `length` of the run.
-fn strike(rng: &mut SmallRng, length: Duration) -> EventSpec {
+fn inject(rng: &mut SmallRng, length: Duration) -> EventSpec {
     let (what, longest) = *STRIKES.choose(rng).unwrap();
     let at = Duration::from_millis(rng.random_range(0..=length.as_millis() as u64));
     let troubles = [
-        Trouble::Refused,
-        Trouble::Filtered,
-        Trouble::Reset,
-        Trouble::Silent,
-        Trouble::LoginRefused,
-        Trouble::NoForwarding,
+        AccessFault::Refused,
+        AccessFault::Filtered,
+        AccessFault::Reset,
+        AccessFault::Silent,
+        AccessFault::LoginRefused,
+        AccessFault::NoForwarding,
     ];
     EventSpec {
         what,
         at: Some(Time(at)),
         host: Some(BASTION.0.to_owned()),
         time: longest.map(|longest| Time(Duration::from_secs(rng.random_range(1..longest)))),
-        trouble: (what == What::Access).then(|| *troubles.choose(rng).unwrap()),
+        trouble: (what == EventKind::Access).then(|| *troubles.choose(rng).unwrap()),
         ..EventSpec::default()
     }
 }
@@ -139,7 +139,7 @@ pub(crate) struct Undisturbed {
     pub(crate) length: Duration,
 }
 
-impl Fault {
+impl FaultPlan {
     /// Places the fault, based on a fault-free run.
     pub(crate) fn plan(self, site: &Site, fleet: &Fleet, run: &Undisturbed) -> Plan {
         let mut condition = None;
@@ -217,7 +217,7 @@ fn pick(
         at -= count;
     }
     let event = if site.has_bastion && rng.random_bool(0.7) {
-        Event::Strike(Box::new(strike(&mut rng, run.length)))
+        Event::Strike(Box::new(inject(&mut rng, run.length)))
     } else {
         event(&mut rng, fleet, place.0, place.1)
     };
@@ -230,7 +230,7 @@ fn event(rng: &mut SmallRng, fleet: &Fleet, host: HostId, number: u64) -> Event 
         1..=3 => Event::Abort(1),
         4 => Event::Abort(2),
         _ => {
-            let place = Place {
+            let place = InjectionPoint {
                 host: HOSTS[host.0].0.to_owned(),
                 command: number,
             };
@@ -251,7 +251,7 @@ pub(crate) type Signals = Option<UnboundedReceiver<i32>>;
 pub(crate) async fn end_faults(fleet: &Fleet) {
     tokio::time::sleep(Duration::from_secs(300)).await;
     fleet.forget_faults();
-    fleet.end_troubles();
+    fleet.clear_access_faults();
     fleet.set_bootstrapper_faults(std::collections::BTreeMap::new());
 }
 
@@ -333,7 +333,7 @@ mod tests {
         };
         for seed in 0..400 {
             let (rng, site, _) = draw(seed);
-            let plan = Fault::Drawn(rng).plan(&site, &site.build().fleet, &run);
+            let plan = FaultPlan::Drawn(rng).plan(&site, &site.build().fleet, &run);
             let text = plan.to_string();
 
             let scenario = Scenario::parse(&text);

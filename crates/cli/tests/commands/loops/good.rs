@@ -10,8 +10,8 @@ pub(crate) async fn good(cluster: &Cluster, words: &[&str]) -> Ran {
     assert_eq!(ran.status, 0, "{words:?}: {}", ran.printed);
     let unknown = cluster.fleet.not_simulated();
     assert!(unknown.is_empty(), "{unknown:?}");
-    let breaches = cluster.fleet.breaches();
-    assert!(breaches.is_empty(), "{breaches:#?}");
+    let violations = cluster.fleet.violations();
+    assert!(violations.is_empty(), "{violations:#?}");
     ran
 }
 

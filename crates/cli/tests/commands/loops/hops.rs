@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use crate::EPOCH;
 use crate::harness::run_unjudged;
 use crate::loops::cluster::{self, Cluster, SECRET, Site, block_on_simulated, settle};
-use crate::loops::event::{self, Fault, Undisturbed};
+use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
 
 const APPLY: [&str; 2] = ["apply", "--multi-hop"];
@@ -26,12 +26,12 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (rng, site, _) = event::draw(seed);
     // Old channels have no packages for Ubuntu 26.04.
     match seed.is_multiple_of(11) && !site.machines.contains(&cluster::Machine::Rust) {
-        true => trial(&site, Fault::Drawn(rng)),
+        true => trial(&site, FaultPlan::Drawn(rng)),
         false => Ok(()),
     }
 }
 
-pub(crate) fn trial(site: &Site, fault: Fault) -> Result<(), String> {
+pub(crate) fn trial(site: &Site, fault: FaultPlan) -> Result<(), String> {
     let counted = block_on_simulated(async {
         let mut upgrade = Upgrade::new(site).await?;
         let started = upgrade.cluster.fleet.elapsed();

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use cli::world::Capture;
-use fleet::fault::Blow;
+use fleet::fault::Fault;
 use fleet::{Fleet, HostId};
 use phase::{Emitter, Ending, Event, PlanReport, Resource};
 use serde_json::{Value, json};
@@ -170,7 +170,7 @@ fn removing_data_is_a_violation_unless_the_step_declares_it() {
 fn quorum_loss_is_a_violation_if_the_fault_precedes_the_step() {
     let found = judge(3, Ending::Failed, async |run| {
         run.step("m1", "true").await;
-        run.fleet.strike(HostId(2), Blow::PowerOff(None)).await;
+        run.fleet.inject(HostId(2), Fault::PowerOff(None)).await;
         tokio::time::sleep(Duration::from_secs(30)).await;
         run.step("m2", STOP).await;
     });
@@ -185,7 +185,7 @@ fn quorum_loss_is_a_violation_if_the_fault_precedes_the_step() {
 fn quorum_loss_is_allowed_if_a_fault_occurs_during_the_step() {
     let found = judge(3, Ending::Failed, async |run| {
         run.start(&step("m2"));
-        run.fleet.strike(HostId(2), Blow::PowerOff(None)).await;
+        run.fleet.inject(HostId(2), Fault::PowerOff(None)).await;
         tokio::time::sleep(Duration::from_secs(30)).await;
         run.exec("m2", STOP).await;
     });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 use fleet::files::{Credentials, Follow};
 use fleet::traffic::Kind;
 use fleet::{Fleet, HostId};
@@ -123,7 +123,7 @@ fn an_engine_that_was_killed_is_started_by_the_next_run() {
         let now = cluster.fleet.elapsed();
         cluster
             .fleet
-            .plan_blow(HostId(3), When::At(now), Blow::KillEngine);
+            .schedule_fault(HostId(3), Trigger::At(now), Fault::KillEngine);
         settle().await;
         let before = engine_since(&cluster.fleet, HostId(3));
 
@@ -139,8 +139,10 @@ fn engine_start_failure_shows_the_log_tail() {
     block_on_simulated(async {
         let cluster = installed(ALL).await;
         let now = cluster.fleet.elapsed();
-        let broken = Blow::BreakEngine(Some(Duration::from_secs(3600)));
-        cluster.fleet.plan_blow(HostId(3), When::At(now), broken);
+        let broken = Fault::BreakEngine(Some(Duration::from_secs(3600)));
+        cluster
+            .fleet
+            .schedule_fault(HostId(3), Trigger::At(now), broken);
         tokio::time::sleep(Duration::from_secs(1)).await;
         let began = cluster.fleet.elapsed();
 

@@ -9,7 +9,7 @@ use rand::seq::IndexedRandom as _;
 
 use crate::loops::cluster::{Cluster, HOSTS, Installed, Ran, Site, block_on_simulated, settle};
 use crate::loops::damage::reinstall;
-use crate::loops::event::{self, Fault, Undisturbed};
+use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
 
 const PLANT: &str = "echo a | docker config create kept - && echo b | docker secret create kept -";
@@ -57,14 +57,14 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (mut rng, site, _) = event::draw(seed);
     let command = *COMMANDS.choose(&mut rng).unwrap();
     let survivor = rng.random_range(0..3);
-    trial(&site, command, HostId(survivor), Fault::Drawn(rng))
+    trial(&site, command, HostId(survivor), FaultPlan::Drawn(rng))
 }
 
 pub(crate) fn trial(
     site: &Site,
     command: Command,
     survivor: HostId,
-    fault: Fault,
+    fault: FaultPlan,
 ) -> Result<(), String> {
     let installed = Installed::on(site);
     let counted = block_on_simulated(async {

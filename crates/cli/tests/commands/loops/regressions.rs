@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use fleet::HostId;
 use fleet::engine::swarm::objects::Kind;
-use fleet::fault::{Blow, Verdict, When};
+use fleet::fault::{CommandFault, Fault, Trigger};
 use fleet::snapshot::{Snapshot, differences};
 use fleet::world::World;
 
@@ -13,7 +13,7 @@ use crate::loops::cluster::{
     Cluster, Machine, Ran, Site, WITH_WINDOWS, block_on_simulated, settle,
 };
 use crate::loops::damage::Harm;
-use crate::loops::event::{Event, Fault, Work};
+use crate::loops::event::{Event, FaultPlan, Work};
 use crate::loops::recovery::{self, Command};
 use crate::loops::trial;
 
@@ -46,7 +46,7 @@ async fn reference(words: &[&str], from_installed: bool) -> (Ran, Snapshot) {
 #[test]
 fn dissolving_a_new_swarm_costs_no_majority() {
     let event = Event::parse("do: fail-command, status: 1");
-    let fault = Fault::At(HostId(0), "read the swarm membership", event);
+    let fault = FaultPlan::At(HostId(0), "read the swarm membership", event);
 
     assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
 }
@@ -54,7 +54,7 @@ fn dissolving_a_new_swarm_costs_no_majority() {
 #[test]
 fn a_probe_that_overlaps_with_its_retry_leaves_nothing_behind() {
     let event = Event::parse("do: restart-sshd");
-    let fault = Fault::At(HostId(1), "probe repositories and registries", event);
+    let fault = FaultPlan::At(HostId(1), "probe repositories and registries", event);
 
     assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
 }
@@ -70,7 +70,7 @@ fn probes_that_outlive_a_second_ctrl_c_leave_nothing_behind() {
         uses_win_rm: true,
         ..Site::PLAIN
     };
-    let fault = Fault::At(
+    let fault = FaultPlan::At(
         HostId(1),
         "probe repositories and registries",
         Event::Abort(2),
@@ -82,7 +82,7 @@ fn probes_that_outlive_a_second_ctrl_c_leave_nothing_behind() {
 #[test]
 fn a_lost_connection_leaves_no_container_of_the_installer() {
     let event = Event::parse("do: restart-sshd");
-    let fault = Fault::At(HostId(0), "ask the MKE installer for install", event);
+    let fault = FaultPlan::At(HostId(0), "ask the MKE installer for install", event);
 
     assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
 }
@@ -90,7 +90,7 @@ fn a_lost_connection_leaves_no_container_of_the_installer() {
 #[test]
 fn an_engine_that_stays_down_ends_the_wait_for_an_upgrade() {
     let event = Event::parse("do: kill-engine");
-    let fault = Fault::At(HostId(0), "follow", event);
+    let fault = FaultPlan::At(HostId(0), "follow", event);
 
     assert_passes(trial::trial(&OPEN_RC, Work::Release, fault));
 }
@@ -118,7 +118,7 @@ fn partial_install_does_not_block_the_next_install() {
 
 /// Runs `reset` with a fault injected into one command, and asserts that it exits with `status`. A
 /// second reset must then leave the hosts in the same state as a fault-free reset.
-fn assert_reset_recovers(host: HostId, title: &str, trouble: &Verdict, status: u8) {
+fn assert_reset_recovers(host: HostId, title: &str, trouble: &CommandFault, status: u8) {
     let reset = ["reset", "--force"];
     let (ran, expected) = block_on_simulated(reference(&reset, true));
     let number = ran.number_of(host, title);
@@ -126,7 +126,9 @@ fn assert_reset_recovers(host: HostId, title: &str, trouble: &Verdict, status: u
     let (first, second, found) = block_on_simulated(async {
         let (cluster, _) = installed().await;
         cluster.fleet.forget_counts();
-        cluster.fleet.plan_verdict(host, number, trouble.clone());
+        cluster
+            .fleet
+            .schedule_command_fault(host, number, trouble.clone());
         let first = cluster.run(&reset, None).await.unwrap();
         cluster.fleet.forget_faults();
         let second = cluster.run(&reset, None).await.unwrap();
@@ -140,8 +142,8 @@ fn assert_reset_recovers(host: HostId, title: &str, trouble: &Verdict, status: u
     assert_eq!(found, Vec::<String>::new(), "{title}");
 }
 
-fn failure() -> Verdict {
-    Verdict::Fail {
+fn failure() -> CommandFault {
+    CommandFault::Fail {
         status: 1,
         said: "no".to_owned(),
     }
@@ -163,7 +165,7 @@ fn reset_survives_a_disconnect_during_engine_removal() {
         "remove the packages of the engine",
         "let systemd read its units again",
     ] {
-        assert_reset_recovers(HostId(3), title, &Verdict::LoseAfter, 0);
+        assert_reset_recovers(HostId(3), title, &CommandFault::LoseAfter, 0);
     }
 }
 
@@ -184,10 +186,10 @@ fn reset_survives_an_engine_restart_while_a_node_leaves() {
         let ran = block_on_simulated(async {
             let (cluster, _) = installed().await;
             cluster.fleet.forget_counts();
-            let when = When::Command(HostId(host), number);
+            let when = Trigger::Command(HostId(host), number);
             cluster
                 .fleet
-                .plan_blow(HostId(host), when, Blow::KillEngine);
+                .schedule_fault(HostId(host), when, Fault::KillEngine);
             cluster.run(&reset, None).await.unwrap()
         });
 
@@ -208,12 +210,12 @@ fn install_survives_a_dropped_connection() {
         (3, "write /var/lib/launchpad/owned.json"),
     ] {
         let number = ran.number_of(HostId(host), title);
-        for trouble in [Verdict::LoseBefore, Verdict::LoseAfter] {
+        for trouble in [CommandFault::LoseBefore, CommandFault::LoseAfter] {
             let ran = block_on_simulated(async {
                 let cluster = Site::PLAIN.build();
                 cluster
                     .fleet
-                    .plan_verdict(HostId(host), number, trouble.clone());
+                    .schedule_command_fault(HostId(host), number, trouble.clone());
                 cluster.run(&["apply"], None).await.unwrap()
             });
 
@@ -236,7 +238,7 @@ fn query_is_retried_if_its_response_is_lost() {
         let cluster = Site::PLAIN.build();
         cluster
             .fleet
-            .plan_verdict(HostId(0), number, Verdict::LoseAfter);
+            .schedule_command_fault(HostId(0), number, CommandFault::LoseAfter);
         cluster.run(&["apply"], None).await.unwrap()
     });
 
@@ -251,9 +253,9 @@ fn lock_survives_a_short_network_outage() {
 
     let ran = block_on_simulated(async {
         let cluster = Site::PLAIN.build();
-        let gap = Blow::Unplug(Some(Duration::from_secs(1)));
-        let when = When::Command(HostId(0), number);
-        cluster.fleet.plan_blow(HostId(0), when, gap);
+        let gap = Fault::Unplug(Some(Duration::from_secs(1)));
+        let when = Trigger::Command(HostId(0), number);
+        cluster.fleet.schedule_fault(HostId(0), when, gap);
         cluster.run(&["apply"], None).await.unwrap()
     });
 
@@ -267,10 +269,10 @@ fn ownership_record_survives_a_temporarily_full_disk() {
 
     let found = block_on_simulated(async {
         let cluster = Site::PLAIN.build();
-        let full = Blow::FillDisk(Some(Duration::from_secs(400)));
+        let full = Fault::FillDisk(Some(Duration::from_secs(400)));
         cluster
             .fleet
-            .plan_blow(HostId(0), When::Command(HostId(0), number), full);
+            .schedule_fault(HostId(0), Trigger::Command(HostId(0), number), full);
         cluster.run(&["apply"], None).await.unwrap();
         tokio::time::sleep(Duration::from_secs(600)).await;
         cluster.fleet.forget_faults();
@@ -290,9 +292,11 @@ fn ownership_record_survives_a_temporarily_full_disk() {
 fn lock_lost_in_a_reboot_is_reported() {
     let ran = block_on_simulated(async {
         let cluster = Site::PLAIN.build();
-        cluster
-            .fleet
-            .plan_blow(HostId(0), When::At(Duration::from_secs(60)), Blow::Reboot);
+        cluster.fleet.schedule_fault(
+            HostId(0),
+            Trigger::At(Duration::from_secs(60)),
+            Fault::Reboot,
+        );
         cluster.run(&["apply"], None).await.unwrap()
     });
 
@@ -311,7 +315,7 @@ fn reattaching_to_a_killed_installer_does_not_block_the_next_install() {
         (OPEN_RC, "host: m1, do: kill-engine"),
         (Site::PLAIN, "host: m1, do: freeze, for: 55s"),
     ] {
-        let fault = Fault::When(has_stored_state, Event::parse(event));
+        let fault = FaultPlan::When(has_stored_state, Event::parse(event));
 
         assert_passes(trial::trial(&site, Work::Install, fault));
     }
@@ -323,14 +327,14 @@ fn reset_removes_dependencies_after_an_interrupted_removal_of_packages() {
         let has = |name| world.hosts[3].packages.get(name).is_some();
         !has("docker-ee") && has("cri-dockerd-ee")
     };
-    let fault = Fault::When(is_half_removed, Event::parse("host: w1, do: cut"));
+    let fault = FaultPlan::When(is_half_removed, Event::parse("host: w1, do: cut"));
 
     assert_passes(trial::trial(&Site::PLAIN, Work::Reset, fault));
 }
 
 #[test]
 fn recover_finishes_its_interrupted_restore() {
-    let fault = Fault::At(
+    let fault = FaultPlan::At(
         HostId(1),
         "remove the containers and volumes of MKE",
         Event::Abort(1),
@@ -347,7 +351,7 @@ fn recover_finishes_its_interrupted_restore() {
 #[test]
 fn recover_does_not_rely_on_the_health_check_alone() {
     let event = Event::parse("do: api-answers, path: /_ping, status: 200, for: 5m");
-    let fault = Fault::At(HostId(0), "docker swarm init", event);
+    let fault = FaultPlan::At(HostId(0), "docker swarm init", event);
 
     assert_passes(recovery::trial(
         &Site::PLAIN,
@@ -361,7 +365,7 @@ fn recover_does_not_rely_on_the_health_check_alone() {
 fn an_upgrade_that_was_killed_between_two_agents_succeeds_after_a_restore() {
     let has_second_agent =
         |world: &World| world.swarm(0).find_service("ucp-worker-agent-y").is_ok();
-    let fault = || Fault::When(has_second_agent, Event::parse("host: m1, do: kill-engine"));
+    let fault = || FaultPlan::When(has_second_agent, Event::parse("host: m1, do: kill-engine"));
 
     assert_passes(trial::trial(&Site::PLAIN, Work::Release, fault()));
     assert_passes(crate::loops::hops::trial(&Site::PLAIN, fault()));
@@ -370,7 +374,7 @@ fn an_upgrade_that_was_killed_between_two_agents_succeeds_after_a_restore() {
 /// OpenRC does not start a killed engine again.
 #[test]
 fn restore_starts_a_killed_engine() {
-    let fault = Fault::At(
+    let fault = FaultPlan::At(
         HostId(0),
         "remove the containers and volumes of MKE",
         Event::parse("do: kill-engine"),
@@ -389,7 +393,7 @@ fn restore_starts_a_killed_engine() {
 fn restore_replaces_the_agents_of_windows_workers() {
     let mut site = Site::PLAIN;
     site.machines[3] = Machine::Windows;
-    let fault = Fault::At(HostId(0), "docker pull", Event::Abort(1));
+    let fault = FaultPlan::At(HostId(0), "docker pull", Event::Abort(1));
 
     assert_passes(recovery::trial(
         &site,
@@ -402,7 +406,7 @@ fn restore_replaces_the_agents_of_windows_workers() {
 #[test]
 fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
     let event = Event::parse("do: fail-command, status: 1");
-    let fault = Fault::At(HostId(1), "docker swarm init", event);
+    let fault = FaultPlan::At(HostId(1), "docker swarm init", event);
 
     assert_passes(recovery::trial(
         &Site::PLAIN,
@@ -414,7 +418,7 @@ fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
 
 #[test]
 fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
-    let fault = Fault::At(HostId(1), "remove a node from the swarm", Event::Abort(2));
+    let fault = FaultPlan::At(HostId(1), "remove a node from the swarm", Event::Abort(2));
 
     assert_passes(recovery::trial(
         &Site::PLAIN,
@@ -427,7 +431,7 @@ fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
 #[test]
 fn a_repeated_restore_finishes_a_swarm_that_has_no_marker_yet() {
     let event = Event::parse("do: fail-command, status: 1");
-    let fault = Fault::At(HostId(1), "change nodes of the swarm", event);
+    let fault = FaultPlan::At(HostId(1), "change nodes of the swarm", event);
 
     assert_passes(recovery::trial(
         &Site::PLAIN,

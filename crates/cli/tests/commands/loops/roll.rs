@@ -7,7 +7,7 @@ use fleet::HostId;
 use fleet::host::Power;
 
 use crate::loops::cluster::{Cluster, HOSTS, Installed, Ran, block_on_simulated};
-use crate::loops::event::{self, Fault, Undisturbed};
+use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
 
 /// Counts its runs. Clusters with a Windows worker are only rebooted.
@@ -34,7 +34,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         Ok::<_, String>((cluster, run))
     });
     let (cluster, run) = counted.map_err(|why| format!("without a fault: {why}"))?;
-    let plan = Fault::Drawn(rng).plan(site, &cluster.fleet, &run);
+    let plan = FaultPlan::Drawn(rng).plan(site, &cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
         let cluster = installed.cluster().await?;
         let signals = plan.prepare(&cluster.fleet);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fleet::Fleet;
-use fleet::scenario::What;
+use fleet::scenario::EventKind;
 use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
 use rehearsal::Watch;
@@ -11,7 +11,7 @@ use rehearsal::Watch;
 use crate::loops::cluster::{
     Cluster, FIRST_RELEASE, Installed, Ran, SECRET, Site, block_on_simulated, is_scratch, settle,
 };
-use crate::loops::event::{self, Event, Fault, Plan, Undisturbed, Work};
+use crate::loops::event::{self, Event, FaultPlan, Plan, Undisturbed, Work};
 
 /// Maximum number of reruns allowed for the command to succeed.
 pub(crate) const TRIES: usize = 3;
@@ -22,10 +22,10 @@ const ELECTION: Duration = Duration::from_secs(21);
 /// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (rng, site, work) = event::draw(seed);
-    trial(&site, work, Fault::Drawn(rng))
+    trial(&site, work, FaultPlan::Drawn(rng))
 }
 
-pub(crate) fn trial(site: &Site, work: Work, fault: Fault) -> Result<(), String> {
+pub(crate) fn trial(site: &Site, work: Work, fault: FaultPlan) -> Result<(), String> {
     let installed = Installed::on(site);
     let (cluster, undisturbed, expected) = block_on_simulated(undisturbed(&installed, work))
         .map_err(|why| format!("{work:?} without a fault: {why}"))?;
@@ -174,10 +174,10 @@ async fn restore_and_upgrade(mut cluster: Cluster, backup: &str) -> Result<(), S
 /// unless it interrupts a user's hook.
 fn must_survive(plan: &Plan, ran: &Ran) -> bool {
     let drops = [
-        What::LoseCommand,
-        What::LoseAnswer,
-        What::Cut,
-        What::CutAfter,
+        EventKind::LoseCommand,
+        EventKind::LoseAnswer,
+        EventKind::Cut,
+        EventKind::CutAfter,
     ];
     let is_dropped = matches!(&plan.event, Event::Strike(event) if drops.contains(&event.what));
     is_dropped && !ran.printed.contains("hook 1 could not be run")
@@ -244,11 +244,11 @@ pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
     if !unknown.is_empty() {
         return Err(format!("not simulated: {unknown:?}"));
     }
-    let mut breaches = fleet.breaches();
-    breaches.retain(|breach| !is_about_removed_scratch(fleet, &breach.changes));
-    if !breaches.is_empty() {
+    let mut violations = fleet.violations();
+    violations.retain(|breach| !is_about_removed_scratch(fleet, &breach.changes));
+    if !violations.is_empty() {
         return Err(format!(
-            "a command that only looks has changed something: {breaches:#?}"
+            "a command that only looks has changed something: {violations:#?}"
         ));
     }
     for (what, text) in [
@@ -302,7 +302,7 @@ fn check_api(
 /// A fixed fault that is always tested, whereas most seeds pick a random command to disrupt.
 #[test]
 fn install_converges_after_a_lost_response() {
-    let fault = Fault::At(
+    let fault = FaultPlan::At(
         fleet::HostId(0),
         "install packages",
         Event::parse("do: lose-answer"),

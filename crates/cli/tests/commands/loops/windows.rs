@@ -1,6 +1,6 @@
 //! Tests clusters with a Windows worker.
 
-use fleet::fault::{Blow, When};
+use fleet::fault::{Fault, Trigger};
 use fleet::{HostId, Starts};
 
 use crate::loops::cluster::{Cluster, WITH_WINDOWS, block_on_simulated, settle};
@@ -130,7 +130,7 @@ fn an_engine_that_was_killed_is_started_by_the_next_run() {
         let now = cluster.fleet.elapsed();
         cluster
             .fleet
-            .plan_blow(WORKER, When::At(now), Blow::KillEngine);
+            .schedule_fault(WORKER, Trigger::At(now), Fault::KillEngine);
         settle().await;
         assert_eq!(worker(&cluster).engine, None);
 

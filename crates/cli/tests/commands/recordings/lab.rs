@@ -244,7 +244,7 @@ fn add_external_services(fleet: &Fleet) {
     };
     fleet.set_build("20.10.24", build);
     fleet.add_registry("docker.io");
-    fleet.make_own_registry("docker.io", &["3.8.8"], "lab.reference");
+    fleet.make_registry_self_hosted("docker.io", &["3.8.8"], "lab.reference");
     fleet.add_private_registry("private.lab", "puller", PASSWORD);
 }
 

@@ -122,7 +122,7 @@ fn configure_host(
                 state: fleet::packages::State::Installed,
                 is_automatic: false,
                 is_held: false,
-                set_up_before: String::new(),
+                configured_version: String::new(),
                 origin: String::new(),
                 since: now,
             });

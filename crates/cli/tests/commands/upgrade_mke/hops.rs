@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use fleet::build::HostSpec;
-use fleet::fault::{Blow, When};
-use fleet::host::ApiAnswer;
+use fleet::fault::{Fault, Trigger};
+use fleet::host::ApiResponse;
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
@@ -287,12 +287,12 @@ async fn hop_with_an_unannounced_step_does_not_start() {
 async fn hop_does_not_start_on_an_unhealthy_cluster() {
     let fleet = installed().await;
     let break_api = async || {
-        let answer = ApiAnswer {
+        let answer = ApiResponse {
             status: 500,
             text: "unhealthy".to_owned(),
         };
-        let blow = Blow::ApiAnswers("/_ping".to_owned(), answer, None);
-        fleet.plan_blow(MANAGER, When::At(fleet.elapsed()), blow);
+        let fault = Fault::ApiAnswers("/_ping".to_owned(), answer, None);
+        fleet.schedule_fault(MANAGER, Trigger::At(fleet.elapsed()), fault);
     };
 
     let ran = disturbed(&fleet, &newest(), break_api).await;

@@ -3,9 +3,9 @@
 use fake_mke::engine::Action;
 use fake_mke::state::{NAMES_LABEL, POD};
 
-use crate::rehearsal::{Rehearsal, container};
+use crate::fake_engine::{FakeEngine, container};
 
-fn names(engine: &Rehearsal) -> Vec<(&str, &str)> {
+fn names(engine: &FakeEngine) -> Vec<(&str, &str)> {
     let containers = engine.view.containers.iter();
     let of_mke = containers.filter(|one| !one.name.starts_with(POD));
     of_mke
@@ -13,8 +13,8 @@ fn names(engine: &Rehearsal) -> Vec<(&str, &str)> {
         .collect()
 }
 
-fn installed() -> Rehearsal {
-    let mut engine = Rehearsal::manager();
+fn installed() -> FakeEngine {
+    let mut engine = FakeEngine::manager();
     engine.run("install", &[]);
     engine.has_agents = false;
     engine.view.containers.clear();
@@ -23,7 +23,7 @@ fn installed() -> Rehearsal {
 
 #[test]
 fn a_worker_has_a_proxy() {
-    let mut engine = Rehearsal::worker();
+    let mut engine = FakeEngine::worker();
 
     engine.rounds("agent", 2);
 
@@ -40,7 +40,7 @@ fn a_worker_has_a_proxy() {
 
 #[test]
 fn a_worker_with_windows_has_pods_only() {
-    let mut engine = Rehearsal::worker();
+    let mut engine = FakeEngine::worker();
     engine.image = "mirantis/ucp-agent-win:3.8.8".to_owned();
 
     engine.rounds("agent", 2);
@@ -103,7 +103,7 @@ fn another_name_restarts_the_controller_once() {
 
 #[test]
 fn a_manager_without_a_state_gets_nothing() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
 
     assert_eq!(engine.rounds("agent", 3).actions, []);
 }
@@ -138,7 +138,7 @@ fn a_manager_that_became_a_worker_loses_its_controller() {
 
 #[test]
 fn an_image_that_is_not_there_is_pulled() {
-    let mut engine = Rehearsal::worker();
+    let mut engine = FakeEngine::worker();
     engine.needs_images = true;
 
     engine.rounds("agent", 2);
@@ -149,7 +149,7 @@ fn an_image_that_is_not_there_is_pulled() {
 
 #[test]
 fn what_fails_is_tried_again() {
-    let mut engine = Rehearsal::worker();
+    let mut engine = FakeEngine::worker();
     engine.refuses = 3;
 
     let run = engine.rounds("agent", 6);
@@ -159,7 +159,7 @@ fn what_fails_is_tried_again() {
 
 #[test]
 fn others_containers_are_left_alone() {
-    let mut engine = Rehearsal::worker();
+    let mut engine = FakeEngine::worker();
     engine
         .view
         .containers

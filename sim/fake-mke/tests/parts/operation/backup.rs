@@ -1,20 +1,20 @@
 //! `backup`.
 
-use fake_mke::backup::{Progress, Record};
+use fake_mke::backup::{BackupState, Record};
 use fake_mke::engine::Config;
 
 use crate::backup::example;
-use crate::rehearsal::Rehearsal;
+use crate::fake_engine::FakeEngine;
 
-fn installed() -> Rehearsal {
-    let mut engine = Rehearsal::manager();
+fn installed() -> FakeEngine {
+    let mut engine = FakeEngine::manager();
     engine.run("install", &[]);
     let id = engine.view.configs[0].id.clone();
     engine.run("serve", &[("UCP_STATE", &id)]);
     engine
 }
 
-fn record(engine: &Rehearsal) -> Record {
+fn record(engine: &FakeEngine) -> Record {
     Record::all(&engine.view).remove(0)
 }
 
@@ -29,7 +29,7 @@ fn an_archive_is_printed() {
     assert_eq!(archive.len() % 512, 0);
     assert_eq!(archive.matches("\0ustar\0").count(), 28);
     assert!(archive.contains("./ucp-controller-server-certs/key.pem\0"));
-    assert_eq!(record(&engine).backup_state, Progress::Success);
+    assert_eq!(record(&engine).backup_state, BackupState::Success);
 }
 
 #[test]
@@ -57,11 +57,11 @@ fn what_cannot_be_backed_up_is_refused() {
     let run = engine.run("backup", &[]);
     assert!(run.fatal().contains("--no-passphrase"), "{run:?}");
 
-    let bare = Rehearsal::manager().run("backup --no-passphrase", &[]);
+    let bare = FakeEngine::manager().run("backup --no-passphrase", &[]);
     assert!(bare.fatal().contains("not installed"), "{bare:?}");
 
     let mut other = example(engine.view.time);
-    other.backup_state = Progress::InProgress;
+    other.backup_state = BackupState::InProgress;
     engine.view.configs.push(Config {
         name: other.config(),
         data: other.payload(),

@@ -1,9 +1,9 @@
 //! `dump-certs`.
 
-use crate::rehearsal::Rehearsal;
+use crate::fake_engine::FakeEngine;
 
-fn installed(line: &str) -> Rehearsal {
-    let mut engine = Rehearsal::manager();
+fn installed(line: &str) -> FakeEngine {
+    let mut engine = FakeEngine::manager();
     engine
         .view
         .volumes
@@ -54,7 +54,7 @@ fn prints_what_the_user_has_brought() {
 
 #[test]
 fn a_swarm_without_mke_has_none() {
-    let run = Rehearsal::manager().run("dump-certs --ca", &[]);
+    let run = FakeEngine::manager().run("dump-certs --ca", &[]);
 
     assert!(run.fatal().contains("not installed"), "{run:?}");
 }

@@ -1,10 +1,10 @@
 //! `id`.
 
-use crate::rehearsal::Rehearsal;
+use crate::fake_engine::FakeEngine;
 
 #[test]
 fn prints_the_id_of_a_cluster() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
     assert!(engine.run("id", &[]).fatal().contains("not installed"));
     engine.run("install", &[]);
 

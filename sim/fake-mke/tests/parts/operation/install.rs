@@ -3,11 +3,11 @@
 use fake_mke::engine::{Config, Container, Payload, Service};
 use fake_mke::state::{AGENT_SERVICE, ClusterState, SERVER_CERTS, USER_CONFIG};
 
-use crate::rehearsal::Rehearsal;
+use crate::fake_engine::FakeEngine;
 
 #[test]
 fn makes_a_cluster_of_a_bare_swarm() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --san a,b --san=c --controller-port 8443", &[]);
 
@@ -30,7 +30,7 @@ fn an_engine_that_is_too_old_is_refused_before_anything_is_made() {
         ("20.10.24", "install --force-minimums", 0),
         ("20.10.24+dfsg1", "install", 0),
     ] {
-        let mut rehearsal = Rehearsal::manager();
+        let mut rehearsal = FakeEngine::manager();
         engine.clone_into(&mut rehearsal.view.engine_version);
 
         let run = rehearsal.run(line, &[]);
@@ -50,7 +50,7 @@ fn the_administrator_comes_from_flags_or_the_environment() {
         ),
         ("install", &environment[..]),
     ] {
-        let mut engine = Rehearsal::manager();
+        let mut engine = FakeEngine::manager();
 
         let run = engine.run(line, environment);
 
@@ -65,7 +65,7 @@ fn the_administrator_comes_from_flags_or_the_environment() {
 fn the_password_is_in_nothing_that_is_emitted() {
     let password = r#"orca'9 "$x\`pw&*"#;
     let environment = [("UCP_ADMIN_PASSWORD", password)];
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --debug", &environment);
 
@@ -79,7 +79,7 @@ fn the_password_is_in_nothing_that_is_emitted() {
 
 #[test]
 fn a_password_is_generated_where_none_is_given() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
 
     let run = engine.run("install", &[]);
 
@@ -92,7 +92,7 @@ fn a_password_is_generated_where_none_is_given() {
 
 #[test]
 fn a_second_install_is_refused() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
     engine.run("install", &[]);
 
     let run = engine.run("install", &[]);
@@ -112,9 +112,9 @@ fn any_part_of_mke_is_an_install() {
         name: AGENT_SERVICE.to_owned(),
         ..Service::default()
     };
-    let mut with_container = Rehearsal::manager();
+    let mut with_container = FakeEngine::manager();
     with_container.view.containers.push(container);
-    let mut with_service = Rehearsal::manager();
+    let mut with_service = FakeEngine::manager();
     with_service.view.services.push(service);
 
     for mut engine in [with_container, with_service] {
@@ -124,9 +124,9 @@ fn any_part_of_mke_is_an_install() {
 
 #[test]
 fn a_worker_or_a_swarm_without_quorum_is_refused() {
-    let mut worker = Rehearsal::manager();
+    let mut worker = FakeEngine::manager();
     worker.view.swarm.is_manager = false;
-    let mut lost = Rehearsal::manager();
+    let mut lost = FakeEngine::manager();
     lost.view.swarm.error = Some("no leader".to_owned());
 
     assert!(worker.run("install", &[]).fatal().contains("manager"));
@@ -135,7 +135,7 @@ fn a_worker_or_a_swarm_without_quorum_is_refused() {
 
 #[test]
 fn what_a_flag_promises_has_to_be_there() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --existing-config", &[]);
     assert!(run.fatal().contains(USER_CONFIG), "{run:?}");
@@ -163,7 +163,7 @@ fn the_configuration_tells_whether_there_is_metallb() {
         ),
         ("", false),
     ] {
-        let mut engine = Rehearsal::manager();
+        let mut engine = FakeEngine::manager();
         engine.view.configs.push(Config {
             name: USER_CONFIG.to_owned(),
             data: Payload(text.into()),
@@ -179,14 +179,14 @@ fn the_configuration_tells_whether_there_is_metallb() {
 
 #[test]
 fn a_port_that_is_none_is_refused() {
-    let run = Rehearsal::manager().run("install --controller-port x", &[]);
+    let run = FakeEngine::manager().run("install --controller-port x", &[]);
 
     assert!(run.fatal().contains("--controller-port x"), "{run:?}");
 }
 
 #[test]
 fn images_come_from_where_the_bootstrapper_came() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
     engine.image = "registry.lab:5000/foo/ucp:3.9.0".to_owned();
 
     engine.run("install --registry-username u --registry-password p", &[]);
@@ -202,7 +202,7 @@ fn images_come_from_where_the_bootstrapper_came() {
 
 #[test]
 fn nothing_is_pulled_where_that_is_forbidden() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --pull never", &[]);
 
@@ -211,7 +211,7 @@ fn nothing_is_pulled_where_that_is_forbidden() {
 
 #[test]
 fn a_node_that_does_not_come_up_is_not_waited_for_forever() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
     engine.has_agents = false;
 
     let run = engine.run("install", &[]);
@@ -223,7 +223,7 @@ fn a_node_that_does_not_come_up_is_not_waited_for_forever() {
 
 #[test]
 fn a_node_that_came_up_during_a_pause_is_well() {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
     engine.pause_at_look = Some(std::time::Duration::from_secs(3600));
 
     assert_eq!(engine.run("install", &[]).status, 0);

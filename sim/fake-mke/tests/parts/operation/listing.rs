@@ -1,10 +1,10 @@
 //! `images`.
 
-use crate::rehearsal::Rehearsal;
+use crate::fake_engine::FakeEngine;
 
 #[test]
 fn a_list_is_data_without_the_registry_that_needs_no_name() {
-    let mut engine = Rehearsal::worker();
+    let mut engine = FakeEngine::worker();
     engine.image = "docker.io/mirantis/ucp:3.8.8".to_owned();
 
     let run = engine.run("images --list", &[]);
@@ -22,14 +22,14 @@ fn a_list_is_data_without_the_registry_that_needs_no_name() {
 
 #[test]
 fn windows_has_more_images() {
-    let run = Rehearsal::worker().run("images --list --enable-windows --swarm-only", &[]);
+    let run = FakeEngine::worker().run("images --list --enable-windows --swarm-only", &[]);
 
     assert!(run.data().contains(&"mirantis/ucp-agent-win:3.8.8"));
 }
 
 #[test]
 fn without_a_list_the_images_are_pulled() {
-    let mut engine = Rehearsal::worker();
+    let mut engine = FakeEngine::worker();
 
     let run = engine.run("images", &[]);
 

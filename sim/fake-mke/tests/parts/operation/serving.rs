@@ -2,10 +2,10 @@
 
 use fake_mke::state::NAMES_LABEL;
 
-use crate::rehearsal::{Rehearsal, Run};
+use crate::fake_engine::{FakeEngine, Run};
 
-fn installed(line: &str) -> Rehearsal {
-    let mut engine = Rehearsal::manager();
+fn installed(line: &str) -> FakeEngine {
+    let mut engine = FakeEngine::manager();
     engine
         .view
         .volumes
@@ -14,7 +14,7 @@ fn installed(line: &str) -> Rehearsal {
     engine
 }
 
-fn serve(engine: &mut Rehearsal) -> Run {
+fn serve(engine: &mut FakeEngine) -> Run {
     let id = engine.view.configs[0].id.clone();
     engine.run("serve", &[("UCP_STATE", &id)])
 }

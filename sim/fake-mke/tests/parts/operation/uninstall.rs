@@ -3,12 +3,12 @@
 use fake_mke::engine::{Config, Node};
 use fake_mke::state::{NODE_CERTS, STATE, UNINSTALL_SERVICE, USER_CONFIG};
 
-use crate::rehearsal::{Rehearsal, container};
+use crate::fake_engine::{FakeEngine, container};
 
 const LINE: &str = "uninstall-ucp --id cluster1";
 
-fn installed() -> Rehearsal {
-    let mut engine = Rehearsal::manager();
+fn installed() -> FakeEngine {
+    let mut engine = FakeEngine::manager();
     assert_eq!(engine.run("install", &[]).status, 0);
     engine
 }
@@ -71,7 +71,7 @@ fn the_id_has_to_be_that_of_the_cluster() {
 
 #[test]
 fn a_node_is_cleared_until_nothing_is_left() {
-    let mut engine = Rehearsal::worker();
+    let mut engine = FakeEngine::worker();
     let names = [
         "ucp",
         "ucp-proxy",

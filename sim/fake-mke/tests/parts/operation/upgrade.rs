@@ -6,12 +6,12 @@ use fake_mke::engine::{Config, Node, Payload};
 use fake_mke::state::USER_CONFIG;
 
 use crate::backup::example;
-use crate::rehearsal::{Rehearsal, Run};
+use crate::fake_engine::{FakeEngine, Run};
 
 const LINE: &str = "upgrade --id cluster1 --force-recent-backup";
 
-fn installed() -> Rehearsal {
-    let mut engine = Rehearsal::manager();
+fn installed() -> FakeEngine {
+    let mut engine = FakeEngine::manager();
     assert_eq!(engine.run("install", &[]).status, 0);
     engine.image = "mirantis/ucp:3.8.9".to_owned();
     engine
@@ -19,7 +19,7 @@ fn installed() -> Rehearsal {
 
 /// Installs `old` with the given MKE configuration, then upgrades to `new`.
 fn upgrade(old: &str, new: &str, configuration: &str) -> Run {
-    let mut engine = Rehearsal::manager();
+    let mut engine = FakeEngine::manager();
     engine.view.configs.push(Config {
         name: USER_CONFIG.to_owned(),
         data: Payload(configuration.into()),
@@ -57,7 +57,7 @@ fn the_id_has_to_be_that_of_the_cluster() {
 
 #[test]
 fn nothing_is_upgraded_where_nothing_is_installed() {
-    let run = Rehearsal::manager().run("upgrade --id cluster1", &[]);
+    let run = FakeEngine::manager().run("upgrade --id cluster1", &[]);
 
     assert!(run.fatal().contains("not installed"), "{run:?}");
 }

@@ -35,7 +35,7 @@ const GZIP: &[u8] = b"\x1f\x8b";
 
 /// An image of an archive.
 #[derive(Debug)]
-pub struct Found {
+pub struct ArchivedImage {
     /// The image.
     pub image: Image,
     /// Its tags, as written in the archive.
@@ -44,14 +44,14 @@ pub struct Found {
 
 /// Why an archive, or the rest of one, cannot be read.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Unread {
+pub enum LoadError {
     /// An error that the engine reports in its response stream.
     Said(String),
     /// A format that a real engine supports, but the simulation does not.
     NotSimulated(String),
 }
 
-impl From<String> for Unread {
+impl From<String> for LoadError {
     fn from(text: String) -> Self {
         Self::Said(text)
     }
@@ -90,7 +90,7 @@ impl Reader {
     }
 
     /// Reads an archive. On an error, also returns the images that were read before it.
-    pub fn read(&self, content: Content) -> (Vec<Found>, Option<Unread>) {
+    pub fn read(&self, content: Content) -> (Vec<ArchivedImage>, Option<LoadError>) {
         let archive = match self.unpack(content) {
             Ok(archive) => archive,
             Err(problem) => return (Vec::new(), Some(problem)),
@@ -104,7 +104,7 @@ impl Reader {
         for entry in entries {
             match self.image(&members, entry) {
                 Ok(found) => images.push(found),
-                Err(problem) => return (images, Some(Unread::Said(problem))),
+                Err(problem) => return (images, Some(LoadError::Said(problem))),
             }
         }
         (images, None)
@@ -116,12 +116,12 @@ impl Reader {
         self.major >= 29
     }
 
-    fn unpack(&self, content: Content) -> Result<Archive, Unread> {
+    fn unpack(&self, content: Content) -> Result<Archive, LoadError> {
         let start = content.slice(0, 8);
         let mut others = COMPRESSED.iter();
         if let Some((_, by)) = others.find(|(magic, _)| start.starts_with(magic)) {
             let what = format!("an archive compressed by {by}");
-            return Err(Unread::NotSimulated(what));
+            return Err(LoadError::NotSimulated(what));
         }
         let read = expanded(content).and_then(|content| {
             Archive::read(&content).map_err(|problem| match problem {
@@ -139,7 +139,7 @@ impl Reader {
 
     /// Returns the list of images. Without a manifest, the classic store tries the layout from before Docker 1.10:
     /// a `json` file in each directory, or at least a `repositories` file.
-    fn entries(&self, members: &Members<'_>) -> Result<Vec<Entry>, Unread> {
+    fn entries(&self, members: &Members<'_>) -> Result<Vec<Entry>, LoadError> {
         if let Some(text) = members.text("manifest.json") {
             let Json::Array(list) = parsed(&text)? else {
                 let text = "invalid manifest, manifest cannot be null (but can be [])";
@@ -162,7 +162,7 @@ impl Reader {
         };
         if members.0.contains_key(&path) {
             let what = "an archive in the layout before Docker 1.10";
-            return Err(Unread::NotSimulated(what.to_owned()));
+            return Err(LoadError::NotSimulated(what.to_owned()));
         }
         Err(self.missing(&path).into())
     }
@@ -171,7 +171,7 @@ impl Reader {
         format!("open {}/{path}: no such file or directory", self.directory)
     }
 
-    fn image(&self, members: &Members<'_>, entry: Entry) -> Result<Found, String> {
+    fn image(&self, members: &Members<'_>, entry: Entry) -> Result<ArchivedImage, String> {
         let missing = || match self.has_containerd() {
             true => format!("image config \"{}\" not found", entry.config),
             false => self.missing(&entry.config),
@@ -223,7 +223,7 @@ impl Reader {
         }
         let image = image(config, &described, layers, programs, &entry.tags);
         let tags = entry.tags;
-        Ok(Found { image, tags })
+        Ok(ArchivedImage { image, tags })
     }
 }
 
@@ -417,7 +417,7 @@ fn image(
     let guessed = if is_shell {
         Behaviour::Shell
     } else {
-        Behaviour::Stays
+        Behaviour::LongRunning
     };
     let labels = settings["Labels"].as_object().into_iter().flatten();
     let labels =

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::engine::{Action, ContainerSpec, Payload, Refusal, Reply, Restart, ServiceSpec};
+use fake_mke::engine::{Action, ContainerSpec, EngineError, Payload, Reply, Restart, ServiceSpec};
 
 use super::view::{self, ON_WINDOWS};
 use crate::daemon::disk::disk;
@@ -19,7 +19,7 @@ use crate::engine::names;
 use crate::engine::network::Network;
 use crate::engine::registry::Login;
 use crate::engine::swarm::objects::Kind;
-use crate::engine::swarm::service::{Rolling, Spec};
+use crate::engine::swarm::service::{Spec, UpdateConfig};
 use crate::ids::HostId;
 use crate::world::World;
 
@@ -37,7 +37,7 @@ pub(crate) fn carry_out(
     own: &str,
     action: Action,
     now: Duration,
-) -> Result<Reply, Refusal> {
+) -> Result<Reply, EngineError> {
     match action {
         Action::MakeAuthority => {
             return certificate::authority(&mut world.rng, certificate::AUTHORITY)
@@ -63,7 +63,8 @@ pub(crate) fn carry_out(
         Action::WriteFile { path, content } => {
             let path = on_host(world, host, own, &path)?;
             let written = disk(world, host, now).write(&path, &content.0);
-            written.map_err(|errno| Refusal::new(500, format!("cannot write {path}: {errno}")))?;
+            written
+                .map_err(|errno| EngineError::new(500, format!("cannot write {path}: {errno}")))?;
             return Ok(Reply::Done);
         }
         _ => {}
@@ -93,7 +94,7 @@ pub(crate) fn carry_out(
                 username: login.username,
                 password: login.password,
             });
-            let reference = Reference::parse(&image).map_err(|text| Refusal::new(400, text))?;
+            let reference = Reference::parse(&image).map_err(|text| EngineError::new(400, text))?;
             pull::at_once(world, host, &reference, login.as_ref(), now)?;
         }
         action => in_swarm(world, host, action, now)?,
@@ -101,7 +102,12 @@ pub(crate) fn carry_out(
     Ok(Reply::Done)
 }
 
-fn in_swarm(world: &mut World, host: HostId, action: Action, now: Duration) -> Result<(), Refusal> {
+fn in_swarm(
+    world: &mut World,
+    host: HostId,
+    action: Action,
+    now: Duration,
+) -> Result<(), EngineError> {
     let swarm = managed(world, host)?;
     match action {
         Action::SetLabel { node, name, value } => {
@@ -141,12 +147,12 @@ fn in_swarm(world: &mut World, host: HostId, action: Action, now: Duration) -> R
             gone(service::remove(world, swarm, &name, now))?;
         }
         Action::CreateNetwork(name) => create_network(world, swarm, &name, now)?,
-        other => return Err(Refusal::new(500, format!("not for a swarm: {other:?}"))),
+        other => return Err(EngineError::new(500, format!("not for a swarm: {other:?}"))),
     }
     Ok(())
 }
 
-fn gone(result: Result<(), Refusal>) -> Result<(), Refusal> {
+fn gone(result: Result<(), EngineError>) -> Result<(), EngineError> {
     match result {
         Err(refusal) if refusal.is_missing() => Ok(()),
         result => result,
@@ -174,7 +180,7 @@ fn run_container(
     host: HostId,
     spec: ContainerSpec,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let volumes = spec.volumes.into_iter().map(|(source, target)| Mount {
         kind: match source.starts_with('/') {
             true => MountKind::Bind,
@@ -236,12 +242,12 @@ fn create_network(
     swarm: usize,
     name: &str,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let managers: Vec<HostId> = world.swarm(swarm).managers().map(|one| one.host).collect();
     let mut engines = managers.iter().map(|manager| world.engine(*manager));
     if engines.any(|engine| engine.networks.contains_key(name)) {
         let text = format!("network with name {name} already exists");
-        return Err(Refusal::new(409, text));
+        return Err(EngineError::new(409, text));
     }
     let mut network = Network::local(&mut world.rng, name, "overlay", Some("10.1.0.0/24"), now);
     "swarm".clone_into(&mut network.scope);
@@ -294,7 +300,7 @@ fn service_spec(world: &World, swarm: usize, spec: &ServiceSpec) -> Spec {
         constraints,
         restart,
         restart_delay: Duration::from_secs(delay),
-        update: Rolling {
+        update: UpdateConfig {
             parallelism: (world.swarm(swarm).nodes.len() / 10).max(2),
             delay: Duration::from_secs(15),
             monitor: Duration::from_secs(1),
@@ -306,9 +312,14 @@ fn service_spec(world: &World, swarm: usize, spec: &ServiceSpec) -> Spec {
 }
 
 /// Translates a path in a container's mount to the path on the host.
-fn on_host(world: &World, host: HostId, container: &str, path: &str) -> Result<String, Refusal> {
+fn on_host(
+    world: &World,
+    host: HostId,
+    container: &str,
+    path: &str,
+) -> Result<String, EngineError> {
     let missing = || {
-        Refusal::new(
+        EngineError::new(
             404,
             format!("cannot read {path}: No such file or directory"),
         )
@@ -335,7 +346,7 @@ fn read(
     container: &str,
     path: &str,
     now: Duration,
-) -> Result<Payload, Refusal> {
+) -> Result<Payload, EngineError> {
     let found = world.engine(host).containers.get(container);
     if let Some(found) = found.filter(|_| path == "/dev/stdin") {
         return Ok(Payload(found.spec.input.clone()));
@@ -344,5 +355,5 @@ fn read(
     let content = disk(world, host, now).read(&path);
     content
         .map(Payload)
-        .map_err(|errno| Refusal::new(404, format!("cannot read {path}: {errno}")))
+        .map_err(|errno| EngineError::new(404, format!("cannot read {path}: {errno}")))
 }

@@ -98,7 +98,7 @@ pub(crate) fn launch(world: &mut World, host: HostId, id: &str, is_msr: bool, no
     };
     let seed = Seed(world.rng.random());
     let operation = command.operation;
-    let around = fake_mke::World {
+    let around = fake_mke::ProcessContext {
         image,
         environment,
         seed,

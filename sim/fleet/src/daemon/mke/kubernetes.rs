@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use fake_mke::http::Answer;
 use fake_mke::kubernetes::Call;
 use fake_mke::state::{ClusterState, STATE};
@@ -12,7 +12,7 @@ use super::members::{members, members_changed};
 use crate::daemon::swarm::raft::managed;
 use crate::daemon::swarm::recovery::has_lost_store;
 use crate::engine::mke::Cluster;
-use crate::engine::swarm::history::Happening;
+use crate::engine::swarm::history::SwarmEvent;
 use crate::ids::HostId;
 use crate::world::World;
 pub use fake_mke::kubernetes::{Budget, Kind, Kubernetes, Limit, Place, Workload};
@@ -27,12 +27,12 @@ pub(crate) fn with<T>(
     host: HostId,
     now: Duration,
     work: impl FnOnce(&mut Kubernetes) -> T,
-) -> Result<T, Refusal> {
+) -> Result<T, EngineError> {
     let swarm = managed(world, host)?;
     begin(world, swarm)?;
     members_changed(world, swarm, now);
     let cluster = world.engines.clusters.all.get_mut(&swarm);
-    let cluster = cluster.ok_or_else(|| Refusal::new(404, "there is no Kubernetes"))?;
+    let cluster = cluster.ok_or_else(|| EngineError::new(404, "there is no Kubernetes"))?;
     let cordoned = |kubernetes: &Kubernetes| -> BTreeSet<String> {
         kubernetes.cordoned().map(str::to_owned).collect()
     };
@@ -45,7 +45,7 @@ pub(crate) fn with<T>(
         let named = nodes.filter(|node| node.host_name.eq_ignore_ascii_case(name));
         // A host that has joined again has several nodes.
         if let Some(node) = named.max_by_key(|node| node.joined).cloned() {
-            swarm.note(now, &node.id, Happening::Cordoned(after.contains(name)));
+            swarm.note(now, &node.id, SwarmEvent::Cordoned(after.contains(name)));
         }
     }
     Ok(result)
@@ -69,10 +69,11 @@ pub fn replicas(
 }
 
 /// Makes sure that the installation of MKE on a swarm has its own Kubernetes.
-fn begin(world: &mut World, swarm: usize) -> Result<(), Refusal> {
+fn begin(world: &mut World, swarm: usize) -> Result<(), EngineError> {
     let mut configs = world.swarm(swarm).configs.values();
     let state = configs.find(|config| config.name == STATE);
-    let state = state.ok_or_else(|| Refusal::new(404, "MKE is not installed on this cluster"))?;
+    let state =
+        state.ok_or_else(|| EngineError::new(404, "MKE is not installed on this cluster"))?;
     let clusters = &world.engines.clusters.all;
     if clusters
         .get(&swarm)
@@ -81,10 +82,13 @@ fn begin(world: &mut World, swarm: usize) -> Result<(), Refusal> {
         return Ok(());
     }
     let read: ClusterState = serde_json::from_slice(&state.data).map_err(|error| {
-        Refusal::new(500, format!("the state of the cluster is broken: {error}"))
+        EngineError::new(500, format!("the state of the cluster is broken: {error}"))
     })?;
     if read.is_swarm_only {
-        return Err(Refusal::new(404, "MKE was installed without Kubernetes"));
+        return Err(EngineError::new(
+            404,
+            "MKE was installed without Kubernetes",
+        ));
     }
     // The state is created lazily, so backdate it to the installation.
     let (state, since) = (state.id.clone(), world.engines.epoch + state.created);
@@ -117,10 +121,10 @@ pub(crate) fn answer(
     host: HostId,
     call: &Call,
     now: Duration,
-) -> Result<Answer, Refusal> {
+) -> Result<Answer, EngineError> {
     // Kubernetes keeps its objects in the store of MKE.
     if has_lost_store(world, host) {
-        return Err(Refusal::new(500, "etcdserver: no leader"));
+        return Err(EngineError::new(500, "etcdserver: no leader"));
     }
     let (answer, outages) = with(world, host, now, |kubernetes| {
         let path = Vec::from_iter(call.request.path.split('/'));

@@ -29,7 +29,7 @@ pub(crate) mod view;
 use std::time::Duration;
 
 use fake_mke::command::Operation;
-use fake_mke::engine::{Action, Part, Reply, View};
+use fake_mke::engine::{Action, Reply, View, ViewSection};
 use fake_mke::log::{Format, Line};
 use fake_mke::msr::task::Task;
 use fake_mke::state::WORKER_AGENTS;
@@ -127,16 +127,20 @@ fn is_idle(world: &World, host: HostId, actor: &mut Actor, now: Duration) -> boo
     let Pending::Look(parts) = &actor.pending else {
         return false;
     };
-    if actor.operation != Operation::Agent || !parts.contains(&Part::Containers) {
+    if actor.operation != Operation::Agent || !parts.contains(&ViewSection::Containers) {
         return false;
     }
     let Ok(mut view) = view::look(world, host, parts, now) else {
         return false;
     };
     if view.swarm.is_manager {
-        let mut parts = vec![Part::Configs, Part::Labels, Part::Services];
+        let mut parts = vec![
+            ViewSection::Configs,
+            ViewSection::Labels,
+            ViewSection::Services,
+        ];
         if is_upgraded_in_phases(world, host) {
-            parts.push(Part::Nodes);
+            parts.push(ViewSection::Nodes);
         }
         match view::look(world, host, &parts, now) {
             Ok(more) => {
@@ -193,7 +197,7 @@ fn go_on(world: &mut World, key: (HostId, String), mut actor: Actor, next: Next,
         Next::Serve(site) => {
             let seed = actor.seed;
             let ready = now + times::LISTENING;
-            actor.serving = Some(mke::Serving::new(*site, seed, ready));
+            actor.serving = Some(mke::ApiServer::new(*site, seed, ready));
             world.engines.actors.all.insert(key, actor);
         }
         Next::Answer | Next::Idle => {

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use fake_mke::controller::{Handling, Question, Told};
-use fake_mke::engine::{Action, Connect, Identity, Part, Refusal};
+use fake_mke::controller::{Handling, Query, QueryResult};
+use fake_mke::engine::{Action, Connect, EngineError, Identity, ViewSection};
 use fake_mke::http::Answer;
 use fake_mke::kubernetes::is_path;
 use fake_mke::quirk::Quirk;
 
 use super::{act, kubernetes, nodes, view};
-use crate::daemon::{api, around};
+use crate::daemon::{api, host_info};
 use crate::engine::certificate;
 use crate::engine::container::Status;
-use crate::engine::mke::Serving;
+use crate::engine::mke::ApiServer;
 use crate::ids::HostId;
 use crate::world::World;
 
@@ -40,9 +40,9 @@ pub(crate) fn target(world: &World, from: HostId, address: &str) -> Option<HostI
     let target = if is_local {
         Some(from)
     } else {
-        around::host_with(world, from, address)
+        host_info::host_with(world, from, address)
     };
-    target.filter(|&to| around::is_connected(world, from, to))
+    target.filter(|&to| host_info::is_connected(world, from, to))
 }
 
 pub(crate) fn listener(world: &World, host: HostId, port: u16, now: Duration) -> Option<Listener> {
@@ -96,7 +96,7 @@ pub(crate) fn ports(world: &World, host: HostId, now: Duration) -> Vec<u16> {
 pub(crate) fn with<T>(
     world: &mut World,
     listener: &Listener,
-    work: impl FnOnce(&mut Serving) -> T,
+    work: impl FnOnce(&mut ApiServer) -> T,
 ) -> Option<T> {
     let key = (listener.host, listener.container.clone());
     let actor = world.engines.actors.all.get_mut(&key)?;
@@ -124,7 +124,7 @@ pub(crate) fn connect(
     from: HostId,
     to: &Connect,
     now: Duration,
-) -> Result<HostId, Refusal> {
+) -> Result<HostId, EngineError> {
     let place = to.url.strip_prefix("https://").unwrap_or(&to.url);
     let place = place.split('/').next().unwrap_or_default();
     let (address, port) = match place.rsplit_once(':') {
@@ -135,26 +135,26 @@ pub(crate) fn connect(
     let answer = ask(world, from, address, port, &asked, now);
     let (answer, manager) = answer.ok_or_else(|| {
         let text = format!("dial tcp {address}:{port}: connect: connection refused");
-        Refusal::unanswered(text)
+        EngineError::unanswered(text)
     })?;
     let listener = listener(world, manager, port, now);
     let ca = listener.and_then(|one| with(world, &one, |serving| serving.site.ca.clone()));
     let ca = ca.unwrap_or_default();
     let is_known = |authority: &String| authority.contains(ca.trim());
     if !to.is_insecure && !to.authority.as_ref().is_some_and(is_known) {
-        return Err(Refusal::unanswered(
+        return Err(EngineError::unanswered(
             "x509: certificate signed by unknown authority. Use --ucp-ca or --ucp-insecure-tls",
         ));
     }
     if answer.status != 200 {
-        return Err(Refusal::unanswered(
+        return Err(EngineError::unanswered(
             "Authentication failed: invalid username or password",
         ));
     }
     if let Some(api) = to.api {
         // The real installer's prefix for this message is unknown.
         api::check_version(world, manager, api).map_err(|refusal| {
-            Refusal::unanswered(format!("Error response from daemon: {}", refusal.message))
+            EngineError::unanswered(format!("Error response from daemon: {}", refusal.message))
         })?;
     }
     Ok(manager)
@@ -177,7 +177,7 @@ pub(crate) fn ask(
 
 /// Returns whether the controller of a host responds to `/_ping` with status 200.
 pub(crate) fn is_well(world: &mut World, host: HostId, port: u16, now: Duration) -> bool {
-    if !around::is_up(world, host) {
+    if !host_info::is_up(world, host) {
         return false;
     }
     let Some(listener) = listener(world, host, port, now).filter(|one| !one.is_held) else {
@@ -230,10 +230,15 @@ pub(crate) fn handle(
     }
 }
 
-fn find_out(world: &mut World, listener: &Listener, question: &Question, now: Duration) -> Told {
+fn find_out(
+    world: &mut World,
+    listener: &Listener,
+    question: &Query,
+    now: Duration,
+) -> QueryResult {
     let host = listener.host;
     match question {
-        Question::Certificate(_) => {
+        Query::Certificate(_) => {
             let action = with(world, listener, |one| one.controller.user_certificate());
             match action {
                 Some(Action::Issue {
@@ -248,36 +253,38 @@ fn find_out(world: &mut World, listener: &Listener, question: &Question, now: Du
                         &common_name,
                         &names,
                     );
-                    made.map_or_else(Told::Refused, Told::Identity)
+                    made.map_or_else(QueryResult::Refused, QueryResult::Identity)
                 }
-                _ => Told::Identity(Identity::default()),
+                _ => QueryResult::Identity(Identity::default()),
             }
         }
-        _ if !world.engine(host).is_answering() => Told::Refused(view::silent()),
-        Question::Health if crate::daemon::swarm::recovery::has_lost_store(world, host) => {
-            Told::Refused(Refusal::new(500, "etcdserver: no leader"))
+        _ if !world.engine(host).is_answering() => QueryResult::Refused(view::silent()),
+        Query::Health if crate::daemon::swarm::recovery::has_lost_store(world, host) => {
+            QueryResult::Refused(EngineError::new(500, "etcdserver: no leader"))
         }
-        Question::Health => Told::Swarm(view::swarm(world, host)),
-        Question::Backup(_, container) => {
+        Query::Health => QueryResult::Swarm(view::swarm(world, host)),
+        Query::Backup(_, container) => {
             let run = Action::RunContainer((**container).clone());
             let ran = act::carry_out(world, host, &listener.container, run, now);
-            ran.map_or_else(Told::Refused, |_| Told::Done)
+            ran.map_or_else(QueryResult::Refused, |_| QueryResult::Done)
         }
-        Question::Backups(_) => {
-            let seen = view::look(world, host, &[Part::Configs], now);
-            seen.map_or_else(Told::Refused, |view| Told::View(Box::new(view)))
+        Query::Backups(_) => {
+            let seen = view::look(world, host, &[ViewSection::Configs], now);
+            seen.map_or_else(QueryResult::Refused, |view| {
+                QueryResult::View(Box::new(view))
+            })
         }
-        Question::Kubernetes(call) => {
+        Query::Kubernetes(call) => {
             let answer = kubernetes::answer(world, host, call, now);
-            answer.map_or_else(Told::Refused, Told::Kubernetes)
+            answer.map_or_else(QueryResult::Refused, QueryResult::Kubernetes)
         }
-        Question::Forward(request) => {
+        Query::Forward(request) => {
             world.note_not_simulated(host, "the API of MKE", &request.path);
-            Told::Refused(Refusal::new(404, "page not found"))
+            QueryResult::Refused(EngineError::new(404, "page not found"))
         }
-        Question::Engine(path) => {
+        Query::Engine(path) => {
             let answer = api::get(world, host, path, now);
-            Told::Engine {
+            QueryResult::Engine {
                 status: answer.status,
                 body: match path.as_str() {
                     "/nodes" => nodes::amend_list(world, host, answer.body, now),

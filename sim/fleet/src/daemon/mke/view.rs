@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fake_mke::engine::{
-    Config, Container, Node, Part, Payload, Refusal, Service, Swarm, Task, View,
+    Config, Container, EngineError, Node, Payload, Service, Swarm, Task, View, ViewSection,
 };
 use fake_mke::state::POD;
 
@@ -14,8 +14,8 @@ use crate::ids::HostId;
 use crate::world::World;
 
 /// Returns the error for an engine that does not respond.
-pub(crate) fn silent() -> Refusal {
-    Refusal {
+pub(crate) fn silent() -> EngineError {
+    EngineError {
         status: None,
         message:
             "unable to reach the engine at /var/run/docker.sock: Connection refused (os error \
@@ -25,8 +25,8 @@ pub(crate) fn silent() -> Refusal {
 }
 
 /// Returns the error for a socket that SELinux denies access to.
-pub(crate) fn barred() -> Refusal {
-    Refusal {
+pub(crate) fn barred() -> EngineError {
+    EngineError {
         status: None,
         message:
             "unable to reach the engine at /var/run/docker.sock: Permission denied (os error 13)"
@@ -42,9 +42,9 @@ pub(crate) fn barred() -> Refusal {
 pub(crate) fn look(
     world: &World,
     host: HostId,
-    parts: &[Part],
+    parts: &[ViewSection],
     now: Duration,
-) -> Result<View, Refusal> {
+) -> Result<View, EngineError> {
     let engine = world.engine(host);
     if !engine.is_answering() {
         return Err(silent());
@@ -52,12 +52,12 @@ pub(crate) fn look(
     let mut view = View::default();
     for part in parts {
         match part {
-            Part::Swarm => {
+            ViewSection::Swarm => {
                 view.host_name.clone_from(&world.hosts[host.0].name);
                 view.engine_version = world.build(&engine.version).version;
                 view.swarm = swarm(world, host);
             }
-            Part::Containers => {
+            ViewSection::Containers => {
                 let containers = engine.containers.values();
                 let ours =
                     containers.filter(|one| one.name.contains("ucp") || one.name.contains(POD));
@@ -70,17 +70,19 @@ pub(crate) fn look(
                     })
                     .collect();
             }
-            Part::Volumes => view.volumes = engine.volumes.keys().cloned().collect(),
-            Part::Images => {
+            ViewSection::Volumes => view.volumes = engine.volumes.keys().cloned().collect(),
+            ViewSection::Images => {
                 let tags = engine.images.iter().flat_map(|one| &one.tags);
                 view.images = tags.map(|tag| image::familiar(tag).to_owned()).collect();
             }
-            Part::Nodes => view.nodes = nodes(world, managed(world, host)?, now),
-            Part::Services => view.services = services(world, managed(world, host)?),
-            Part::Tasks(service) => view.tasks = tasks(world, managed(world, host)?, service),
-            Part::Labels => view.labels = own_labels(world, host)?,
-            Part::Configs => view.configs = configs(world, managed(world, host)?),
-            Part::Time => view.time = world.wall(host, now),
+            ViewSection::Nodes => view.nodes = nodes(world, managed(world, host)?, now),
+            ViewSection::Services => view.services = services(world, managed(world, host)?),
+            ViewSection::Tasks(service) => {
+                view.tasks = tasks(world, managed(world, host)?, service)
+            }
+            ViewSection::Labels => view.labels = own_labels(world, host)?,
+            ViewSection::Configs => view.configs = configs(world, managed(world, host)?),
+            ViewSection::Time => view.time = world.wall(host, now),
         }
     }
     Ok(view)
@@ -115,7 +117,7 @@ pub(crate) fn swarm(world: &World, host: HostId) -> Swarm {
 /// The name suffix of services for Windows nodes.
 pub(super) const ON_WINDOWS: &str = "-win";
 
-fn own_labels(world: &World, host: HostId) -> Result<BTreeMap<String, String>, Refusal> {
+fn own_labels(world: &World, host: HostId) -> Result<BTreeMap<String, String>, EngineError> {
     let swarm = world.swarm(managed(world, host)?);
     let own = world.engine(host).membership.as_ref();
     let node = own.and_then(|own| swarm.nodes.get(&own.node));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::daemon::around;
+use crate::daemon::host_info;
 use crate::daemon::swarm::raft::{self, NO_LEADER};
 use crate::engine::build::{api_version, major};
 use crate::engine::container::Status;
@@ -20,7 +20,7 @@ use crate::world::World;
 pub fn info(world: &World, host: HostId, now: Duration) -> Value {
     let engine = world.engine(host);
     let machine = &world.hosts[host.0].hardware;
-    let (system, release) = around::system(world, host);
+    let (system, release) = host_info::system(world, host);
     let build = world.build(&engine.version);
     let is_old = major(&engine.version) < 23;
     let kernel = &machine.kernel;

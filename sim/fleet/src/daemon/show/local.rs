@@ -1,7 +1,7 @@
 //! The JSON documents for images, volumes and networks.
 
-use crate::daemon::{around, volume};
-use crate::engine::image::{self, Local};
+use crate::daemon::{host_info, volume};
+use crate::engine::image::{self, LocalImage};
 use crate::engine::network::Network;
 use crate::engine::value::{Value, map};
 use crate::engine::{Volume, names};
@@ -9,7 +9,7 @@ use crate::ids::HostId;
 use crate::world::World;
 
 /// Returns the tags of an image, in Docker's short form.
-pub(crate) fn tags(local: &Local) -> Vec<String> {
+pub(crate) fn tags(local: &LocalImage) -> Vec<String> {
     local
         .tags
         .iter()
@@ -18,7 +18,7 @@ pub(crate) fn tags(local: &Local) -> Vec<String> {
 }
 
 /// Returns the `RepoDigests` of an image.
-pub fn digests(local: &Local) -> Vec<String> {
+pub fn digests(local: &LocalImage) -> Vec<String> {
     let repositories = local.repositories.iter();
     repositories
         .map(|name| format!("{}@{}", image::familiar(name), local.image.digest))
@@ -26,7 +26,7 @@ pub fn digests(local: &Local) -> Vec<String> {
 }
 
 /// Returns the response to `GET /images/{name}/json`.
-pub fn image(local: &Local) -> Value {
+pub fn image(local: &LocalImage) -> Value {
     let image = &local.image;
     let words = |words: &[String]| {
         if words.is_empty() {
@@ -68,7 +68,7 @@ pub fn image(local: &Local) -> Value {
 }
 
 /// Returns the entry for an image in the response to `GET /images/json`.
-pub(crate) fn image_summary(local: &Local) -> Value {
+pub(crate) fn image_summary(local: &LocalImage) -> Value {
     map! {
         "Containers": -1,
         "Created": local.image.created.as_secs(),
@@ -115,7 +115,7 @@ pub fn network(world: &World, host: HostId, one: &Network) -> Value {
     });
     let peers: Value = match &world.engine(host).membership {
         Some(_) if one.scope == "swarm" => {
-            let own = around::address(world, host);
+            let own = host_info::address(world, host);
             Value::from(vec![map! { "Name": names::short(&one.id), "IP": own }])
         }
         _ => Value::Null,

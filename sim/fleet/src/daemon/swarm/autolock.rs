@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use rand::Rng as _;
 
 use super::raft;
@@ -44,16 +44,21 @@ pub fn store_node_keys(world: &mut World, swarm: usize, now: Duration) {
 /// # Errors
 ///
 /// Fails if the manager is not locked, or if the key is wrong.
-pub fn unlock(world: &mut World, host: HostId, key: &str, now: Duration) -> Result<(), Refusal> {
+pub fn unlock(
+    world: &mut World,
+    host: HostId,
+    key: &str,
+    now: Duration,
+) -> Result<(), EngineError> {
     let membership = world.engine_mut(host).membership.as_mut();
     let Some(membership) = membership.filter(|one| one.locked_with.is_some()) else {
-        return Err(Refusal::new(409, "swarm is not locked"));
+        return Err(EngineError::new(409, "swarm is not locked"));
     };
     if !key.starts_with(PREFIX) {
-        return Err(Refusal::new(400, "invalid key string"));
+        return Err(EngineError::new(400, "invalid key string"));
     }
     if membership.locked_with.as_deref() != Some(key) {
-        return Err(Refusal::new(400, "invalid key"));
+        return Err(EngineError::new(400, "invalid key"));
     }
     membership.locked_with = None;
     membership.from = now;

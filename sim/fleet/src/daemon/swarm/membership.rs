@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use rand::Rng as _;
 
 use super::{at, autolock, raft, soon, tasks};
-use crate::daemon::around::{self, is_connected, own_address};
 use crate::daemon::disk::{cannot, disk};
+use crate::daemon::host_info::{self, is_connected, own_address};
 use crate::engine::build::major;
 use crate::engine::network::{self, Network};
 use crate::engine::queue::Event;
-use crate::engine::swarm::history::Happening;
+use crate::engine::swarm::history::SwarmEvent;
 use crate::engine::swarm::node::{Availability, Node};
 use crate::engine::swarm::objects::{self, Admission, Tokens};
-use crate::engine::swarm::{self, Attempt, Request, Settings, Swarm};
+use crate::engine::swarm::{self, JoinAttempt, Request, Settings, Swarm};
 use crate::engine::{Membership, names};
 use crate::ids::HostId;
 use crate::world::World;
@@ -30,7 +30,7 @@ const TOO_LATE: &str = "Timeout was reached before node joined. The attempt to j
     your node.";
 
 /// The timeout of a join request (`daemon/cluster`, `swarmConnectTimeout`).
-const PATIENCE: Duration = Duration::from_secs(20);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The delay between background join attempts.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -51,9 +51,9 @@ pub fn init(
     request: &Request,
     settings: Settings,
     now: Duration,
-) -> Result<(String, Duration), Refusal> {
+) -> Result<(String, Duration), EngineError> {
     if is_busy(world, host) {
-        return Err(Refusal::new(503, ALREADY));
+        return Err(EngineError::new(503, ALREADY));
     }
     let (address, port) = advertised(world, host, request)?;
     let created = network::Network {
@@ -140,14 +140,14 @@ fn enter(
     request: &Request,
     ingress: &Network,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let host = node.host;
     let fits = world.engine(host).settings.fit_swarm();
-    fits.map_err(|said| Refusal::new(500, said))?;
+    fits.map_err(|said| EngineError::new(500, said))?;
     let kept = disk(world, host, now).keep_membership(node, request);
     kept.map_err(|errno| {
         let root = &world.engine(host).settings.data_root;
-        Refusal::new(500, cannot(&format!("mkdir {root}/swarm"), errno))
+        EngineError::new(500, cannot(&format!("mkdir {root}/swarm"), errno))
     })?;
     let engine = &mut world.hosts[host.0].engine;
     engine.membership = Some(Membership {
@@ -173,15 +173,19 @@ fn split_port(text: &str) -> (&str, Option<&str>) {
 }
 
 /// Returns the address and the port that a node advertises.
-fn advertised(world: &World, host: HostId, request: &Request) -> Result<(String, u16), Refusal> {
+fn advertised(
+    world: &World,
+    host: HostId,
+    request: &Request,
+) -> Result<(String, u16), EngineError> {
     let text = request.advertise.as_str();
     if text.is_empty() {
-        let own = around::address(world, host);
+        let own = host_info::address(world, host);
         return Ok((own, PORT));
     }
     let (name, port) = match split_port(text) {
         (name, Some(port)) => {
-            let bad = || Refusal::new(400, format!("invalid port {port:?} in address {text}"));
+            let bad = || EngineError::new(400, format!("invalid port {port:?} in address {text}"));
             (name, port.parse::<u16>().ok().ok_or_else(bad)?)
         }
         (name, None) => (name, PORT),
@@ -195,7 +199,7 @@ fn advertised(world: &World, host: HostId, request: &Request) -> Result<(String,
     if is_address && (!request.listen.is_empty() || has_one) {
         return Ok((name.to_owned(), port));
     }
-    Err(Refusal::new(
+    Err(EngineError::new(
         400,
         if is_address {
             "must specify a listening address because the address to advertise is not recognized \
@@ -219,10 +223,10 @@ pub fn join(
     host: HostId,
     request: &Request,
     now: Duration,
-) -> (Duration, Result<(), Refusal>) {
+) -> (Duration, Result<(), EngineError>) {
     let quick = Duration::from_millis(50);
     if is_busy(world, host) {
-        return (quick, Err(Refusal::new(503, ALREADY)));
+        return (quick, Err(EngineError::new(503, ALREADY)));
     }
     if let Err(refusal) = advertised(world, host, request) {
         return (quick, Err(refusal));
@@ -230,15 +234,15 @@ pub fn join(
     match find(world, host, request) {
         Ok(found) if has_many_joins(world, found.0, now) && world.rng.random_bool(0.15) => {
             let more = Duration::from_millis(world.rng.random_range(1_000..30_000));
-            go_on_later(world, host, request, TRIES, now + PATIENCE + more);
+            go_on_later(world, host, request, TRIES, now + JOIN_TIMEOUT + more);
         }
         Ok(found) => return admit(world, host, request, found, now),
         Err((_, refusal)) if refusal.message == TOO_LATE => {
-            go_on_later(world, host, request, TRIES, now + PATIENCE + PAUSE);
+            go_on_later(world, host, request, TRIES, now + JOIN_TIMEOUT + PAUSE);
         }
         Err((took, refusal)) => return (took, Err(refusal)),
     }
-    (PATIENCE, Err(Refusal::new(503, TOO_LATE)))
+    (JOIN_TIMEOUT, Err(EngineError::new(503, TOO_LATE)))
 }
 
 /// Returns whether enough nodes are joining at once to delay further joins.
@@ -248,7 +252,7 @@ fn has_many_joins(world: &World, swarm: usize, now: Duration) -> bool {
 }
 
 fn go_on_later(world: &mut World, host: HostId, request: &Request, tries: u32, at: Duration) {
-    world.engine_mut(host).attempt = Some(Attempt {
+    world.engine_mut(host).attempt = Some(JoinAttempt {
         request: request.clone(),
         tries,
     });
@@ -257,7 +261,7 @@ fn go_on_later(world: &mut World, host: HostId, request: &Request, tries: u32, a
 
 /// Retries a join in the background.
 pub(crate) fn go_on(world: &mut World, host: HostId, now: Duration) {
-    let Some(Attempt { request, tries }) = world.engine(host).attempt.clone() else {
+    let Some(JoinAttempt { request, tries }) = world.engine(host).attempt.clone() else {
         return;
     };
     if !world.engine(host).is_running {
@@ -281,7 +285,7 @@ fn admit(
     request: &Request,
     (swarm, is_manager): (usize, bool),
     now: Duration,
-) -> (Duration, Result<(), Refusal>) {
+) -> (Duration, Result<(), EngineError>) {
     let quick = Duration::from_millis(50);
     let address = match advertised(world, host, request) {
         Ok(address) => address,
@@ -315,10 +319,11 @@ fn find(
     world: &World,
     host: HostId,
     request: &Request,
-) -> Result<(usize, bool), (Duration, Refusal)> {
+) -> Result<(usize, bool), (Duration, EngineError)> {
     let quick = Duration::from_millis(300);
-    let fails =
-        |took: Duration, status: u16, message: String| Err((took, Refusal::new(status, message)));
+    let fails = |took: Duration, status: u16, message: String| {
+        Err((took, EngineError::new(status, message)))
+    };
     let remote = request
         .remotes
         .first()
@@ -329,14 +334,14 @@ fn find(
     let Some(authority) = objects::authority_of(&request.token) else {
         return fails(quick, 500, "invalid join token".to_owned());
     };
-    let manager = around::host_with(world, host, name);
+    let manager = host_info::host_with(world, host, name);
     let reachable = manager.filter(|&manager| {
-        let wall = &world.hosts[manager.0].ports.wall;
-        let keeps_out = host != manager && port.parse().is_ok_and(|port| wall.keeps_out(port));
-        !keeps_out && is_connected(world, host, manager)
+        let firewall = &world.hosts[manager.0].ports.firewall;
+        let blocks = host != manager && port.parse().is_ok_and(|port| firewall.blocks(port));
+        !blocks && is_connected(world, host, manager)
     });
     let Some(manager) = reachable else {
-        return fails(PATIENCE, 503, TOO_LATE.to_owned());
+        return fails(JOIN_TIMEOUT, 503, TOO_LATE.to_owned());
     };
     let engine = world.engine(manager);
     let membership = engine.membership.as_ref().filter(|one| {
@@ -370,7 +375,7 @@ fn find(
         }
     };
     if !raft::sees_leader(world, swarm, manager) {
-        return fails(PATIENCE, 503, TOO_LATE.to_owned());
+        return fails(JOIN_TIMEOUT, 503, TOO_LATE.to_owned());
     }
     Ok((swarm, is_manager))
 }
@@ -381,12 +386,12 @@ pub fn leave(
     host: HostId,
     is_forced: bool,
     now: Duration,
-) -> Result<Duration, Refusal> {
+) -> Result<Duration, EngineError> {
     let gave_up = world.engine_mut(host).attempt.take().is_some();
     let Some(membership) = world.engine(host).membership.clone() else {
         return match gave_up {
             true => Ok(Duration::from_millis(300)),
-            false => Err(Refusal::new(503, "This node is not part of a swarm")),
+            false => Err(EngineError::new(503, "This node is not part of a swarm")),
         };
     };
     let Membership { swarm, node, .. } = membership;
@@ -395,10 +400,10 @@ pub fn leave(
     if raft::is_locked(world, host) && !is_forced {
         let text = "Swarm is encrypted and locked. Please unlock it first or use `--force` to \
                     ignore this message.";
-        return Err(Refusal::new(503, text));
+        return Err(EngineError::new(503, text));
     }
     if is_manager && !is_forced {
-        return Err(Refusal::new(503, warning(world, swarm)));
+        return Err(EngineError::new(503, warning(world, swarm)));
     }
     let engine = world.engine_mut(host);
     engine.membership = None;
@@ -407,7 +412,7 @@ pub fn leave(
     tasks::clear_host(world, host, swarm, now);
     let state = world.swarm_mut(swarm);
     state.bump(now);
-    state.note(now, &node, Happening::Left);
+    state.note(now, &node, SwarmEvent::Left);
     if let Some(node) = state.nodes.get_mut(&node) {
         node.has_left = true;
         node.updated = now;

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use rand::Rng as _;
 
 use super::raft;
 use crate::daemon::swarm;
-use crate::engine::swarm::history::Happening;
+use crate::engine::swarm::history::SwarmEvent;
 use crate::engine::swarm::node::Availability;
 use crate::world::World;
 
 /// How long managers keep updating the role, certificate and status of a node that has just joined or
 /// recovered. Updates from clients may conflict with theirs during this time.
-const RESTLESS: Duration = Duration::from_secs(10);
+const CONFLICT_WINDOW: Duration = Duration::from_secs(10);
 
 /// The error if an object has changed between a client's read and its update.
 const OUT_OF_SEQUENCE: &str = "rpc error: code = Unknown desc = update out of sequence";
@@ -38,7 +38,7 @@ pub fn read_and_update(
     text: &str,
     change: &Update,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let version = world.swarm(swarm).find_node(text)?.version;
     update_version(world, swarm, text, version, change, now)
 }
@@ -51,11 +51,11 @@ pub(crate) fn update_version(
     version: u64,
     change: &Update,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let node = world.swarm(swarm).find_node(text)?;
-    let is_restless = now < node.ready_at + RESTLESS;
+    let is_restless = now < node.ready_at + CONFLICT_WINDOW;
     if node.version != version || is_restless && world.rng.random_bool(0.25) {
-        return Err(Refusal::new(500, OUT_OF_SEQUENCE));
+        return Err(EngineError::new(500, OUT_OF_SEQUENCE));
     }
     update(world, swarm, text, change, now)
 }
@@ -67,13 +67,13 @@ pub fn update(
     text: &str,
     update: &Update,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let id = world.swarm(swarm).find_node(text)?.id.clone();
     let node = &world.swarm(swarm).nodes[&id];
     for label in &update.labels_to_remove {
         if !node.labels.contains_key(label) {
             // In real Docker, the CLI reports this error, and changes nothing.
-            return Err(Refusal::new(
+            return Err(EngineError::new(
                 400,
                 format!("key {label} doesn't exist in node's labels"),
             ));
@@ -98,7 +98,7 @@ pub fn update(
         node.updated = now;
         let host = node.host;
         if let Some(availability) = update.availability {
-            state.note(now, &id, Happening::AvailabilitySet(availability));
+            state.note(now, &id, SwarmEvent::AvailabilitySet(availability));
         }
         world.touch(host);
     }
@@ -113,21 +113,21 @@ pub fn update(
     Ok(())
 }
 
-fn check_role(world: &World, swarm: usize, id: &str, is_manager: bool) -> Result<(), Refusal> {
+fn check_role(world: &World, swarm: usize, id: &str, is_manager: bool) -> Result<(), EngineError> {
     let state = world.swarm(swarm);
     let node = &state.nodes[id];
     if is_manager || !node.is_manager {
         return Ok(());
     }
     let precondition = |what: &str| {
-        Refusal::new(
+        EngineError::new(
             412,
             format!("rpc error: code = FailedPrecondition desc = {what}"),
         )
     };
     if node.is_expelled {
         let text = "rpc error: code = NotFound desc = can't find manager in raft memberlist";
-        return Err(Refusal::new(404, text));
+        return Err(EngineError::new(404, text));
     }
     if state.managers().count() == 1 {
         return Err(precondition(
@@ -151,11 +151,11 @@ fn change_role(
     delay: Duration,
 ) {
     let is_closed = world.swarm(swarm).nodes.get(id).is_some_and(|node| {
-        let wall = &world.hosts[node.host.0].ports.wall;
+        let firewall = &world.hosts[node.host.0].ports.firewall;
         node.port
             .to_string()
             .parse()
-            .is_ok_and(|port| wall.keeps_out(port))
+            .is_ok_and(|port| firewall.blocks(port))
     });
     let state = world.swarm_mut(swarm);
     let Some(node) = state.nodes.get_mut(id) else {
@@ -171,9 +171,9 @@ fn change_role(
     }
     let host = node.host;
     let what = if is_manager {
-        Happening::Promoted
+        SwarmEvent::Promoted
     } else {
-        Happening::Demoted
+        SwarmEvent::Demoted
     };
     state.note(now, id, what);
     if state.leader.as_deref() == Some(id) {
@@ -191,12 +191,12 @@ pub fn remove(
     text: &str,
     is_forced: bool,
     now: Duration,
-) -> Result<String, Refusal> {
+) -> Result<String, EngineError> {
     let state = world.swarm(swarm);
     let node = state.find_node(text)?;
     let id = node.id.clone();
     let precondition = |what: String| {
-        Refusal::new(
+        EngineError::new(
             400,
             format!("rpc error: code = FailedPrecondition desc = {what}"),
         )
@@ -218,7 +218,7 @@ pub fn remove(
         .tasks
         .retain(|_, task| task.node.as_deref() != Some(&id));
     state.bump(now);
-    state.note(now, &id, Happening::Removed);
+    state.note(now, &id, SwarmEvent::Removed);
     swarm::soon(world, swarm, now);
     Ok(id)
 }

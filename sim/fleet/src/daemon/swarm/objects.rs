@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 
 use crate::engine::names;
 use crate::engine::swarm::objects::{Kind, Object};
@@ -18,10 +18,10 @@ pub fn create(
     data: Vec<u8>,
     labels: BTreeMap<String, String>,
     now: Duration,
-) -> Result<String, Refusal> {
+) -> Result<String, EngineError> {
     let is_good = |one: char| one.is_ascii_alphanumeric() || "_.-".contains(one);
     let invalid = |what: String| {
-        Refusal::new(
+        EngineError::new(
             400,
             format!("rpc error: code = InvalidArgument desc = {what}"),
         )
@@ -45,7 +45,7 @@ pub fn create(
         .values()
         .any(|one| one.name == name)
     {
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             409,
             format!(
                 "rpc error: code = AlreadyExists desc = {} {name} already exists",
@@ -78,7 +78,7 @@ pub fn remove(
     kind: Kind,
     text: &str,
     now: Duration,
-) -> Result<(), Refusal> {
+) -> Result<(), EngineError> {
     let found = world.swarm(swarm).find_object(kind, text)?;
     let state = world.swarm_mut(swarm);
     state.bump(now);

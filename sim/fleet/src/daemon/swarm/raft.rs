@@ -6,15 +6,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use rand::Rng as _;
 
-use crate::daemon::around::{is_connected, is_up};
+use crate::daemon::host_info::{is_connected, is_up};
 use crate::daemon::mke::members;
 use crate::daemon::swarm;
 use crate::engine::queue::Event;
 use crate::engine::swarm::Swarm;
-use crate::engine::swarm::history::Happening;
+use crate::engine::swarm::history::SwarmEvent;
 use crate::engine::swarm::node::SILENCE;
 use crate::ids::HostId;
 use crate::world::World;
@@ -190,7 +190,7 @@ fn find_leader(world: &mut World, swarm: usize, present: &Present, now: Duration
             .values()
             .any(|node| node.is_manager && !node.has_left);
         if std::mem::replace(&mut state.had_quorum, false) && is_there {
-            state.note(now, "", Happening::QuorumLost);
+            state.note(now, "", SwarmEvent::QuorumLost);
         }
         if had_leader {
             world.touch_swarm(swarm);
@@ -297,10 +297,10 @@ fn note_change(state: &mut Swarm, id: &str, is_heard: bool, now: Duration, delay
     }
     node.updated = now;
     let what = match (is_manager, is_heard) {
-        (true, true) => Happening::ManagerUp,
-        (true, false) => Happening::ManagerDown,
-        (false, true) => Happening::WorkerUp,
-        (false, false) => Happening::WorkerDown,
+        (true, true) => SwarmEvent::ManagerUp,
+        (true, false) => SwarmEvent::ManagerDown,
+        (false, true) => SwarmEvent::WorkerUp,
+        (false, false) => SwarmEvent::WorkerDown,
     };
     state.note(now, id, what);
 }
@@ -310,21 +310,21 @@ fn note_change(state: &mut Swarm, id: &str, is_heard: bool, now: Duration, delay
 /// # Errors
 ///
 /// Returns the engine's error if it is not a manager, is locked, or cannot reach a leader.
-pub fn managed(world: &World, host: HostId) -> Result<usize, Refusal> {
+pub fn managed(world: &World, host: HostId) -> Result<usize, EngineError> {
     let Some(membership) = &world.engine(host).membership else {
-        return Err(Refusal::new(503, NOT_IN_SWARM));
+        return Err(EngineError::new(503, NOT_IN_SWARM));
     };
     if membership.locked_with.is_some() {
-        return Err(Refusal::new(503, LOCKED));
+        return Err(EngineError::new(503, LOCKED));
     }
     let swarm = &world.engines.swarms[membership.swarm];
     let node = swarm.nodes.get(&membership.node);
     if !node.is_some_and(|node| node.is_manager) {
-        return Err(Refusal::new(503, NOT_MANAGER));
+        return Err(EngineError::new(503, NOT_MANAGER));
     }
     if sees_leader(world, membership.swarm, host) {
         Ok(membership.swarm)
     } else {
-        Err(Refusal::new(500, NO_LEADER))
+        Err(EngineError::new(500, NO_LEADER))
     }
 }

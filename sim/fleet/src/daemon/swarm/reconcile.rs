@@ -74,7 +74,7 @@ fn stop_unwanted(world: &mut World, swarm: usize, now: Duration) {
                 let until = now + Duration::from_millis(world.rng.random_range(2_500..3_500));
                 if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(&id) {
                     task.should_run = false;
-                    task.lingers = Some(until);
+                    task.stops_at = Some(until);
                 }
                 at(world, swarm, until);
             }
@@ -109,7 +109,7 @@ enum End {
 
 /// Decides whether and when to stop a task, for example because its service is gone or its node no longer qualifies.
 fn end(state: &Swarm, task: &Task, now: Duration) -> Option<End> {
-    if task.state.is_over() || task.lingers.is_some_and(|until| now < until) {
+    if task.state.is_over() || task.stops_at.is_some_and(|until| now < until) {
         return None;
     }
     if !task.should_run {

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use fake_mke::state::STATE;
 use rand::Rng;
 
@@ -38,26 +38,26 @@ pub fn force_new_cluster(
     host: HostId,
     request: &Request,
     now: Duration,
-) -> Result<(String, Duration), Refusal> {
+) -> Result<(String, Duration), EngineError> {
     if raft::is_locked(world, host) {
-        return Err(Refusal::new(503, raft::LOCKED));
+        return Err(EngineError::new(503, raft::LOCKED));
     }
     let own = world.engine(host).membership.clone();
     let is_manager = |swarm: &Swarm, id: &str| swarm.managers().any(|node| node.id == id);
     let own = own.filter(|own| is_manager(world.swarm(own.swarm), &own.node));
-    let own = own.ok_or_else(|| Refusal::new(503, NOT_A_MANAGER))?;
+    let own = own.ok_or_else(|| EngineError::new(503, NOT_A_MANAGER))?;
     if world.swarm(own.swarm).settings.unlock_key.is_some() {
         // The engine stops its manager, and cannot start it without the key (moby/moby#36852). It
         // reports `inactive` until a restart loads the files again.
         world.engine_mut(host).membership = None;
         raft::look(world, now);
         world.touch(host);
-        return Err(Refusal::new(503, raft::LOCKED));
+        return Err(EngineError::new(503, raft::LOCKED));
     }
     // Addresses that the request omits are reset.
     let node = world.swarm(own.swarm).nodes[&own.node].clone();
     let kept = disk(world, host, now).keep_membership(&node, request);
-    kept.map_err(|errno| Refusal::new(500, cannot("write docker-state.json", errno)))?;
+    kept.map_err(|errno| EngineError::new(500, cannot("write docker-state.json", errno)))?;
     let old = Swarm {
         is_reconciling: false,
         history: Vec::new(),

@@ -82,7 +82,7 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
             generation: service.generation,
             image: service.spec.image.clone(),
             should_run: true,
-            lingers: None,
+            stops_at: None,
             state: TaskState::Pending,
             since: now,
             created: now,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 
 use crate::daemon::swarm;
 use crate::engine::image::{Behaviour, Reference};
@@ -66,11 +66,11 @@ pub fn create(
     swarm: usize,
     mut spec: Spec,
     now: Duration,
-) -> Result<String, Refusal> {
+) -> Result<String, EngineError> {
     spec.image = named(&spec.image)?;
     let services = &world.swarm(swarm).services;
     if services.values().any(|one| one.spec.name == spec.name) {
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             409,
             format!(
                 "rpc error: code = AlreadyExists desc = name conflicts with an existing object: \
@@ -98,8 +98,8 @@ pub fn create(
 }
 
 /// Normalises an image reference to the form that swarm stores, without the default registry.
-fn named(image: &str) -> Result<String, Refusal> {
-    let reference = Reference::parse(image).map_err(|message| Refusal::new(400, message))?;
+fn named(image: &str) -> Result<String, EngineError> {
+    let reference = Reference::parse(image).map_err(|message| EngineError::new(400, message))?;
     Ok(reference.to_string())
 }
 
@@ -110,7 +110,7 @@ pub fn update(
     text: &str,
     change: impl FnOnce(&mut Spec),
     now: Duration,
-) -> Result<String, Refusal> {
+) -> Result<String, EngineError> {
     let service = world.swarm(swarm).find_service(text)?;
     let id = service.id.clone();
     let mut spec = service.spec.clone();
@@ -143,7 +143,12 @@ pub fn update(
 }
 
 /// Removes a service and its tasks.
-pub fn remove(world: &mut World, swarm: usize, text: &str, now: Duration) -> Result<(), Refusal> {
+pub fn remove(
+    world: &mut World,
+    swarm: usize,
+    text: &str,
+    now: Duration,
+) -> Result<(), EngineError> {
     let id = world.swarm(swarm).find_service(text)?.id.clone();
     let state = world.swarm_mut(swarm);
     state.bump(now);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use rand::Rng as _;
 
 use crate::daemon::{container, lifecycle, process, pull, swarm};
@@ -136,7 +136,7 @@ fn fail(
     swarm: usize,
     id: &str,
     state: TaskState,
-    refusal: &Refusal,
+    refusal: &EngineError,
     now: Duration,
 ) {
     change(world, swarm, id, state, now);

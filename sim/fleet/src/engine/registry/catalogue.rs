@@ -44,7 +44,7 @@ pub fn image_of_mke(path: &str, tag: &str) -> Option<Image> {
     let (name, size) = size_of(path)?;
     let behaviour = match name {
         "dtr" => Behaviour::Msr,
-        name if name.starts_with("dtr-") => Behaviour::Stays,
+        name if name.starts_with("dtr-") => Behaviour::LongRunning,
         _ => Behaviour::Mke,
     };
     let is_version = tag.starts_with(|one: char| one.is_ascii_digit()) && tag.contains('.');
@@ -72,9 +72,9 @@ pub fn small_images() -> Vec<(String, Image)> {
         ("ubuntu", 78, Behaviour::Shell, Some(System::Debian)),
         ("debian", 117, Behaviour::Shell, Some(System::Debian)),
         ("hello-world", 1, Behaviour::Greets, None),
-        ("nginx", 188, Behaviour::Stays, Some(System::Debian)),
-        ("registry", 25, Behaviour::Stays, Some(System::Alpine)),
-        ("redis", 117, Behaviour::Stays, Some(System::Debian)),
+        ("nginx", 188, Behaviour::LongRunning, Some(System::Debian)),
+        ("registry", 25, Behaviour::LongRunning, Some(System::Alpine)),
+        ("redis", 117, Behaviour::LongRunning, Some(System::Debian)),
     ]
     .into_iter()
     .map(|(name, size, behaviour, system)| {

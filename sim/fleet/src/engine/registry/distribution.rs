@@ -13,7 +13,7 @@ use crate::web::{Request, Url};
 
 /// An HTTP request.
 #[derive(Debug, Clone, Copy)]
-pub struct Question<'a> {
+pub struct RegistryRequest<'a> {
     /// Its method.
     pub method: &'a str,
     /// Its path, without a query.
@@ -26,7 +26,7 @@ pub struct Question<'a> {
 
 /// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct RegistryResponse {
     /// Its status.
     pub status: u16,
     /// Its headers, with lower-case names.
@@ -37,7 +37,7 @@ pub struct Answer {
 
 /// The reason why a request fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Wrong {
+enum ErrorCode {
     /// The credentials are missing or wrong.
     Unauthorized,
     /// There is no such repository.
@@ -54,8 +54,8 @@ enum Wrong {
     TooMany,
 }
 
-impl Wrong {
-    fn answer(self) -> Answer {
+impl ErrorCode {
+    fn answer(self) -> RegistryResponse {
         let (status, code, message) = match self {
             Self::Unauthorized => (401, "UNAUTHORIZED", "authentication required"),
             Self::Name => (404, "NAME_UNKNOWN", "repository name not known to registry"),
@@ -69,7 +69,7 @@ impl Wrong {
         let body = format!(
             "{{\"errors\":[{{\"code\":\"{code}\",\"message\":\"{message}\",\"detail\":null}}]}}\n"
         );
-        let mut answer = Answer::of("application/json", body.into_bytes());
+        let mut answer = RegistryResponse::of("application/json", body.into_bytes());
         answer.status = status;
         if self == Self::Unauthorized {
             let realm = "Basic realm=\"Registry\"".to_owned();
@@ -79,7 +79,7 @@ impl Wrong {
     }
 }
 
-impl Answer {
+impl RegistryResponse {
     fn of(kind: &str, body: Vec<u8>) -> Self {
         let version = "registry/2.0".to_owned();
         Self {
@@ -104,31 +104,35 @@ impl Answer {
 }
 
 /// Handles a request to the registry for `domain`.
-pub fn answer(registries: &mut Registries, domain: &str, question: &Question<'_>) -> Answer {
+pub fn answer(
+    registries: &mut Registries,
+    domain: &str,
+    question: &RegistryRequest<'_>,
+) -> RegistryResponse {
     let answered = match registries.all.get_mut(domain) {
         Some(registry) => respond(registry, domain, question),
-        None => Err(Wrong::Path),
+        None => Err(ErrorCode::Path),
     };
-    answered.unwrap_or_else(Wrong::answer)
+    answered.unwrap_or_else(ErrorCode::answer)
 }
 
 fn respond(
     registry: &mut Registry,
     domain: &str,
-    question: &Question<'_>,
-) -> Result<Answer, Wrong> {
+    question: &RegistryRequest<'_>,
+) -> Result<RegistryResponse, ErrorCode> {
     let is_user = !registry.users.is_empty() && registry.admits(question.authorization);
     let is_hub = domain == "docker.io";
     let is_stranger = !registry.users.is_empty() && !is_user;
     if is_stranger && (!is_hub || question.authorization.is_some()) {
-        return Err(Wrong::Unauthorized);
+        return Err(ErrorCode::Unauthorized);
     }
-    let path = question.path.strip_prefix("/v2/").ok_or(Wrong::Path)?;
+    let path = question.path.strip_prefix("/v2/").ok_or(ErrorCode::Path)?;
     if !matches!(question.method, "GET" | "HEAD") {
-        return Err(Wrong::ReadOnly);
+        return Err(ErrorCode::ReadOnly);
     }
     if path.is_empty() {
-        return Ok(Answer::json(&json!({})));
+        return Ok(RegistryResponse::json(&json!({})));
     }
     if path == "_catalog" {
         let names = registry.names();
@@ -147,16 +151,16 @@ fn respond(
         registry.see(name, is_user)?;
         return registry.blob(name, digest);
     }
-    Err(Wrong::Path)
+    Err(ErrorCode::Path)
 }
 
 /// Returns a list, paginated by the query parameters `n` and `last`.
 fn listing(
-    question: &Question<'_>,
+    question: &RegistryRequest<'_>,
     key: &str,
     all: &BTreeSet<String>,
     name: Option<&str>,
-) -> Answer {
+) -> RegistryResponse {
     let pairs = question
         .query
         .split('&')
@@ -170,7 +174,7 @@ fn listing(
     if let Some(name) = name {
         value["name"] = json!(name);
     }
-    let mut answer = Answer::json(&value);
+    let mut answer = RegistryResponse::json(&value);
     if let (Some(most), Some(next)) = (most, part.last().filter(|_| part.len() < after.len())) {
         let path = question.path;
         let link = format!("<{path}?last={next}&n={most}>; rel=\"next\"");
@@ -182,12 +186,12 @@ fn listing(
 impl Registry {
     /// Checks that a repository exists and that the client may read it. The real Docker Hub does not reveal
     /// whether an inaccessible repository exists.
-    fn see(&self, name: &str, is_user: bool) -> Result<(), Wrong> {
+    fn see(&self, name: &str, is_user: bool) -> Result<(), ErrorCode> {
         match self.repositories.get(name) {
-            Some(repository) if repository.is_private && !is_user => Err(Wrong::Unauthorized),
+            Some(repository) if repository.is_private && !is_user => Err(ErrorCode::Unauthorized),
             Some(_) => Ok(()),
             None if self.has_all_of_mke && catalogue::is_of_mke(name) => Ok(()),
-            None => Err(Wrong::Name),
+            None => Err(ErrorCode::Name),
         }
     }
 
@@ -214,11 +218,11 @@ impl Registry {
         wanted: &str,
         is_user: bool,
         is_pull: bool,
-    ) -> Result<Answer, Wrong> {
+    ) -> Result<RegistryResponse, ErrorCode> {
         let handed = self.images(name).find(|image| image.digest == wanted);
         let image = match handed {
             Some(image) => Arc::clone(image),
-            None if wanted.contains(':') => return Err(Wrong::Manifest),
+            None if wanted.contains(':') => return Err(ErrorCode::Manifest),
             None => {
                 let reference = Reference {
                     domain: domain.to_owned(),
@@ -227,16 +231,16 @@ impl Registry {
                     digest: None,
                 };
                 let found = self.find(&reference, is_user);
-                let image = found.map_err(|_words_of_an_engine| Wrong::Manifest)?;
+                let image = found.map_err(|_words_of_an_engine| ErrorCode::Manifest)?;
                 self.hand(name, wanted, &image);
                 image
             }
         };
         if is_pull && let Some(left) = &mut self.pulls_left {
-            *left = left.checked_sub(1).ok_or(Wrong::TooMany)?;
+            *left = left.checked_sub(1).ok_or(ErrorCode::TooMany)?;
         }
         let manifest = image::manifest(&image);
-        Ok(Answer::of(image::MANIFEST, manifest).with_digest(&image.digest))
+        Ok(RegistryResponse::of(image::MANIFEST, manifest).with_digest(&image.digest))
     }
 
     /// Remembers an image that was generated on demand, so that it can be found by digest.
@@ -256,7 +260,7 @@ impl Registry {
         kept.chain(handed.map(|(_, image)| image))
     }
 
-    fn blob(&self, name: &str, digest: &str) -> Result<Answer, Wrong> {
+    fn blob(&self, name: &str, digest: &str) -> Result<RegistryResponse, ErrorCode> {
         let bytes = self.images(name).find_map(|image| {
             if image.id == digest {
                 return Some(image::config(image));
@@ -265,8 +269,8 @@ impl Registry {
             let layer = layers.find(|layer| layer.digest == digest)?;
             Some(image::layer(&layer.text))
         });
-        let bytes = bytes.ok_or(Wrong::Blob)?;
-        Ok(Answer::of("application/octet-stream", bytes).with_digest(digest))
+        let bytes = bytes.ok_or(ErrorCode::Blob)?;
+        Ok(RegistryResponse::of("application/octet-stream", bytes).with_digest(digest))
     }
 }
 
@@ -279,7 +283,7 @@ impl Registries {
         request: &Request<'_>,
     ) -> (u16, Vec<u8>) {
         let (path, query) = url.path.split_once('?').unwrap_or((&url.path, ""));
-        let question = Question {
+        let question = RegistryRequest {
             method: request.method,
             path,
             query,

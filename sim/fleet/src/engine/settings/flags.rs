@@ -94,7 +94,7 @@ impl Flags {
         set.filter_map(|(key, values)| {
             let last = values.last()?;
             let value = match key.kind {
-                Kind::Truth => Value::Bool(last != "false"),
+                Kind::Bool => Value::Bool(last != "false"),
                 Kind::Number | Kind::Long => Value::from(last.parse::<i64>().ok()?),
                 Kind::Text | Kind::Address => Value::from(last.as_str()),
                 Kind::Texts | Kind::Addresses => Value::from(values.clone()),

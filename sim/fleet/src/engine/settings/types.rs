@@ -31,8 +31,8 @@ pub(super) fn check(key: &Key, value: &Value, major: u32) -> Result<(), String> 
     };
     match (key.kind, value) {
         (_, Value::Null) | (Kind::Any, _) => Ok(()),
-        (Kind::Truth, Value::Bool(_)) => Ok(()),
-        (Kind::Truth, other) => wrong(other, "bool"),
+        (Kind::Bool, Value::Bool(_)) => Ok(()),
+        (Kind::Bool, other) => wrong(other, "bool"),
         (Kind::Number | Kind::Long, Value::Number(number)) if number.is_i64() => Ok(()),
         (Kind::Number, other) => wrong(other, "int"),
         (Kind::Long, other) => wrong(other, "int64"),

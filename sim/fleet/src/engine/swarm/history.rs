@@ -13,12 +13,12 @@ pub struct Record {
     /// The id of the node; empty for the swarm as a whole.
     pub node: String,
     /// The event.
-    pub what: Happening,
+    pub what: SwarmEvent,
 }
 
 /// An event in a swarm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Happening {
+pub enum SwarmEvent {
     /// A host has joined, as a manager (`true`) or as a worker.
     Joined(HostId, bool),
     /// A node has left with `docker swarm leave`.

@@ -15,10 +15,10 @@ pub mod service;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 
 use super::network::Network;
-use history::{Happening, Record};
+use history::{Record, SwarmEvent};
 use node::{Availability, Node};
 use objects::{Kind, Object, Tokens};
 use service::{Service, Task, TaskState};
@@ -118,16 +118,16 @@ impl Swarm {
     }
 
     /// Finds a node by id, host name or id prefix.
-    pub fn find_node(&self, text: &str) -> Result<&Node, Refusal> {
+    pub fn find_node(&self, text: &str) -> Result<&Node, EngineError> {
         if let Some(found) = self.nodes.get(text) {
             return Ok(found);
         }
-        let missing = || Refusal::new(404, format!("node {text} not found"));
+        let missing = || EngineError::new(404, format!("node {text} not found"));
         let mut named = self.nodes.values().filter(|node| node.host_name == text);
         if let Some(first) = named.next() {
             return match named.next() {
                 None => Ok(first),
-                Some(_) => Err(Refusal::new(
+                Some(_) => Err(EngineError::new(
                     400,
                     format!(
                         "node {text} is ambiguous ({} matches found)",
@@ -148,7 +148,7 @@ impl Swarm {
     }
 
     /// Finds a service by id, name or id prefix.
-    pub fn find_service(&self, text: &str) -> Result<&Service, Refusal> {
+    pub fn find_service(&self, text: &str) -> Result<&Service, EngineError> {
         if let Some(found) = self.services.get(text) {
             return Ok(found);
         }
@@ -161,7 +161,7 @@ impl Swarm {
         let first = alike
             .next()
             .filter(|_| !text.is_empty() && alike.next().is_none());
-        first.ok_or_else(|| Refusal::new(404, format!("service {text} not found")))
+        first.ok_or_else(|| EngineError::new(404, format!("service {text} not found")))
     }
 
     /// Returns all objects of a kind.
@@ -180,7 +180,7 @@ impl Swarm {
     }
 
     /// Finds a config or a secret by id, name or id prefix.
-    pub fn find_object(&self, kind: Kind, text: &str) -> Result<Object, Refusal> {
+    pub fn find_object(&self, kind: Kind, text: &str) -> Result<Object, EngineError> {
         let all = self.objects(kind);
         let found = all
             .get(text)
@@ -189,12 +189,12 @@ impl Swarm {
                 all.values()
                     .find(|one| !text.is_empty() && one.id.starts_with(text))
             });
-        let missing = || Refusal::new(404, format!("{} {text} not found", kind.name()));
+        let missing = || EngineError::new(404, format!("{} {text} not found", kind.name()));
         found.cloned().ok_or_else(missing)
     }
 
     /// Appends an event to the history.
-    pub(crate) fn note(&mut self, at: Duration, node: &str, what: Happening) {
+    pub(crate) fn note(&mut self, at: Duration, node: &str, what: SwarmEvent) {
         let node = node.to_owned();
         self.history.push(Record { at, node, what });
     }
@@ -203,7 +203,7 @@ impl Swarm {
     pub fn times_quorum_lost(&self, since: Duration) -> usize {
         let history = self.history.iter().filter(|record| record.at >= since);
         history
-            .filter(|record| record.what == Happening::QuorumLost)
+            .filter(|record| record.what == SwarmEvent::QuorumLost)
             .count()
     }
 
@@ -212,8 +212,8 @@ impl Swarm {
         let (mut down, mut most) = (0_usize, 0);
         for record in &self.history {
             match record.what {
-                Happening::ManagerDown => down += 1,
-                Happening::ManagerUp => down = down.saturating_sub(1),
+                SwarmEvent::ManagerDown => down += 1,
+                SwarmEvent::ManagerUp => down = down.saturating_sub(1),
                 _ => {}
             }
             if record.at >= since {
@@ -274,13 +274,17 @@ pub struct Request {
 
 /// A join that continues in the background after the client's request has timed out.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Attempt {
+pub(crate) struct JoinAttempt {
     pub(crate) request: Request,
     pub(crate) tries: u32,
 }
 
 /// Adds a node that has joined.
 pub(crate) fn add(swarm: &mut Swarm, node: Node, now: Duration) {
-    swarm.note(now, &node.id, Happening::Joined(node.host, node.is_manager));
+    swarm.note(
+        now,
+        &node.id,
+        SwarmEvent::Joined(node.host, node.is_manager),
+    );
     swarm.nodes.insert(node.id.clone(), node);
 }

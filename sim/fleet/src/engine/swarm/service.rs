@@ -46,7 +46,7 @@ pub struct Spec {
     /// The time until the first health check. A task is `starting` until then.
     pub healthy_after: Duration,
     /// The settings for rolling updates.
-    pub update: Rolling,
+    pub update: UpdateConfig,
     /// The number of forced updates (`ForceUpdate`).
     pub force: u64,
 }
@@ -72,7 +72,7 @@ pub const RESTARTS: &[(&str, Restart)] = &[
 
 /// The settings for rolling updates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Rolling {
+pub struct UpdateConfig {
     /// The number of tasks to update at once, or 0 for all.
     pub parallelism: usize,
     /// The delay between batches.
@@ -85,7 +85,7 @@ pub struct Rolling {
     pub pauses: bool,
 }
 
-impl Default for Rolling {
+impl Default for UpdateConfig {
     fn default() -> Self {
         Self {
             parallelism: 1,
@@ -157,7 +157,7 @@ pub struct Task {
     /// Whether it should run.
     pub should_run: bool,
     /// When to stop the task, after its node has ceased to satisfy the constraints.
-    pub(crate) lingers: Option<Duration>,
+    pub(crate) stops_at: Option<Duration>,
     /// The current state.
     pub state: TaskState,
     /// When it entered that state.

@@ -21,7 +21,7 @@ pub struct Offer {
 
 /// An installed package.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Here {
+pub struct InstalledPackage {
     /// The package.
     pub package: Arc<Package>,
     /// Whether the package was installed as a dependency.
@@ -32,7 +32,7 @@ pub struct Here {
 #[derive(Debug, Clone, Default)]
 pub struct Pool {
     /// The installed packages, by name.
-    pub here: BTreeMap<String, Here>,
+    pub here: BTreeMap<String, InstalledPackage>,
     /// The packages available from repositories.
     pub offers: Vec<Offer>,
 }
@@ -109,7 +109,7 @@ pub enum Reason {
 
 /// A package to install, and the packages that it replaces.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arrival {
+pub struct PlannedInstall {
     /// The package.
     pub offer: Offer,
     /// The currently installed version.
@@ -124,7 +124,7 @@ pub struct Arrival {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The packages to install, in order.
-    pub arrivals: Vec<Arrival>,
+    pub arrivals: Vec<PlannedInstall>,
     /// The packages to remove, in order.
     pub removals: Vec<(Arc<Package>, Reason)>,
     /// Requested packages that were skipped.
@@ -576,7 +576,7 @@ impl<'a> Work<'a> {
                 .here
                 .get(name)
                 .map(|here| Arc::clone(&here.package));
-            arrivals.push(Arrival {
+            arrivals.push(PlannedInstall {
                 offer: offer.clone(),
                 old,
                 obsoleted: self.obsoleted.remove(name).unwrap_or_default(),

@@ -21,7 +21,7 @@ impl Section {
     }
 
     /// Returns a value as a boolean, or `default` if it is missing or invalid.
-    pub fn says_yes(&self, name: &str, default: bool) -> bool {
+    pub fn bool_or(&self, name: &str, default: bool) -> bool {
         match self.value(name).map(str::to_ascii_lowercase).as_deref() {
             Some("1" | "yes" | "true" | "on") => true,
             Some("0" | "no" | "false" | "off") => false,

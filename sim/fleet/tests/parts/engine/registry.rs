@@ -6,11 +6,19 @@ mod distribution;
 use std::time::Duration;
 
 use fleet::engine::image::{Behaviour, Image, Reference};
-use fleet::engine::registry::{Caller, Health, Login, Reach, Registries, Registry, Transport};
+use fleet::engine::registry::{
+    Caller, Health, Login, Reachability, Registries, Registry, Transport,
+};
 use fleet::engine::settings::Settings;
 
 fn pull(registries: &mut Registries, name: &str, login: Option<&Login>) -> Result<(), String> {
-    pull_by(registries, name, login, &Settings::default(), Reach::Yes)
+    pull_by(
+        registries,
+        name,
+        login,
+        &Settings::default(),
+        Reachability::Yes,
+    )
 }
 
 fn pull_by(
@@ -18,7 +26,7 @@ fn pull_by(
     name: &str,
     login: Option<&Login>,
     settings: &Settings,
-    reach: Reach,
+    reach: Reachability,
 ) -> Result<(), String> {
     let reference = Reference::parse(name).unwrap();
     let caller = Caller {
@@ -90,7 +98,7 @@ fn a_registry_that_proves_nothing_is_refused() {
     let mut registries = Registries::default();
     registries.add(
         "registry.lab:5000/x:1",
-        Image::new("x", "1", 8, Behaviour::Stays),
+        Image::new("x", "1", 8, Behaviour::LongRunning),
     );
     let name = "registry.lab:5000/x:1";
     let insecure = Settings {
@@ -105,7 +113,7 @@ fn a_registry_that_proves_nothing_is_refused() {
         registries.registry("registry.lab:5000").transport = transport;
         let refused = pull(&mut registries, name, None).unwrap_err();
         assert!(refused.contains(wanted), "{refused}");
-        let taken = pull_by(&mut registries, name, None, &insecure, Reach::Yes);
+        let taken = pull_by(&mut registries, name, None, &insecure, Reachability::Yes);
         assert_eq!(taken, Ok(()));
     }
 }
@@ -114,14 +122,20 @@ fn a_registry_that_proves_nothing_is_refused() {
 fn a_registry_may_be_down_silent_or_tired() {
     let mut registries = registries();
     let plain = Settings::default();
-    let cut = pull_by(&mut registries, "alpine:3.19", None, &plain, Reach::Timeout);
+    let cut = pull_by(
+        &mut registries,
+        "alpine:3.19",
+        None,
+        &plain,
+        Reachability::Timeout,
+    );
     assert!(cut.unwrap_err().contains("Client.Timeout exceeded"));
 
     registries.registry("docker.io").health = Health::Refuses;
     let down = pull(&mut registries, "alpine:3.19", None).unwrap_err();
     assert!(down.ends_with("connect: connection refused"), "{down}");
 
-    registries.registry("docker.io").health = Health::Well;
+    registries.registry("docker.io").health = Health::Healthy;
     registries.registry("docker.io").pulls_left = Some(1);
     assert_eq!(pull(&mut registries, "alpine:3.19", None), Ok(()));
     let tired = pull(&mut registries, "alpine:3.19", None).unwrap_err();
@@ -131,8 +145,8 @@ fn a_registry_may_be_down_silent_or_tired() {
 #[test]
 fn larger_images_take_longer() {
     let registry = Registry::default();
-    let small = Image::new("a", "1", 10, Behaviour::Stays);
-    let large = Image::new("b", "1", 1000, Behaviour::Stays);
+    let small = Image::new("a", "1", 10, Behaviour::LongRunning);
+    let large = Image::new("b", "1", 1000, Behaviour::LongRunning);
 
     let times = [small, large].map(|image| registry.transfer(&image.layers, 3));
 

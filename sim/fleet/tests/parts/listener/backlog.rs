@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use fleet::listener::backlog::{Backlog, Piece};
+use fleet::listener::backlog::{Backlog, InputChunk};
 
 #[test]
 fn who_sends_much_is_slowed_down_and_who_sends_too_much_is_thrown_out() {
     let backlog = Backlog::default();
     let data = vec![0; 1 << 20];
 
-    let mut kept: Vec<Piece> = (0..4).filter_map(|_| backlog.keep(&data)).collect();
+    let mut kept: Vec<InputChunk> = (0..4).filter_map(|_| backlog.keep(&data)).collect();
     assert_eq!(backlog.pause(), Some(Duration::from_millis(2)));
     kept.pop();
     assert_eq!(backlog.pause(), None);

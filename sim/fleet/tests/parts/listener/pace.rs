@@ -21,7 +21,7 @@ async fn sleep(simulation: &Simulation, time: Duration) -> (Duration, Duration) 
 }
 
 #[tokio::test]
-async fn a_clock_jumps_only_while_somebody_waits_for_a_host() {
+async fn a_clock_jumps_only_while_a_client_waits_for_a_host() {
     let simulation = Simulation::start(Pace::Instant).await.unwrap();
     let day = Duration::from_secs(86_400);
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fleet::files::{Credentials, Files};
-use fleet::listener::settings::{Settings, Who};
+use fleet::listener::settings::{MatchUser, Settings};
 
 const PATH: &str = "/etc/ssh/sshd_config";
 
@@ -44,7 +44,7 @@ fn a_block_is_for_those_whom_it_names() {
     )]);
     let groups = ["wheel".to_owned()];
     let who = |user| {
-        Some(Who {
+        Some(MatchUser {
             user,
             groups: &groups,
         })
@@ -58,7 +58,7 @@ fn a_block_is_for_those_whom_it_names() {
 #[test]
 fn who_may_log_in_is_said_by_patterns() {
     let settings = settings(&[(PATH, "AllowUsers ubuntu dep*\nDenyUsers deputy\n")]);
-    let lets_in = |user| settings.lets_in(Who { user, groups: &[] });
+    let lets_in = |user| settings.lets_in(MatchUser { user, groups: &[] });
 
     assert!(lets_in("ubuntu") && lets_in("deploy"));
     assert!(!lets_in("deputy") && !lets_in("root"));

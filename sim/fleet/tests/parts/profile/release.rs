@@ -1,6 +1,6 @@
 //! Releases, and their packages.
 
-use fleet::profile::release::{Family, Place, find, names, packages};
+use fleet::profile::release::{Family, PackageLocation, find, names, packages};
 
 #[test]
 fn every_system_has_all_that_is_said_of_it() {
@@ -40,11 +40,11 @@ fn packages_are_those_of_the_release_and_the_machine() {
     let find = |name: &str| all.iter().find(|(_, package)| package.name == name);
 
     let (place, bash) = find("bash").unwrap();
-    assert_eq!(*place, Place::Host);
+    assert_eq!(*place, PackageLocation::Host);
     assert_eq!(
         (bash.version.as_str(), bash.architecture.as_str()),
         ("4.4.20-5.el8", "aarch64")
     );
     assert!(find("iptables-nft").is_none());
-    assert_eq!(find("socat").unwrap().0, Place::Repository);
+    assert_eq!(find("socat").unwrap().0, PackageLocation::Repository);
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::order::{removal_order, run_triggers, setup_order};
-use super::{Args, duration, local, lock, place};
-use crate::program::dpkg::Reading;
+use super::{Args, duration, local, lock, path_overrides};
+use crate::program::dpkg::DatabaseNotice;
 use crate::program::{Invocation, dpkg};
 use crate::sizes::apt as bytes;
 use fleet::fetch;
@@ -13,7 +13,7 @@ use fleet::packages::{
     Installed, Package, Packages, Plan, Recommended, Request, State, Unavailable, plan_install,
     plan_remove,
 };
-use fleet::web::{self, Unfetched, Url};
+use fleet::web::{self, FetchError, Url};
 
 pub(super) async fn install(invocation: &mut Invocation, args: &Args) -> u8 {
     let _held = match begin(invocation, args).await {
@@ -70,7 +70,7 @@ pub(super) async fn remove(invocation: &mut Invocation, args: &Args, purges: boo
 }
 
 pub(super) async fn autoremove(invocation: &mut Invocation, args: &Args) -> u8 {
-    if let Some(status) = lock::needs_root(invocation, lock::Which::Packages) {
+    if let Some(status) = lock::needs_root(invocation, lock::LockKind::Packages) {
         return status;
     }
     let _held = match take(invocation, args).await {
@@ -104,8 +104,8 @@ pub(super) async fn upgrade(invocation: &mut Invocation, args: &Args) -> u8 {
 }
 
 /// Takes the lock before packages are changed. Fails if the user is not root, or if dpkg was interrupted.
-async fn begin(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::Held>, u8> {
-    if let Some(status) = lock::needs_root(invocation, lock::Which::Packages) {
+async fn begin(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::LockGuard>, u8> {
+    if let Some(status) = lock::needs_root(invocation, lock::LockKind::Packages) {
         return Err(status);
     }
     let held = take(invocation, args).await?;
@@ -118,8 +118,8 @@ async fn begin(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::
 }
 
 /// Takes the lock; a simulation (`-s`) needs none.
-async fn take(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::Held>, u8> {
-    let which = lock::Which::Packages;
+async fn take(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::LockGuard>, u8> {
+    let which = lock::LockKind::Packages;
     if args.simulates {
         return Ok(None);
     }
@@ -156,7 +156,7 @@ fn read_lists(invocation: &mut Invocation, args: &Args) {
 /// Hooks may install any package of the distribution.
 fn assume_unknown(invocation: &mut Invocation, requests: &[Request]) {
     let assumes = invocation.world(|world| world.assumes);
-    if !assumes || !invocation.is_users() {
+    if !assumes || !invocation.is_user_command() {
         return;
     }
     for request in requests {
@@ -381,7 +381,7 @@ async fn carry_out(
         return 1;
     }
     let archives = args.places.archives.as_deref();
-    if let Some(status) = place::lacking(invocation, archives, "Archives") {
+    if let Some(status) = path_overrides::lacking(invocation, archives, "Archives") {
         return status;
     }
     let fetched = match fetch(invocation, args, packages, &plan).await {
@@ -421,7 +421,7 @@ async fn change(
     plan: &Plan,
     purges: bool,
 ) -> Vec<String> {
-    let mut reading = Reading::default();
+    let mut reading = DatabaseNotice::default();
     for name in removal_order(packages, &plan.remove) {
         if dpkg::remove(invocation, &name, &mut reading).await != 0 {
             return vec![name];
@@ -432,7 +432,7 @@ async fn change(
             invocation.host(|host| host.packages.installed.contains_key(name.as_str()))
         };
         let left: Vec<String> = plan.remove.iter().filter(left).cloned().collect();
-        let mut reading = Reading::default();
+        let mut reading = DatabaseNotice::default();
         for name in left {
             if dpkg::purge(invocation, &name, &mut reading).await != 0 {
                 return vec![name];
@@ -440,7 +440,7 @@ async fn change(
         }
     }
     let unpacks = plan.unpacks();
-    let mut reading = Reading::default();
+    let mut reading = DatabaseNotice::default();
     for package in &unpacks {
         let is_automatic = plan.automatic.contains(&package.name);
         if dpkg::unpack(invocation, package, is_automatic, &mut reading).await != 0 {
@@ -612,7 +612,7 @@ async fn get(
     .await;
     let page = match found {
         Ok(page) => page,
-        Err(Unfetched::NoName) => return Err(format!("Could not resolve '{}'", parsed.host)),
+        Err(FetchError::NoName) => return Err(format!("Could not resolve '{}'", parsed.host)),
         Err(_) => {
             let (host, port) = (&parsed.host, parsed.port);
             return Err(format!(

@@ -9,14 +9,14 @@ use fleet::{Fleet, HostId};
 
 /// A lock file of apt or dpkg.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Which {
+pub(crate) enum LockKind {
     /// `/var/lib/dpkg/lock-frontend`.
     Packages,
     /// `/var/lib/apt/lists/lock`.
     Lists,
 }
 
-impl Which {
+impl LockKind {
     fn of(self, packages: &mut Packages) -> &mut Option<Holder> {
         match self {
             Self::Packages => &mut packages.holder,
@@ -26,14 +26,14 @@ impl Which {
 }
 
 /// A guard that releases the lock when dropped.
-pub(crate) struct Held {
+pub(crate) struct LockGuard {
     fleet: Fleet,
     host: HostId,
     pid: Pid,
-    which: Which,
+    which: LockKind,
 }
 
-impl Drop for Held {
+impl Drop for LockGuard {
     fn drop(&mut self) {
         let pid = self.pid.0;
         self.fleet.host(self.host, |host| {
@@ -52,9 +52,9 @@ impl Drop for Held {
 /// Returns the process that holds the lock on timeout.
 pub(crate) async fn take(
     invocation: &mut Invocation,
-    which: Which,
+    which: LockKind,
     limit: u64,
-) -> Result<Held, Holder> {
+) -> Result<LockGuard, Holder> {
     let started = invocation.fleet.elapsed();
     loop {
         let now = invocation.fleet.elapsed();
@@ -76,7 +76,7 @@ pub(crate) async fn take(
             slot.clone()
         });
         let Some(holder) = holder else {
-            return Ok(Held {
+            return Ok(LockGuard {
                 fleet: invocation.fleet.clone(),
                 host: invocation.host,
                 pid,
@@ -91,14 +91,14 @@ pub(crate) async fn take(
 }
 
 /// Prints apt's error for a held lock and returns the exit status.
-pub(crate) fn complain(invocation: &mut Invocation, which: Which, holder: &Holder) -> u8 {
+pub(crate) fn complain(invocation: &mut Invocation, which: LockKind, holder: &Holder) -> u8 {
     let (path, end) = match which {
-        Which::Packages => (
+        LockKind::Packages => (
             "/var/lib/dpkg/lock-frontend",
             "E: Unable to acquire the dpkg frontend lock (/var/lib/dpkg/lock-frontend), is \
              another process using it?\n",
         ),
-        Which::Lists => (
+        LockKind::Lists => (
             "/var/lib/apt/lists/lock",
             "E: Unable to lock directory /var/lib/apt/lists/\n",
         ),
@@ -112,17 +112,17 @@ pub(crate) fn complain(invocation: &mut Invocation, which: Which, holder: &Holde
 }
 
 /// Prints apt's permission error and returns the exit status, unless the user is root.
-pub(crate) fn needs_root(invocation: &mut Invocation, which: Which) -> Option<u8> {
+pub(crate) fn needs_root(invocation: &mut Invocation, which: LockKind) -> Option<u8> {
     if invocation.credentials.uid == 0 {
         return None;
     }
     invocation.complain(match which {
-        Which::Packages => {
+        LockKind::Packages => {
             "E: Could not open lock file /var/lib/dpkg/lock-frontend - open (13: Permission \
              denied)\nE: Unable to acquire the dpkg frontend lock (/var/lib/dpkg/lock-frontend), \
              are you root?\n"
         }
-        Which::Lists => {
+        LockKind::Lists => {
             "E: Could not open lock file /var/lib/apt/lists/lock - open (13: Permission \
              denied)\nE: Unable to lock directory /var/lib/apt/lists/\n"
         }

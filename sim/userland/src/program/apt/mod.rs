@@ -5,13 +5,13 @@ mod change;
 pub(crate) mod local;
 pub(crate) mod lock;
 mod order;
-mod place;
+mod path_overrides;
 mod update;
 
 use futures_util::future::BoxFuture;
 
 use super::{Invocation, Program};
-use place::Places;
+use path_overrides::PathOverrides;
 
 pub(crate) const PROGRAMS: &[Program] = &[
     Program {
@@ -47,7 +47,7 @@ pub(super) struct Args {
     pub(super) names: Vec<String>,
     pub(super) only_downloads: bool,
     /// Path overrides from `-o Dir::…`.
-    pub(super) places: Places,
+    pub(super) places: PathOverrides,
     /// The lock timeout, in seconds.
     pub(super) lock_timeout: u64,
     /// An additional configuration file.

@@ -59,7 +59,7 @@ pub(super) fn run_triggers(invocation: &mut Invocation, packages: &Packages, pla
     let removed = removed.map(|one| Arc::clone(&one.package));
     let mut changed = plan.unpacks().into_iter().chain(removed);
     let cache = packages.get("libc-bin");
-    if let (true, Some(cache)) = (changed.any(|package| package.is_for_each), cache) {
+    if let (true, Some(cache)) = (changed.any(|package| package.is_multi_arch), cache) {
         let version = &cache.package.version;
         invocation.print(&format!(
             "Processing triggers for libc-bin ({version}) ...\n"

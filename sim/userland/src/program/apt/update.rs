@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::place::Places;
-use super::{Args, duration, local, lock, place};
+use super::path_overrides::PathOverrides;
+use super::{Args, duration, local, lock, path_overrides};
 use crate::program::Invocation;
 use crate::sizes::apt as bytes;
 use fleet::fetch;
 use fleet::files::{Credentials, Files};
 use fleet::packages::{Index, Package, Repository, Signature};
-use fleet::web::{self, Unfetched, Url};
+use fleet::web::{self, FetchError, Url};
 
 /// A source: one suite of a repository, with the selected components.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,21 +52,22 @@ enum Fetched {
 }
 
 pub(super) async fn update(invocation: &mut Invocation, args: &Args) -> u8 {
-    if let Some(status) = lock::needs_root(invocation, lock::Which::Lists) {
+    if let Some(status) = lock::needs_root(invocation, lock::LockKind::Lists) {
         return status;
     }
     // A custom lists directory has its own lock, so the default one is not taken.
     let held = match args.places.lists {
         Some(_) => None,
-        None => match lock::take(invocation, lock::Which::Lists, 0).await {
+        None => match lock::take(invocation, lock::LockKind::Lists, 0).await {
             Ok(held) => Some(held),
             Err(holder) => {
                 invocation.print("Reading package lists...\n");
-                return lock::complain(invocation, lock::Which::Lists, &holder);
+                return lock::complain(invocation, lock::LockKind::Lists, &holder);
             }
         },
     };
-    if let Some(status) = place::lacking(invocation, args.places.lists.as_deref(), "List") {
+    if let Some(status) = path_overrides::lacking(invocation, args.places.lists.as_deref(), "List")
+    {
         return status;
     }
     let sources = match invocation.host(|host| sources(&host.files, &args.places)) {
@@ -179,7 +180,12 @@ fn fetches_lists(invocation: &Invocation, args: &Args) -> Result<bool, String> {
 }
 
 /// Stores the fetched lists.
-fn keep(invocation: &mut Invocation, places: &Places, sources: &[Source], indexes: Vec<Index>) {
+fn keep(
+    invocation: &mut Invocation,
+    places: &PathOverrides,
+    sources: &[Source],
+    indexes: Vec<Index>,
+) {
     if let Some(directory) = &places.lists {
         invocation.host(|host| {
             let lists = Arc::make_mut(&mut host.packages.lists);
@@ -192,7 +198,7 @@ fn keep(invocation: &mut Invocation, places: &Places, sources: &[Source], indexe
 }
 
 /// Returns whether the host already has all of `lists`.
-fn is_known(invocation: &Invocation, lists: &[Index], places: &Places) -> bool {
+fn is_known(invocation: &Invocation, lists: &[Index], places: &PathOverrides) -> bool {
     let known = places.packages(invocation).indexes;
     lists.iter().all(|list| known.contains(list))
 }
@@ -270,13 +276,13 @@ async fn fetch(invocation: &mut Invocation, source: &Source) -> Fetched {
     let proxy = fleet.host(from, |host| configured_proxy(&host.files, &parsed));
     let found = match &proxy {
         Some(proxy) => fleet::proxy::fetch(fleet, from, proxy, &parsed, request)
-            .and_then(|page| page.map_err(|_status| Unfetched::Garbled)),
+            .and_then(|page| page.map_err(|_status| FetchError::Garbled)),
         None => fetch::fetch(fleet, from, &parsed, request).await,
     };
     invocation.sleep(web::ROUND_TRIP * 3).await;
     match found {
         Err(why) => {
-            if why == Unfetched::Silent {
+            if why == FetchError::Silent {
                 invocation.sleep(Duration::from_secs(30)).await;
             }
             return unreachable(source, proxy.as_ref().unwrap_or(&parsed), why);
@@ -402,19 +408,19 @@ fn configured_proxy(files: &Files, url: &Url) -> Option<Url> {
     })
 }
 
-fn unreachable(source: &Source, url: &Url, why: Unfetched) -> Fetched {
+fn unreachable(source: &Source, url: &Url, why: FetchError) -> Fetched {
     let (host, port) = (&url.host, url.port);
     let reason = match why {
-        Unfetched::NoName => format!("Could not resolve '{host}'"),
-        Unfetched::Refused => {
+        FetchError::NoName => format!("Could not resolve '{host}'"),
+        FetchError::Refused => {
             format!("Could not connect to {host}:{port}. - connect (111: Connection refused)")
         }
-        Unfetched::Silent => format!("Could not connect to {host}:{port}, connection timed out"),
-        Unfetched::NoRoute => format!(
+        FetchError::Silent => format!("Could not connect to {host}:{port}, connection timed out"),
+        FetchError::NoRoute => format!(
             "Cannot initiate the connection to {host}:{port}. - connect (101: Network is \
              unreachable)"
         ),
-        Unfetched::Garbled => format!("Could not handshake with {host}:{port}"),
+        FetchError::Garbled => format!("Could not handshake with {host}:{port}"),
     };
     warning(source, &reason)
 }
@@ -481,7 +487,7 @@ fn judge(invocation: &Invocation, source: &Source, offered: &[Repository]) -> Op
 /// # Errors
 ///
 /// Returns apt's message if a file is malformed or keyrings conflict.
-pub(super) fn sources(files: &Files, places: &Places) -> Result<Vec<Source>, String> {
+pub(super) fn sources(files: &Files, places: &PathOverrides) -> Result<Vec<Source>, String> {
     let root = Credentials::root();
     let mut all = Vec::new();
     let named = places.sources.as_deref();

@@ -40,7 +40,7 @@ async fn awk(invocation: &mut Invocation) -> u8 {
     };
     let environment = invocation.environment.iter();
     let environment = environment.map(|(name, value)| (name.to_string(), value.to_string()));
-    let mut machine = run::Machine::new(environment.collect());
+    let mut machine = run::Interpreter::new(environment.collect());
     for value in options.values('v') {
         if let Some((name, value)) = value.split_once('=') {
             let bytes = crate::shell::format::unescape(value).0;
@@ -99,7 +99,7 @@ async fn awk(invocation: &mut Invocation) -> u8 {
     machine.status.unwrap_or(status)
 }
 
-fn refuse(invocation: &mut Invocation, machine: &run::Machine, what: &str) -> u8 {
+fn refuse(invocation: &mut Invocation, machine: &run::Interpreter, what: &str) -> u8 {
     invocation.print(&machine.out);
     invocation.not_simulated(what)
 }

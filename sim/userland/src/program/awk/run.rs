@@ -33,7 +33,7 @@ enum Flow {
 type Done<T> = Result<T, String>;
 
 /// The interpreter's state.
-pub(super) struct Machine {
+pub(super) struct Interpreter {
     variables: BTreeMap<String, Value>,
     arrays: BTreeMap<String, BTreeMap<String, Value>>,
     fields: Vec<String>,
@@ -129,7 +129,7 @@ fn truth(answer: bool) -> Value {
     Value::Number(f64::from(u8::from(answer)))
 }
 
-impl Machine {
+impl Interpreter {
     /// Creates an interpreter with the default separators and `ENVIRON`.
     pub(super) fn new(environment: BTreeMap<String, String>) -> Self {
         let preset = [

@@ -8,8 +8,8 @@
 //! "An update on rust-coreutils" of 2026-04-22 (discourse.ubuntu.com/t/80773). The behaviour of uutils was
 //! recorded with the published coreutils 0.8.0 (`testing/conformance`, state `uutils`).
 
+mod messages;
 pub(crate) mod usage;
-mod words;
 
 use super::Invocation;
 

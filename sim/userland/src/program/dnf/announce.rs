@@ -8,7 +8,7 @@ use super::transaction::{Change, change_of, kept_at, origin};
 use crate::program::Invocation;
 use crate::sizes::dnf as number;
 use fleet::packages::Package;
-use fleet::packages::rpm::plan::{Arrival, Plan, Reason};
+use fleet::packages::rpm::plan::{Plan, PlannedInstall, Reason};
 
 /// A row of the transaction table.
 struct Line {
@@ -169,7 +169,7 @@ fn summary(groups: &[(&str, Vec<Line>)]) -> String {
 pub(super) fn say_sizes(invocation: &mut Invocation, settings: &Settings, plan: &Plan) {
     let arriving = || plan.arrivals.iter().map(|one| &one.offer.package);
     let mut text = "\n".to_owned();
-    let is_kept = |arrival: &&Arrival| {
+    let is_kept = |arrival: &&PlannedInstall| {
         let path = kept_at(settings, arrival);
         invocation.host(|host| host.files.exists(&path))
     };

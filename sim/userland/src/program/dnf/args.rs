@@ -18,7 +18,7 @@ pub(super) struct Args {
     pub(super) keeps_unused: bool,
     pub(super) only_downloads: bool,
     /// `--enablerepo`, `--disablerepo` and `--repo`, in command-line order.
-    pub(super) repositories: Vec<(Choice, String)>,
+    pub(super) repositories: Vec<(RepoOption, String)>,
     pub(super) excludes: Vec<String>,
     pub(super) settings: Vec<(String, String)>,
     pub(super) release: Option<String>,
@@ -41,14 +41,18 @@ impl Args {
     }
 
     /// Returns the cache policy for repository metadata.
-    pub(super) fn age(&self) -> Age {
-        if self.refreshes { Age::New } else { Age::Good }
+    pub(super) fn age(&self) -> CachePolicy {
+        if self.refreshes {
+            CachePolicy::New
+        } else {
+            CachePolicy::Good
+        }
     }
 }
 
 /// An option that enables or disables a repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Choice {
+pub(super) enum RepoOption {
     /// `--enablerepo`.
     Enable,
     /// `--disablerepo`.
@@ -59,7 +63,7 @@ pub(super) enum Choice {
 
 /// An error in the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum BadLine {
+pub(super) enum UsageError {
     /// There is no such option.
     Unknown(String),
     /// The real dnf has this option, but it is not simulated.
@@ -125,7 +129,7 @@ const OF_COMMANDS: &[(&str, bool)] = &[
     ("--raw", false),
 ];
 
-pub(super) fn parse(arguments: &[String]) -> Result<Args, BadLine> {
+pub(super) fn parse(arguments: &[String]) -> Result<Args, UsageError> {
     let mut args = Args {
         checks_keys: true,
         ..Args::default()
@@ -164,7 +168,7 @@ fn option(
     name: &str,
     value: Option<String>,
     words: &mut impl Iterator<Item = String>,
-) -> Result<(), BadLine> {
+) -> Result<(), UsageError> {
     let mut needed = || value.clone().or_else(|| words.next()).unwrap_or_default();
     let list = |text: String| {
         let parts = text.split([',', ' ']).map(str::to_owned);
@@ -187,9 +191,9 @@ fn option(
         "--downloadonly" => args.only_downloads = true,
         "--enablerepo" | "--disablerepo" | "--repo" | "--repoid" => {
             let choice = match name {
-                "--enablerepo" => Choice::Enable,
-                "--disablerepo" => Choice::Disable,
-                _ => Choice::Only,
+                "--enablerepo" => RepoOption::Enable,
+                "--disablerepo" => RepoOption::Disable,
+                _ => RepoOption::Only,
             };
             let ids = list(needed());
             args.repositories
@@ -207,10 +211,10 @@ fn option(
         "--installroot" => args.root = Some(needed()),
         "--releasever" => args.release = Some(needed()),
         "--version" => args.flags.push(("--version".to_owned(), String::new())),
-        "-h" | "--help" | "--help-cmd" => return Err(BadLine::NotSimulated(name.to_owned())),
+        "-h" | "--help" | "--help-cmd" => return Err(UsageError::NotSimulated(name.to_owned())),
         "-c" | "--config" | "--forcearch" | "--repofrompath" | "--security" | "--advisory"
         | "--bugfix" | "--destdir" | "--skip-unavailable" => {
-            return Err(BadLine::NotSimulated(name.to_owned()));
+            return Err(UsageError::NotSimulated(name.to_owned()));
         }
         name => {
             let find = |options: &[(&str, bool)]| {
@@ -224,7 +228,7 @@ fn option(
                 return Ok(());
             }
             let Some(takes) = find(OF_COMMANDS) else {
-                return Err(BadLine::Unknown(name.to_owned()));
+                return Err(UsageError::Unknown(name.to_owned()));
             };
             let value = if takes { needed() } else { String::new() };
             args.flags.push((name.to_owned(), value));
@@ -235,7 +239,7 @@ fn option(
 
 /// The cache policy for repository metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Age {
+pub(super) enum CachePolicy {
     /// Use cached metadata until it expires.
     Good,
     /// Always refresh the metadata.

@@ -7,10 +7,10 @@ use super::repository::{Repo, Settings};
 use super::table::{WIDTH, transfer};
 use super::transaction::kept_at;
 use crate::program::Invocation;
-use crate::program::rpm::fetch::{self, Failure, Verdict};
+use crate::program::rpm::fetch::{self, Failure, SignatureStatus};
 use crate::program::rpm::keys;
 use fleet::files::Credentials;
-use fleet::packages::rpm::plan::{Arrival, Plan};
+use fleet::packages::rpm::plan::{Plan, PlannedInstall};
 use fleet::packages::rpm::{nevra, nvra};
 use fleet::packages::{Metadata, Package, armour};
 
@@ -39,7 +39,7 @@ pub(super) async fn download(
     if !args.is_quiet {
         invocation.print("Downloading Packages:\n");
     }
-    let mut arrivals: Vec<&Arrival> = plan.arrivals.iter().collect();
+    let mut arrivals: Vec<&PlannedInstall> = plan.arrivals.iter().collect();
     arrivals.sort_by(|one, other| one.offer.package.name.cmp(&other.offer.package.name));
     let count = arrivals.len();
     let (mut total, started) = (0, invocation.fleet.elapsed());
@@ -124,16 +124,16 @@ async fn check_key(
 ) -> Result<(), u8> {
     let file = format!("{}.rpm", nvra(package));
     let diagnostic = match fetch::judge(invocation, from) {
-        Verdict::Good => return Ok(()),
-        Verdict::Unsigned => format!("Package {file} is not signed\n"),
-        Verdict::Unknown if repo.keys.is_empty() => {
+        SignatureStatus::Good => return Ok(()),
+        SignatureStatus::Unsigned => format!("Package {file} is not signed\n"),
+        SignatureStatus::Unknown if repo.keys.is_empty() => {
             format!("Public key for {file} is not installed\n")
         }
-        Verdict::Unknown => {
+        SignatureStatus::Unknown => {
             for address in &repo.keys {
                 import(invocation, args, repo, address).await?;
             }
-            if fetch::judge(invocation, from) == Verdict::Good {
+            if fetch::judge(invocation, from) == SignatureStatus::Good {
                 return Ok(());
             }
             format!(

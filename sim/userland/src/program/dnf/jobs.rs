@@ -1,7 +1,7 @@
 //! Translates the command line into jobs for the dependency solver.
 
 use super::args::Args;
-use super::problem::Ask;
+use super::problem::RequestKind;
 use super::select;
 use crate::program::Invocation;
 use fleet::packages::rpm::nevra;
@@ -13,15 +13,15 @@ pub(super) fn jobs(
     invocation: &mut Invocation,
     args: &Args,
     pool: &Pool,
-) -> Result<(Vec<Job>, Ask), u8> {
+) -> Result<(Vec<Job>, RequestKind), u8> {
     match args.command.as_str() {
-        "install" => installs(invocation, args, pool).map(|jobs| (jobs, Ask::Install)),
-        "remove" => removals(invocation, args, pool).map(|jobs| (jobs, Ask::Install)),
-        "autoremove" => Ok((unneeded(pool), Ask::Install)),
-        "reinstall" => reinstalls(invocation, args, pool).map(|jobs| (jobs, Ask::Install)),
-        "downgrade" => downgrades(invocation, args, pool).map(|jobs| (jobs, Ask::Upgrade)),
-        _ if args.names.is_empty() => Ok((everything(pool), Ask::UpgradeAll)),
-        _ => upgrades(invocation, args, pool).map(|jobs| (jobs, Ask::Upgrade)),
+        "install" => installs(invocation, args, pool).map(|jobs| (jobs, RequestKind::Install)),
+        "remove" => removals(invocation, args, pool).map(|jobs| (jobs, RequestKind::Install)),
+        "autoremove" => Ok((unneeded(pool), RequestKind::Install)),
+        "reinstall" => reinstalls(invocation, args, pool).map(|jobs| (jobs, RequestKind::Install)),
+        "downgrade" => downgrades(invocation, args, pool).map(|jobs| (jobs, RequestKind::Upgrade)),
+        _ if args.names.is_empty() => Ok((everything(pool), RequestKind::UpgradeAll)),
+        _ => upgrades(invocation, args, pool).map(|jobs| (jobs, RequestKind::Upgrade)),
     }
 }
 

@@ -21,8 +21,8 @@ use futures_util::future::BoxFuture;
 
 use super::apt::lock;
 use super::{Invocation, Program};
-use args::{Age, Args, BadLine, Choice};
-use problem::Ask;
+use args::{Args, CachePolicy, RepoOption, UsageError};
+use problem::RequestKind;
 use repository::Settings;
 
 pub(crate) const PROGRAMS: &[Program] = &[
@@ -55,8 +55,8 @@ fn dnf(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
         invocation.spend(fleet::time::of("dnf")).await;
         let mut args = match args::parse(&invocation.arguments) {
             Ok(args) => args,
-            Err(BadLine::Unknown(option)) => return bad_option(invocation, &option),
-            Err(BadLine::NotSimulated(option)) => {
+            Err(UsageError::Unknown(option)) => return bad_option(invocation, &option),
+            Err(UsageError::NotSimulated(option)) => {
                 return invocation.not_simulated(&format!("option {option}"));
             }
         };
@@ -192,7 +192,7 @@ const OTHERS: &[&str] = &[
 /// Reports unknown repositories on the command line. Enabling one is an error; disabling one is a warning.
 fn judge_repositories(invocation: &mut Invocation, settings: &Settings) -> Option<u8> {
     for (choice, id) in &settings.unknown {
-        if *choice == Choice::Disable {
+        if *choice == RepoOption::Disable {
             invocation.complain(&format!("No repository match: {id}\n"));
         } else {
             invocation.complain(&format!("Error: Unknown repo: '{id}'\n"));
@@ -206,7 +206,7 @@ async fn makecache(invocation: &mut Invocation, args: &Args, settings: &Settings
     if settings.enabled().next().is_none() {
         return no_repositories(invocation, settings);
     }
-    match repository::load(invocation, args, settings, Age::New).await {
+    match repository::load(invocation, args, settings, CachePolicy::New).await {
         Ok(_) => {
             if !args.is_quiet {
                 invocation.print("Metadata cache created.\n");
@@ -284,10 +284,10 @@ async fn change(invocation: &mut Invocation, args: &Args, settings: &Settings) -
 }
 
 /// Acquires the lock without a timeout, printing one message if it has to wait.
-async fn take(invocation: &mut Invocation) -> lock::Held {
+async fn take(invocation: &mut Invocation) -> lock::LockGuard {
     let mut has_said = false;
     loop {
-        let holder = match lock::take(invocation, lock::Which::Packages, 0).await {
+        let holder = match lock::take(invocation, lock::LockKind::Packages, 0).await {
             Ok(held) => return held,
             Err(holder) => holder,
         };
@@ -310,7 +310,7 @@ fn assume_unknown(
     settings: &Settings,
     metadata: &BTreeMap<String, Metadata>,
 ) {
-    if args.command != "install" || !invocation.is_users() {
+    if args.command != "install" || !invocation.is_user_command() {
         return;
     }
     let pool = select::pool(invocation, args, settings, metadata);
@@ -331,16 +331,16 @@ async fn carry_out(
     metadata: &BTreeMap<String, Metadata>,
     pool: &Pool,
     jobs: &[Job],
-    ask: Ask,
+    ask: RequestKind,
 ) -> u8 {
     let is_removal = jobs.iter().any(|job| matches!(job, Job::Remove(_)));
-    let cleans = settings.main.says_yes("clean_requirements_on_remove", true);
-    let is_best = settings.main.says_yes("best", false);
+    let cleans = settings.main.bool_or("clean_requirements_on_remove", true);
+    let is_best = settings.main.bool_or("best", false);
     let policy = Policy {
         is_best: args.best.unwrap_or(is_best) && !args.skips_broken,
         may_erase: args.may_erase || is_removal,
         cleans: is_removal && cleans && !args.keeps_unused,
-        takes_recommended: settings.main.says_yes("install_weak_deps", true),
+        takes_recommended: settings.main.bool_or("install_weak_deps", true),
         changes_vendor: true,
     };
     let planned = plan(pool, jobs, policy);

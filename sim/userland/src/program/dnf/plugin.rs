@@ -2,7 +2,7 @@
 
 use fleet::packages::rpm::repofile;
 
-use super::args::{Age, Args};
+use super::args::{Args, CachePolicy};
 use super::repository::{self, DIRECTORY, Settings};
 use super::select::{self, LOCKS};
 use crate::program::Invocation;
@@ -117,7 +117,7 @@ pub(super) async fn versionlock(
     args: &Args,
     settings: &Settings,
 ) -> u8 {
-    let age = Age::Good;
+    let age = CachePolicy::Good;
     let metadata = match repository::load(invocation, args, settings, age).await {
         Ok(metadata) => metadata,
         Err(status) => return status,

@@ -4,7 +4,7 @@ use fleet::packages::rpm::plan::Problem;
 
 /// The kind of request, which affects the wording of a problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ask {
+pub(super) enum RequestKind {
     /// Install the named packages.
     Install,
     /// Upgrade the named packages.
@@ -14,7 +14,7 @@ pub(super) enum Ask {
 }
 
 /// Formats one `Problem:` block.
-pub(super) fn text(problem: &Problem, ask: Ask) -> String {
+pub(super) fn text(problem: &Problem, ask: RequestKind) -> String {
     let lines = match problem {
         Problem::Missing { chain } => missing(chain, ask),
         Problem::InTheWay {
@@ -46,7 +46,7 @@ pub(super) fn text(problem: &Problem, ask: Ask) -> String {
     format!(" Problem: {}\n", lines.join("\n  - "))
 }
 
-fn missing(chain: &[(String, String)], ask: Ask) -> Vec<String> {
+fn missing(chain: &[(String, String)], ask: RequestKind) -> Vec<String> {
     let mut lines = Vec::new();
     let Some(((package, need), before)) = chain.split_last() else {
         return lines;
@@ -58,8 +58,8 @@ fn missing(chain: &[(String, String)], ask: Ask) -> Vec<String> {
     }
     let first = chain.first().map_or(package, |(first, _)| first);
     lines.push(match ask {
-        Ask::Install => "conflicting requests".to_owned(),
-        Ask::Upgrade | Ask::UpgradeAll => {
+        RequestKind::Install => "conflicting requests".to_owned(),
+        RequestKind::Upgrade | RequestKind::UpgradeAll => {
             format!("cannot install the best update candidate for package {first}")
         }
     });
@@ -72,10 +72,10 @@ fn in_the_way(
     need: &str,
     rivals: &[(String, String)],
     candidates: &[String],
-    ask: Ask,
+    ask: RequestKind,
 ) -> Vec<String> {
     let mut lines = Vec::new();
-    if ask != Ask::UpgradeAll {
+    if ask != RequestKind::UpgradeAll {
         lines.push(format!("problem with installed package {package}"));
     }
     lines.push(format!(
@@ -85,10 +85,10 @@ fn in_the_way(
         lines.push(format!("cannot install both {new} and {old}"));
     }
     match ask {
-        Ask::Install => lines.push("conflicting requests".to_owned()),
-        Ask::Upgrade | Ask::UpgradeAll => {
+        RequestKind::Install => lines.push("conflicting requests".to_owned()),
+        RequestKind::Upgrade | RequestKind::UpgradeAll => {
             let own = candidates.iter();
-            let own = own.filter(|one| ask == Ask::UpgradeAll || *one != package);
+            let own = own.filter(|one| ask == RequestKind::UpgradeAll || *one != package);
             lines.extend(
                 own.map(|one| {
                     format!("cannot install the best update candidate for package {one}")

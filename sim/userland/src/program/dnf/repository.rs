@@ -10,7 +10,7 @@ use fleet::packages::rpm::repofile::{self, Section};
 use fleet::pattern;
 use fleet::web::Url;
 
-use super::args::{Age, Args, Choice};
+use super::args::{Args, CachePolicy, RepoOption};
 use super::table::transfer;
 use crate::program::rpm::fetch::{self, Failure};
 use crate::program::{Invocation, clock, digest};
@@ -45,7 +45,7 @@ pub(super) struct Settings {
     /// The cache directory, if it is not the default.
     pub(super) cache: Option<String>,
     /// Repositories that are named on the command line but not configured.
-    pub(super) unknown: Vec<(Choice, String)>,
+    pub(super) unknown: Vec<(RepoOption, String)>,
 }
 
 impl Settings {
@@ -91,7 +91,7 @@ pub(super) fn read(invocation: &Invocation, args: &Args) -> Settings {
     if args
         .repositories
         .iter()
-        .any(|(choice, _)| *choice == Choice::Only)
+        .any(|(choice, _)| *choice == RepoOption::Only)
     {
         for repo in &mut repos {
             repo.is_enabled = false;
@@ -101,7 +101,7 @@ pub(super) fn read(invocation: &Invocation, args: &Args) -> Settings {
         let mut is_known = false;
         for repo in repos.iter_mut().filter(|repo| pattern::fits(id, &repo.id)) {
             is_known = true;
-            repo.is_enabled = *choice != Choice::Disable;
+            repo.is_enabled = *choice != RepoOption::Disable;
         }
         if !is_known && id != "*" {
             unknown.push((*choice, id.clone()));
@@ -162,15 +162,15 @@ fn repo_of(
         name => name,
     };
     let either = |name: &str, default: bool| {
-        let of_all = main.says_yes(name, default);
-        section.says_yes(name, of_all)
+        let of_all = main.bool_or(name, default);
+        section.bool_or(name, of_all)
     };
     Repo {
         id: section.id.clone(),
         name,
         urls: words("baseurl"),
         keys: words("gpgkey"),
-        is_enabled: section.says_yes("enabled", true),
+        is_enabled: section.bool_or("enabled", true),
         checks_keys: either("gpgcheck", false) && args.checks_keys,
         may_be_missing: either("skip_if_unavailable", false),
         proxy: section
@@ -247,7 +247,7 @@ pub(super) async fn load(
     invocation: &mut Invocation,
     args: &Args,
     settings: &Settings,
-    age: Age,
+    age: CachePolicy,
 ) -> Result<BTreeMap<String, Metadata>, u8> {
     let known = match settings.cache {
         None => invocation.host(|host| Arc::clone(&host.packages.metadata)),
@@ -272,7 +272,7 @@ pub(super) async fn load(
             // Metadata that is older than its `.repo` file is refreshed.
             let is_old = one.fetched.as_secs() < written;
             let is_young = now.saturating_sub(one.fetched) < EXPIRY && !is_old;
-            one.url == url && (args.is_cached || (is_young && age == Age::Good))
+            one.url == url && (args.is_cached || (is_young && age == CachePolicy::Good))
         };
         if let Some(one) = known.get(&repo.id).filter(is_good) {
             found.insert(repo.id.clone(), one.clone());

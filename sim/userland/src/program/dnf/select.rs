@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::args::Args;
 use super::repository::Settings;
 use crate::program::Invocation;
-use fleet::packages::rpm::plan::{Here, Offer, Pool};
+use fleet::packages::rpm::plan::{InstalledPackage, Offer, Pool};
 use fleet::packages::rpm::{fits_machine, meets, relation, without_epoch};
 use fleet::packages::{Metadata, Package, State};
 use fleet::pattern;
@@ -79,12 +79,12 @@ pub(super) fn pool(
 }
 
 /// Returns the installed packages by name.
-pub(crate) fn here(invocation: &Invocation) -> BTreeMap<String, Here> {
+pub(crate) fn here(invocation: &Invocation) -> BTreeMap<String, InstalledPackage> {
     invocation.host(|host| {
         let all = host.packages.installed.values();
         let all = all.filter(|one| one.state != State::ConfigFiles);
         all.map(|one| {
-            let here = Here {
+            let here = InstalledPackage {
                 package: Arc::clone(&one.package),
                 is_automatic: one.is_automatic,
             };
@@ -168,12 +168,12 @@ pub(super) fn offers_for<'a>(pool: &'a Pool, word: &str) -> Vec<&'a Offer> {
 }
 
 /// Returns the installed packages that match a spec.
-pub(super) fn here_for<'a>(pool: &'a Pool, word: &str) -> Vec<&'a Here> {
+pub(super) fn here_for<'a>(pool: &'a Pool, word: &str) -> Vec<&'a InstalledPackage> {
     let named = pool
         .here
         .values()
         .filter(|one| is_meant(&one.package, word));
-    let found: Vec<&Here> = named.collect();
+    let found: Vec<&InstalledPackage> = named.collect();
     if !found.is_empty() {
         return found;
     }

@@ -10,9 +10,9 @@ use super::repository::Settings;
 use super::table;
 use crate::program::Invocation;
 use crate::program::rpm::fetch;
-use crate::program::rpm::work::{self, Done, Happened, Source};
+use crate::program::rpm::work::{self, InstallOptions, PackageOutcome, PackageStep};
 use fleet::files::Credentials;
-use fleet::packages::rpm::plan::{Arrival, Plan, Reason};
+use fleet::packages::rpm::plan::{Plan, PlannedInstall, Reason};
 use fleet::packages::rpm::version::compare;
 use fleet::packages::rpm::{nevra, nvra};
 use fleet::packages::{Metadata, Package};
@@ -27,7 +27,7 @@ pub(super) enum Change {
 }
 
 /// Compares an incoming package with the installed one.
-pub(super) fn change_of(arrival: &Arrival) -> Change {
+pub(super) fn change_of(arrival: &PlannedInstall) -> Change {
     let Some(old) = &arrival.old else {
         return Change::Install;
     };
@@ -65,7 +65,7 @@ pub(super) async fn run(
         }
         return 0;
     }
-    let asks = !args.yes && !settings.main.says_yes("assumeyes", false);
+    let asks = !args.yes && !settings.main.bool_or("assumeyes", false);
     if !args.is_quiet || asks {
         announce(invocation, &plan, args.may_erase);
         say_sizes(invocation, settings, &plan);
@@ -121,7 +121,7 @@ pub(super) async fn run(
 }
 
 /// Returns the path at which a downloaded package is cached until it is installed.
-pub(super) fn kept_at(settings: &Settings, arrival: &Arrival) -> String {
+pub(super) fn kept_at(settings: &Settings, arrival: &PlannedInstall) -> String {
     let name = nvra(&arrival.offer.package);
     let cache = settings.cache_of(&arrival.offer.repository);
     format!("{cache}/packages/{name}.rpm")
@@ -160,7 +160,7 @@ async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> Vec<St
             Change::Reinstall => "Reinstalling",
             Change::Downgrade => "Downgrading",
         };
-        let source = Source {
+        let source = InstallOptions {
             repository: arrival.offer.repository.clone(),
             is_automatic: arrival.reason != Reason::Asked,
             is_quiet: false,
@@ -191,15 +191,15 @@ fn show(
     args: &Args,
     package: &Package,
     action: &str,
-    done: &Done,
+    done: &PackageOutcome,
     place: (usize, usize),
 ) {
     let name = nevra(package);
     if !args.is_quiet {
-        for one in &done.happened {
+        for one in &done.steps {
             let (action, said) = match one {
-                Happened::Script(said) => ("Running scriptlet", said),
-                Happened::Files(said) => (action, said),
+                PackageStep::Script(said) => ("Running scriptlet", said),
+                PackageStep::Files(said) => (action, said),
             };
             progress(invocation, args, action, &name, place);
             if !said.is_empty() {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, none, said, some, unknown};
-use fleet::daemon::archive::{self, Unread};
+use fleet::daemon::archive::{self, LoadError};
 use fleet::daemon::disk::cannot;
 use fleet::files::{Content, Follow};
 
@@ -97,8 +97,8 @@ impl Docker<'_> {
         }
         match problem {
             None => Ok(0),
-            Some(Unread::Said(text)) => Err(said(text)),
-            Some(Unread::NotSimulated(what)) => Err(unknown(what)),
+            Some(LoadError::Said(text)) => Err(said(text)),
+            Some(LoadError::NotSimulated(what)) => Err(unknown(what)),
         }
     }
 

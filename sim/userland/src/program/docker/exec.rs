@@ -2,9 +2,9 @@
 
 use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, unknown, usage};
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use fleet::daemon::container;
-use fleet::daemon::process::{self, Asked};
+use fleet::daemon::process::{self, ExecOptions};
 use fleet::engine::container::Status;
 use fleet::engine::process::{Attached, Program};
 use fleet::process::Pid;
@@ -34,7 +34,7 @@ impl Docker<'_> {
         if program.is_empty() {
             return Err(usage("exec", "requires at least 2 arguments"));
         }
-        let asked = Asked {
+        let asked = ExecOptions {
             words: program.to_vec(),
             environment: flags.all("env"),
             user: flags.value("user").unwrap_or_default().to_owned(),
@@ -58,7 +58,7 @@ impl Docker<'_> {
     async fn find_program(
         &mut self,
         name: &str,
-        asked: Asked,
+        asked: ExecOptions,
     ) -> Result<Result<Program, String>, Failure> {
         self.engine(|world, host, now| {
             let container = container::find(world, host, name)?;
@@ -73,7 +73,7 @@ impl Docker<'_> {
                 }
                 Status::Created | Status::Exited => format!("Container {id} is not running"),
             };
-            Err(Refusal::new(409, why))
+            Err(EngineError::new(409, why))
         })
         .await
     }

@@ -9,11 +9,11 @@ use serde_json::{Value as Json, json};
 use super::flags::{Flag, Flags};
 use super::listing::Listing;
 use super::{Docker, Failure, Outcome, only, said, some, unknown, usage};
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use fleet::HostId;
 use fleet::daemon::disk::{cannot, disk};
 use fleet::daemon::{pull, show};
-use fleet::engine::image::{Local, Reference, familiar, is_repository};
+use fleet::engine::image::{LocalImage, Reference, familiar, is_repository};
 use fleet::engine::registry::Login;
 use fleet::engine::value::{Value, map};
 use fleet::engine::{build, names};
@@ -89,7 +89,7 @@ impl Docker<'_> {
         self.invocation.sleep(plan.took()).await;
         let image = plan
             .image
-            .map_err(|trouble| Failure::from(Refusal::new(500, trouble.message)))?;
+            .map_err(|trouble| Failure::from(EngineError::new(500, trouble.message)))?;
         let is_new = self
             .engine(|world, host, now| {
                 let known = world.engine(host).images.find(&reference.to_string());
@@ -239,7 +239,7 @@ impl Docker<'_> {
         let (lines, freed) = self
             .engine(|world, host, now| {
                 let engine = world.engine(host);
-                let is_used = |local: &&Local| {
+                let is_used = |local: &&LocalImage| {
                     let mut containers = engine.containers.values();
                     containers.any(|one| one.image_id == local.image.id)
                 };
@@ -320,7 +320,7 @@ impl Docker<'_> {
             Ok(()) => self.invocation.sleep(Duration::from_millis(200)).await,
             Err(trouble) => {
                 self.invocation.sleep(trouble.took).await;
-                return Err(Failure::from(Refusal::new(401, trouble.message)));
+                return Err(Failure::from(EngineError::new(401, trouble.message)));
             }
         }
         self.keep_login(domain, Some(&login))?;
@@ -398,7 +398,7 @@ fn is_like(pattern: &str, name: &str) -> bool {
     }
 }
 
-fn rows(local: &Local, wall: Duration, is_whole: bool) -> Vec<Value> {
+fn rows(local: &LocalImage, wall: Duration, is_whole: bool) -> Vec<Value> {
     let image = &local.image;
     let age = names::span(wall.saturating_sub(image.created));
     let row = |repository: &str, tag: &str| {
@@ -432,12 +432,16 @@ fn rows(local: &Local, wall: Duration, is_whole: bool) -> Vec<Value> {
 }
 
 /// Looks up a local image, or returns the engine's 404 error.
-pub(super) fn find<'a>(world: &'a World, host: HostId, name: &str) -> Result<&'a Local, Refusal> {
+pub(super) fn find<'a>(
+    world: &'a World,
+    host: HostId,
+    name: &str,
+) -> Result<&'a LocalImage, EngineError> {
     let found = world.engine(host).images.find(name);
     found.ok_or_else(|| {
         let shown = Reference::parse(name);
         let shown = shown.map_or_else(|_| name.to_owned(), |name| name.to_string());
-        Refusal::new(404, format!("No such image: {shown}"))
+        EngineError::new(404, format!("No such image: {shown}"))
     })
 }
 
@@ -447,7 +451,7 @@ fn remove(
     name: &str,
     is_forced: bool,
     now: Duration,
-) -> Result<Vec<String>, Refusal> {
+) -> Result<Vec<String>, EngineError> {
     let local = find(world, host, name)?.clone();
     let id = local.image.id.clone();
     let by_id = Reference::parse(name).ok().and_then(|one| one.tagged());
@@ -457,7 +461,7 @@ fn remove(
         None => local.tags.iter().cloned().collect(),
     };
     if named.is_none() && goes.len() > 1 && !is_forced {
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             409,
             format!(
                 "conflict: unable to delete {} (must be forced) - image is referenced in multiple \
@@ -476,7 +480,7 @@ fn remove(
             (false, true) => "cannot be forced",
             _ => "must force",
         };
-        return Err(Refusal::new(
+        return Err(EngineError::new(
             409,
             format!(
                 "conflict: unable to remove repository reference \"{name}\" ({how}) - container {} \

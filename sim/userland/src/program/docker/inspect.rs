@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::flags::{Flag, Flags};
 use super::listing::{fill, template};
 use super::{Docker, Outcome, said, some};
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use fleet::HostId;
 use fleet::daemon::swarm::raft::managed;
 use fleet::daemon::{container, show};
@@ -99,7 +99,7 @@ impl Docker<'_> {
 }
 
 /// Returns the message for a failed lookup. Clients before version 25 use their own wording for missing objects.
-fn missing(kind: &str, name: &str, refusal: &Refusal, major: u32) -> String {
+fn missing(kind: &str, name: &str, refusal: &EngineError, major: u32) -> String {
     if refusal.is_missing() && major < 23 && kind == "service" {
         return format!("Error: no such service: {name}");
     }
@@ -116,7 +116,7 @@ pub(super) fn look(
     kind: &str,
     name: &str,
     now: Duration,
-) -> Result<Value, Refusal> {
+) -> Result<Value, EngineError> {
     match kind {
         "container" => {
             let found = container::find(world, host, name)?;
@@ -130,14 +130,14 @@ pub(super) fn look(
                     .values()
                     .find(|one| !name.is_empty() && one.id.starts_with(name))
             });
-            let missing = || Refusal::new(404, format!("network {name} not found"));
+            let missing = || EngineError::new(404, format!("network {name} not found"));
             found
                 .map(|one| show::local::network(world, host, one))
                 .ok_or_else(missing)
         }
         "volume" => {
             let found = world.engine(host).volumes.get(name);
-            let missing = || Refusal::new(404, format!("get {name}: no such volume"));
+            let missing = || EngineError::new(404, format!("get {name}: no such volume"));
             found
                 .map(|one| show::local::volume(world, host, one))
                 .ok_or_else(missing)
@@ -159,7 +159,7 @@ pub(super) fn look(
         "task" => {
             let swarm = world.swarm(managed(world, host)?);
             let found = swarm.tasks.get(name);
-            let missing = || Refusal::new(404, format!("task {name} not found"));
+            let missing = || EngineError::new(404, format!("task {name} not found"));
             found
                 .map(|one| show::swarm::task(world, host, one))
                 .ok_or_else(missing)
@@ -174,6 +174,6 @@ pub(super) fn look(
             let found = swarm.find_object(kind, name)?;
             Ok(show::swarm::object(world, host, kind, &found))
         }
-        kind => Err(Refusal::new(400, format!("unknown type {kind}"))),
+        kind => Err(EngineError::new(400, format!("unknown type {kind}"))),
     }
 }

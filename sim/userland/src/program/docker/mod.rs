@@ -44,7 +44,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::{Invocation, Program};
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use flags::{Flag, Flags};
 use fleet::HostId;
 use fleet::daemon::{api, clock, socket};
@@ -80,8 +80,8 @@ enum Failure {
     NotSimulated(String),
 }
 
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
+impl From<EngineError> for Failure {
+    fn from(refusal: EngineError) -> Self {
         Self::Said(
             format!("Error response from daemon: {}", refusal.message.trim_end()),
             1,
@@ -227,7 +227,7 @@ impl Docker<'_> {
     /// Connects to the engine, checks `DOCKER_API_VERSION`, and runs `work` as one API request.
     async fn engine<T>(
         &mut self,
-        work: impl FnOnce(&mut World, HostId, Duration) -> Result<T, Refusal>,
+        work: impl FnOnce(&mut World, HostId, Duration) -> Result<T, EngineError>,
     ) -> Result<T, Failure> {
         self.reach().await?;
         let host = self.host();
@@ -244,7 +244,7 @@ impl Docker<'_> {
 
     /// Converts an API error to the CLI's message. Clients before version 25 use their own wording for missing
     /// objects (recorded with 20.10 in `testing/conformance/recorded/manager`).
-    fn in_words_of_client(&self, refusal: Refusal) -> Failure {
+    fn in_words_of_client(&self, refusal: EngineError) -> Failure {
         if !refusal.is_missing() || build::major(&self.client_version()) >= 25 {
             return Failure::from(refusal);
         }
@@ -347,7 +347,7 @@ impl Docker<'_> {
     async fn each(
         &mut self,
         names: &[String],
-        mut work: impl FnMut(&mut World, HostId, Duration, &str) -> Result<String, Refusal>,
+        mut work: impl FnMut(&mut World, HostId, Duration, &str) -> Result<String, EngineError>,
     ) -> Outcome {
         let mut status = 0;
         for name in names {

@@ -3,7 +3,7 @@
 use super::flags::{Flag, Flags};
 use super::listing::{Listing, labels};
 use super::{Docker, Outcome, only, some, unknown};
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use fleet::daemon::show;
 use fleet::engine::names;
 use fleet::engine::network::{Network, PREDEFINED};
@@ -47,7 +47,7 @@ impl Docker<'_> {
                 let engine = world.engine(host);
                 if engine.networks.contains_key(&name) {
                     let message = format!("network with name {name} already exists");
-                    return Err(Refusal::new(409, message));
+                    return Err(EngineError::new(409, message));
                 }
                 if driver == "overlay" {
                     fleet::daemon::swarm::raft::managed(world, host)?;
@@ -128,17 +128,17 @@ impl Docker<'_> {
             let mut networks = engine.networks.values();
             let found = networks.find(|one| one.name == name || one.id.starts_with(name));
             let Some(found) = found.map(|one| one.name.clone()) else {
-                return Err(Refusal::new(404, format!("network {name} not found")));
+                return Err(EngineError::new(404, format!("network {name} not found")));
             };
             if PREDEFINED.contains(&found.as_str()) {
                 let message = format!("{found} is a pre-defined network and cannot be removed");
-                return Err(Refusal::new(403, message));
+                return Err(EngineError::new(403, message));
             }
             let mut containers = engine.containers.values();
             if containers.any(|one| show::container::networks(one).contains(&found)) {
                 let message =
                     format!("error while removing network: network {found} has active endpoints");
-                return Err(Refusal::new(403, message));
+                return Err(EngineError::new(403, message));
             }
             world.engine_mut(host).networks.remove(&found);
             Ok(name.to_owned())

@@ -8,7 +8,7 @@ use super::inspect::look;
 use super::listing::{Listing, capital, has_label};
 use super::service::{TASKS, task_row};
 use super::{Docker, Failure, Outcome, only, said, some, unknown};
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use fleet::daemon::show;
 use fleet::daemon::swarm::node::{self, Update};
 use fleet::daemon::swarm::raft::managed;
@@ -113,7 +113,7 @@ impl Docker<'_> {
                 None => None,
                 Some(text) => {
                     let found = AVAILABILITIES.iter().find(|(name, _)| *name == text);
-                    let bad = || Refusal::new(400, format!("invalid Availability: \"{text}\""));
+                    let bad = || EngineError::new(400, format!("invalid Availability: \"{text}\""));
                     Some(found.ok_or_else(bad)?.1)
                 }
             },
@@ -122,7 +122,7 @@ impl Docker<'_> {
                 Some("manager") => Some(true),
                 Some("worker") => Some(false),
                 Some(text) => {
-                    return Err(Refusal::new(400, format!("invalid Role: \"{text}\"")).into());
+                    return Err(EngineError::new(400, format!("invalid Role: \"{text}\"")).into());
                 }
             },
         };

@@ -12,7 +12,9 @@ use fleet::daemon::swarm::service;
 use fleet::engine::image::{Reference, without_digest};
 use fleet::engine::names;
 use fleet::engine::swarm::Swarm;
-use fleet::engine::swarm::service::{RESTARTS, Restart, Rolling, Service, Spec, Task, TaskState};
+use fleet::engine::swarm::service::{
+    RESTARTS, Restart, Service, Spec, Task, TaskState, UpdateConfig,
+};
 use fleet::engine::value::{Value, map};
 
 const COLUMNS: &[(&str, &str)] = &[
@@ -268,7 +270,7 @@ impl Docker<'_> {
                 Some(_) => span(flags.value("health-interval").unwrap_or("30s"))?,
                 None => Duration::ZERO,
             },
-            update: rolling(flags, Rolling::default())?,
+            update: rolling(flags, UpdateConfig::default())?,
             force: 0,
         })
     }
@@ -391,7 +393,7 @@ impl Docker<'_> {
     }
 }
 
-fn change(spec: &mut Spec, flags: &Flags, replicas: Option<u64>, update: Rolling) {
+fn change(spec: &mut Spec, flags: &Flags, replicas: Option<u64>, update: UpdateConfig) {
     if replicas.is_some() {
         spec.replicas = replicas;
     }
@@ -443,8 +445,8 @@ fn host_port(text: &str) -> Result<(u64, u64), Failure> {
     }
 }
 
-fn rolling(flags: &Flags, old: Rolling) -> Result<Rolling, Failure> {
-    Ok(Rolling {
+fn rolling(flags: &Flags, old: UpdateConfig) -> Result<UpdateConfig, Failure> {
+    Ok(UpdateConfig {
         parallelism: match flags.value("update-parallelism") {
             Some(text) => usize::try_from(number(text)?).unwrap_or(usize::MAX),
             None => old.parallelism,

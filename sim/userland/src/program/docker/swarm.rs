@@ -7,7 +7,7 @@ use super::listing::Listing;
 use super::{Docker, Failure, Outcome, none, only, said, unknown};
 use fleet::daemon::swarm::raft::{is_locked, managed};
 use fleet::daemon::swarm::{autolock, membership, recovery};
-use fleet::daemon::{around, show};
+use fleet::daemon::{host_info, show};
 use fleet::engine::build;
 use fleet::engine::swarm::node::AVAILABILITIES;
 use fleet::engine::swarm::{Request, Settings};
@@ -145,7 +145,7 @@ impl Docker<'_> {
                     state.tokens.rotate(&mut world.rng, is_manager);
                 }
                 let token = state.tokens.token(is_manager);
-                Ok((token, format!("{}:2377", around::address(world, host))))
+                Ok((token, format!("{}:2377", host_info::address(world, host))))
             })
             .await?;
         if flags.has("quiet") {

@@ -3,7 +3,7 @@
 use super::flags::{Flag, Flags};
 use super::listing::{Listing, has_label, labels};
 use super::{Docker, Failure, Outcome, some, unknown};
-use fake_mke::engine::Refusal;
+use fake_mke::engine::EngineError;
 use fleet::daemon::volume;
 use fleet::engine::value::map;
 use fleet::engine::{Volume, build, names};
@@ -142,7 +142,7 @@ impl Docker<'_> {
                 for name in &unused {
                     freed += volume::size(world, host, name);
                     volume::remove(world, host, name, true, now)
-                        .map_err(|error| Refusal::new(500, error.message))?;
+                        .map_err(|error| EngineError::new(500, error.message))?;
                 }
                 Ok((unused, freed))
             })

@@ -5,13 +5,13 @@ mod work;
 
 use futures_util::future::BoxFuture;
 
-use super::apt::lock::{self, Which};
+use super::apt::lock::{self, LockKind};
 use super::{Invocation, Program};
 use fleet::files::Credentials;
 use fleet::packages::{Package, State};
 
 pub(crate) use query::stanza;
-pub(crate) use work::{Reading, configure, place, purge, remove, take_away, unpack};
+pub(crate) use work::{DatabaseNotice, configure, place, purge, remove, take_away, unpack};
 
 pub(crate) const PROGRAMS: &[Program] = &[
     Program {
@@ -51,7 +51,7 @@ fn dpkg(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
             "--compare-versions" => query::compare(invocation, names),
             "-r" | "--remove" | "-P" | "--purge" => {
                 let purges = ["-P", "--purge"].contains(&verb.as_str());
-                let (mut status, mut reading) = (0, Reading::default());
+                let (mut status, mut reading) = (0, DatabaseNotice::default());
                 for name in names {
                     status = status.max(remove(invocation, name, &mut reading).await);
                     if purges {
@@ -145,7 +145,7 @@ async fn configure_all(invocation: &mut Invocation, names: &[String]) -> u8 {
         invocation.complain("dpkg: error: requested operation requires superuser privilege\n");
         return 2;
     }
-    let _held = match lock::take(invocation, Which::Packages, 0).await {
+    let _held = match lock::take(invocation, LockKind::Packages, 0).await {
         Ok(held) => held,
         Err(holder) => {
             invocation.complain(&format!(

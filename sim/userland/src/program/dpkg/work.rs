@@ -8,15 +8,15 @@ use fleet::handle::Launch;
 use fleet::packages::{Installed, Package, PackageFile, State};
 use fleet::stream::Reader;
 
-type Moment = std::time::Duration;
+type DateTime = std::time::Duration;
 
 /// Prints `(Reading database ...` once per dpkg run, before the first change.
 #[derive(Debug, Default)]
-pub(crate) struct Reading {
+pub(crate) struct DatabaseNotice {
     is_done: bool,
 }
 
-impl Reading {
+impl DatabaseNotice {
     fn show(&mut self, invocation: &mut Invocation) {
         if self.is_done {
             return;
@@ -38,7 +38,7 @@ pub(crate) async fn unpack(
     invocation: &mut Invocation,
     package: &Arc<Package>,
     is_automatic: bool,
-    reading: &mut Reading,
+    reading: &mut DatabaseNotice,
 ) -> u8 {
     let name = &package.name;
     let version = &package.version;
@@ -88,9 +88,9 @@ pub(crate) async fn unpack(
             state: State::Unpacked,
             is_automatic: was_automatic.unwrap_or(is_automatic),
             is_held: false,
-            set_up_before: host.packages.set_up_last(name),
+            configured_version: host.packages.last_configured_version(name),
             origin: String::new(),
-            since: Moment::ZERO,
+            since: DateTime::ZERO,
         });
         Ok::<(), (String, fleet::files::Errno)>(())
     });
@@ -108,7 +108,7 @@ pub(crate) async fn unpack(
 pub(crate) fn place(
     files: &mut Files,
     file: &PackageFile,
-    now: Moment,
+    now: DateTime,
 ) -> Result<(), (String, fleet::files::Errno)> {
     let root = Credentials::root();
     let path = file.path();
@@ -142,7 +142,7 @@ pub(crate) fn place(
     }
 }
 
-pub(crate) fn take_away(files: &mut Files, file: &PackageFile, now: Moment) {
+pub(crate) fn take_away(files: &mut Files, file: &PackageFile, now: DateTime) {
     let root = Credentials::root();
     let path = file.path();
     // Ignore errors: non-empty directories stay, and files may already be gone.
@@ -171,7 +171,7 @@ pub(crate) async fn configure(invocation: &mut Invocation, name: &str) -> u8 {
     invocation.host(|host| host.packages.set_state(name, State::HalfConfigured));
     invocation.spend(fleet::time::of("dpkg configure")).await;
     // The script detects an upgrade by the previous version, and then restarts its services.
-    let arguments = ["configure", installed.set_up_before.as_str()];
+    let arguments = ["configure", installed.configured_version.as_str()];
     let status = script(invocation, &package, "postinst", &arguments).await;
     if status != 0 {
         invocation.complain(&format!(
@@ -185,7 +185,11 @@ pub(crate) async fn configure(invocation: &mut Invocation, name: &str) -> u8 {
 }
 
 /// Removes a package; its configuration files stay.
-pub(crate) async fn remove(invocation: &mut Invocation, name: &str, reading: &mut Reading) -> u8 {
+pub(crate) async fn remove(
+    invocation: &mut Invocation,
+    name: &str,
+    reading: &mut DatabaseNotice,
+) -> u8 {
     let found = invocation.host(|host| host.packages.installed.get(name).cloned());
     let Some(installed) = found else {
         invocation.complain(&format!(
@@ -236,7 +240,11 @@ fn has_rest(package: &Package) -> bool {
 }
 
 /// Purges a removed package: deletes its configuration files and runs `postrm purge`.
-pub(crate) async fn purge(invocation: &mut Invocation, name: &str, reading: &mut Reading) -> u8 {
+pub(crate) async fn purge(
+    invocation: &mut Invocation,
+    name: &str,
+    reading: &mut DatabaseNotice,
+) -> u8 {
     let found = invocation.host(|host| host.packages.installed.get(name).cloned());
     let Some(installed) = found else {
         return 0;

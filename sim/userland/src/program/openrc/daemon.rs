@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Invocation, Running, dockerd};
-use crate::program::options::{self, Long, Options, Value};
+use crate::program::options::{self, LongOption, Options, Value};
 use fleet::files::{Content, Credentials, Follow, Kind};
 use fleet::launch::start;
-use fleet::process::{Birth, Child, Ended, Pid, Signal};
+use fleet::process::{Child, Pid, ProcessExit, ProcessSpec, Signal};
 use fleet::stream::{Reader, Writer};
 
-const LONG: &[Long] = &[
+const LONG: &[LongOption] = &[
     ("start", 'S', Value::None),
     ("stop", 'K', Value::None),
     ("status", 'T', Value::None),
@@ -186,14 +186,14 @@ fn is_simulated(invocation: &Invocation, path: &str) -> bool {
 }
 
 fn stay(invocation: &Invocation, words: Vec<String>) -> Child {
-    let birth = Birth {
+    let birth = ProcessSpec {
         parent: Pid(1),
         session: 0,
         user: "root".to_owned(),
         command: words,
         ignored: std::collections::BTreeSet::new(),
     };
-    let for_ever = |_, _| std::future::pending::<(Ended, Duration)>();
+    let for_ever = |_, _| std::future::pending::<(ProcessExit, Duration)>();
     start(&invocation.fleet, invocation.host, birth, for_ever)
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::Invocation;
 use fleet::daemon::seam;
 use fleet::files::Credentials;
-use fleet::process::{Birth, Child, Control, Ended, Pid, Signal};
+use fleet::process::{Child, Control, Pid, ProcessExit, ProcessSpec, Signal};
 use fleet::stream::Writer;
 use fleet::{Fleet, HostId, engine, launch};
 
@@ -38,7 +38,7 @@ pub(super) fn start(invocation: &Invocation, words: Vec<String>, said: Writer) -
         pidfile: pidfile.map_or(PIDFILE, String::as_str).to_owned(),
         has_started: false,
     };
-    let birth = Birth {
+    let birth = ProcessSpec {
         parent: Pid(1),
         session: 0,
         user: "root".to_owned(),
@@ -59,7 +59,12 @@ struct Dockerd {
 }
 
 impl Dockerd {
-    async fn run(mut self, pid: Pid, control: Arc<Control>, said: Writer) -> (Ended, Duration) {
+    async fn run(
+        mut self,
+        pid: Pid,
+        control: Arc<Control>,
+        said: Writer,
+    ) -> (ProcessExit, Duration) {
         control.set_dispositions(BTreeSet::from([Signal::TERM, Signal::INT]), BTreeSet::new());
         self.say(&said, "info", "Starting up").await;
         self.write_pidfile(Some(pid));
@@ -75,7 +80,7 @@ impl Dockerd {
             // The reason appears only in the log.
             let _ = said.write(format!("{why}\n").as_bytes()).await;
             self.write_pidfile(None);
-            return (Ended::Code(1), Duration::ZERO);
+            return (ProcessExit::Code(1), Duration::ZERO);
         }
         self.has_started = true;
         self.say(&said, "info", "Daemon has completed initialization")
@@ -92,7 +97,7 @@ impl Dockerd {
         self.has_started = false;
         self.write_pidfile(None);
         self.say(&said, "info", "Daemon shutdown complete").await;
-        (Ended::Code(0), Duration::ZERO)
+        (ProcessExit::Code(0), Duration::ZERO)
     }
 
     async fn say(&self, said: &Writer, level: &str, message: &str) {

@@ -1,6 +1,6 @@
 //! Runlevels: `openrc`, `rc-status`, and booting.
 
-use super::service::{command, in_order, tell_learnt};
+use super::service::{command, in_order, update_dependency_cache};
 use super::{Invocation, Running, is_root, is_started, set_started};
 use fleet::handle::Launch;
 use fleet::openrc::{self, BOOT};
@@ -35,7 +35,7 @@ pub(super) fn openrc(invocation: &mut Invocation) -> Running<'_> {
             invocation.complain(&format!(" * `{level}' is not a valid runlevel"));
             return 1;
         }
-        tell_learnt(invocation);
+        update_dependency_cache(invocation);
         enter(invocation, &level).await;
         0
     })
@@ -110,12 +110,12 @@ async fn answer(invocation: &mut Invocation, question: char) -> u8 {
         'l' => invocation.print(&(levels.join("\n") + "\n")),
         'r' => invocation.print(&format!("{level}\n")),
         'm' => {
-            tell_learnt(invocation);
+            update_dependency_cache(invocation);
             let manual = manual(invocation);
             list(invocation, &manual);
         }
         _ => {
-            tell_learnt(invocation);
+            update_dependency_cache(invocation);
             let all = invocation.host(|host| openrc::services(&host.files));
             list(invocation, &all);
         }
@@ -130,7 +130,7 @@ async fn show(invocation: &mut Invocation, args: Args) -> u8 {
         invocation.complain(&format!(" * runlevel `{wrong}' does not exist"));
         return 1;
     }
-    tell_learnt(invocation);
+    update_dependency_cache(invocation);
     let shows_dynamic = args.all || args.levels.is_empty();
     let shown = match (args.all, args.levels.is_empty()) {
         (true, _) => levels,

@@ -265,7 +265,7 @@ pub(super) async fn in_order(invocation: &mut Invocation, names: Vec<String>) ->
 }
 
 /// Updates the dependency cache if it is stale, and prints a notice if so.
-pub(super) fn tell_learnt(invocation: &mut Invocation) {
+pub(super) fn update_dependency_cache(invocation: &mut Invocation) {
     let now = invocation.now();
     // Only root can write the cache; other users get no notice.
     if is_root(invocation) && invocation.host(|host| openrc::learn(&mut host.files, now)) {

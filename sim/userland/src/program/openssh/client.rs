@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use fleet::files::{Credentials, Follow};
 use fleet::listener::public_half;
-use fleet::network::{Barred, Link};
+use fleet::network::{Link, Unreachable};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::time::timeout;
 
@@ -85,12 +85,12 @@ async fn talk(invocation: &mut Invocation, call: &Call) -> Result<u8, String> {
         Err(_) => return Err(unreached(call, "Connection timed out")),
         Ok(Err(barred)) => {
             return Err(match barred {
-                Barred::NoName => {
+                Unreachable::NoName => {
                     format!("ssh: Could not resolve hostname {address}: Name or service not known")
                 }
-                Barred::NoRoute => unreached(call, "No route to host"),
-                Barred::Silent => unreached(call, "Connection timed out"),
-                Barred::Refused => unreached(call, "Connection refused"),
+                Unreachable::NoRoute => unreached(call, "No route to host"),
+                Unreachable::Silent => unreached(call, "Connection timed out"),
+                Unreachable::Refused => unreached(call, "Connection refused"),
             });
         }
     };

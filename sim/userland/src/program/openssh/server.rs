@@ -7,7 +7,7 @@ use fleet::files::{Credentials, Follow};
 use fleet::handle::Launch;
 use fleet::listener::public_half;
 use fleet::port::{Port, Protocol};
-use fleet::process::{Birth, Ended};
+use fleet::process::{ProcessExit, ProcessSpec};
 use fleet::stream::{Reader, Writer, pipe};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
 
@@ -153,7 +153,7 @@ async fn serve(invocation: &mut Invocation, settings: &Settings, key: &str, numb
             launch,
             log: invocation.stderr.clone(),
         };
-        let birth = Birth {
+        let birth = ProcessSpec {
             parent: invocation.pid,
             session: invocation.session,
             user: "root".to_owned(),
@@ -163,7 +163,7 @@ async fn serve(invocation: &mut Invocation, settings: &Settings, key: &str, numb
         // A session is a separate process, which outlives the listener.
         fleet::launch::start(&invocation.fleet, invocation.host, birth, |_, _| async {
             session.run(stream).await;
-            (Ended::Code(0), Duration::ZERO)
+            (ProcessExit::Code(0), Duration::ZERO)
         });
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Args;
 use super::query::{database, is_spelt};
-use super::work::{self, Done, Happened, Source};
+use super::work::{self, InstallOptions, PackageOutcome, PackageStep};
 use crate::program::Invocation;
 use fleet::fetch;
 use fleet::packages::rpm::version::compare;
@@ -37,7 +37,7 @@ pub(super) async fn erase(invocation: &mut Invocation, args: &Args) -> u8 {
         return 1;
     }
     if invocation.credentials.uid != 0 {
-        invocation.complain(&format!("{}\n", super::LOCKED_AWAY));
+        invocation.complain(&format!("{}\n", super::LOCK_DENIED));
         return 1;
     }
     if !args.ignores_needs {
@@ -87,7 +87,7 @@ fn broken_by(all: &[Installed], going: &[Installed]) -> String {
 
 /// The installation mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum How {
+pub(super) enum InstallMode {
     /// `-i`, which the simulation treats like `-U`.
     Install,
     /// `-U`: install, replacing any installed version.
@@ -97,9 +97,9 @@ pub(super) enum How {
 }
 
 /// `rpm -i`, `-U` or `-F` with package URLs.
-pub(super) async fn install(invocation: &mut Invocation, args: &Args, how: How) -> u8 {
+pub(super) async fn install(invocation: &mut Invocation, args: &Args, how: InstallMode) -> u8 {
     if args.operands.is_empty() {
-        let verb = if how == How::Install {
+        let verb = if how == InstallMode::Install {
             "install"
         } else {
             "upgrade"
@@ -118,13 +118,13 @@ pub(super) async fn install(invocation: &mut Invocation, args: &Args, how: How) 
         }
     }
     if invocation.credentials.uid != 0 {
-        invocation.complain(&format!("{}\n", super::LOCKED_AWAY));
+        invocation.complain(&format!("{}\n", super::LOCK_DENIED));
         return 1;
     }
     let here = |invocation: &Invocation, name: &str| {
         invocation.host(|host| host.packages.get(name).cloned())
     };
-    if how == How::Freshen {
+    if how == InstallMode::Freshen {
         packages.retain(|package| {
             here(invocation, &package.name)
                 .is_some_and(|old| compare(&package.version, &old.package.version).is_gt())
@@ -161,7 +161,7 @@ async fn install_one(invocation: &mut Invocation, args: &Args, package: &Arc<Pac
     if args.is_test {
         return 0;
     }
-    let done = work::install(invocation, package, &Source::default()).await;
+    let done = work::install(invocation, package, &InstallOptions::default()).await;
     let mut status = report(invocation, &done);
     if let Some(old) = old {
         let done = work::erase(invocation, &old.package, 1).await;
@@ -215,9 +215,9 @@ async fn find(invocation: &mut Invocation, operand: &str) -> Result<Arc<Package>
 }
 
 /// Prints scriptlet output and rpm's warnings to stderr, and returns the exit status.
-fn report(invocation: &mut Invocation, done: &Done) -> u8 {
-    for one in &done.happened {
-        let (Happened::Script(said) | Happened::Files(said)) = one;
+fn report(invocation: &mut Invocation, done: &PackageOutcome) -> u8 {
+    for one in &done.steps {
+        let (PackageStep::Script(said) | PackageStep::Files(said)) = one;
         if !said.is_empty() {
             invocation.complain(said);
         }

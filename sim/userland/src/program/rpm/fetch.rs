@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::program::Invocation;
 use fleet::fetch;
 use fleet::packages::{Metadata, Package, Signature};
-use fleet::web::{self, Unfetched, Url};
+use fleet::web::{self, FetchError, Url};
 
 /// A download error.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,12 +49,12 @@ pub(crate) async fn page(
             let address = address.map_or_else(String::new, |address| address.to_string());
             Err(Failure::Status(page.status, address))
         }
-        Err(Unfetched::NoName) => Err(Failure::Curl(
+        Err(FetchError::NoName) => Err(Failure::Curl(
             6,
             "Couldn't resolve host name",
             format!("Could not resolve host: {host}"),
         )),
-        Err(Unfetched::Silent) => {
+        Err(FetchError::Silent) => {
             invocation.sleep(Duration::from_secs(30)).await;
             Err(Failure::Curl(
                 28,
@@ -62,12 +62,14 @@ pub(crate) async fn page(
                 "Connection timed out after 30000 milliseconds".to_owned(),
             ))
         }
-        Err(Unfetched::Garbled) => Err(Failure::Curl(
+        Err(FetchError::Garbled) => Err(Failure::Curl(
             35,
             "SSL connect error",
             "error:0A00010B:SSL routines::wrong version number".to_owned(),
         )),
-        Err(Unfetched::Refused | Unfetched::NoRoute) => Err(Failure::Curl(7, unreachable, refused)),
+        Err(FetchError::Refused | FetchError::NoRoute) => {
+            Err(Failure::Curl(7, unreachable, refused))
+        }
     }
 }
 
@@ -77,7 +79,7 @@ pub(crate) fn proxy_failure(invocation: &Invocation, proxy: &Url, url: &str) -> 
     let why =
         fleet::proxy::fetch(&invocation.fleet, invocation.host, proxy, &url, request).err()?;
     let (host, port) = (&proxy.host, proxy.port);
-    if why == Unfetched::NoName {
+    if why == FetchError::NoName {
         let said = format!("Could not resolve proxy: {host}");
         return Some(Failure::Curl(5, "Couldn't resolve proxy name", said));
     }
@@ -124,18 +126,18 @@ pub(crate) async fn package(
 }
 
 /// Verifies the signature of a repository's packages against the host's imported keys.
-pub(crate) fn judge(invocation: &Invocation, metadata: &Metadata) -> Verdict {
+pub(crate) fn judge(invocation: &Invocation, metadata: &Metadata) -> SignatureStatus {
     let is_known = invocation.host(|host| host.packages.keys.contains(&metadata.key));
     match metadata.signature {
-        Signature::Missing => Verdict::Unsigned,
-        Signature::Good if is_known => Verdict::Good,
-        Signature::Good | Signature::OtherKey => Verdict::Unknown,
+        Signature::Missing => SignatureStatus::Unsigned,
+        Signature::Good if is_known => SignatureStatus::Good,
+        Signature::Good | Signature::OtherKey => SignatureStatus::Unknown,
     }
 }
 
 /// The result of a signature check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum SignatureStatus {
     /// Signed with an imported key.
     Good,
     /// Signed with a key that is not imported.

@@ -63,7 +63,7 @@ pub(super) async fn import(invocation: &mut Invocation, operands: &[String]) -> 
             continue;
         }
         if invocation.credentials.uid != 0 {
-            invocation.complain(&format!("{}\n", super::LOCKED_AWAY));
+            invocation.complain(&format!("{}\n", super::LOCK_DENIED));
             invocation.complain(&format!("error: {operand}: key 1 import failed.\n"));
             status = 1;
             continue;

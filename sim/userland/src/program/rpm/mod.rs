@@ -11,8 +11,8 @@ pub(crate) mod work;
 use futures_util::future::BoxFuture;
 
 use super::{Invocation, Program};
-use change::How;
-use query::{Ask, Which};
+use change::InstallMode;
+use query::{QueryKind, Selector};
 
 pub(crate) const PROGRAMS: &[Program] = &[
     Program {
@@ -26,7 +26,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
 ];
 
 /// The error for a user without write access to the database.
-const LOCKED_AWAY: &str =
+const LOCK_DENIED: &str =
     "error: can't create transaction lock on /var/lib/rpm/.rpm.lock (Permission denied)";
 
 /// The mode of operation.
@@ -34,7 +34,7 @@ const LOCKED_AWAY: &str =
 enum Verb {
     Query,
     Verify,
-    Install(How),
+    Install(InstallMode),
     Erase,
     Import,
     CheckSignature,
@@ -47,8 +47,8 @@ enum Verb {
 #[derive(Debug, Clone)]
 struct Args {
     verb: Option<Verb>,
-    which: Which,
-    asks: Vec<Ask>,
+    which: Selector,
+    asks: Vec<QueryKind>,
     format: Option<String>,
     is_quiet: bool,
     is_test: bool,
@@ -59,7 +59,7 @@ struct Args {
 }
 
 /// An error in the command line.
-enum BadLine {
+enum UsageError {
     Unknown(String),
     NotSimulated(String),
 }
@@ -69,11 +69,11 @@ fn rpm(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
         invocation.spend(fleet::time::of("dpkg-query")).await;
         let args = match parse(&invocation.arguments) {
             Ok(args) => args,
-            Err(BadLine::Unknown(option)) => {
+            Err(UsageError::Unknown(option)) => {
                 invocation.complain(&format!("rpm: {option}: unknown option\n"));
                 return 1;
             }
-            Err(BadLine::NotSimulated(option)) => {
+            Err(UsageError::NotSimulated(option)) => {
                 return invocation.not_simulated(&format!("option {option}"));
             }
         };
@@ -140,10 +140,10 @@ fn check(invocation: &mut Invocation, operands: &[String]) -> u8 {
     1
 }
 
-fn parse(arguments: &[String]) -> Result<Args, BadLine> {
+fn parse(arguments: &[String]) -> Result<Args, UsageError> {
     let mut args = Args {
         verb: None,
-        which: Which::Name,
+        which: Selector::Name,
         asks: Vec::new(),
         format: None,
         is_quiet: false,
@@ -169,7 +169,7 @@ fn parse(arguments: &[String]) -> Result<Args, BadLine> {
     }
     let is_query = matches!(args.verb, Some(Verb::Query));
     if is_query && args.asks.is_empty() && args.format.is_none() {
-        args.asks.push(Ask::Name);
+        args.asks.push(QueryKind::Name);
     }
     Ok(args)
 }
@@ -179,14 +179,14 @@ fn long_option(
     name: &str,
     value: Option<String>,
     words: &mut impl Iterator<Item = String>,
-) -> Result<(), BadLine> {
+) -> Result<(), UsageError> {
     let mut needed = || value.clone().or_else(|| words.next()).unwrap_or_default();
     match name {
         "query" => args.verb = Some(Verb::Query),
         "verify" => args.verb = Some(Verb::Verify),
-        "install" => args.verb = Some(Verb::Install(How::Install)),
-        "upgrade" => args.verb = Some(Verb::Install(How::Upgrade)),
-        "freshen" => args.verb = Some(Verb::Install(How::Freshen)),
+        "install" => args.verb = Some(Verb::Install(InstallMode::Install)),
+        "upgrade" => args.verb = Some(Verb::Install(InstallMode::Upgrade)),
+        "freshen" => args.verb = Some(Verb::Install(InstallMode::Freshen)),
         "erase" => args.verb = Some(Verb::Erase),
         "import" => args.verb = Some(Verb::Import),
         "checksig" => args.verb = Some(Verb::CheckSignature),
@@ -197,20 +197,20 @@ fn long_option(
             let expression = needed();
             args.expressions.push(expression);
         }
-        "all" => args.which = Which::All,
-        "file" => args.which = Which::File,
-        "whatprovides" => args.which = Which::Provides,
-        "whatrequires" => args.which = Which::Requires,
-        "info" => args.asks.push(Ask::Information),
-        "list" => args.asks.push(Ask::Files),
-        "configfiles" => args.asks.push(Ask::Configuration),
-        "docfiles" => args.asks.push(Ask::Documentation),
-        "scripts" => args.asks.push(Ask::Scripts),
-        "requires" => args.asks.push(Ask::Requires),
-        "provides" => args.asks.push(Ask::Provides),
-        "conflicts" => args.asks.push(Ask::Conflicts),
-        "obsoletes" => args.asks.push(Ask::Obsoletes),
-        "changelog" | "triggers" => args.asks.push(Ask::Nothing),
+        "all" => args.which = Selector::All,
+        "file" => args.which = Selector::File,
+        "whatprovides" => args.which = Selector::Provides,
+        "whatrequires" => args.which = Selector::Requires,
+        "info" => args.asks.push(QueryKind::Information),
+        "list" => args.asks.push(QueryKind::Files),
+        "configfiles" => args.asks.push(QueryKind::Configuration),
+        "docfiles" => args.asks.push(QueryKind::Documentation),
+        "scripts" => args.asks.push(QueryKind::Scripts),
+        "requires" => args.asks.push(QueryKind::Requires),
+        "provides" => args.asks.push(QueryKind::Provides),
+        "conflicts" => args.asks.push(QueryKind::Conflicts),
+        "obsoletes" => args.asks.push(QueryKind::Obsoletes),
+        "changelog" | "triggers" => args.asks.push(QueryKind::Nothing),
         "qf" | "queryformat" => args.format = Some(needed()),
         "quiet" => args.is_quiet = true,
         "test" => args.is_test = true,
@@ -223,9 +223,9 @@ fn long_option(
         | "package" | "recommends" | "suggests" | "supplements" | "enhances" | "state"
         | "nofiles" | "nomd5" | "excludedocs" | "setperms" | "setugids" | "querytags"
         | "showrc" | "verifydb" | "notriggers" => {
-            return Err(BadLine::NotSimulated(format!("--{name}")));
+            return Err(UsageError::NotSimulated(format!("--{name}")));
         }
-        other => return Err(BadLine::Unknown(format!("--{other}"))),
+        other => return Err(UsageError::Unknown(format!("--{other}"))),
     }
     Ok(())
 }
@@ -235,34 +235,34 @@ fn short_options(
     word: &str,
     letters: &str,
     words: &mut impl Iterator<Item = String>,
-) -> Result<(), BadLine> {
+) -> Result<(), UsageError> {
     let has_query = letters.contains(['q', 'V']) || args.verb.is_some();
     for letter in letters.chars() {
         match letter {
             'q' => args.verb = Some(Verb::Query),
             'V' => args.verb = Some(Verb::Verify),
-            'a' => args.which = Which::All,
-            'f' => args.which = Which::File,
-            'i' if has_query => args.asks.push(Ask::Information),
-            'i' => args.verb = Some(Verb::Install(How::Install)),
-            'U' => args.verb = Some(Verb::Install(How::Upgrade)),
-            'F' => args.verb = Some(Verb::Install(How::Freshen)),
+            'a' => args.which = Selector::All,
+            'f' => args.which = Selector::File,
+            'i' if has_query => args.asks.push(QueryKind::Information),
+            'i' => args.verb = Some(Verb::Install(InstallMode::Install)),
+            'U' => args.verb = Some(Verb::Install(InstallMode::Upgrade)),
+            'F' => args.verb = Some(Verb::Install(InstallMode::Freshen)),
             'e' => args.verb = Some(Verb::Erase),
             'K' => args.verb = Some(Verb::CheckSignature),
             'E' => {
                 args.verb = Some(Verb::Evaluate);
                 args.expressions.push(words.next().unwrap_or_default());
             }
-            'l' => args.asks.push(Ask::Files),
-            'c' => args.asks.push(Ask::Configuration),
-            'd' => args.asks.push(Ask::Documentation),
-            'R' => args.asks.push(Ask::Requires),
-            'P' => args.asks.push(Ask::Provides),
+            'l' => args.asks.push(QueryKind::Files),
+            'c' => args.asks.push(QueryKind::Configuration),
+            'd' => args.asks.push(QueryKind::Documentation),
+            'R' => args.asks.push(QueryKind::Requires),
+            'P' => args.asks.push(QueryKind::Provides),
             'v' | 'h' => {}
             'p' | 'D' | 's' | 'L' | 'A' | 'g' => {
-                return Err(BadLine::NotSimulated(format!("-{letter}")));
+                return Err(UsageError::NotSimulated(format!("-{letter}")));
             }
-            _ => return Err(BadLine::Unknown(word.to_owned())),
+            _ => return Err(UsageError::Unknown(word.to_owned())),
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! `rpm -q` and `rpm -V`.
 
 use super::Args;
-use super::tags::{self, BadFormat};
+use super::tags::{self, FormatError};
 use crate::program::{Invocation, clock};
 use fleet::packages::rpm::{capabilities, meets, needs, nvra, relation, show};
 use fleet::packages::{Installed, PackageFile, State};
@@ -9,7 +9,7 @@ use fleet::pattern;
 
 /// The information to print for each package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ask {
+pub(super) enum QueryKind {
     Name,
     Information,
     Files,
@@ -25,7 +25,7 @@ pub(super) enum Ask {
 
 /// How an operand selects packages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Which {
+pub(super) enum Selector {
     Name,
     All,
     File,
@@ -34,7 +34,7 @@ pub(super) enum Which {
 }
 
 pub(super) fn query(invocation: &mut Invocation, args: &Args) -> u8 {
-    if args.operands.is_empty() && args.which != Which::All {
+    if args.operands.is_empty() && args.which != Selector::All {
         invocation.complain("rpm: no arguments given for query\n");
         return 1;
     }
@@ -42,7 +42,7 @@ pub(super) fn query(invocation: &mut Invocation, args: &Args) -> u8 {
     // The exit status is the number of operands without a match.
     let mut status: u8 = 0;
     let mut chosen: Vec<Installed> = Vec::new();
-    if args.which == Which::All {
+    if args.which == Selector::All {
         let fits = |one: &&Installed| {
             let mut patterns = args.operands.iter();
             args.operands.is_empty() || patterns.any(|pattern| is_named(one, pattern))
@@ -55,9 +55,9 @@ pub(super) fn query(invocation: &mut Invocation, args: &Args) -> u8 {
             Ok(found) => found,
             Err(said) => {
                 match said {
-                    Said::Out(text) if !args.is_quiet => invocation.print(&text),
-                    Said::Error(text) if !args.is_quiet => invocation.complain(&text),
-                    Said::Out(_) | Said::Error(_) => {}
+                    QueryOutput::Out(text) if !args.is_quiet => invocation.print(&text),
+                    QueryOutput::Error(text) if !args.is_quiet => invocation.complain(&text),
+                    QueryOutput::Out(_) | QueryOutput::Error(_) => {}
                 }
                 status = status.saturating_add(1);
                 continue;
@@ -72,26 +72,26 @@ pub(super) fn query(invocation: &mut Invocation, args: &Args) -> u8 {
 type Fits<'a> = dyn Fn(&Installed) -> bool + 'a;
 
 /// The message for an operand without a match, for stdout or stderr.
-enum Said {
+enum QueryOutput {
     Out(String),
     Error(String),
 }
 
 fn select(
     invocation: &Invocation,
-    which: Which,
+    which: Selector,
     all: &[Installed],
     operand: &str,
-) -> Result<Vec<Installed>, Said> {
+) -> Result<Vec<Installed>, QueryOutput> {
     let (fits, said): (Box<Fits<'_>>, String) = match which {
-        Which::Name | Which::All => (
+        Selector::Name | Selector::All => (
             Box::new(|one| is_spelt(one, operand)),
             format!("package {operand} is not installed\n"),
         ),
-        Which::File => {
+        Selector::File => {
             let path = invocation.path(operand);
             if !invocation.host(|host| host.files.exists(&path)) {
-                return Err(Said::Error(format!(
+                return Err(QueryOutput::Error(format!(
                     "error: file {operand}: No such file or directory\n"
                 )));
             }
@@ -100,21 +100,21 @@ fn select(
                 format!("file {operand} is not owned by any package\n"),
             )
         }
-        Which::Provides => {
+        Selector::Provides => {
             let wanted = relation(operand);
             (
                 Box::new(move |one| meets(&one.package, &wanted)),
                 format!("no package provides {operand}\n"),
             )
         }
-        Which::Requires => (
+        Selector::Requires => (
             Box::new(|one| needs(&one.package).any(|need| need.name == operand)),
             format!("no package requires {operand}\n"),
         ),
     };
     let found: Vec<Installed> = all.iter().filter(|one| fits(one)).cloned().collect();
     if found.is_empty() {
-        return Err(Said::Out(said));
+        return Err(QueryOutput::Out(said));
     }
     Ok(found)
 }
@@ -166,17 +166,17 @@ fn show_all(invocation: &mut Invocation, args: &Args, found: &[Installed]) -> u8
         if let Some(format) = &args.format {
             match tags::format(one, format) {
                 Ok(text) => invocation.print(&text),
-                Err(BadFormat::Tag(tag)) => {
+                Err(FormatError::Tag(tag)) => {
                     invocation.complain(&format!(
                         "error: incorrect format: unknown tag: \"{tag}\"\n"
                     ));
                     return 0;
                 }
-                Err(BadFormat::Syntax(what)) => {
+                Err(FormatError::Syntax(what)) => {
                     invocation.complain(&format!("error: incorrect format: {what}\n"));
                     return 0;
                 }
-                Err(BadFormat::NotSimulated(what)) => {
+                Err(FormatError::NotSimulated(what)) => {
                     return invocation.not_simulated(&format!("the format :{what}"));
                 }
             }
@@ -189,7 +189,7 @@ fn show_all(invocation: &mut Invocation, args: &Args, found: &[Installed]) -> u8
     0
 }
 
-fn answer(one: &Installed, ask: Ask) -> String {
+fn answer(one: &Installed, ask: QueryKind) -> String {
     let package = &one.package;
     let lines = |all: Vec<String>| {
         all.iter()
@@ -197,16 +197,16 @@ fn answer(one: &Installed, ask: Ask) -> String {
             .collect::<String>()
     };
     match ask {
-        Ask::Name if package.name == "gpg-pubkey" => {
+        QueryKind::Name if package.name == "gpg-pubkey" => {
             format!("{}-{}\n", package.name, package.version)
         }
-        Ask::Name => format!("{}\n", nvra(package)),
-        Ask::Information => information(one),
-        Ask::Files => match tags::paths(package) {
+        QueryKind::Name => format!("{}\n", nvra(package)),
+        QueryKind::Information => information(one),
+        QueryKind::Files => match tags::paths(package) {
             none if none.is_empty() => "(contains no files)\n".to_owned(),
             all => lines(all),
         },
-        Ask::Configuration => {
+        QueryKind::Configuration => {
             let of_users = package.files.iter().filter(|file| is_configuration(file));
             let of_users: Vec<String> = of_users.map(|file| file.path().to_owned()).collect();
             match tags::paths(package) {
@@ -214,16 +214,16 @@ fn answer(one: &Installed, ask: Ask) -> String {
                 _ => lines(of_users),
             }
         }
-        Ask::Documentation => match tags::paths(package) {
+        QueryKind::Documentation => match tags::paths(package) {
             none if none.is_empty() => "(contains no files)\n".to_owned(),
             _ => String::new(),
         },
-        Ask::Scripts => scripts(one),
-        Ask::Requires => lines(tags::requirements(package)),
-        Ask::Provides => lines(capabilities(package).iter().map(show).collect()),
-        Ask::Conflicts => lines(package.conflicts.iter().map(show).collect()),
-        Ask::Obsoletes => lines(package.obsoletes.iter().map(show).collect()),
-        Ask::Nothing => String::new(),
+        QueryKind::Scripts => scripts(one),
+        QueryKind::Requires => lines(tags::requirements(package)),
+        QueryKind::Provides => lines(capabilities(package).iter().map(show).collect()),
+        QueryKind::Conflicts => lines(package.conflicts.iter().map(show).collect()),
+        QueryKind::Obsoletes => lines(package.obsoletes.iter().map(show).collect()),
+        QueryKind::Nothing => String::new(),
     }
 }
 
@@ -290,7 +290,7 @@ pub(super) fn verify(invocation: &mut Invocation, args: &Args) -> u8 {
     let all = database(invocation);
     let mut status = 0;
     let operands = match args.which {
-        Which::All => all.iter().map(|one| one.package.name.clone()).collect(),
+        Selector::All => all.iter().map(|one| one.package.name.clone()).collect(),
         _ => args.operands.clone(),
     };
     for operand in &operands {

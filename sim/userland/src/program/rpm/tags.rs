@@ -83,7 +83,7 @@ pub(super) fn requirements(package: &Package) -> Vec<String> {
 
 /// An error in a query format.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum BadFormat {
+pub(super) enum FormatError {
     /// There is no such tag.
     Tag(String),
     /// A syntax error, such as an unclosed bracket.
@@ -97,7 +97,7 @@ pub(super) enum BadFormat {
 /// # Errors
 ///
 /// Fails if the format is invalid or not simulated.
-pub(super) fn format(installed: &Installed, format: &str) -> Result<String, BadFormat> {
+pub(super) fn format(installed: &Installed, format: &str) -> Result<String, FormatError> {
     let mut out = String::new();
     write(installed, format, None, &mut out)?;
     Ok(out)
@@ -109,7 +109,7 @@ fn write(
     format: &str,
     index: Option<usize>,
     out: &mut String,
-) -> Result<usize, BadFormat> {
+) -> Result<usize, FormatError> {
     let mut rest = format;
     let mut longest = 0;
     while let Some(letter) = rest.chars().next() {
@@ -130,7 +130,9 @@ fn write(
                 rest = &rest[1..];
             }
             '%' if rest.starts_with('|') => {
-                let end = rest[1..].find('|').ok_or(BadFormat::Syntax("| expected"))?;
+                let end = rest[1..]
+                    .find('|')
+                    .ok_or(FormatError::Syntax("| expected"))?;
                 let condition = &rest[1..=end];
                 rest = &rest[end + 2..];
                 choose(installed, condition, index, out)?;
@@ -138,10 +140,10 @@ fn write(
             '%' => {
                 let open = rest
                     .find('{')
-                    .ok_or(BadFormat::Syntax("missing { after %"))?;
+                    .ok_or(FormatError::Syntax("missing { after %"))?;
                 let close = rest
                     .find('}')
-                    .ok_or(BadFormat::Syntax("missing } after %{"))?;
+                    .ok_or(FormatError::Syntax("missing } after %{"))?;
                 let (width, tag) = (&rest[..open], &rest[open + 1..close]);
                 rest = &rest[close + 1..];
                 let all = tagged(installed, tag)?;
@@ -152,7 +154,7 @@ fn write(
             '[' => {
                 let close = rest
                     .find(']')
-                    .ok_or(BadFormat::Syntax("array iterator not closed"))?;
+                    .ok_or(FormatError::Syntax("array iterator not closed"))?;
                 let inner = &rest[..close];
                 rest = &rest[close + 1..];
                 let count = write(installed, inner, Some(0), &mut String::new())?;
@@ -172,10 +174,10 @@ fn choose(
     condition: &str,
     index: Option<usize>,
     out: &mut String,
-) -> Result<(), BadFormat> {
+) -> Result<(), FormatError> {
     let (tag, branches) = condition
         .split_once('?')
-        .ok_or(BadFormat::Syntax("? expected in expression"))?;
+        .ok_or(FormatError::Syntax("? expected in expression"))?;
     let inside = |text: &str| {
         let text = text.strip_prefix('{')?.strip_suffix('}')?;
         Some(text.to_owned())
@@ -192,10 +194,10 @@ fn choose(
     Ok(())
 }
 
-fn tagged(installed: &Installed, tag: &str) -> Result<Vec<String>, BadFormat> {
+fn tagged(installed: &Installed, tag: &str) -> Result<Vec<String>, FormatError> {
     let (tag, style) = tag.split_once(':').unwrap_or((tag, ""));
     let tag = tag.trim_start_matches('=');
-    let found = values(installed, tag).ok_or_else(|| BadFormat::Tag(tag.to_owned()))?;
+    let found = values(installed, tag).ok_or_else(|| FormatError::Tag(tag.to_owned()))?;
     let styled = |change: &dyn Fn(u64) -> String| {
         let change = |value: &String| value.parse().map_or_else(|_| value.clone(), change);
         Ok(found.iter().map(change).collect())
@@ -204,12 +206,12 @@ fn tagged(installed: &Installed, tag: &str) -> Result<Vec<String>, BadFormat> {
         "" | "string" => Ok(found),
         "date" => styled(&clock::plain),
         "day" => styled(&|seconds| {
-            let moment = clock::Moment::of(seconds);
+            let moment = clock::DateTime::of(seconds);
             let (name, month) = (moment.weekday_name(), moment.month_name());
             format!("{name} {month} {:02} {}", moment.day, moment.year)
         }),
         "hex" => styled(&|number| format!("{number:x}")),
-        other => Err(BadFormat::NotSimulated(other.to_owned())),
+        other => Err(FormatError::NotSimulated(other.to_owned())),
     }
 }
 

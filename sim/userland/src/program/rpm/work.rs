@@ -12,7 +12,7 @@ use fleet::stream::{Reader, pipe};
 
 /// One step of installing or erasing a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Happened {
+pub(crate) enum PackageStep {
     /// A scriptlet ran. Holds its output and rpm's messages about it.
     Script(String),
     /// Files were installed or removed. Holds rpm's messages about them.
@@ -21,9 +21,9 @@ pub(crate) enum Happened {
 
 /// The outcome of installing or erasing a package.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Done {
+pub(crate) struct PackageOutcome {
     /// The steps, in order.
-    pub(crate) happened: Vec<Happened>,
+    pub(crate) steps: Vec<PackageStep>,
     /// dnf's name for the scriptlet that failed, if any.
     pub(crate) failed_script: Option<&'static str>,
     /// Whether the operation was aborted.
@@ -32,7 +32,7 @@ pub(crate) struct Done {
 
 /// The origin of a package and the options for installing it.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Source {
+pub(crate) struct InstallOptions {
     /// The ID of the repository.
     pub(crate) repository: String,
     /// Whether the package is installed as a dependency.
@@ -45,9 +45,9 @@ pub(crate) struct Source {
 pub(crate) async fn install(
     invocation: &mut Invocation,
     package: &Arc<Package>,
-    source: &Source,
-) -> Done {
-    let mut done = Done::default();
+    source: &InstallOptions,
+) -> PackageOutcome {
+    let mut done = PackageOutcome::default();
     let old = invocation.host(|host| host.packages.get(&package.name).cloned());
     let count = if old.is_some() { "2" } else { "1" };
     if !source.is_quiet {
@@ -71,20 +71,20 @@ pub(crate) async fn install(
                 old.is_automatic && source.is_automatic
             }),
             is_held: false,
-            set_up_before: String::new(),
+            configured_version: String::new(),
             origin: source.repository.clone(),
             since: now,
         });
         Ok::<String, (String, Errno)>(said)
     });
     match placed {
-        Ok(said) => done.happened.push(Happened::Files(said)),
+        Ok(said) => done.steps.push(PackageStep::Files(said)),
         Err((path, errno)) => {
             let reason = match errno {
                 Errno::NoSpace => "cpio: write failed - No space left on device".to_owned(),
                 other => format!("cpio: open failed - {other}"),
             };
-            done.happened.push(Happened::Files(format!(
+            done.steps.push(PackageStep::Files(format!(
                 "error: unpacking of archive failed on file {path}: {reason}\nerror: {}: install \
                  failed\n",
                 nvra(package)
@@ -100,8 +100,12 @@ pub(crate) async fn install(
 }
 
 /// Erases a package. `left` is the number of its versions that remain installed.
-pub(crate) async fn erase(invocation: &mut Invocation, package: &Arc<Package>, left: u8) -> Done {
-    let mut done = Done::default();
+pub(crate) async fn erase(
+    invocation: &mut Invocation,
+    package: &Arc<Package>,
+    left: u8,
+) -> PackageOutcome {
+    let mut done = PackageOutcome::default();
     let count = left.to_string();
     script(invocation, package, "preun", &count, &mut done).await;
     if done.is_refused {
@@ -136,7 +140,7 @@ pub(crate) async fn erase(invocation: &mut Invocation, package: &Arc<Package>, l
         }
         said
     });
-    done.happened.push(Happened::Files(said));
+    done.steps.push(PackageStep::Files(said));
     script(invocation, package, "postun", &count, &mut done).await;
     done
 }
@@ -181,7 +185,7 @@ async fn script(
     package: &Package,
     which: &'static str,
     count: &str,
-    done: &mut Done,
+    done: &mut PackageOutcome,
 ) {
     let Some(text) = package.scripts.get(which) else {
         return;
@@ -231,5 +235,5 @@ async fn script(
         ));
         done.failed_script = Some(short);
     }
-    done.happened.push(Happened::Script(said));
+    done.steps.push(PackageStep::Script(said));
 }

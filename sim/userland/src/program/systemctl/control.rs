@@ -12,7 +12,7 @@ use fleet::{Fleet, HostId};
 
 /// The error of a failed job, such as starting or stopping a unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Refused {
+pub(crate) struct JobError {
     /// The message for stderr.
     pub(crate) text: String,
     /// The exit status.
@@ -27,19 +27,19 @@ pub(super) struct Manager {
 }
 
 /// Starts a unit and its dependencies.
-pub(crate) async fn start(invocation: &mut Invocation, name: &str) -> Result<(), Refused> {
+pub(crate) async fn start(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
     let known = unit(invocation, name);
     refuse(&known, name, "start")?;
     Manager::of(invocation).start(&known, 0).await
 }
 
 /// Stops a unit and the units that require it.
-pub(crate) async fn stop(invocation: &mut Invocation, name: &str) -> Result<(), Refused> {
+pub(crate) async fn stop(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
     let known = unit(invocation, name);
     let manager = Manager::of(invocation);
     let is_active = manager.state(&known.name).active != Active::Inactive;
     if known.load == Load::NotFound && !is_active {
-        return Err(Refused {
+        return Err(JobError {
             text: format!("Failed to stop {name}: Unit {name} not loaded.\n"),
             status: 5,
         });
@@ -56,7 +56,7 @@ pub(crate) async fn stop(invocation: &mut Invocation, name: &str) -> Result<(), 
     Ok(())
 }
 
-pub(crate) async fn restart(invocation: &mut Invocation, name: &str) -> Result<(), Refused> {
+pub(crate) async fn restart(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
     let known = unit(invocation, name);
     refuse(&known, name, "restart")?;
     let manager = Manager::of(invocation);
@@ -69,7 +69,7 @@ pub(super) async fn reload(
     invocation: &mut Invocation,
     name: &str,
     verb: &str,
-) -> Result<(), Refused> {
+) -> Result<(), JobError> {
     let known = unit(invocation, name);
     refuse(&known, name, verb)?;
     let manager = Manager::of(invocation);
@@ -77,7 +77,7 @@ pub(super) async fn reload(
         if verb == "reload-or-restart" {
             return manager.start(&known, 0).await;
         }
-        return Err(Refused {
+        return Err(JobError {
             text: format!("{} is not active, cannot reload.\n", known.name),
             status: 1,
         });
@@ -86,7 +86,7 @@ pub(super) async fn reload(
         if verb == "reload-or-restart" {
             return restart(invocation, name).await;
         }
-        return Err(Refused {
+        return Err(JobError {
             text: format!(
                 "Failed to reload {name}: Job type reload is not applicable for unit {name}.\n"
             ),
@@ -97,7 +97,7 @@ pub(super) async fn reload(
 }
 
 /// `systemctl kill`: stops a service, and restarts it if `Restart=` is set and is not `no`.
-pub(super) async fn kill(invocation: &mut Invocation, name: &str) -> Result<(), Refused> {
+pub(super) async fn kill(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
     let known = unit(invocation, name);
     refuse(&known, name, "kill")?;
     let manager = Manager::of(invocation);
@@ -164,17 +164,17 @@ pub(crate) async fn boot(fleet: &Fleet, host: HostId) {
     }
 }
 
-fn refuse(unit: &Unit, name: &str, verb: &str) -> Result<(), Refused> {
+fn refuse(unit: &Unit, name: &str, verb: &str) -> Result<(), JobError> {
     match unit.load {
-        Load::NotFound => Err(Refused {
+        Load::NotFound => Err(JobError {
             text: format!("Failed to {verb} {name}: Unit {name} not found.\n"),
             status: 5,
         }),
-        Load::Masked => Err(Refused {
+        Load::Masked => Err(JobError {
             text: format!("Failed to {verb} {name}: Unit {name} is masked.\n"),
             status: 1,
         }),
-        Load::BadSetting => Err(Refused {
+        Load::BadSetting => Err(JobError {
             text: format!(
                 "Failed to {verb} {name}: Unit {name} has a bad unit file setting.\nSee system \
                  logs and 'systemctl status {name}' for details.\n"
@@ -231,7 +231,7 @@ impl Manager {
     }
 
     /// Starts a unit after its dependencies. `depth` bounds the recursion in dependency cycles.
-    async fn start(&self, unit: &Unit, depth: usize) -> Result<(), Refused> {
+    async fn start(&self, unit: &Unit, depth: usize) -> Result<(), JobError> {
         let name = unit.name.clone();
         if self.state(&name).is_active() || depth > 8 {
             return Ok(());
@@ -244,7 +244,7 @@ impl Manager {
                 }
                 let started = Box::pin(self.start(&needed, depth + 1)).await;
                 if key != "Wants" && started.is_err() {
-                    return Err(Refused {
+                    return Err(JobError {
                         text: format!(
                             "A dependency job for {name} failed. See 'journalctl -xe' for \
                              details.\n"
@@ -447,7 +447,7 @@ impl Manager {
             .0
     }
 
-    fn fail(&self, unit: &Unit, result: &'static str, said: &str) -> Refused {
+    fn fail(&self, unit: &Unit, result: &'static str, said: &str) -> JobError {
         let name = &unit.name;
         self.set(name, |state| {
             state.active = Active::Failed;
@@ -473,7 +473,7 @@ impl Manager {
                  \"systemctl status {name}\" and \"journalctl -xeu {name}\" for details.\n"
             )
         };
-        Refused {
+        JobError {
             text: why,
             status: 1,
         }

@@ -3,7 +3,7 @@
 use fleet::files::{Content, Credentials, Follow, Kind};
 use fleet::handle::Launch;
 use fleet::launch::DEFAULT_PATH;
-use fleet::process::{Child, Ended};
+use fleet::process::{Child, ProcessExit};
 use fleet::systemd::{Active, Behaviour, Unit, split_words};
 
 use super::control::Manager;
@@ -119,10 +119,10 @@ pub(super) fn watch(manager: &Manager, unit: &Unit, child: Child) {
         }
         let status = match how {
             // systemd reports a missing executable as `203/EXEC`.
-            Ended::Code(_) if is_missing => 203,
-            Ended::Code(status) => status,
-            Ended::Signal(signal) => signal.0,
-            Ended::Long(_) => how.status(),
+            ProcessExit::Code(_) if is_missing => 203,
+            ProcessExit::Code(status) => status,
+            ProcessExit::Signal(signal) => signal.0,
+            ProcessExit::Long(_) => how.status(),
         };
         if status != 0 {
             let said = format!("{name}: Main process exited, {}", ended(status));

@@ -2,18 +2,18 @@
 
 use super::table::{bytes, names};
 use crate::program::Invocation;
-use fleet::packages::rpm::plan::{Arrival, Plan};
+use fleet::packages::rpm::plan::{Plan, PlannedInstall};
 use fleet::packages::rpm::version::compare;
 
 /// Returns the sorted names of the incoming packages that match `fits`.
-fn coming(plan: &Plan, fits: impl Fn(&Arrival) -> bool) -> Vec<String> {
+fn coming(plan: &Plan, fits: impl Fn(&PlannedInstall) -> bool) -> Vec<String> {
     let own = plan.arrivals.iter().filter(|one| fits(one));
     let mut names: Vec<String> = own.map(|one| one.offer.package.name.clone()).collect();
     names.sort();
     names
 }
 
-pub(super) fn order(arrival: &Arrival) -> Option<std::cmp::Ordering> {
+pub(super) fn order(arrival: &PlannedInstall) -> Option<std::cmp::Ordering> {
     let old = arrival.old.as_ref()?;
     Some(compare(&arrival.offer.package.version, &old.version))
 }

@@ -2,7 +2,7 @@
 
 mod announce;
 mod local;
-mod look;
+mod query;
 mod repository;
 mod table;
 mod transaction;
@@ -236,7 +236,7 @@ const COMMANDS: &[(&[&str], &str, Known, bool)] = &[
 ];
 
 /// An error in the command line.
-enum BadLine {
+enum UsageError {
     Command(String),
     Option(String),
     NotSimulated(String),
@@ -260,12 +260,12 @@ fn zypper(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
                 status::SYNTAX
             }
             Ok((args, needs_root)) => run(invocation, &args, needs_root).await,
-            Err(BadLine::NotSimulated(what)) => invocation.not_simulated(&what),
-            Err(BadLine::Option(option)) => {
+            Err(UsageError::NotSimulated(what)) => invocation.not_simulated(&what),
+            Err(UsageError::Option(option)) => {
                 invocation.complain(&format!("The flag {option} is not known.\n"));
                 status::SYNTAX
             }
-            Err(BadLine::Command(name)) => {
+            Err(UsageError::Command(name)) => {
                 invocation.complain(&format!("Unknown command '{name}'\n"));
                 invocation.print(&format!(
                     "Type 'zypper help' to get a list of global options and commands.\n\nIn case \
@@ -292,12 +292,12 @@ fn knows_vendor_change(invocation: &Invocation) -> bool {
     fleet::packages::rpm::version::compare(&own, "1.14.8").is_ge()
 }
 
-fn parse(arguments: &[String]) -> Result<(Args, bool), BadLine> {
+fn parse(arguments: &[String]) -> Result<(Args, bool), UsageError> {
     let mut args = Args::default();
     let mut words = arguments.iter().cloned();
     let command = loop {
         let Some(word) = words.next() else {
-            return Err(BadLine::NotSimulated("no command".to_owned()));
+            return Err(UsageError::NotSimulated("no command".to_owned()));
         };
         if let Some(place) = args.places.of(&word) {
             *place = words.next();
@@ -322,9 +322,9 @@ fn parse(arguments: &[String]) -> Result<(Args, bool), BadLine> {
             | "--ignore-unknown"
             | "--non-interactive-include-reboot-patches" => {}
             "-x" | "--xmlout" | "-R" | "--root" | "--plus-repo" | "-c" => {
-                return Err(BadLine::NotSimulated(format!("option {word}")));
+                return Err(UsageError::NotSimulated(format!("option {word}")));
             }
-            word if word.starts_with('-') => return Err(BadLine::Option(word.to_owned())),
+            word if word.starts_with('-') => return Err(UsageError::Option(word.to_owned())),
             _ => break word,
         }
     };
@@ -332,7 +332,7 @@ fn parse(arguments: &[String]) -> Result<(Args, bool), BadLine> {
         .iter()
         .find(|(names, ..)| names.contains(&command.as_str()));
     let Some((_, name, known, needs_root)) = found else {
-        return Err(BadLine::Command(command));
+        return Err(UsageError::Command(command));
     };
     (*name).clone_into(&mut args.command);
     while let Some(word) = words.next() {
@@ -359,7 +359,7 @@ fn parse(arguments: &[String]) -> Result<(Args, bool), BadLine> {
             };
             let found = known.iter().find(|(one, ..)| *one == option);
             let Some((_, own, takes)) = found else {
-                return Err(BadLine::Option(option));
+                return Err(UsageError::Option(option));
             };
             let value = match takes {
                 true => value.or_else(|| words.next()).unwrap_or_default(),
@@ -417,14 +417,14 @@ async fn carry_out(invocation: &mut Invocation, args: &Args) -> u8 {
         "modifyrepo" => repository::modify(invocation, args),
         "refresh" => repository::refresh(invocation, args).await,
         "clean" => repository::clean(invocation),
-        "addlock" | "removelock" | "locks" => look::locks(invocation, args),
-        "search" | "info" | "list-updates" => look::run(invocation, args).await,
+        "addlock" | "removelock" | "locks" => query::locks(invocation, args),
+        "search" | "info" | "list-updates" => query::run(invocation, args).await,
         _ => transaction::run(invocation, args).await,
     }
 }
 
 /// Acquires the lock, waiting up to `ZYPP_LOCK_TIMEOUT` seconds.
-async fn take(invocation: &mut Invocation) -> Result<lock::Held, u8> {
+async fn take(invocation: &mut Invocation) -> Result<lock::LockGuard, u8> {
     let limit = invocation
         .variable("ZYPP_LOCK_TIMEOUT")
         .map(str::parse::<i64>);
@@ -433,7 +433,7 @@ async fn take(invocation: &mut Invocation) -> Result<lock::Held, u8> {
         Some(Ok(seconds)) => seconds.unsigned_abs(),
         _ => 0,
     };
-    match lock::take(invocation, lock::Which::Packages, limit).await {
+    match lock::take(invocation, lock::LockKind::Packages, limit).await {
         Ok(held) => Ok(held),
         Err(holder) => {
             invocation.complain(&format!(

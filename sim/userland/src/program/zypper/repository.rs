@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Args, local, status, table};
-use crate::program::rpm::fetch::{self, Failure, Verdict};
+use crate::program::rpm::fetch::{self, Failure, SignatureStatus};
 use crate::program::rpm::keys;
 use crate::program::{Invocation, clock};
 use fleet::files::{Credentials, Files};
@@ -65,9 +65,9 @@ fn repo_of(section: &Section, variables: &BTreeMap<String, String>) -> Repo {
         name,
         url: value("baseurl").trim_end_matches('/').to_owned(),
         key: value("gpgkey"),
-        is_enabled: section.says_yes("enabled", true),
-        refreshes: section.says_yes("autorefresh", false),
-        checks_keys: section.says_yes("gpgcheck", true),
+        is_enabled: section.bool_or("enabled", true),
+        refreshes: section.bool_or("autorefresh", false),
+        checks_keys: section.bool_or("gpgcheck", true),
         priority: section
             .value("priority")
             .and_then(|text| text.parse().ok())
@@ -597,10 +597,10 @@ fn is_trusted(invocation: &mut Invocation, args: &Args, repo: &Repo, metadata: &
         return true;
     }
     match fetch::judge(invocation, metadata) {
-        Verdict::Good => return true,
-        Verdict::Unsigned => return args.skips_keys,
-        Verdict::Unknown if metadata.signature == Signature::OtherKey => return false,
-        Verdict::Unknown => {}
+        SignatureStatus::Good => return true,
+        SignatureStatus::Unsigned => return args.skips_keys,
+        SignatureStatus::Unknown if metadata.signature == Signature::OtherKey => return false,
+        SignatureStatus::Unknown => {}
     }
     let key = &metadata.key;
     let groups: Vec<&str> = (0..5)

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::announce::{announce, order};
-use super::look::{locked, pool};
+use super::query::{locked, pool};
 use super::repository;
 use super::table::wide;
 use super::{Args, local, status};
 use crate::program::Invocation;
-use crate::program::rpm::fetch::{self, Verdict};
-use crate::program::rpm::work::{self, Done, Happened, Source};
-use fleet::packages::rpm::plan::{self, Arrival, Job, Offer, Plan, Policy, Pool, Problem, Reason};
+use crate::program::rpm::fetch::{self, SignatureStatus};
+use crate::program::rpm::work::{self, InstallOptions, PackageOutcome, PackageStep};
+use fleet::packages::rpm::plan::{
+    self, Job, Offer, Plan, PlannedInstall, Policy, Pool, Problem, Reason,
+};
 use fleet::packages::rpm::version::compare;
 use fleet::packages::rpm::{meets, nevra, nvra, relation};
 use fleet::packages::{Metadata, Package};
@@ -30,7 +32,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &Args) -> u8 {
         };
         invocation.print(&format!("{loading}Reading installed packages...\n"));
     }
-    if args.command == "install" && invocation.is_users() {
+    if args.command == "install" && invocation.is_user_command() {
         assume_unknown(invocation, args, &pool(invocation, &repos, &metadata));
     }
     let mut pool = pool(invocation, &repos, &metadata);
@@ -471,7 +473,7 @@ async fn download(
             .iter()
             .find(|repo| repo.alias == arrival.offer.repository);
         let is_checked = repo.is_some_and(|repo| repo.checks_keys) && !args.skips_keys;
-        let is_good = |from: &Metadata| fetch::judge(invocation, from) == Verdict::Good;
+        let is_good = |from: &Metadata| fetch::judge(invocation, from) == SignatureStatus::Good;
         let is_bad = is_checked && !from.as_ref().is_some_and(is_good);
         if fetched.is_ok() && !is_bad {
             if let Some(from) = from.filter(|_| args.has("only")) {
@@ -543,7 +545,7 @@ async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> u8 {
             args,
             &format!("({at}/{count}) Installing: {} [.", nevra(package)),
         );
-        let source = Source {
+        let source = InstallOptions {
             repository: arrival.offer.repository.clone(),
             is_automatic: arrival.reason != Reason::Asked,
             is_quiet: false,
@@ -555,7 +557,7 @@ async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> u8 {
         }
         for (old, left) in olds(arrival) {
             let erased = work::erase(invocation, &old, left).await;
-            done.happened.extend(erased.happened);
+            done.steps.extend(erased.steps);
             done.failed_script = done.failed_script.or(erased.failed_script);
         }
         finish(invocation, args, &said(&done));
@@ -563,7 +565,7 @@ async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> u8 {
             found = status::SCRIPT_FAILED;
         }
     }
-    let is_other = |one: &Arrival| order(one).is_some_and(std::cmp::Ordering::is_ne);
+    let is_other = |one: &PlannedInstall| order(one).is_some_and(std::cmp::Ordering::is_ne);
     let replaces = plan
         .arrivals
         .iter()
@@ -575,14 +577,14 @@ async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> u8 {
 }
 
 /// Returns the packages that `arrival` replaces, each with the number of its versions that remain installed.
-fn olds(arrival: &Arrival) -> impl Iterator<Item = (Arc<Package>, u8)> + '_ {
+fn olds(arrival: &PlannedInstall) -> impl Iterator<Item = (Arc<Package>, u8)> + '_ {
     let old = arrival.old.iter().map(|old| (Arc::clone(old), 1));
     old.chain(arrival.obsoleted.iter().map(|old| (Arc::clone(old), 0)))
 }
 
-fn said(done: &Done) -> String {
-    let all = done.happened.iter().map(|one| match one {
-        Happened::Script(said) | Happened::Files(said) => said.as_str(),
+fn said(done: &PackageOutcome) -> String {
+    let all = done.steps.iter().map(|one| match one {
+        PackageStep::Script(said) | PackageStep::Files(said) => said.as_str(),
     });
     all.collect()
 }

@@ -1,8 +1,8 @@
 //! Control flow builtins, such as `break`, `return`, `exit`, `eval` and `exec`.
 
-use super::super::expand::Fault;
+use super::super::expand::ShellError;
 use super::super::{Context, Flow, Shell};
-use super::{Builtin, Done};
+use super::{Builtin, BuiltinResult};
 use fleet::files::Errno;
 
 pub(super) const BUILTINS: &[Builtin] = &[
@@ -68,7 +68,7 @@ pub(super) const BUILTINS: &[Builtin] = &[
     },
 ];
 
-fn out_of_loops(shell: &mut Shell, words: &[String], flow: fn(usize) -> Flow) -> Done {
+fn out_of_loops(shell: &mut Shell, words: &[String], flow: fn(usize) -> Flow) -> BuiltinResult {
     let levels = match words.get(1) {
         Some(word) => shell.number(word)? as usize,
         None => 1,
@@ -83,7 +83,7 @@ fn out_of_loops(shell: &mut Shell, words: &[String], flow: fn(usize) -> Flow) ->
     }
 }
 
-fn leave(shell: &mut Shell, words: &[String], flow: Flow) -> Done {
+fn leave(shell: &mut Shell, words: &[String], flow: Flow) -> BuiltinResult {
     if let Some(word) = words.get(1) {
         let status = shell.number(word)?;
         shell.status = (status & 0xff) as u8;
@@ -91,7 +91,7 @@ fn leave(shell: &mut Shell, words: &[String], flow: Flow) -> Done {
     Ok(flow)
 }
 
-async fn eval(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn eval(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     // Free the source once it is parsed: thousands of shells may run the same long script concurrently.
     let script = shell.parsed(&words[1..].join(" "), 1);
     drop(words);
@@ -102,7 +102,7 @@ async fn eval(shell: &mut Shell, words: Vec<String>) -> Done {
     Ok(shell.run_script(&script, context).await)
 }
 
-async fn source(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn source(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let Some(name) = words.get(1).filter(|name| *name != "--").or(words.get(2)) else {
         return shell.done(0);
     };
@@ -126,7 +126,7 @@ async fn source(shell: &mut Shell, words: Vec<String>) -> Done {
     })
 }
 
-fn read_source(shell: &mut Shell, name: &str) -> Result<String, Fault> {
+fn read_source(shell: &mut Shell, name: &str) -> Result<String, ShellError> {
     let path = match name.contains('/') {
         true => Some(shell.absolute(name)),
         false => {
@@ -154,7 +154,7 @@ fn read_source(shell: &mut Shell, name: &str) -> Result<String, Fault> {
     }
 }
 
-async fn exec(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn exec(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let words: Vec<String> = match words.get(1).map(String::as_str) {
         Some("--") => words[2..].to_vec(),
         Some("-a" | "-c" | "-l") => return Err(shell.not_simulated("options of exec")),

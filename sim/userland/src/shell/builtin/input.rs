@@ -1,7 +1,7 @@
 //! The builtins `read` and `getopts`.
 
 use super::super::{Flow, Shell};
-use super::{Builtin, Done};
+use super::{Builtin, BuiltinResult};
 
 pub(super) const BUILTINS: &[Builtin] = &[
     Builtin {
@@ -55,7 +55,7 @@ impl Shell {
     }
 }
 
-async fn read(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn read(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let mut is_raw = false;
     let mut at = 1;
     while let Some(word) = words.get(at) {
@@ -136,7 +136,7 @@ fn split(line: &[(char, bool)], count: usize, separators: &str) -> Vec<String> {
     values
 }
 
-async fn getopts(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn getopts(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let [_, known, name, rest @ ..] = words.as_slice() else {
         return Err(shell.fail("Usage: getopts optstring var [arg...]"));
     };

@@ -9,19 +9,19 @@ mod state;
 
 use futures_util::future::BoxFuture;
 
-use super::expand::Fault;
+use super::expand::ShellError;
 use super::parse::Dialect;
 use super::{Flow, Shell};
 
 /// The result of a builtin.
-pub(super) type Done = Result<Flow, Fault>;
+pub(super) type BuiltinResult = Result<Flow, ShellError>;
 
 pub(super) struct Builtin {
     pub(super) name: &'static str,
     /// Whether this is a POSIX special builtin: errors exit the shell, and preceding assignments persist.
     pub(super) is_special: bool,
     /// Runs the builtin. The first argument is its name.
-    pub(super) run: for<'a> fn(&'a mut Shell, Vec<String>) -> BoxFuture<'a, Done>,
+    pub(super) run: for<'a> fn(&'a mut Shell, Vec<String>) -> BoxFuture<'a, BuiltinResult>,
 }
 
 const TABLES: &[&[Builtin]] = &[
@@ -49,25 +49,29 @@ pub(super) fn find(name: &str, dialect: Dialect) -> Option<&'static Builtin> {
 
 impl Shell {
     /// Sets the exit status and continues with the next command.
-    pub(super) fn done(&mut self, status: u8) -> Done {
+    pub(super) fn done(&mut self, status: u8) -> BuiltinResult {
         self.status = status;
         Ok(Flow::Next)
     }
 
     /// Returns the error for an unknown option.
-    fn illegal_option(&mut self, letter: char) -> Fault {
+    fn illegal_option(&mut self, letter: char) -> ShellError {
         self.fail(&format!("Illegal option -{letter}"))
     }
 
     /// Parses a numeric argument.
-    fn number(&mut self, text: &str) -> Result<u32, Fault> {
+    fn number(&mut self, text: &str) -> Result<u32, ShellError> {
         text.parse()
             .ok()
             .ok_or_else(|| self.fail(&format!("Illegal number: {text}")))
     }
 
     /// Splits arguments into option letters and operands. `known` lists the valid letters.
-    fn letters(&mut self, words: &[String], known: &str) -> Result<(String, Vec<String>), Fault> {
+    fn letters(
+        &mut self,
+        words: &[String],
+        known: &str,
+    ) -> Result<(String, Vec<String>), ShellError> {
         let mut letters = String::new();
         let mut at = 1;
         while let Some(word) = words.get(at) {

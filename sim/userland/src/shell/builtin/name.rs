@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::super::expand::Fault;
+use super::super::expand::ShellError;
 use super::super::parse::{self, Dialect};
 use super::super::variable::quote;
 use super::super::{Flow, Shell};
-use super::{Builtin, Done};
+use super::{Builtin, BuiltinResult};
 use fleet::launch::{DEFAULT_PATH, find_executable};
 
 pub(super) const BUILTINS: &[Builtin] = &[
@@ -98,7 +98,7 @@ pub(super) const BUILTINS: &[Builtin] = &[
     },
 ];
 
-async fn mark(shell: &mut Shell, words: Vec<String>, exports: bool) -> Done {
+async fn mark(shell: &mut Shell, words: Vec<String>, exports: bool) -> BuiltinResult {
     let (letters, operands) = shell.letters(&words, "pn")?;
     if operands.is_empty() || letters.contains('p') {
         let word = if exports { "export" } else { "readonly" };
@@ -134,14 +134,14 @@ async fn mark(shell: &mut Shell, words: Vec<String>, exports: bool) -> Done {
     shell.done(0)
 }
 
-fn check_name(shell: &mut Shell, name: &str) -> Result<(), Fault> {
+fn check_name(shell: &mut Shell, name: &str) -> Result<(), ShellError> {
     match parse::is_name(name) {
         true => Ok(()),
         false => Err(shell.fail(&format!("{name}: bad variable name"))),
     }
 }
 
-fn unset(shell: &mut Shell, words: &[String]) -> Done {
+fn unset(shell: &mut Shell, words: &[String]) -> BuiltinResult {
     let (letters, operands) = shell.letters(words, "vf")?;
     for name in &operands {
         if letters.contains('f') {
@@ -161,7 +161,7 @@ fn unset(shell: &mut Shell, words: &[String]) -> Done {
     shell.done(0)
 }
 
-fn local(shell: &mut Shell, words: &[String]) -> Done {
+fn local(shell: &mut Shell, words: &[String]) -> BuiltinResult {
     if shell.locals.is_empty() {
         return Err(shell.fail("not in a function"));
     }
@@ -238,7 +238,7 @@ fn describe(shell: &Shell, name: &str) -> Option<String> {
     })
 }
 
-async fn type_of(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn type_of(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let mut status = 0;
     let mut text = String::new();
     for name in &words[1..] {
@@ -254,7 +254,7 @@ async fn type_of(shell: &mut Shell, words: Vec<String>) -> Done {
     shell.done(status)
 }
 
-async fn command(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn command(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let mut at = 1;
     let mut mode = ' ';
     while let Some(word) = words.get(at).filter(|word| word.starts_with('-')) {
@@ -297,7 +297,7 @@ async fn command(shell: &mut Shell, words: Vec<String>) -> Done {
 }
 
 /// Runs a builtin or a program, bypassing any function of the same name.
-async fn run(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn run(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let outer = shell.builtin.take();
     let flow = match super::find(&words[0], shell.dialect) {
         Some(builtin) => Box::pin(shell.run_builtin(builtin, words)).await,

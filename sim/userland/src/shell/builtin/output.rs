@@ -1,10 +1,10 @@
 //! The builtins `echo`, `printf` and `test`.
 
-use super::super::expand::Fault;
+use super::super::expand::ShellError;
 use super::super::format::{self, Style};
 use super::super::parse::Dialect;
 use super::super::{Shell, test};
-use super::{Builtin, Done};
+use super::{Builtin, BuiltinResult};
 
 pub(super) const BUILTINS: &[Builtin] = &[
     Builtin {
@@ -40,7 +40,7 @@ pub(super) const BUILTINS: &[Builtin] = &[
 
 impl Shell {
     /// Writes a builtin's output to stdout. Reports a write error as dash does.
-    pub(super) async fn put(&mut self, bytes: &[u8]) -> Done {
+    pub(super) async fn put(&mut self, bytes: &[u8]) -> BuiltinResult {
         if self.print_to(1, bytes).await {
             return self.done(0);
         }
@@ -50,10 +50,10 @@ impl Shell {
     }
 
     /// Evaluates a `test` expression.
-    pub(in super::super) fn answer_test(&mut self, words: &[String]) -> Result<bool, Fault> {
+    pub(in super::super) fn answer_test(&mut self, words: &[String]) -> Result<bool, ShellError> {
         let terminals = self.terminals();
         let answer = self.fleet.host(self.host, |host| {
-            let probe = test::Probe {
+            let probe = test::TestContext {
                 files: &host.files,
                 who: &self.credentials,
                 directory: &self.directory,
@@ -62,14 +62,14 @@ impl Shell {
             };
             test::evaluate(words, &probe)
         });
-        answer.map_err(|error| Fault {
+        answer.map_err(|error| ShellError {
             status: 2,
             ..self.fail(&error)
         })
     }
 }
 
-async fn echo(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn echo(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let dialect = shell.dialect;
     let is_option = |word: &str, ends_line: bool| match dialect {
         Dialect::Posix => word == "-n" && ends_line,
@@ -79,7 +79,7 @@ async fn echo(shell: &mut Shell, words: Vec<String>) -> Done {
     shell.put(&bytes).await
 }
 
-async fn printf(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn printf(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     if shell.dialect == Dialect::Bash && words.get(1).is_some_and(|word| word == "-v") {
         let text = format::printf(
             words.get(3).map_or("", |word| word),
@@ -105,7 +105,7 @@ async fn printf(shell: &mut Shell, words: Vec<String>) -> Done {
     done
 }
 
-fn answer(shell: &mut Shell, words: &[String]) -> Done {
+fn answer(shell: &mut Shell, words: &[String]) -> BuiltinResult {
     let answer = shell.answer_test(words)?;
     shell.done(u8::from(!answer))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::super::variable::quote;
 use super::super::{Job, Shell};
-use super::{Builtin, Done};
+use super::{Builtin, BuiltinResult};
 use fleet::process::{Pid, SIGNALS, Signal};
 
 pub(super) const BUILTINS: &[Builtin] = &[
@@ -64,7 +64,7 @@ async fn wait_for_job(shell: &mut Shell, job: &Job) -> u8 {
         (ended, owed) = job.child.wait() => {
             shell.owed += owed;
             shell.jobs.retain(|one| one.child.pid != job.child.pid);
-            shell.say_how(ended).await;
+            shell.report_fatal_signal(ended).await;
             shell.settle().await;
             ended.status()
         }
@@ -72,7 +72,7 @@ async fn wait_for_job(shell: &mut Shell, job: &Job) -> u8 {
     }
 }
 
-async fn wait(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn wait(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     if words.len() == 1 {
         for job in shell.jobs.clone() {
             let status = wait_for_job(shell, &job).await;
@@ -107,7 +107,7 @@ fn find_job(shell: &Shell, word: &str) -> Option<Job> {
     shell.jobs.iter().find(|job| job.child.pid == pid).cloned()
 }
 
-async fn kill(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn kill(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     const USAGE: &str = "Usage: kill [-s sigspec | -signum | -sigspec] [pid | job]... or\n\
                          kill -l [exitstatus]";
     let mut signal = Signal::TERM;
@@ -164,11 +164,11 @@ async fn kill(shell: &mut Shell, words: Vec<String>) -> Done {
     shell.done(status)
 }
 
-fn parse_signal(shell: &mut Shell, name: &str) -> Result<Signal, super::super::expand::Fault> {
+fn parse_signal(shell: &mut Shell, name: &str) -> Result<Signal, super::super::expand::ShellError> {
     Signal::parse(name).ok_or_else(|| shell.fail(&format!("invalid signal number or name: {name}")))
 }
 
-async fn list_signals(shell: &mut Shell, number: Option<String>) -> Done {
+async fn list_signals(shell: &mut Shell, number: Option<String>) -> BuiltinResult {
     let text = match number {
         Some(number) => {
             let number: u8 = number.parse().unwrap_or(0);
@@ -189,7 +189,7 @@ fn trap_number(name: &str) -> Option<u8> {
     }
 }
 
-async fn trap(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn trap(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let (_, operands) = match words.get(1).map(String::as_str) {
         Some("-") => (String::new(), words[1..].to_vec()),
         _ => shell.letters(&words, "lp")?,

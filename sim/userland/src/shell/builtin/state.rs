@@ -3,7 +3,7 @@
 use super::super::parse::Dialect;
 use super::super::variable::quote;
 use super::super::{Options, Shell};
-use super::{Builtin, Done};
+use super::{Builtin, BuiltinResult};
 use fleet::files::{Follow, normalise};
 
 pub(super) const BUILTINS: &[Builtin] = &[
@@ -93,7 +93,7 @@ impl Options {
     }
 }
 
-async fn set(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn set(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     if words.len() == 1 {
         let lines = shell.variables.iter().filter_map(|(name, variable)| {
             let value = variable.value.as_ref()?;
@@ -140,7 +140,7 @@ async fn set(shell: &mut Shell, words: Vec<String>) -> Done {
     shell.done(0)
 }
 
-async fn list_options(shell: &mut Shell) -> Done {
+async fn list_options(shell: &mut Shell) -> BuiltinResult {
     let on = shell.options.letters();
     let mut text = "Current option settings\n".to_owned();
     for (name, letter) in LONG {
@@ -150,7 +150,7 @@ async fn list_options(shell: &mut Shell) -> Done {
     shell.put(text.as_bytes()).await
 }
 
-fn shift(shell: &mut Shell, words: &[String]) -> Done {
+fn shift(shell: &mut Shell, words: &[String]) -> BuiltinResult {
     let count = match words.get(1) {
         Some(word) => shell.number(word)? as usize,
         None => 1,
@@ -162,7 +162,7 @@ fn shift(shell: &mut Shell, words: &[String]) -> Done {
     shell.done(0)
 }
 
-async fn cd(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn cd(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let (letters, operands) = shell.letters(&words, "LPe")?;
     let mut shows = false;
     let target = match operands.first().map(String::as_str) {
@@ -202,7 +202,7 @@ async fn cd(shell: &mut Shell, words: Vec<String>) -> Done {
     }
 }
 
-async fn pwd(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn pwd(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let (letters, _) = shell.letters(&words, "LP")?;
     let directory = match letters.contains('P') {
         true => shell.fleet.host(shell.host, |host| {
@@ -216,7 +216,7 @@ async fn pwd(shell: &mut Shell, words: Vec<String>) -> Done {
     shell.put(format!("{directory}\n").as_bytes()).await
 }
 
-async fn umask(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn umask(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let (letters, operands) = shell.letters(&words, "S")?;
     let Some(mode) = operands.first() else {
         let text = match letters.contains('S') {
@@ -252,7 +252,7 @@ fn symbolic(umask: u32) -> String {
     format!("u={},g={},o={}", part(6), part(3), part(0))
 }
 
-async fn ulimit(shell: &mut Shell, words: Vec<String>) -> Done {
+async fn ulimit(shell: &mut Shell, words: Vec<String>) -> BuiltinResult {
     let (letters, operands) = shell.letters(&words, "HSatfdscmlpnvwr")?;
     let kind = letters
         .chars()

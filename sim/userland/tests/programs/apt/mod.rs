@@ -80,7 +80,11 @@ async fn an_upgrade_restarts_engine_and_containerd() {
 #[tokio::test(start_paused = true)]
 async fn a_removed_package_is_remembered_until_it_is_purged() {
     let (fleet, host) = host_of("ubuntu-22.04", |_| {});
-    let known = || fleet.host(host, |host| host.packages.set_up_last("docker-ee"));
+    let known = || {
+        fleet.host(host, |host| {
+            host.packages.last_configured_version("docker-ee")
+        })
+    };
     let install = with_channel("stable-25.0", "install -y docker-ee");
 
     bash(&fleet, host, &install).await;

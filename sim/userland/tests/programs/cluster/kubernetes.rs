@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Cluster;
 use super::mke::INSTALL;
-use crate::testing::{Ran, bash};
+use crate::testing::{CommandOutput, bash};
 use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
 use fleet::daemon::swarm::membership;
 use fleet::daemon::swarm::node::{self, Update};
@@ -38,7 +38,7 @@ impl Cluster {
     }
 
     /// Runs a script on the manager, as an administrator who has logged in.
-    async fn administrate(&self, script: &str) -> Ran {
+    async fn administrate(&self, script: &str) -> CommandOutput {
         bash(&self.fleet, self.hosts[0], &format!("{LOGIN}{script}")).await
     }
 

@@ -119,7 +119,7 @@ impl Cluster {
 
     pub(crate) fn stop(&self, host: usize) {
         self.see(|world, now| {
-            power::stop(world, self.hosts[host], power::Halt::Asked, now);
+            power::stop(world, self.hosts[host], power::StopMode::Asked, now);
         });
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Cluster;
-use fleet::daemon::power::{self, Halt};
+use fleet::daemon::power::{self, StopMode};
 use fleet::daemon::swarm::node::{self, Update};
 use fleet::daemon::swarm::raft::managed;
 use fleet::daemon::swarm::{membership, service};
@@ -223,7 +223,7 @@ async fn replicas_move_away_from_a_node_that_is_down() {
 
     cluster.see(|world, now| service::create(world, 0, spec, now).unwrap());
     cluster.wait(20).await;
-    cluster.see(|world, now| power::stop(world, cluster.hosts[1], Halt::PowerCut, now));
+    cluster.see(|world, now| power::stop(world, cluster.hosts[1], StopMode::PowerCut, now));
     cluster.wait(40).await;
 
     let places = cluster.see(|world, _| {

@@ -1,9 +1,9 @@
 //! Tests the validation of dockerd's configuration.
 
 use crate::cluster::Cluster;
-use crate::testing::{Ran, host_of, run_with};
+use crate::testing::{CommandOutput, host_of, run_with};
 
-async fn validate(profile: &str, channel: &str, words: &[&str], stdin: &str) -> Ran {
+async fn validate(profile: &str, channel: &str, words: &[&str], stdin: &str) -> CommandOutput {
     let (fleet, host) = host_of(profile, |_| {});
     fleet.add_engine_repository("https://repos.mirantis.com", channel);
     let script = format!(

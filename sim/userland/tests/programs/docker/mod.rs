@@ -11,18 +11,24 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::testing::{Ran, run_with};
+use crate::testing::{CommandOutput, run_with};
 use fleet::daemon::clock::enter;
 use fleet::daemon::mke::https;
 use fleet::daemon::power;
 use fleet::engine::registry::Login;
 
 impl Cluster {
-    async fn sh(&self, host: usize, script: &str) -> Ran {
+    async fn sh(&self, host: usize, script: &str) -> CommandOutput {
         self.sh_with(host, script, &[], "").await
     }
 
-    async fn sh_with(&self, host: usize, script: &str, arguments: &[&str], stdin: &str) -> Ran {
+    async fn sh_with(
+        &self,
+        host: usize,
+        script: &str,
+        arguments: &[&str],
+        stdin: &str,
+    ) -> CommandOutput {
         let words = [&["sh", "-c", script, "sh"], arguments].concat();
         let ran = run_with(&self.fleet, self.hosts[host], &words, stdin).await;
         let unknown = self.fleet.not_simulated();

@@ -199,7 +199,7 @@ async fn a_host_with_containers_stays_small() {
         .good(0, "docker rm -f $(docker ps -aq) >/dev/null")
         .await;
 
-    let left = cluster.fleet.world(|world| world.insides.count());
+    let left = cluster.fleet.world(|world| world.nested_hosts.count());
 
     assert_eq!(left, 0);
 }

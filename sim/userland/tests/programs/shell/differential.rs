@@ -2,10 +2,10 @@
 
 use std::process::{Command, Stdio};
 
-use crate::testing::{self, Ran};
+use crate::testing::{self, CommandOutput};
 
 /// Runs a script with the real shell in a temporary directory.
-fn real(script: &str) -> Ran {
+fn real(script: &str) -> CommandOutput {
     let directory = tempfile::tempdir().unwrap();
     let output = Command::new("/usr/bin/sh")
         .args(["-c", "umask 022; exec sh -c \"$0\"", script])
@@ -20,7 +20,7 @@ fn real(script: &str) -> Ran {
     use std::os::unix::process::ExitStatusExt as _;
     let code = output.status.code();
     let signal = output.status.signal().unwrap_or(0);
-    Ran {
+    CommandOutput {
         stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
         stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
         status: u8::try_from(code.unwrap_or(128 + signal)).unwrap(),

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::case::Scene;
-use crate::case::refusal::{Before, Refusal, refused};
+use crate::case::TestContext;
+use crate::case::refusal::{Baseline, ExpectedRefusal, refused};
 use crate::lab::cluster;
-use crate::talk::seconds;
+use crate::progress::seconds;
 
 /// How long a run may take to refuse.
 const REFUSING: Duration = Duration::from_secs(40);
@@ -147,37 +147,37 @@ const FORGET: &str = "
 const INACTIVE: [(&str, &str); 2] = [("w1", "pause"), ("w2", "drain")];
 
 /// Checks that an install is refused, and follows the hints.
-pub(super) async fn before_install(scene: &mut Scene, path: &str) -> Result<()> {
+pub(super) async fn before_install(test: &mut TestContext, path: &str) -> Result<()> {
     for (host, script) in HARMLESS {
-        scene.lab.host(host)?.sh(script).await?;
+        test.lab.host(host)?.sh(script).await?;
     }
     let when = "with dead proxies, dead mirrors and other repository files";
-    check_refused(scene, &["apply", "-c", path], when, INSTALL).await
+    check_refused(test, &["apply", "-c", path], when, INSTALL).await
 }
 
 /// Checks that an engine upgrade is refused, follows the hints, and upgrades with inactive workers.
-pub(super) async fn upgrade(scene: &mut Scene, path: &str) -> Result<()> {
+pub(super) async fn upgrade(test: &mut TestContext, path: &str) -> Result<()> {
     let command = ["apply", "-c", path];
-    check_refused(scene, &command, "with locked packages", UPGRADE).await?;
-    let manager = scene.lab.managers()[0].clone();
+    check_refused(test, &command, "with locked packages", UPGRADE).await?;
+    let manager = test.lab.managers()[0].clone();
     for (name, availability) in INACTIVE {
         let flags = format!("--availability {availability}");
         manager.update_node(name, &flags).await?;
     }
 
-    let run = scene.launchpad()?.run(&command).await?.expect(0)?;
+    let run = test.launchpad()?.run(&command).await?.expect(0)?;
 
-    scene.say(format!("an engine upgrade took {}", seconds(run.took)));
+    test.say(format!("an engine upgrade took {}", seconds(run.took)));
     let (text, nodes) = (run.text(), cluster::nodes(&manager).await?);
     for (name, availability) in INACTIVE {
         let named = format!("the node `{name}` has the availability `{availability}`");
-        scene.check(text.contains(&named), || {
+        test.check(text.contains(&named), || {
             format!("the upgrade does not say `{named}`:\n{text}")
         });
         let node = nodes.iter().find(|node| node.hostname == name);
         let found = node.map(|node| (node.state.as_str(), node.availability.as_str()));
         let what = format!("the node {name} after the upgrade");
-        scene.check_equal(&what, found, Some(("ready", availability)));
+        test.check_equal(&what, found, Some(("ready", availability)));
         // The uninstaller of MKE would wait two minutes for an inactive node.
         manager.update_node(name, "--availability active").await?;
     }
@@ -185,16 +185,16 @@ pub(super) async fn upgrade(scene: &mut Scene, path: &str) -> Result<()> {
 }
 
 /// Checks that a reset is refused, and follows the hints. A version lock does not stop a reset.
-pub(super) async fn before_reset(scene: &mut Scene, path: &str) -> Result<()> {
+pub(super) async fn before_reset(test: &mut TestContext, path: &str) -> Result<()> {
     let lock = "dnf versionlock add docker-ee";
-    scene.lab.host("w2")?.sh(lock).await?;
+    test.lab.host("w2")?.sh(lock).await?;
     let command = ["reset", "--force", "-c", path];
-    check_refused(scene, &command, "with held packages", RESET).await
+    check_refused(test, &command, "with held packages", RESET).await
 }
 
 /// Undoes what the test case itself has changed on the hosts.
-pub(super) async fn forget(scene: &Scene) -> Result<()> {
-    for host in &scene.lab.hosts {
+pub(super) async fn forget(test: &TestContext) -> Result<()> {
+    for host in &test.lab.hosts {
         host.sh(FORGET).await?;
     }
     Ok(())
@@ -202,27 +202,27 @@ pub(super) async fn forget(scene: &Scene) -> Result<()> {
 
 /// Creates the obstacles, checks that one run names all of them before any change, and removes them.
 async fn check_refused(
-    scene: &mut Scene,
+    test: &mut TestContext,
     command: &[&str],
     when: &str,
     obstacles: &[Obstacle],
 ) -> Result<()> {
     for obstacle in obstacles {
-        scene.lab.host(obstacle.host)?.sh(obstacle.cause).await?;
+        test.lab.host(obstacle.host)?.sh(obstacle.cause).await?;
     }
     let says: Vec<&str> = obstacles.iter().map(|obstacle| obstacle.says).collect();
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when,
         within: REFUSING,
         says: &says,
         never_says: &[],
     };
-    let before = Before::of(&scene.lab.hosts).await?;
-    refused(scene, command, &refusal).await?;
-    before.check_unchanged(scene, when).await?;
+    let before = Baseline::of(&test.lab.hosts).await?;
+    refused(test, command, &refusal).await?;
+    before.check_unchanged(test, when).await?;
     for obstacle in obstacles {
         let remedy = obstacle.remedy.unwrap_or(obstacle.says);
-        scene.lab.host(obstacle.host)?.sh(remedy).await?;
+        test.lab.host(obstacle.host)?.sh(remedy).await?;
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::case::Scene;
+use crate::case::TestContext;
 use crate::lab::Host;
 
 /// Creates a volume with a file.
@@ -26,13 +26,13 @@ pub(super) struct Canaries {
 
 impl Canaries {
     /// Creates the config and the volumes.
-    pub(super) async fn plant(scene: &Scene) -> Result<Self> {
-        let manager = scene.lab.managers()[0];
+    pub(super) async fn plant(test: &TestContext) -> Result<Self> {
+        let manager = test.lab.managers()[0];
         let config = "echo alive | docker config create canary -";
         manager.sh(config).await?;
         let swarm = manager.sh(OF_SWARM).await?.stdout;
         let mut hosts = Vec::new();
-        for host in &scene.lab.hosts {
+        for host in &test.lab.hosts {
             host.sh(PLANT).await?;
             hosts.push((host.clone(), host.sh(OF_HOST).await?.stdout));
         }
@@ -40,16 +40,16 @@ impl Canaries {
     }
 
     /// Records a problem for each canary that is missing or has changed on the remaining hosts.
-    pub(super) async fn check(&self, scene: &mut Scene, when: &str) -> Result<()> {
-        for host in scene.lab.hosts.clone() {
+    pub(super) async fn check(&self, test: &mut TestContext, when: &str) -> Result<()> {
+        for host in test.lab.hosts.clone() {
             let name = host.name;
             if name.is_manager() {
                 let what = format!("{when}, the swarm id and the config on {name}");
-                scene.check_equal(&what, &host.sh(OF_SWARM).await?.stdout, &self.swarm);
+                test.check_equal(&what, &host.sh(OF_SWARM).await?.stdout, &self.swarm);
             }
             if let Some((_, planted)) = self.hosts.iter().find(|(one, _)| one.name == name) {
                 let what = format!("{when}, the node id and the volume of {name}");
-                scene.check_equal(&what, &host.sh(OF_HOST).await?.stdout, planted);
+                test.check_equal(&what, &host.sh(OF_HOST).await?.stdout, planted);
             }
         }
         Ok(())

@@ -10,12 +10,12 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::case::Scene;
+use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
 use crate::lab::Host;
 use crate::lab::cluster::{self, Health, HealthWatch};
 use crate::lab::services::MKE_VERSIONS;
-use crate::talk::seconds;
+use crate::progress::seconds;
 
 /// The port that an engine listens on only while it is a manager of a swarm.
 const RAFT_PORT: u16 = 2377;
@@ -58,11 +58,11 @@ const SLOW: &str = r#"--replicas 2 --mount type=bind,src=/usr/bin,dst=/bin,ro \
 const ELECTION: Duration = Duration::from_secs(20);
 
 /// Starts a service, and waits until it answers on every worker.
-pub(super) async fn serve(scene: &Scene) -> Result<()> {
-    let manager = scene.lab.managers()[0];
+pub(super) async fn serve(test: &TestContext) -> Result<()> {
+    let manager = test.lab.managers()[0];
     manager.sh(&format!("{CREATE} {PERL} {GLOBAL}")).await?;
     let started = Instant::now();
-    while Group::Workers.silent(&scene.lab.hosts).await > 0 {
+    while Group::Workers.silent(&test.lab.hosts).await > 0 {
         if started.elapsed() > START {
             bail!("the service does not answer on every worker");
         }
@@ -72,8 +72,8 @@ pub(super) async fn serve(scene: &Scene) -> Result<()> {
 }
 
 /// Starts a service with two slow replicas, and waits until both are healthy.
-pub(super) async fn serve_slowly(scene: &Scene, placement: &str) -> Result<()> {
-    let manager = scene.lab.managers()[0];
+pub(super) async fn serve_slowly(test: &TestContext, placement: &str) -> Result<()> {
+    let manager = test.lab.managers()[0];
     manager
         .sh(&format!("{CREATE} {placement} {PERL} {SLOW}"))
         .await?;
@@ -90,33 +90,33 @@ pub(super) struct Clients {
 
 impl Clients {
     /// Starts polling all hosts. Reads the cluster's CA from `manager`, which must be running.
-    pub(super) async fn start(scene: &Scene, manager: &Host) -> Result<Self> {
+    pub(super) async fn start(test: &TestContext, manager: &Host) -> Result<Self> {
         let ca = cluster::ca(manager, MKE_VERSIONS[0]).await?;
-        let managers: Vec<Host> = scene.lab.managers().into_iter().cloned().collect();
+        let managers: Vec<Host> = test.lab.managers().into_iter().cloned().collect();
         Ok(Self {
             api: HealthWatch::start(&managers, &ca),
-            managers: SilenceWatch::start(Group::Managers, scene.lab.hosts.clone()),
-            workers: SilenceWatch::start(Group::Workers, scene.lab.hosts.clone()),
+            managers: SilenceWatch::start(Group::Managers, test.lab.hosts.clone()),
+            workers: SilenceWatch::start(Group::Workers, test.lab.hosts.clone()),
         })
     }
 
     /// Stops polling. Records a problem if the quorum was lost, or if more than `most` workers were down at once.
-    pub(super) async fn check(self, scene: &mut Scene, most: usize, what: &str) -> Result<()> {
+    pub(super) async fn check(self, test: &mut TestContext, most: usize, what: &str) -> Result<()> {
         let health = self.api.stop().await?;
         let (down, silent) = (self.managers.stop().await?, self.workers.stop().await?);
         let managers = health.len();
-        scene.check(managers - down > managers / 2, || {
+        test.check(managers - down > managers / 2, || {
             format!("{what}: the majority was lost: {down} of {managers} managers were down at the same time")
         });
-        scene.check(silent <= most, || {
+        test.check(silent <= most, || {
             format!("{what}: {silent} workers were silent at the same time, and {most} may be")
         });
         let away = all_away(&health);
-        scene.check(away <= ELECTION, || {
+        test.check(away <= ELECTION, || {
             format!("{what}: no manager answered for {}", seconds(away))
         });
         let asked: usize = health.iter().map(|one| one.good + one.bad.len()).sum();
-        scene.say(format!(
+        test.say(format!(
             "{what}: at most {down} managers were down and {silent} workers silent, and no manager answered for {} \
              at most; {asked} questions",
             seconds(away)

@@ -7,22 +7,22 @@ use serde_json::json;
 
 use super::clients::Clients;
 use super::{DISTURBED, REPLACEMENT, check_engines, wait_unreachable, with_new_engines};
-use crate::case::refusal::{Before, Refusal, refused};
-use crate::case::{Scene, converged};
+use crate::case::refusal::{Baseline, ExpectedRefusal, refused};
+use crate::case::{TestContext, converged};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Config, Host, cluster};
-use crate::talk::seconds;
+use crate::progress::seconds;
 
 /// How long a run may take to refuse.
 pub(super) const REFUSING: Duration = Duration::from_secs(40);
 
 /// Adds `data-root` to the settings of every running engine, which is refused.
-pub(super) async fn change_data_root(scene: &mut Scene) -> Result<()> {
-    let mut config = scene.lab.config();
-    for host in &scene.lab.hosts {
+pub(super) async fn change_data_root(test: &mut TestContext) -> Result<()> {
+    let mut config = test.lab.config();
+    for host in &test.lab.hosts {
         config = config.with_host(host, "mcrConfig", json!({ "data-root": "/var/lib/moved" }));
     }
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "with a changed data-root",
         within: REFUSING,
         says: &[
@@ -31,26 +31,29 @@ pub(super) async fn change_data_root(scene: &mut Scene) -> Result<()> {
         ],
         never_says: &[],
     };
-    cluster::wait_named(scene.lab.managers()[0]).await?;
-    check_refused(scene, &config, &refusal).await
+    cluster::wait_named(test.lab.managers()[0]).await?;
+    check_refused(test, &config, &refusal).await
 }
 
 /// Runs a `roll --reboot` while the last host has a `data-root` that its engine has not read yet.
-pub(super) async fn reboot_with_pending_data_root(scene: &mut Scene, words: &[&str]) -> Result<()> {
-    let host = scene
+pub(super) async fn reboot_with_pending_data_root(
+    test: &mut TestContext,
+    words: &[&str],
+) -> Result<()> {
+    let host = test
         .lab
         .hosts
         .last()
         .context("the lab has no host")?
         .clone();
     host.sh(r#"cp -a /etc/docker /root/docker && echo '{"data-root": "/srv/docker"}' >/etc/docker/daemon.json"#).await?;
-    let run = scene.launchpad()?.run(words).await?;
+    let run = test.launchpad()?.run(words).await?;
     host.sh("rm /etc/docker/daemon.json && cp -a /root/docker /etc/")
         .await?;
     let is_refused = ["`data-root` would change", "nothing was changed"]
         .iter()
         .all(|part| run.text().contains(part));
-    scene.check(run.code == 1 && is_refused, || {
+    test.check(run.code == 1 && is_refused, || {
         format!(
             "a reboot with a pending data-root is not refused:\n{}",
             run.text()
@@ -61,7 +64,7 @@ pub(super) async fn reboot_with_pending_data_root(scene: &mut Scene, words: &[&s
 
 /// Stops the engine of a manager, and upgrades it and one other: a first plan starts it, and a second plan upgrades.
 pub(super) async fn upgrade_with_stopped_manager(
-    scene: &mut Scene,
+    test: &mut TestContext,
     stopped: &Host,
     other: &Host,
 ) -> Result<()> {
@@ -69,56 +72,56 @@ pub(super) async fn upgrade_with_stopped_manager(
     let stop = "systemctl stop docker.socket docker.service";
     stopped.sh(stop).await?;
     wait_unreachable(other, stopped).await?;
-    let path = scene.save(&with_new_engines(scene))?;
+    let path = test.save(&with_new_engines(test))?;
     let only = format!("{},{}", stopped.ip, other.ip);
 
-    let clients = Clients::start(scene, other).await?;
-    scene.moment("manager-stopped").await?;
+    let clients = Clients::start(test, other).await?;
+    test.moment("manager-stopped").await?;
     let command = ["apply", "--only", &only, "-c", &path];
-    let run = scene.launchpad()?.run(&command).await;
-    clients.check(scene, 0, what).await?;
+    let run = test.launchpad()?.run(&command).await;
+    clients.check(test, 0, what).await?;
     let run = run?.expect(0).context(what)?;
-    scene.say(format!("{what} took {}", seconds(run.took)));
+    test.say(format!("{what} took {}", seconds(run.took)));
 
     let text = run.text();
     let rest = text.split_once("Then plan again: the engine does not run on");
     let has_second_plan = rest.is_some_and(|(_, rest)| rest.contains("New plan: "));
-    scene.check(has_second_plan, || {
+    test.check(has_second_plan, || {
         format!("{what} does not announce and show a second plan:\n{text}")
     });
-    let (all, upgraded) = (scene.lab.hosts.clone(), [stopped.clone(), other.clone()]);
-    converged::check_hosts(scene, &all, "", MKE_VERSIONS[0]).await?;
+    let (all, upgraded) = (test.lab.hosts.clone(), [stopped.clone(), other.clone()]);
+    converged::check_hosts(test, &all, "", MKE_VERSIONS[0]).await?;
     // A worker has no repository until its own upgrade: see `history`.
-    converged::check_repositories(scene, &upgraded, 1).await?;
-    check_engines(scene, &upgraded).await
+    converged::check_repositories(test, &upgraded, 1).await?;
+    check_engines(test, &upgraded).await
 }
 
 /// Upgrades while a lost manager stays in the swarm, which is refused.
-pub(super) async fn upgrade_without_prune(scene: &mut Scene, config: &Config) -> Result<()> {
-    let refusal = Refusal {
+pub(super) async fn upgrade_without_prune(test: &mut TestContext, config: &Config) -> Result<()> {
+    let refusal = ExpectedRefusal {
         when: "with a lost manager and without prune",
         within: REFUSING,
         says: &["a quorum needs", "`spec.cluster.prune: true`"],
         never_says: &[],
     };
-    check_refused(scene, config, &refusal).await
+    check_refused(test, config, &refusal).await
 }
 
 /// Upgrades with `prune`: the lost manager is removed, its replacement joins, and only then the outdated one restarts.
 pub(super) async fn upgrade_with_replacement(
-    scene: &mut Scene,
+    test: &mut TestContext,
     config: &Config,
     lost: &Host,
     outdated: &Host,
 ) -> Result<()> {
     let what = "the upgrade with a lost manager";
-    let path = scene.save(config)?;
+    let path = test.save(config)?;
     let starts = outdated.engine_starts().await?;
-    let clients = Clients::start(scene, outdated).await?;
-    let mut running = scene.launchpad()?.start(&["apply", "-c", &path])?;
+    let clients = Clients::start(test, outdated).await?;
+    let mut running = test.launchpad()?.start(&["apply", "-c", &path])?;
     let joined = async {
         let nodes = wait_for_replacement(outdated).await?;
-        scene.check(!nodes.contains(&lost.name.to_string()), || {
+        test.check(!nodes.contains(&lost.name.to_string()), || {
             format!(
                 "{what}: {REPLACEMENT} joined before {} was removed",
                 lost.name
@@ -126,14 +129,14 @@ pub(super) async fn upgrade_with_replacement(
         });
         let restarts = outdated.engine_starts().await? - starts;
         let which = format!("{what}: engine starts on {} before the join", outdated.name);
-        scene.check_equal(&which, restarts, 0);
+        test.check_equal(&which, restarts, 0);
         Ok(())
     };
     let joined = tokio::time::timeout(DISTURBED, running.until(joined)).await;
     let run = running.finish(DISTURBED).await;
-    clients.check(scene, 1, what).await?;
+    clients.check(test, 1, what).await?;
     let run = run?.expect(0).context(what)?;
-    scene.say(format!("{what} took {}", seconds(run.took)));
+    test.say(format!("{what} took {}", seconds(run.took)));
     joined.with_context(|| format!("{what}: {REPLACEMENT} has not joined"))?
 }
 
@@ -151,12 +154,12 @@ async fn wait_for_replacement(manager: &Host) -> Result<Vec<String>> {
 
 /// Applies a configuration that has to be refused, and checks that no host has changed.
 pub(super) async fn check_refused(
-    scene: &mut Scene,
+    test: &mut TestContext,
     config: &Config,
-    refusal: &Refusal<'_>,
+    refusal: &ExpectedRefusal<'_>,
 ) -> Result<()> {
-    let path = scene.save(config)?;
-    let before = Before::of(&scene.lab.hosts).await?;
-    refused(scene, &["apply", "-c", &path], refusal).await?;
-    before.check_unchanged(scene, refusal.when).await
+    let path = test.save(config)?;
+    let before = Baseline::of(&test.lab.hosts).await?;
+    refused(test, &["apply", "-c", &path], refusal).await?;
+    before.check_unchanged(test, refusal.when).await
 }

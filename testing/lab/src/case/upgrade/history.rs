@@ -4,8 +4,8 @@ use anyhow::Result;
 
 use super::damaged::{REFUSING, check_refused};
 use super::with_new_engines;
-use crate::case::Scene;
-use crate::case::refusal::Refusal;
+use crate::case::TestContext;
+use crate::case::refusal::ExpectedRefusal;
 use crate::recipe::packages::OLD_CHANNEL;
 
 /// Replaces launchpad's source and keyring with those of an installation by hand.
@@ -24,21 +24,21 @@ const RELEASE: &str = "apt-mark unhold containerd.io docker-ee";
 
 /// Checks that an engine upgrade is refused, and follows the hints. The next upgrade of the
 /// workers shows that the hints work.
-pub(super) async fn second_source_and_hold(scene: &mut Scene) -> Result<()> {
-    let (with_source, with_hold) = (scene.lab.host("w1")?.clone(), scene.lab.host("w2")?.clone());
+pub(super) async fn second_source_and_hold(test: &mut TestContext) -> Result<()> {
+    let (with_source, with_hold) = (test.lab.host("w1")?.clone(), test.lab.host("w2")?.clone());
     let own_source = OWN_SOURCE.replace("CHANNEL", OLD_CHANNEL);
     with_source.sh(&own_source).await?;
     with_hold
         .sh("apt-mark hold containerd.io docker-ee")
         .await?;
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when: "with a second apt source and held packages",
         within: REFUSING,
         says: &[DISABLE, RELEASE],
         never_says: &["apt cannot read"],
     };
-    let config = with_new_engines(scene);
-    check_refused(scene, &config, &refusal).await?;
+    let config = with_new_engines(test);
+    check_refused(test, &config, &refusal).await?;
     // This fails if two sources name different keyrings.
     with_source.sh("apt-cache policy docker-ee").await?;
     with_source.sh(DISABLE).await?;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, ensure};
 
 use super::clients::PERL;
-use crate::case::Scene;
+use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
 use crate::lab::Host;
 
@@ -71,8 +71,8 @@ const NO_TASK_STARTS: &str = "sleep 1; ! docker service ps --format '{{.Name}} {
 const TIMEOUT: &str = "--drain-timeout=90s";
 
 /// Replaces the workloads, and waits until they run.
-pub(super) async fn create(scene: &Scene) -> Result<()> {
-    let (manager, worker) = (scene.lab.host("m1")?, scene.lab.host("w1")?);
+pub(super) async fn create(test: &TestContext) -> Result<()> {
+    let (manager, worker) = (test.lab.host("m1")?, test.lab.host("w1")?);
     let network =
         "docker network inspect mesh || docker network create --driver overlay --attachable mesh";
     manager.sh(network).await?;
@@ -104,8 +104,8 @@ async fn create_service(manager: &Host, name: &str, flags: &str) -> Result<()> {
 }
 
 /// Checks that a running job is named in the plan, and in the hint of the drain that it blocks.
-pub(super) async fn check_job(scene: &mut Scene, path: &str) -> Result<()> {
-    let manager = scene.lab.host("m1")?.clone();
+pub(super) async fn check_job(test: &mut TestContext, path: &str) -> Result<()> {
+    let manager = test.lab.host("m1")?.clone();
     create_service(
         &manager,
         "batch",
@@ -114,7 +114,7 @@ pub(super) async fn check_job(scene: &mut Scene, path: &str) -> Result<()> {
     .await?;
     wait_for(&manager, "sleep 1; docker service ps batch | grep Running").await?;
 
-    let only = only(scene, &["w1"])?;
+    let only = only(test, &["w1"])?;
     let roll = [
         "roll",
         "--yes",
@@ -124,16 +124,16 @@ pub(super) async fn check_job(scene: &mut Scene, path: &str) -> Result<()> {
         "-c",
         path,
     ];
-    let text = scene.launchpad()?.run(&roll).await?.expect(1)?.text();
+    let text = test.launchpad()?.run(&roll).await?.expect(1)?.text();
 
-    check_says(scene, &text, &["batch [running-job]", "wait until the job"]);
+    check_says(test, &text, &["batch [running-job]", "wait until the job"]);
     manager.sh("docker service rm batch").await.map(drop)
 }
 
 /// Checks that the plan of a roll names each risk.
-pub(super) async fn check_plan(scene: &mut Scene, roll: &[&str]) -> Result<()> {
+pub(super) async fn check_plan(test: &mut TestContext, roll: &[&str]) -> Result<()> {
     let words = [roll, &["--dry-run"]].concat();
-    let text = scene.launchpad()?.run(&words).await?.expect(3)?.text();
+    let text = test.launchpad()?.run(&words).await?.expect(3)?.text();
     let risks = [
         "never [will-not-return]",
         "agent, keeper [may-not-return]",
@@ -142,17 +142,17 @@ pub(super) async fn check_plan(scene: &mut Scene, roll: &[&str]) -> Result<()> {
         "ledger (ledger) [local-volume]",
         "lone",
     ];
-    check_says(scene, &text, &risks);
-    scene.check(!text.contains(" web"), || {
+    check_says(test, &text, &risks);
+    test.check(!text.contains(" web"), || {
         format!("the plan names `web`, which can stay up:\n{text}")
     });
     Ok(())
 }
 
-fn check_says(scene: &mut Scene, text: &str, parts: &[&str]) {
+fn check_says(test: &mut TestContext, text: &str, parts: &[&str]) {
     let unwrapped = Vec::from_iter(text.split_whitespace()).join(" ");
     for part in parts {
-        scene.check(unwrapped.contains(part), || {
+        test.check(unwrapped.contains(part), || {
             format!("`{part}` is missing:\n{text}")
         });
     }
@@ -160,26 +160,26 @@ fn check_says(scene: &mut Scene, text: &str, parts: &[&str]) {
 
 /// Runs a command until it has restarted the engines of these hosts. After each run, a workload is
 /// back, was announced as lost, or has stopped the run. The commands in the hints must restore it.
-pub(super) async fn change(scene: &mut Scene, command: &[&str], hosts: &[&str]) -> Result<()> {
+pub(super) async fn change(test: &mut TestContext, command: &[&str], hosts: &[&str]) -> Result<()> {
     let mut left = hosts.to_vec();
     while !left.is_empty() {
-        let (before, earlier) = (running(scene).await?, engine_starts(scene).await?);
-        let only = only(scene, &left)?;
+        let (before, earlier) = (running(test).await?, engine_starts(test).await?);
+        let only = only(test, &left)?;
         let words = [command, &[TIMEOUT, "--concurrency=1", &only]].concat();
-        let run = scene.launchpad()?.run(&words).await?;
-        scene.moment("hosts-changed").await?;
+        let run = test.launchpad()?.run(&words).await?;
+        test.moment("hosts-changed").await?;
         if run.code != 0 {
-            wait_for(scene.lab.host("m1")?, NO_TASK_STARTS).await?;
+            wait_for(test.lab.host("m1")?, NO_TASK_STARTS).await?;
         }
 
-        let (text, lost) = (run.text(), missing(scene, &before).await?);
-        let restarted = &engine_starts(scene).await? - &earlier;
+        let (text, lost) = (run.text(), missing(test, &before).await?);
+        let restarted = &engine_starts(test).await? - &earlier;
         let (_, last) = restarted
             .last()
             .with_context(|| format!("no host was changed:\n{text}"))?;
-        scene.say(format!("status {} after {last}; down: {lost:?}", run.code));
+        test.say(format!("status {} after {last}; down: {lost:?}", run.code));
         let must_stop = lost.iter().any(|name| name != NEVER);
-        scene.check(run.code == i32::from(must_stop), || {
+        test.check(run.code == i32::from(must_stop), || {
             format!("status {} with {lost:?} down:\n{text}", run.code)
         });
         for name in &lost {
@@ -189,14 +189,14 @@ pub(super) async fn change(scene: &mut Scene, command: &[&str], hosts: &[&str]) 
                 "`{name}` is down, and the run does not say so:\n{text}"
             );
             if name == NEVER {
-                check_says(scene, &text, &["never [will-not-return]"]);
+                check_says(test, &text, &["never [will-not-return]"]);
             } else {
-                check_lost_only_on(scene, name, last).await?;
+                check_lost_only_on(test, name, last).await?;
             }
         }
-        check_status_names(scene, command, &lost).await?;
-        paste_cures(scene, &text).await?;
-        let lost = missing(scene, &before).await?;
+        check_status_names(test, command, &lost).await?;
+        paste_cures(test, &text).await?;
+        let lost = missing(test, &before).await?;
         ensure!(
             lost.is_empty(),
             "the cures did not bring back {lost:?}:\n{text}"
@@ -207,10 +207,10 @@ pub(super) async fn change(scene: &mut Scene, command: &[&str], hosts: &[&str]) 
 }
 
 /// Returns the flag that selects these hosts. The configuration knows them by their addresses.
-fn only(scene: &Scene, names: &[&str]) -> Result<String> {
+fn only(test: &TestContext, names: &[&str]) -> Result<String> {
     let addresses = names
         .iter()
-        .map(|name| Ok(scene.lab.host(name)?.ip.to_string()));
+        .map(|name| Ok(test.lab.host(name)?.ip.to_string()));
     Ok(format!(
         "--only={}",
         addresses.collect::<Result<Vec<_>>>()?.join(",")
@@ -218,14 +218,14 @@ fn only(scene: &Scene, names: &[&str]) -> Result<String> {
 }
 
 /// Checks that the run has stopped after the first host on which a service lost a task for good.
-async fn check_lost_only_on(scene: &mut Scene, service: &str, last: &str) -> Result<()> {
+async fn check_lost_only_on(test: &mut TestContext, service: &str, last: &str) -> Result<()> {
     // The first row of each slot is its newest task.
     let list = format!(
         "docker service ps {service} --format '{{{{.Name}}}} {{{{.Node}}}} {{{{.CurrentState}}}}' | \
          awk '!seen[$1]++ && $3 != \"Running\" {{ print $2 }}' | sort -u"
     );
-    let nodes = scene.lab.host("m1")?.sh(&list).await?;
-    scene.check_equal(
+    let nodes = test.lab.host("m1")?.sh(&list).await?;
+    test.check_equal(
         &format!("the hosts that lost `{service}`"),
         nodes.text(),
         last,
@@ -234,31 +234,35 @@ async fn check_lost_only_on(scene: &mut Scene, service: &str, last: &str) -> Res
 }
 
 /// Checks that `status` warns of the services that are `lost`. `command` names the configuration.
-async fn check_status_names(scene: &mut Scene, command: &[&str], lost: &[String]) -> Result<()> {
+async fn check_status_names(
+    test: &mut TestContext,
+    command: &[&str],
+    lost: &[String],
+) -> Result<()> {
     if lost.is_empty() {
         return Ok(());
     }
     let mut words = vec!["status", "--json", "--timeout=90s"];
     words.extend(command.iter().skip_while(|word| **word != "-c").take(2));
-    let text = scene.launchpad()?.run(&words).await?.text();
+    let text = test.launchpad()?.run(&words).await?.text();
     for name in lost {
-        check_says(scene, &text, &[&format!("{name} (")]);
+        check_says(test, &text, &[&format!("{name} (")]);
     }
     Ok(())
 }
 
 /// Runs the commands that the output offers for single services. They wait for the new tasks.
-async fn paste_cures(scene: &Scene, text: &str) -> Result<()> {
+async fn paste_cures(test: &TestContext, text: &str) -> Result<()> {
     let is_cure = |part: &&str| part.starts_with("docker service ") && !part.contains("NAME");
     for cure in BTreeSet::from_iter(text.split('`').filter(is_cure)) {
-        scene.lab.host("m1")?.sh(cure).await?;
+        test.lab.host("m1")?.sh(cure).await?;
     }
     Ok(())
 }
 
 /// Returns the workloads that have fewer containers than `before`.
-async fn missing(scene: &Scene, before: &BTreeMap<String, usize>) -> Result<Vec<String>> {
-    let now = running(scene).await?;
+async fn missing(test: &TestContext, before: &BTreeMap<String, usize>) -> Result<Vec<String>> {
+    let now = running(test).await?;
     let fewer = before
         .iter()
         .filter(|(name, count)| now.get(*name) < Some(count));
@@ -267,11 +271,11 @@ async fn missing(scene: &Scene, before: &BTreeMap<String, usize>) -> Result<Vec<
 
 /// Counts the containers of each workload on all hosts, except those that are about to crash, and
 /// that of the removed job, which the swarm leaves running.
-async fn running(scene: &Scene) -> Result<BTreeMap<String, usize>> {
+async fn running(test: &TestContext) -> Result<BTreeMap<String, usize>> {
     let list = "docker inspect --format '{{.Name}} {{.Config.Env}}' $(docker ps --quiet) | \
                 grep -Ev '^/(ucp-|k8s_|batch)|BROKEN' | tr './' '  ' | awk '{ print $1 }'";
     let mut counts = BTreeMap::new();
-    for host in &scene.lab.hosts {
+    for host in &test.lab.hosts {
         for name in host.sh(list).await?.text().lines() {
             *counts.entry(name.to_owned()).or_default() += 1;
         }
@@ -280,9 +284,9 @@ async fn running(scene: &Scene) -> Result<BTreeMap<String, usize>> {
 }
 
 /// Returns when the engine of each host was started, with the name of the host.
-async fn engine_starts(scene: &Scene) -> Result<BTreeSet<(u64, String)>> {
+async fn engine_starts(test: &TestContext) -> Result<BTreeSet<(u64, String)>> {
     let mut starts = BTreeSet::new();
-    for host in &scene.lab.hosts {
+    for host in &test.lab.hosts {
         let time = host
             .sh("stat -c %Y /run/docker.pid")
             .await?

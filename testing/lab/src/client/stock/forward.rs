@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use sha2::{Digest, Sha256};
 use tokio::net::TcpSocket;
 
-use super::super::{Bench, ensure_same, ensure_so};
+use super::super::{Fixture, ensure_same, ensure_true};
 use crate::command::Cmd;
 use crate::paths::write_mode;
 
@@ -25,7 +25,7 @@ struct Forwarded {
 
 impl Forwarded {
     async fn open(
-        bench: &Bench,
+        bench: &Fixture,
         target: &str,
         name: &'static str,
         authority: PathBuf,
@@ -52,7 +52,7 @@ impl Forwarded {
     }
 
     /// Forwards a port to the MKE API on `m1`.
-    async fn api(bench: &Bench) -> Result<Self> {
+    async fn api(bench: &Fixture) -> Result<Self> {
         let script = "cat /var/lib/docker/volumes/ucp-node-certs/_data/ca.pem";
         let authority = bench.path("ca.pem");
         write_mode(&authority, bench.sim.root("m1", script).await?, 0o600)?;
@@ -69,7 +69,7 @@ impl Forwarded {
             .arg(format!("https://{name}:{port}{path}"))
     }
 
-    async fn close(self, bench: &Bench) -> Result<()> {
+    async fn close(self, bench: &Fixture) -> Result<()> {
         let end = bench.sim.client("ssh").arg("-S").arg(&self.socket);
         end.args(["-O", "exit", "m1"]).run().await?;
         Ok(())
@@ -77,7 +77,7 @@ impl Forwarded {
 }
 
 /// MKE's certificate is signed by the cluster's CA and covers the configured SAN, and the API requires a valid token.
-pub(super) async fn forward(bench: &Bench) -> Result<()> {
+pub(super) async fn forward(bench: &Fixture) -> Result<()> {
     let api = Forwarded::api(bench).await?;
     let ping = api.curl("/_ping").run().await?;
     let login = api.curl("/auth/login").args(["--data", LOGIN]);
@@ -107,7 +107,7 @@ pub(super) async fn forward(bench: &Bench) -> Result<()> {
     names.sort_by_key(ToString::to_string);
     ensure_same("the nodes", names, vec!["m1", "w1", "w2", "w3", "w4"])?;
     ensure_same("without a token", wrong.code(), 22)?;
-    ensure_same("to somebody who trusts others", stranger.code(), 60)
+    ensure_same("to a client with another CA", stranger.code(), 60)
 }
 
 /// Responses are not truncated, either with many requests on one connection or after the client's half-close.
@@ -119,21 +119,21 @@ async fn whole(api: &Forwarded, bearer: &str) -> Result<()> {
     let answers = answers.collect::<Result<Vec<Vec<serde_json::Value>>, _>>()?;
     let counts: Vec<usize> = answers.iter().map(Vec::len).collect();
     ensure_same("the nodes in forty answers", counts, vec![5; 40])?;
-    ensure_so(many.len() > 100_000, "they are long", many.len())?;
+    ensure_true(many.len() > 100_000, "they are long", many.len())?;
     let half = Cmd::new("python3")
         .args(["-c", include_str!("half_closed.py"), &api.port.to_string()])
         .arg(&api.authority)
         .finish()
         .await?;
-    ensure_so(
+    ensure_true(
         half.stdout.ends_with("\r\n\r\nOK"),
-        "an answer to somebody who has closed his half",
+        "an answer on a half-closed connection",
         &half,
     )
 }
 
 /// The registry serves a manifest and a config whose digests match the image that a host pulls.
-pub(super) async fn registry(bench: &Bench) -> Result<()> {
+pub(super) async fn registry(bench: &Fixture) -> Result<()> {
     let authority = bench.sim.file("registries.pem");
     let name = "registry-1.docker.io";
     let registry = Forwarded::open(bench, name, name, authority).await?;

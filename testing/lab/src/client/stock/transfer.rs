@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use anyhow::Result;
 
-use super::super::{Bench, ensure_same, ensure_so};
+use super::super::{Fixture, ensure_same, ensure_true};
 use crate::command::Cmd;
 use crate::paths::write_mode;
 
@@ -12,7 +12,7 @@ use crate::paths::write_mode;
 const CHANGED: (&str, &str) = ("2020-01-02T03:04:05Z", "1577934245");
 
 /// Creates a directory tree with various modes, fixed modification times and a symlink.
-async fn make_tree(bench: &Bench, name: &str) -> Result<()> {
+async fn make_tree(bench: &Fixture, name: &str) -> Result<()> {
     let script = "umask 022; mkdir -p \"$1/inner\" && cd \"$1\" && echo one > a && \
                   head -c 300000 /dev/zero | tr '\\0' x > inner/large && \
                   echo '#!/bin/sh' > inner/run && echo > shared && chmod 600 a && chmod 664 shared && \
@@ -31,7 +31,7 @@ async fn make_tree(bench: &Bench, name: &str) -> Result<()> {
 const DESCRIBE: &str = "cd \"$1\" && find . -type f -exec stat -c '%n %a %Y' {} + | sort && \
                         find . -type f -exec sha256sum {} + | sort -k2";
 
-pub(super) async fn scp(bench: &Bench) -> Result<()> {
+pub(super) async fn scp(bench: &Fixture) -> Result<()> {
     make_tree(bench, "tree").await?;
     let tree = bench.path("tree");
     let describe = Cmd::new("sh").args(["-c", DESCRIBE, "sh"]).arg(&tree);
@@ -78,12 +78,12 @@ pub(super) async fn scp(bench: &Bench) -> Result<()> {
         let refused = refused.await?;
         ensure_same("where it may not write", refused.code(), 1)?;
         let is_said = refused.stderr.contains("Permission denied");
-        ensure_so(is_said, "why", &refused.stderr)?;
+        ensure_true(is_said, "why", &refused.stderr)?;
     }
     Ok(())
 }
 
-pub(super) async fn sftp(bench: &Bench) -> Result<()> {
+pub(super) async fn sftp(bench: &Fixture) -> Result<()> {
     let file = bench.path("sent");
     write_mode(&file, "sent\n", 0o640)?;
     let back = bench.path("got");
@@ -106,16 +106,16 @@ pub(super) async fn sftp(bench: &Bench) -> Result<()> {
         .finish()
         .await?;
 
-    ensure_so(came.code() == 0, "the batch", &came)?;
+    ensure_true(came.code() == 0, "the batch", &came)?;
     let listed = "-rw----r--    1 ubuntu   ubuntu          5 ";
-    ensure_so(came.stdout.contains(listed), "its list", &came.stdout)?;
-    ensure_so(
+    ensure_true(came.stdout.contains(listed), "its list", &came.stdout)?;
+    ensure_true(
         came.stdout
             .ends_with("Remote working directory: /home/ubuntu\n"),
         "pwd",
         &came,
     )?;
-    ensure_so(
+    ensure_true(
         came.stderr.contains("missing\" not found"),
         "what is missing",
         &came.stderr,
@@ -141,7 +141,7 @@ pub(super) async fn sftp(bench: &Bench) -> Result<()> {
 }
 
 /// `reput` and `reget` begin at an offset, `-a` appends.
-pub(super) async fn resumed(bench: &Bench) -> Result<()> {
+pub(super) async fn resumed(bench: &Fixture) -> Result<()> {
     let file = bench.path("long");
     let text: String = (0..20_000).map(|number| format!("{number}\n")).collect();
     write_mode(&file, &text, 0o644)?;
@@ -160,7 +160,7 @@ pub(super) async fn resumed(bench: &Bench) -> Result<()> {
         .run()
         .await?;
 
-    ensure_so(
+    ensure_true(
         std::fs::read_to_string(&part)? == text,
         "what came back",
         (),
@@ -170,7 +170,7 @@ pub(super) async fn resumed(bench: &Bench) -> Result<()> {
     ensure_same("its sum", there.split(' ').next(), here.split(' ').next())
 }
 
-pub(super) async fn tar(bench: &Bench) -> Result<()> {
+pub(super) async fn tar(bench: &Fixture) -> Result<()> {
     make_tree(bench, "packed").await?;
     let pack = Cmd::new("tar")
         .arg("-C")
@@ -208,7 +208,7 @@ pub(super) async fn tar(bench: &Bench) -> Result<()> {
 }
 
 /// Simulated hosts have no rsync, and must fail like a real host without it.
-pub(super) async fn rsync(bench: &Bench) -> Result<()> {
+pub(super) async fn rsync(bench: &Fixture) -> Result<()> {
     let line = bench.sim.ssh_line();
     let refused = Cmd::new("rsync")
         .args(["-a", "-e", &line, "."])
@@ -217,7 +217,7 @@ pub(super) async fn rsync(bench: &Bench) -> Result<()> {
         .finish()
         .await?;
 
-    ensure_so(
+    ensure_true(
         refused
             .stderr
             .starts_with("bash: line 1: rsync: command not found\n")
@@ -228,5 +228,5 @@ pub(super) async fn rsync(bench: &Bench) -> Result<()> {
         &refused.stderr,
     )?;
     // The exit status depends on the rsync version.
-    ensure_so(matches!(refused.code(), 12 | 127), "its status", &refused)
+    ensure_true(matches!(refused.code(), 12 | 127), "its status", &refused)
 }

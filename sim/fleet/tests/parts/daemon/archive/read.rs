@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use fleet::daemon::archive::{Found, Reader, Unread};
+use fleet::daemon::archive::{ArchivedImage, LoadError, Reader};
 use fleet::engine::image::{self, Behaviour};
 use fleet::engine::root::System;
 use fleet::files::{Archive, Content, Member, MemberKind};
@@ -99,7 +99,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 fn said(reader: &Reader, content: Vec<u8>) -> String {
     match reader.read(content.into()).1 {
-        Some(Unread::Said(text)) => text,
+        Some(LoadError::Said(text)) => text,
         other => panic!("{other:?}"),
     }
 }
@@ -116,7 +116,7 @@ fn archives_of_all_kinds_hold_the_same_image() {
         let (found, problem) = reader(major).read(content.into());
 
         assert_eq!(problem, None);
-        let [Found { image, tags }] = found.as_slice() else {
+        let [ArchivedImage { image, tags }] = found.as_slice() else {
             panic!("{found:?}");
         };
         assert_eq!(image.id, image::digest(&config()));

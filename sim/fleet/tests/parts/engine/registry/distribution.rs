@@ -1,20 +1,24 @@
 //! The HTTP API of registries.
 
 use fleet::engine::image;
-use fleet::engine::registry::distribution::{Answer, Question, answer};
-use fleet::engine::registry::{Own, Registries, small_images};
+use fleet::engine::registry::distribution::{RegistryRequest, RegistryResponse, answer};
+use fleet::engine::registry::{Registries, SelfHosted, small_images};
 use serde_json::Value as Json;
 use serde_json::json;
 
 const LAB: &str = "registry.lab";
 
-fn ask(registries: &mut Registries, path: &str) -> Answer {
+fn ask(registries: &mut Registries, path: &str) -> RegistryResponse {
     ask_as(registries, path, None)
 }
 
-fn ask_as(registries: &mut Registries, path: &str, authorization: Option<&str>) -> Answer {
+fn ask_as(
+    registries: &mut Registries,
+    path: &str,
+    authorization: Option<&str>,
+) -> RegistryResponse {
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
-    let question = Question {
+    let question = RegistryRequest {
         method: "GET",
         path,
         query,
@@ -23,11 +27,11 @@ fn ask_as(registries: &mut Registries, path: &str, authorization: Option<&str>) 
     answer(registries, LAB, &question)
 }
 
-fn value(answer: &Answer) -> Json {
+fn value(answer: &RegistryResponse) -> Json {
     serde_json::from_slice(&answer.body).unwrap()
 }
 
-fn header<'a>(answer: &'a Answer, name: &str) -> Option<&'a str> {
+fn header<'a>(answer: &'a RegistryResponse, name: &str) -> Option<&'a str> {
     let mut headers = answer.headers.iter();
     let found = headers.find(|(one, _)| *one == name);
     found.map(|(_, value)| value.as_str())
@@ -82,7 +86,7 @@ fn what_is_not_there_has_a_code_of_the_specification() {
         assert_eq!(answer.status, status, "{path}");
         assert_eq!(value(&answer)["errors"][0]["code"], code, "{path}");
     }
-    let push = Question {
+    let push = RegistryRequest {
         method: "POST",
         path: "/v2/alpine/blobs/uploads/",
         query: "",
@@ -92,7 +96,7 @@ fn what_is_not_there_has_a_code_of_the_specification() {
 }
 
 #[test]
-fn a_private_registry_asks_who_somebody_is() {
+fn a_private_registry_requires_authentication() {
     let mut registries = registries();
     let users = &mut registries.registry(LAB).users;
     users.insert("u".to_owned(), "p".to_owned());
@@ -115,7 +119,7 @@ fn a_private_registry_asks_who_somebody_is() {
 #[test]
 fn lists_come_in_parts() {
     let mut registries = registries();
-    let own = Own {
+    let own = SelfHosted {
         versions: vec!["3.7.1".to_owned(), "3.8.8".to_owned()],
         label: "name".to_owned(),
     };

@@ -12,8 +12,8 @@ fn sections_have_values_that_may_go_on() {
     assert_eq!(all.len(), 2);
     assert_eq!(all[0].value("name"), Some("A name"));
     assert_eq!(all[0].value("baseurl"), Some("http://one http://two"));
-    assert!(all[0].says_yes("enabled", true));
-    assert!(!all[1].says_yes("enabled", true));
+    assert!(all[0].bool_or("enabled", true));
+    assert!(!all[1].bool_or("enabled", true));
     assert_eq!(
         read("/x.repo", "nonsense\n"),
         Err((1, "nonsense".to_owned()))

@@ -12,7 +12,7 @@ const SIMULATED_WARNING: &str = "the resources of this node are not checked";
 
 /// A sink that records what the summary needs.
 #[derive(Debug, Clone, Default)]
-pub struct Tape(Arc<Mutex<Recorded>>);
+pub struct EventRecorder(Arc<Mutex<Recorded>>);
 
 #[derive(Debug, Default)]
 pub(super) struct Recorded {
@@ -33,13 +33,13 @@ pub struct PhaseTime {
     pub periods: Periods,
 }
 
-impl Tape {
+impl EventRecorder {
     pub(super) fn recorded(&self) -> MutexGuard<'_, Recorded> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Sink for Tape {
+impl Sink for EventRecorder {
     fn receive(&self, envelope: &Envelope) {
         let mut recorded = self.recorded();
         match &envelope.event {

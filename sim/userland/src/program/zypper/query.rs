@@ -6,7 +6,7 @@ use super::repository::{self, Repo};
 use super::table::{bytes, table};
 use super::{Args, status};
 use crate::program::Invocation;
-use fleet::packages::rpm::plan::{Here, Offer, Pool};
+use fleet::packages::rpm::plan::{InstalledPackage, Offer, Pool};
 use fleet::packages::rpm::version::compare;
 use fleet::packages::rpm::{fits_machine, meets, relation, without_epoch};
 use fleet::packages::{Metadata, Package, State};
@@ -40,7 +40,7 @@ pub(super) fn pool(
         let all = host.packages.installed.values();
         let all = all.filter(|one| one.state != State::ConfigFiles);
         all.map(|one| {
-            let here = Here {
+            let here = InstalledPackage {
                 package: std::sync::Arc::clone(&one.package),
                 is_automatic: one.is_automatic,
             };
@@ -138,7 +138,7 @@ fn search(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
 }
 
 /// Returns a line for every version of a package.
-fn versions(here: Option<&Here>, offers: &[&Offer], own: &str) -> Vec<Vec<String>> {
+fn versions(here: Option<&InstalledPackage>, offers: &[&Offer], own: &str) -> Vec<Vec<String>> {
     let is_here =
         |offer: &Offer| here.is_some_and(|here| here.package.version == offer.package.version);
     let mut rows: Vec<Vec<String>> = Vec::new();

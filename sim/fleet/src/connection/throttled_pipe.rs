@@ -10,14 +10,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Sleep;
 
 use super::Meter;
-use crate::cut::Cut;
+use crate::disconnect::DisconnectToken;
 use crate::network::Link;
 use crate::stream::{Reader, Writer};
 
 /// A bandwidth-limited pipe end that closes when its connection drops.
-pub(super) struct Line<T> {
+pub(super) struct ThrottledPipe<T> {
     inner: Option<T>,
-    cut: Cut,
+    cut: DisconnectToken,
     meter: Arc<Meter>,
     bandwidth: u64,
     /// Bytes transferred since the last delay.
@@ -25,8 +25,8 @@ pub(super) struct Line<T> {
     delay: Option<Pin<Box<Sleep>>>,
 }
 
-impl<T> Line<T> {
-    pub(super) fn new(inner: T, cut: &Cut, meter: &Arc<Meter>, link: Link) -> Self {
+impl<T> ThrottledPipe<T> {
+    pub(super) fn new(inner: T, cut: &DisconnectToken, meter: &Arc<Meter>, link: Link) -> Self {
         Self {
             inner: Some(inner),
             cut: cut.clone(),
@@ -58,7 +58,7 @@ impl<T> Line<T> {
     }
 }
 
-impl AsyncRead for Line<Reader> {
+impl AsyncRead for ThrottledPipe<Reader> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -87,7 +87,7 @@ impl AsyncRead for Line<Reader> {
     }
 }
 
-impl AsyncWrite for Line<Writer> {
+impl AsyncWrite for ThrottledPipe<Writer> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 /// Prints progress messages with the elapsed time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Talk {
+pub(crate) struct Progress {
     started: Instant,
 }
 
-impl Talk {
+impl Progress {
     /// Starts the clock.
     pub(crate) fn new() -> Self {
         Self {

@@ -16,24 +16,24 @@ const FIRST: usize = 1 << 40;
 
 /// The nested hosts of all containers.
 #[derive(Debug, Clone, Default)]
-pub struct Insides {
-    all: BTreeMap<HostId, Inside>,
+pub struct NestedHosts {
+    all: BTreeMap<HostId, NestedHost>,
     /// The number created so far, including removed ones.
     made: usize,
 }
 
 /// The nested host of one container.
 #[derive(Debug, Clone)]
-pub(crate) struct Inside {
+pub(crate) struct NestedHost {
     /// The outer host, or the nested host's own ID if it has been removed.
     outside: HostId,
     pub(crate) host: Box<Host>,
-    shared: Vec<Shared>,
+    shared: Vec<BindMount>,
 }
 
 /// A bind mount from the outer host into a container.
 #[derive(Debug, Clone)]
-pub(crate) struct Shared {
+pub(crate) struct BindMount {
     /// The canonical path on the outer host.
     pub(crate) source: String,
     /// The canonical path in the container.
@@ -42,7 +42,7 @@ pub(crate) struct Shared {
     seen: Option<Arc<Node>>,
 }
 
-impl Shared {
+impl BindMount {
     pub(crate) fn new(source: String, target: String) -> Self {
         Self {
             source,
@@ -82,18 +82,23 @@ impl Shared {
     }
 }
 
-impl Insides {
+impl NestedHosts {
     pub(crate) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
     /// Adds a nested host that runs on `outside`.
-    pub(crate) fn add(&mut self, outside: HostId, mut host: Host, shared: Vec<Shared>) -> HostId {
+    pub(crate) fn add(
+        &mut self,
+        outside: HostId,
+        mut host: Host,
+        shared: Vec<BindMount>,
+    ) -> HostId {
         self.made += 1;
         // Use a separate inode range, because files reach the outer host through bind mounts.
         host.files.number_from(1 << 24 | (self.made as u64) << 32);
         let id = HostId(FIRST + self.made);
-        let inside = Inside {
+        let inside = NestedHost {
             outside,
             host: Box::new(host),
             shared,
@@ -120,10 +125,10 @@ impl Insides {
     }
 
     /// Takes a nested host out of the map and updates its bind mounts from the outer host.
-    pub(crate) fn take(&mut self, hosts: &[Host], id: HostId) -> Inside {
+    pub(crate) fn take(&mut self, hosts: &[Host], id: HostId) -> NestedHost {
         let Some(mut inside) = self.all.remove(&id) else {
             // The container is gone, but one of its processes has not been stopped yet.
-            return Inside {
+            return NestedHost {
                 outside: id,
                 host: Box::new(Host::blank("gone")),
                 shared: Vec::new(),
@@ -137,7 +142,7 @@ impl Insides {
     }
 
     /// Puts a nested host back and propagates changes in its bind mounts to the outer host.
-    pub(crate) fn put_back(&mut self, hosts: &mut [Host], id: HostId, mut inside: Inside) {
+    pub(crate) fn put_back(&mut self, hosts: &mut [Host], id: HostId, mut inside: NestedHost) {
         if inside.outside == id {
             return;
         }

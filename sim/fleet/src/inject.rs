@@ -7,31 +7,31 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use crate::access::{TROUBLES, Trouble, set};
-use crate::fault::{Blow, Struck, Verdict, When};
+use crate::access::{ACCESS_FAULTS, AccessFault, set};
+use crate::fault::{CommandFault, Fault, InjectedFault, Trigger};
 use crate::files::Credentials;
 use crate::handle::Fleet;
 use crate::host::{Init, Power};
 use crate::ids::HostId;
 use crate::network::Condition;
-use crate::traffic::{Kind, Sent};
+use crate::traffic::{CommandRecord, Kind};
 use crate::undo::End;
 
 impl Fleet {
     /// Sets or clears an access problem on a host.
-    pub fn trouble(&self, host: HostId, trouble: Trouble, is_there: bool) {
+    pub fn trouble(&self, host: HostId, trouble: AccessFault, is_there: bool) {
         self.host(host, |host| set(host, trouble, is_there));
         // These problems only affect new connections, so force clients to reconnect.
-        if is_there && trouble.is_of_sshd().is_some() {
+        if is_there && trouble.sshd_state().is_some() {
             self.cut_connections(host);
         }
     }
 
     /// Clears all access problems on all hosts.
-    pub fn end_troubles(&self) {
+    pub fn clear_access_faults(&self) {
         let count = self.world(|world| world.hosts.len());
         for host in (0..count).map(HostId) {
-            for trouble in TROUBLES {
+            for trouble in ACCESS_FAULTS {
                 self.trouble(host, *trouble, false);
             }
         }
@@ -40,23 +40,23 @@ impl Fleet {
 
 impl Fleet {
     /// Schedules a fault for the nth command sent to a host, counted from 1.
-    pub fn plan_verdict(&self, host: HostId, number: u64, verdict: Verdict) {
+    pub fn schedule_command_fault(&self, host: HostId, number: u64, verdict: CommandFault) {
         self.world(|world| world.faults.verdicts.insert((host, number), verdict));
     }
 
     /// Schedules a fault on a host.
-    pub fn plan_blow(&self, host: HostId, when: When, blow: Blow) {
+    pub fn schedule_fault(&self, host: HostId, when: Trigger, fault: Fault) {
         match when {
-            When::At(at) => {
+            Trigger::At(at) => {
                 let fleet = self.clone();
                 tokio::spawn(async move {
                     tokio::time::sleep(at.saturating_sub(fleet.elapsed())).await;
-                    fleet.strike(host, blow).await;
+                    fleet.inject(host, fault).await;
                 });
             }
-            When::Command(of, number) => self.world(|world| {
-                let blows = world.faults.blows.entry((of, number)).or_default();
-                blows.push((host, blow));
+            Trigger::Command(of, number) => self.world(|world| {
+                let scheduled = world.faults.scheduled.entry((of, number)).or_default();
+                scheduled.push((host, fault));
             }),
         }
     }
@@ -80,26 +80,26 @@ impl Fleet {
     pub fn forget_faults(&self) {
         self.world(|world| {
             world.faults.verdicts.clear();
-            world.faults.blows.clear();
+            world.faults.scheduled.clear();
             world.faults.waiting.clear();
         });
     }
 
     /// Returns all commands sent so far, in order.
-    pub fn sent(&self) -> Vec<Sent> {
+    pub fn sent(&self) -> Vec<CommandRecord> {
         self.world(|world| world.faults.sent.clone())
     }
 
     /// Counts a new command and injects the faults that it triggers. Returns its number and its own fault, if any.
-    pub(crate) fn before_command(&self, host: HostId) -> (u64, Option<Verdict>) {
-        let (number, verdict, blows) = self.world(|world| {
+    pub(crate) fn before_command(&self, host: HostId) -> (u64, Option<CommandFault>) {
+        let (number, verdict, scheduled) = self.world(|world| {
             let count = world.faults.counts.entry(host).or_default();
             *count += 1;
             let number = *count;
             let verdict = world.faults.verdicts.get(&(host, number)).cloned();
-            let blows = world
+            let scheduled = world
                 .faults
-                .blows
+                .scheduled
                 .remove(&(host, number))
                 .unwrap_or_default();
             for waiting in world
@@ -111,18 +111,18 @@ impl Fleet {
                 // The receiver may have been dropped.
                 let _ = waiting.send(());
             }
-            (number, verdict, blows)
+            (number, verdict, scheduled)
         });
-        for (target, blow) in blows {
+        for (target, fault) in scheduled {
             let fleet = self.clone();
-            tokio::spawn(async move { fleet.strike(target, blow).await });
+            tokio::spawn(async move { fleet.inject(target, fault).await });
         }
         (number, verdict)
     }
 
     pub(crate) fn cuts_after(&self, host: HostId, number: u64, bytes: u64) -> bool {
         self.world(|world| match world.faults.verdicts.get(&(host, number)) {
-            Some(Verdict::CutAfter(limit)) => bytes >= *limit,
+            Some(CommandFault::CutAfter(limit)) => bytes >= *limit,
             _ => false,
         })
     }
@@ -133,7 +133,7 @@ impl Fleet {
             let kind = world.faults.kind(host, number);
             let position = world.faults.sent.len();
             world.faults.positions.insert((host, number), position);
-            world.faults.sent.push(Sent {
+            world.faults.sent.push(CommandRecord {
                 host,
                 number,
                 started,
@@ -178,7 +178,7 @@ impl Fleet {
 
     /// Returns whether an unsimulated program is assumed to succeed without effect, and records it if so.
     /// This only applies to user hooks, and only if enabled with `set_assumes`.
-    pub fn takes_for_done(&self, host: HostId, session: u64, program: &str) -> bool {
+    pub fn assumes_success(&self, host: HostId, session: u64, program: &str) -> bool {
         let assumes = self.world(|world| world.assumes);
         if !assumes || self.kind_of(session) != Kind::User {
             return false;
@@ -205,27 +205,27 @@ impl Fleet {
 
 impl Fleet {
     /// Injects a fault now and waits until it ends.
-    pub async fn strike(&self, host: HostId, blow: Blow) {
+    pub async fn inject(&self, host: HostId, fault: Fault) {
         // The audit must not blame a command for changes made by the fault.
         self.note_change(host);
         let index = self.world(|world| {
-            world.struck.push(Struck { host, ended: None });
-            world.struck.len() - 1
+            world.injected.push(InjectedFault { host, ended: None });
+            world.injected.len() - 1
         });
-        self.carry_out(host, blow).await;
+        self.carry_out(host, fault).await;
         let ended = Some(self.elapsed());
-        self.world(|world| world.struck[index].ended = ended);
+        self.world(|world| world.injected[index].ended = ended);
         self.note_change(host);
     }
 
-    async fn carry_out(&self, host: HostId, blow: Blow) {
-        match blow {
-            Blow::RestartSshd | Blow::Cut => self.cut_connections(host),
-            Blow::Reboot => {
+    async fn carry_out(&self, host: HostId, fault: Fault) {
+        match fault {
+            Fault::RestartSshd | Fault::Cut => self.cut_connections(host),
+            Fault::Reboot => {
                 self.cut_connections(host);
                 self.reboot(host).await;
             }
-            Blow::PowerOff(time) => {
+            Fault::PowerOff(time) => {
                 // A power loss does not close connections.
                 self.power_off(host);
                 // `undo` starts the host itself.
@@ -234,12 +234,12 @@ impl Fleet {
                     self.power_on(host).await;
                 }
             }
-            Blow::Freeze(time) => {
+            Fault::Freeze(time) => {
                 self.set_power(host, Power::Frozen);
                 self.after(host, time).await;
                 self.set_power(host, Power::On);
             }
-            Blow::FillDisk(time) => {
+            Fault::FillDisk(time) => {
                 let fill = |mount: &mut crate::files::Mount| {
                     std::mem::replace(&mut mount.size, mount.used)
                 };
@@ -252,12 +252,12 @@ impl Fleet {
                     host.files.change_mount("/", |mount| mount.size = size)
                 });
             }
-            Blow::Access(trouble, time) => {
+            Fault::Access(trouble, time) => {
                 self.trouble(host, trouble, true);
                 self.after(host, time).await;
                 self.trouble(host, trouble, false);
             }
-            Blow::LockPackages(time) => {
+            Fault::LockPackages(time) => {
                 let until = Some(self.elapsed() + time);
                 let holder = crate::packages::Holder {
                     pid: 1207,
@@ -275,8 +275,8 @@ impl Fleet {
                     });
                 });
             }
-            Blow::KillEngine => self.kill_engine(host).await,
-            Blow::BreakEngine(time) => {
+            Fault::KillEngine => self.kill_engine(host).await,
+            Fault::BreakEngine(time) => {
                 let said = "failed to start daemon: broken by the scenario".to_owned();
                 self.set_broken(host, Some(said));
                 self.kill_engine(host).await;
@@ -286,52 +286,52 @@ impl Fleet {
                     self.start_engine(host).await;
                 }
             }
-            Blow::HangEngine(time) => {
+            Fault::HangEngine(time) => {
                 crate::daemon::seam::hang(self, host, true);
                 self.after(host, time).await;
                 crate::daemon::seam::hang(self, host, false);
             }
-            Blow::SkewClock(seconds) => {
+            Fault::SkewClock(seconds) => {
                 self.host(host, |host| host.clock_skew += seconds);
                 self.on_undo(host, move |fleet| {
                     fleet.host(host, |host| host.clock_skew -= seconds)
                 });
             }
-            Blow::Unplug(time) => {
+            Fault::Unplug(time) => {
                 self.host(host, |host| host.has_cable = false);
                 crate::daemon::seam::network_changed(self);
                 self.after(host, time).await;
                 self.host(host, |host| host.has_cable = true);
                 crate::daemon::seam::network_changed(self);
             }
-            Blow::Part(one, other, time) => {
+            Fault::Partition(one, other, time) => {
                 self.world(|world| world.network.set_cut(one, other, true));
                 crate::daemon::seam::network_changed(self);
                 self.after(host, time).await;
                 self.world(|world| world.network.set_cut(one, other, false));
                 crate::daemon::seam::network_changed(self);
             }
-            Blow::Bootstrapper(variables) => {
+            Fault::Bootstrapper(variables) => {
                 self.set_bootstrapper_faults(variables);
                 self.on_undo(host, |fleet| fleet.set_bootstrapper_faults(BTreeMap::new()));
             }
-            Blow::Undo => self.undo(host).await,
-            Blow::SecondOperator(time) => self.take_lock(host, time).await,
-            Blow::ApiAnswers(path, answer, time) => {
+            Fault::Undo => self.undo(host).await,
+            Fault::SecondOperator(time) => self.take_lock(host, time).await,
+            Fault::ApiAnswers(path, answer, time) => {
                 self.host(host, |host| host.api_answers.insert(path.clone(), answer));
                 self.after(host, time).await;
                 self.host(host, |host| host.api_answers.remove(&path));
             }
-            Blow::SiteDown(..)
-            | Blow::SiteSilent(..)
-            | Blow::SiteSlow(..)
-            | Blow::SiteLimits(..)
-            | Blow::SiteOwnAuthority(..)
-            | Blow::SiteBadSignature(..) => self.strike_site(host, blow).await,
+            Fault::SiteDown(..)
+            | Fault::SiteSilent(..)
+            | Fault::SiteSlow(..)
+            | Fault::SiteLimits(..)
+            | Fault::SiteOwnAuthority(..)
+            | Fault::SiteBadSignature(..) => self.inject_site_fault(host, fault).await,
         }
     }
 
-    async fn strike_site(&self, host: HostId, blow: Blow) {
+    async fn inject_site_fault(&self, host: HostId, fault: Fault) {
         let condition = |name: &str, condition: Condition| {
             self.world(|world| {
                 if let Some(site) = world.network.sites.get_mut(name) {
@@ -340,18 +340,18 @@ impl Fleet {
             });
             crate::daemon::seam::site_changed(self, name, condition);
         };
-        match blow {
-            Blow::SiteDown(name, time) => {
+        match fault {
+            Fault::SiteDown(name, time) => {
                 condition(&name, Condition::Down);
                 self.after(host, time).await;
                 condition(&name, Condition::Up);
             }
-            Blow::SiteSilent(name, time) => {
+            Fault::SiteSilent(name, time) => {
                 condition(&name, Condition::Silent);
                 self.after(host, time).await;
                 condition(&name, Condition::Up);
             }
-            Blow::SiteSlow(name, bandwidth) => {
+            Fault::SiteSlow(name, bandwidth) => {
                 self.world(|world| {
                     if let Some(site) = world.network.sites.get_mut(&name) {
                         site.bandwidth = bandwidth;
@@ -359,12 +359,12 @@ impl Fleet {
                 });
                 crate::daemon::seam::site_slows(self, &name, bandwidth);
             }
-            Blow::SiteLimits(name, pulls, time) => {
+            Fault::SiteLimits(name, pulls, time) => {
                 crate::daemon::seam::site_limits(self, &name, Some(pulls));
                 self.after(host, time).await;
                 crate::daemon::seam::site_limits(self, &name, None);
             }
-            Blow::SiteOwnAuthority(name) => {
+            Fault::SiteOwnAuthority(name) => {
                 self.world(|world| {
                     if let Some(site) = world.network.sites.get_mut(&name) {
                         site.is_trusted = false;
@@ -372,7 +372,7 @@ impl Fleet {
                 });
                 crate::daemon::seam::site_has_own_authority(self, &name);
             }
-            Blow::SiteBadSignature(name) => self.world(|world| {
+            Fault::SiteBadSignature(name) => self.world(|world| {
                 for repository in &mut world.repositories {
                     if repository.url.contains(&name) {
                         repository.signature = crate::packages::Signature::OtherKey;

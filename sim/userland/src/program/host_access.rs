@@ -53,14 +53,14 @@ impl Invocation {
     }
 
     /// Returns whether the program runs as part of a user-supplied command, such as a hook.
-    pub(crate) fn is_users(&self) -> bool {
+    pub(crate) fn is_user_command(&self) -> bool {
         self.fleet.kind_of(self.session) == Kind::User
     }
 
     /// Returns whether this unsupported program is treated as a successful no-op.
     pub(crate) fn is_taken_for_done(&self) -> bool {
         self.fleet
-            .takes_for_done(self.host, self.session, &self.name)
+            .assumes_success(self.host, self.session, &self.name)
     }
 
     /// Records an assumption about something that is not simulated, without failing.

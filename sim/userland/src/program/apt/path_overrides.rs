@@ -9,7 +9,7 @@ use crate::program::Invocation;
 
 /// Paths that override apt's defaults.
 #[derive(Debug, Clone, Default)]
-pub(in crate::program) struct Places {
+pub(in crate::program) struct PathOverrides {
     /// Replaces `/var/lib/apt/lists`.
     pub(super) lists: Option<String>,
     /// Replaces `/var/cache/apt/archives`.
@@ -22,7 +22,7 @@ pub(in crate::program) struct Places {
     pub(super) parts: Option<String>,
 }
 
-impl Places {
+impl PathOverrides {
     /// Applies an option, whose `name` must be lowercase. Returns `false` if it is not a known path option.
     pub(super) fn set(&mut self, name: &str, value: &str) -> bool {
         let place = match name {

@@ -6,14 +6,14 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-use super::event::{EventSpec, What};
+use super::event::{EventKind, EventSpec};
 use super::value::{Size, Time};
-use crate::access::TROUBLES;
+use crate::access::ACCESS_FAULTS;
 use crate::handle::Fleet;
 
 /// The command at which a fault is injected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct InjectionPoint {
     /// The host, by name.
     pub host: String,
     /// The command's sequence number on that host, from 1.
@@ -26,26 +26,26 @@ const POINTS: &[&str] = &[
 ];
 
 /// Each kind of fault, with its relative weight and its range of durations in seconds.
-const CHANCES: &[(What, u32, (u64, u64))] = &[
-    (What::FailCommand, 19, (0, 0)),
-    (What::LoseAnswer, 14, (0, 0)),
-    (What::LoseCommand, 10, (0, 0)),
-    (What::CutAfter, 5, (0, 0)),
-    (What::HangCommand, 5, (0, 0)),
-    (What::RestartSshd, 4, (0, 0)),
-    (What::Reboot, 5, (0, 0)),
-    (What::Freeze, 3, (5, 60)),
-    (What::KillEngine, 5, (0, 0)),
-    (What::HangEngine, 4, (5, 60)),
-    (What::LockPackages, 4, (5, 200)),
-    (What::FillDisk, 4, (5, 120)),
-    (What::SiteDown, 4, (5, 120)),
-    (What::Part, 4, (5, 60)),
-    (What::BootstrapperFails, 4, (0, 0)),
-    (What::BootstrapperDies, 4, (0, 0)),
-    (What::SecondOperator, 2, (5, 90)),
-    (What::Access, 16, (1, 240)),
-    (What::ApiAnswers, 6, (5, 120)),
+const CHANCES: &[(EventKind, u32, (u64, u64))] = &[
+    (EventKind::FailCommand, 19, (0, 0)),
+    (EventKind::LoseAnswer, 14, (0, 0)),
+    (EventKind::LoseCommand, 10, (0, 0)),
+    (EventKind::CutAfter, 5, (0, 0)),
+    (EventKind::HangCommand, 5, (0, 0)),
+    (EventKind::RestartSshd, 4, (0, 0)),
+    (EventKind::Reboot, 5, (0, 0)),
+    (EventKind::Freeze, 3, (5, 60)),
+    (EventKind::KillEngine, 5, (0, 0)),
+    (EventKind::HangEngine, 4, (5, 60)),
+    (EventKind::LockPackages, 4, (5, 200)),
+    (EventKind::FillDisk, 4, (5, 120)),
+    (EventKind::SiteDown, 4, (5, 120)),
+    (EventKind::Partition, 4, (5, 60)),
+    (EventKind::BootstrapperFails, 4, (0, 0)),
+    (EventKind::BootstrapperDies, 4, (0, 0)),
+    (EventKind::SecondOperator, 2, (5, 90)),
+    (EventKind::Access, 16, (1, 240)),
+    (EventKind::ApiAnswers, 6, (5, 120)),
 ];
 
 /// The paths and HTTP statuses of injected API responses.
@@ -59,7 +59,12 @@ const ANSWERS: &[(&str, u16)] = &[
 ];
 
 /// Generates a random event at `place`. `others` are the candidates for the other side of a partition.
-pub fn draw(rng: &mut SmallRng, fleet: &Fleet, place: Place, others: &[String]) -> EventSpec {
+pub fn draw(
+    rng: &mut SmallRng,
+    fleet: &Fleet,
+    place: InjectionPoint,
+    others: &[String],
+) -> EventSpec {
     let chosen = CHANCES.choose_weighted(rng, |(_, weight, _)| *weight);
     // The weights are positive.
     let (what, _, (shortest, longest)) = *chosen.unwrap_or(&CHANCES[0]);
@@ -78,26 +83,26 @@ pub fn draw(rng: &mut SmallRng, fleet: &Fleet, place: Place, others: &[String]) 
     let sites: Vec<String> =
         fleet.world(|world| world.network.sites.keys().cloned().collect::<Vec<_>>());
     match what {
-        What::FailCommand => event.status = Some(1),
-        What::CutAfter => event.bytes = Some(Size(rng.random_range(1..4000))),
-        What::Access => event.trouble = TROUBLES.choose(rng).copied(),
-        What::ApiAnswers => {
+        EventKind::FailCommand => event.status = Some(1),
+        EventKind::CutAfter => event.bytes = Some(Size(rng.random_range(1..4000))),
+        EventKind::Access => event.trouble = ACCESS_FAULTS.choose(rng).copied(),
+        EventKind::ApiAnswers => {
             let (path, status) = *ANSWERS.choose(rng).unwrap_or(&ANSWERS[0]);
             event.path = Some(path.to_owned());
             event.status = Some(status);
         }
-        What::SiteDown => event.site = sites.choose(rng).cloned(),
-        What::Part => event.from = others.choose(rng).cloned(),
-        What::BootstrapperFails | What::BootstrapperDies => {
+        EventKind::SiteDown => event.site = sites.choose(rng).cloned(),
+        EventKind::Partition => event.from = others.choose(rng).cloned(),
+        EventKind::BootstrapperFails | EventKind::BootstrapperDies => {
             event.point = POINTS.choose(rng).map(|&point| point.to_owned());
         }
         _ => {}
     }
     // Fall back to an sshd restart if the fault needs another host or a site, and there is none.
-    let has_none = (what == What::Part && event.from.is_none())
-        || (what == What::SiteDown && event.site.is_none());
+    let has_none = (what == EventKind::Partition && event.from.is_none())
+        || (what == EventKind::SiteDown && event.site.is_none());
     if has_none {
-        event.what = What::RestartSshd;
+        event.what = EventKind::RestartSshd;
         event.time = None;
     }
     event
@@ -121,7 +126,7 @@ pub(super) fn events(fleet: &Fleet, seed: u64, count: u32) -> Vec<EventSpec> {
             .cloned()
             .collect();
         let command = rng.random_range(1..=COMMANDS);
-        let place = Place { host, command };
+        let place = InjectionPoint { host, command };
         Some(draw(&mut rng, fleet, place, &others))
     };
     (0..count).filter_map(|_| one()).collect()

@@ -4,22 +4,22 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::server::{Server, Shared};
-use crate::reach::{Behaviour, Reception};
+use crate::reachability::{Behaviour, ConnectOutcome};
 
 /// The diagnostic for a connection that exceeds the fleet-wide limit.
 pub(super) const FULL: &str = "the fleet has as many connections as it may have";
 
 /// A permit for one connection under the fleet-wide limit.
-pub(super) struct Room(Arc<Shared>);
+pub(super) struct FleetPermit(Arc<Shared>);
 
-impl Room {
+impl FleetPermit {
     /// Acquires a permit, or returns `None` if the limit is reached.
     pub(super) fn take(shared: &Arc<Shared>) -> Option<Self> {
         is_counted(&shared.connections, shared.most).then(|| Self(Arc::clone(shared)))
     }
 }
 
-impl Drop for Room {
+impl Drop for FleetPermit {
     fn drop(&mut self) {
         self.0.connections.fetch_sub(1, Ordering::Relaxed);
     }
@@ -33,20 +33,20 @@ pub(super) fn is_counted(count: &AtomicUsize, most: usize) -> bool {
 }
 
 /// A permit for one connection under both the per-host and the fleet-wide limit.
-pub(super) struct Place {
+pub(super) struct HostPermit {
     server: Arc<Server>,
-    _room: Room,
+    _room: FleetPermit,
 }
 
-impl Place {
+impl HostPermit {
     /// Acquires a permit. If a limit is reached, reports that and returns `None`.
     pub(super) fn take(server: &Arc<Server>) -> Option<Self> {
         let shared = &server.shared;
-        let Some(room) = Room::take(shared) else {
+        let Some(room) = FleetPermit::take(shared) else {
             server.note_refusal(FULL, "");
             return None;
         };
-        if !is_counted(&server.connections, shared.most_of_host) {
+        if !is_counted(&server.connections, shared.max_per_host) {
             server.note_refusal("the host has as many connections as it may have", "");
             return None;
         }
@@ -57,21 +57,21 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for HostPermit {
     fn drop(&mut self) {
         self.server.connections.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
 /// Returns how the server currently responds to a new connection.
-pub(super) fn reception_of(server: &Server) -> Reception {
-    server.reach().reception()
+pub(super) fn outcome_of(server: &Server) -> ConnectOutcome {
+    server.reach().connect_outcome()
 }
 
 /// Returns how the server behaves, if it accepts the connection.
-pub(super) fn behaviour_of(reception: Reception) -> Option<Behaviour> {
-    match reception {
-        Reception::Welcome(behaviour) => Some(behaviour),
+pub(super) fn behaviour_of(connect_outcome: ConnectOutcome) -> Option<Behaviour> {
+    match connect_outcome {
+        ConnectOutcome::Welcome(behaviour) => Some(behaviour),
         _ => None,
     }
 }

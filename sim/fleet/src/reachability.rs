@@ -4,7 +4,7 @@ use crate::host::{Host, Init, Power, Sshd};
 
 /// The host state that affects its listener. It is compared before and after each access to detect changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Reach {
+pub(crate) struct Reachability {
     power: Power,
     has_cable: bool,
     sshd: Sshd,
@@ -14,7 +14,7 @@ pub(crate) struct Reach {
     booted: u64,
 }
 
-impl Reach {
+impl Reachability {
     /// Captures the current state of a host.
     pub(crate) fn of(host: &Host) -> Self {
         let server = match host.init {
@@ -49,32 +49,32 @@ impl Reach {
     }
 
     /// Returns how the host responds to a new connection.
-    pub(crate) fn reception(&self) -> Reception {
+    pub(crate) fn connect_outcome(&self) -> ConnectOutcome {
         if !self.is_open() || self.sshd == Sshd::Filtered {
-            return Reception::Vanishes;
+            return ConnectOutcome::Dropped;
         }
         match self.sshd {
-            _ if self.server.is_none() => Reception::Refused,
-            Sshd::Down => Reception::Refused,
-            Sshd::Filtered => Reception::Vanishes,
-            Sshd::Resets => Reception::Reset,
-            Sshd::Silent => Reception::Silence,
-            Sshd::Up => Reception::Welcome(Behaviour::Plain),
-            Sshd::Rejects => Reception::Welcome(Behaviour::KnowsNobody),
-            Sshd::OtherKey => Reception::Welcome(Behaviour::OtherKey),
+            _ if self.server.is_none() => ConnectOutcome::Refused,
+            Sshd::Down => ConnectOutcome::Refused,
+            Sshd::Filtered => ConnectOutcome::Dropped,
+            Sshd::Resets => ConnectOutcome::Reset,
+            Sshd::Silent => ConnectOutcome::Silence,
+            Sshd::Up => ConnectOutcome::Welcome(Behaviour::Plain),
+            Sshd::Rejects => ConnectOutcome::Welcome(Behaviour::RejectsAllKeys),
+            Sshd::OtherKey => ConnectOutcome::Welcome(Behaviour::OtherKey),
         }
     }
 }
 
 /// The outcome of a connection attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reception {
+pub(crate) enum ConnectOutcome {
     /// The server accepts the connection and starts the SSH handshake.
     Welcome(Behaviour),
     /// The connection is refused.
     Refused,
     /// Packets are dropped.
-    Vanishes,
+    Dropped,
     /// The connection is accepted, then reset.
     Reset,
     /// The connection is accepted, but the server never responds.
@@ -87,7 +87,7 @@ pub(crate) enum Behaviour {
     /// Behaves normally.
     Plain,
     /// Rejects all client keys.
-    KnowsNobody,
+    RejectsAllKeys,
     /// Presents a different host key.
     OtherKey,
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use fake_mke::engine::{Identity, Refusal};
+use fake_mke::engine::{EngineError, Identity};
 use fake_mke::wire;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
@@ -21,7 +21,7 @@ const SEED: u64 = 0x0072_6567_6973_7472;
 
 /// The CA and the TLS configurations of all registries.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Fronts {
+pub(crate) struct RegistryTls {
     authority: Option<Identity>,
     /// Additional subject alternative names, by registry domain.
     pub(crate) names: BTreeMap<String, Vec<String>>,
@@ -29,9 +29,9 @@ pub(crate) struct Fronts {
     pub(crate) tls: BTreeMap<String, Arc<ServerConfig>>,
 }
 
-impl Fronts {
+impl RegistryTls {
     /// Returns the CA, creating it on first use.
-    pub(crate) fn authority(&mut self, seed: u64) -> Result<&Identity, Refusal> {
+    pub(crate) fn authority(&mut self, seed: u64) -> Result<&Identity, EngineError> {
         if self.authority.is_none() {
             let mut rng = SmallRng::seed_from_u64(seed ^ SEED);
             self.authority = Some(certificate::authority(&mut rng, AUTHORITY)?);
@@ -40,7 +40,11 @@ impl Fronts {
         Ok(self.authority.get_or_insert_default())
     }
 
-    pub(crate) fn tls(&mut self, domain: &str, seed: u64) -> Result<Arc<ServerConfig>, Refusal> {
+    pub(crate) fn tls(
+        &mut self,
+        domain: &str,
+        seed: u64,
+    ) -> Result<Arc<ServerConfig>, EngineError> {
         if let Some(tls) = self.tls.get(domain) {
             return Ok(Arc::clone(tls));
         }
@@ -54,7 +58,7 @@ impl Fronts {
             .fold(seed, |sum, byte| sum.rotate_left(8) ^ u64::from(byte));
         let mut rng = SmallRng::seed_from_u64(turn ^ SEED);
         let identity = certificate::issue(&mut rng, authority, AUTHORITY, host, &names)?;
-        let tls = Arc::new(wire::tls_of(&identity).map_err(|text| Refusal::new(500, text))?);
+        let tls = Arc::new(wire::tls_of(&identity).map_err(|text| EngineError::new(500, text))?);
         self.tls.insert(domain.to_owned(), Arc::clone(&tls));
         Ok(tls)
     }

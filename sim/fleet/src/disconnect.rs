@@ -8,7 +8,7 @@ use crate::wakers::Wakers;
 
 /// A cancellation token for a connection, shared by its sessions and streams.
 #[derive(Debug, Clone, Default)]
-pub struct Cut(Arc<CutState>);
+pub struct DisconnectToken(Arc<CutState>);
 
 #[derive(Debug, Default)]
 struct CutState {
@@ -16,7 +16,7 @@ struct CutState {
     wakers: Mutex<Wakers>,
 }
 
-impl Cut {
+impl DisconnectToken {
     fn wakers(&self) -> MutexGuard<'_, Wakers> {
         self.0.wakers.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -48,7 +48,7 @@ impl Cut {
     }
 
     /// Waits until the connection is dropped.
-    pub async fn happens(&self) {
+    pub async fn wait(&self) {
         std::future::poll_fn(|context| {
             if self.poll(context) {
                 Poll::Ready(())

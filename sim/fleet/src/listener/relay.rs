@@ -17,7 +17,7 @@ pub(super) async fn connect(
     far: Option<impl AsyncRead + AsyncWrite>,
 ) {
     match far {
-        Some(far) => converse(simulation, near, far).await,
+        Some(far) => relay(simulation, near, far).await,
         // A socket that is gone already needs no reset.
         None => drop(near.set_zero_linger()),
     }
@@ -25,7 +25,7 @@ pub(super) async fn connect(
 
 /// Copies in both directions until both reach EOF or one fails. The client counts as waiting for the host
 /// only between a request and its response, so an idle stream does not fast-forward the clock.
-pub(super) async fn converse(
+pub(super) async fn relay(
     simulation: &Simulation,
     near: impl AsyncRead + AsyncWrite,
     far: impl AsyncRead + AsyncWrite,

@@ -40,7 +40,7 @@ impl fmt::Display for Entry {
 
 /// The source positions of a scenario's entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Places {
+pub struct Positions {
     events: Vec<Option<Position>>,
     hosts: Vec<Option<Position>>,
     workloads: Vec<Option<Position>>,
@@ -55,7 +55,7 @@ struct Outline {
     workloads: Vec<Spanned<IgnoredAny>>,
 }
 
-impl Places {
+impl Positions {
     /// Extracts the positions from a scenario's YAML.
     pub(super) fn of(text: &str) -> Self {
         let outline: Outline = serde_saphyr::from_str(text).unwrap_or_default();

@@ -20,7 +20,7 @@ pub enum Follow {
 }
 
 /// The result of resolving a path.
-pub(super) struct Found<'a, 'p> {
+pub(super) struct ResolvedPath<'a, 'p> {
     /// The path components from the root. Only the last can be a symbolic link.
     names: Vec<&'p str>,
     /// The node, if the path exists.
@@ -29,7 +29,7 @@ pub(super) struct Found<'a, 'p> {
     pub(super) wants_directory: bool,
 }
 
-impl Found<'_, '_> {
+impl ResolvedPath<'_, '_> {
     pub(super) fn path(&self) -> String {
         format!("/{}", self.names.join("/"))
     }
@@ -42,7 +42,7 @@ impl Files {
         path: &'p str,
         follow: Follow,
         who: &Credentials,
-    ) -> Result<Found<'a, 'p>, Errno> {
+    ) -> Result<ResolvedPath<'a, 'p>, Errno> {
         if path.is_empty() {
             return Err(Errno::NotFound);
         }
@@ -74,7 +74,7 @@ impl Files {
                 }
                 let mut names: Vec<&str> = stack.into_iter().map(|(name, _)| name).collect();
                 names.push(part);
-                return Ok(Found {
+                return Ok(ResolvedPath {
                     names,
                     node: None,
                     wants_directory,
@@ -100,7 +100,7 @@ impl Files {
         if wants_directory && !matches!(node.kind, Kind::Directory(_)) {
             return Err(Errno::NotDirectory);
         }
-        Ok(Found {
+        Ok(ResolvedPath {
             node: Some(node),
             names: stack.into_iter().map(|(name, _)| name).collect(),
             wants_directory,

@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use crate::engine::registry::{Caller, Login, Reach, host_and_port};
+use crate::engine::registry::{Caller, Login, Reachability, host_and_port};
 use crate::ids::HostId;
-use crate::network::{Barred, Place};
+use crate::network::{Destination, Unreachable};
 use crate::world::World;
 
 /// Returns the primary IP address of a host.
@@ -29,9 +29,9 @@ pub(crate) fn own_address(world: &World, host: HostId, text: &str) -> Option<Str
 /// Resolves a name or an IP address to a host that `from` can reach.
 pub(crate) fn host_with(world: &World, from: HostId, name: &str) -> Option<HostId> {
     match world.route(from, name) {
-        Ok(Place::Here) => Some(from),
-        Ok(Place::Host(host)) => Some(host),
-        Ok(Place::Site(_)) | Err(_) => None,
+        Ok(Destination::Here) => Some(from),
+        Ok(Destination::Host(host)) => Some(host),
+        Ok(Destination::Site(_)) | Err(_) => None,
     }
 }
 
@@ -68,20 +68,24 @@ pub(crate) fn caller<'a>(
 }
 
 /// Returns whether a host can reach a registry. Names that the fleet does not know count as internet hosts.
-pub(crate) fn reach(world: &World, host: HostId, name: &str) -> Reach {
+pub(crate) fn reach(world: &World, host: HostId, name: &str) -> Reachability {
     let is_known = world.network.sites.contains_key(name)
         || world.host_named(name).is_some()
         || name.parse::<IpAddr>().is_ok();
     if !is_known {
         let is_cut =
             world.network.without_outside.contains(&host) || !world.hosts[host.0].is_connected();
-        return if is_cut { Reach::Timeout } else { Reach::Yes };
+        return if is_cut {
+            Reachability::Timeout
+        } else {
+            Reachability::Yes
+        };
     }
     match world.route(host, name) {
-        Ok(_) => Reach::Yes,
-        Err(Barred::NoName) => Reach::NoSuchHost,
-        Err(Barred::Refused) => Reach::Refused,
-        Err(Barred::NoRoute | Barred::Silent) => Reach::Timeout,
+        Ok(_) => Reachability::Yes,
+        Err(Unreachable::NoName) => Reachability::NoSuchHost,
+        Err(Unreachable::Refused) => Reachability::Refused,
+        Err(Unreachable::NoRoute | Unreachable::Silent) => Reachability::Timeout,
     }
 }
 

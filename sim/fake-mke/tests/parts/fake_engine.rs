@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::command::{Command, Seed, World};
-use fake_mke::controller::Site;
+use fake_mke::command::{Command, ProcessContext, Seed};
+use fake_mke::controller::ControllerConfig;
 use fake_mke::engine::{
-    Action, Config, Container, Identity, Node, Part, Payload, Refusal, Reply, Service, Swarm, Task,
-    View,
+    Action, Config, Container, EngineError, Identity, Node, Payload, Reply, Service, Swarm, Task,
+    View, ViewSection,
 };
 use fake_mke::flags::Environment;
 use fake_mke::image::Release;
@@ -20,7 +20,7 @@ use fake_mke::state::{AGENT_SERVICE, UNINSTALL_SERVICE};
 const STEPS: usize = 100_000;
 
 /// One node's engine.
-pub(crate) struct Rehearsal {
+pub(crate) struct FakeEngine {
     pub(crate) view: View,
     /// The image of the process under test.
     pub(crate) image: String,
@@ -45,7 +45,7 @@ pub(crate) struct Run {
     pub(crate) lines: Vec<Line>,
     /// The requested changes, without reads.
     pub(crate) actions: Vec<Action>,
-    pub(crate) site: Option<Site>,
+    pub(crate) site: Option<ControllerConfig>,
     pub(crate) took: Duration,
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn container(name: &str, image: &str) -> Container {
     }
 }
 
-impl Rehearsal {
+impl FakeEngine {
     pub(crate) fn manager() -> Self {
         let swarm = Swarm {
             node_id: "node1".to_owned(),
@@ -115,7 +115,7 @@ impl Rehearsal {
         let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
         let environment: Environment = environment.iter().copied().collect();
         let command = Command::parse(&words, &environment).unwrap();
-        let world = World {
+        let world = ProcessContext {
             image: self.image.clone(),
             environment,
             seed: Seed([7; 32]),
@@ -159,17 +159,17 @@ impl Rehearsal {
 
     fn refusal(&mut self) -> Option<Input> {
         self.refuses = self.refuses.checked_sub(1)?;
-        Some(Input::Refused(Refusal {
+        Some(Input::Refused(EngineError {
             status: Some(503),
             message: "the swarm does not have a leader".to_owned(),
         }))
     }
 
-    fn look(&mut self, parts: &[Part]) -> Input {
+    fn look(&mut self, parts: &[ViewSection]) -> Input {
         if let Some(refused) = self.refusal().filter(|_| !parts.is_empty()) {
             return refused;
         }
-        if parts == [Part::Containers]
+        if parts == [ViewSection::Containers]
             && let Some(pause) = self.pause_at_look.take()
         {
             self.now += pause;
@@ -215,7 +215,7 @@ impl Rehearsal {
         }
         match self.carry_out(action) {
             Some(reply) => Input::Done(reply),
-            None => Input::Refused(Refusal {
+            None => Input::Refused(EngineError {
                 status: Some(404),
                 message: "not there".to_owned(),
             }),

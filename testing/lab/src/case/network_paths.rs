@@ -8,8 +8,8 @@ use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 use serde_json::json;
 
-use super::refusal::{Before, Refusal, refused};
-use super::{Scene, converged};
+use super::refusal::{Baseline, ExpectedRefusal, refused};
+use super::{TestContext, converged};
 use crate::command::Cmd;
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Config, Host, PREFIX};
@@ -32,9 +32,9 @@ const MACHINE: &str = "10.77.0.1";
 const INTERFACE: &str = "lab1";
 const PRIVATE: &str = "10.77.9";
 
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let bastion = scene.lab.host(BASTION)?.clone();
-    let hosts: Vec<Host> = scene
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let bastion = test.lab.host(BASTION)?.clone();
+    let hosts: Vec<Host> = test
         .lab
         .hosts
         .iter()
@@ -42,28 +42,27 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
         .cloned()
         .collect();
     set_up(&hosts, &bastion).await?;
-    let config = config(scene, &hosts, &bastion)?;
-    let path = scene.save(&config)?;
-    closed_bastion(scene, &path, &hosts, &bastion).await?;
+    let config = config(test, &hosts, &bastion)?;
+    let path = test.save(&config)?;
+    closed_bastion(test, &path, &hosts, &bastion).await?;
 
     let before = bastion.ssh_count().await?;
-    scene
-        .launchpad()?
+    test.launchpad()?
         .run(&["apply", "-c", &path])
         .await?
         .expect(0)?;
-    let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
-    scene.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
+    let plan = test.launchpad()?.run(&["plan", "-c", &path]).await?;
+    test.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
     let logins = bastion.ssh_count().await?.since(before).logins;
-    scene.moment("after-apply").await?;
+    test.moment("after-apply").await?;
     // Once by `bastion` and once by `ProxyJump`, for each of the two runs.
-    scene.check((2..=4).contains(&logins), || {
+    test.check((2..=4).contains(&logins), || {
         format!("two runs have logged in to the bastion {logins} times")
     });
-    check_ways(scene, &hosts).await?;
-    converged::check_hosts(scene, &hosts, DOMAIN, MKE_VERSIONS[0]).await?;
-    converged::check_repositories(scene, &hosts, 1).await?;
-    converged::check_clean(scene, "after an apply").await
+    check_ways(test, &hosts).await?;
+    converged::check_hosts(test, &hosts, DOMAIN, MKE_VERSIONS[0]).await?;
+    converged::check_repositories(test, &hosts, 1).await?;
+    converged::check_clean(test, "after an apply").await
 }
 
 fn full_name(host: &Host) -> String {
@@ -133,9 +132,9 @@ async fn set_up(hosts: &[Host], bastion: &Host) -> Result<()> {
 }
 
 /// Configures the path to each host, partly in `launchpad.yaml` and partly in `~/.ssh/config`.
-fn config(scene: &Scene, hosts: &[Host], bastion: &Host) -> Result<Config> {
-    let key = scene.lab.key();
-    let mut config = scene.lab.signed(Config::of(hosts, &key));
+fn config(test: &TestContext, hosts: &[Host], bastion: &Host) -> Result<Config> {
+    let key = test.lab.key();
+    let mut config = test.lab.signed(Config::of(hosts, &key));
     for host in hosts {
         config = config.with_host(host, "privateInterface", json!(INTERFACE));
         if host.name.to_string() == BEHIND[0] {
@@ -152,7 +151,7 @@ fn config(scene: &Scene, hosts: &[Host], bastion: &Host) -> Result<Config> {
         config = config.with_host(host, "ssh/address", json!(address));
     }
     let ssh_config = ssh_config(bastion, &key);
-    write(&scene.lab.home().join(".ssh/config"), ssh_config)?;
+    write(&test.lab.home().join(".ssh/config"), ssh_config)?;
     Ok(config)
 }
 
@@ -167,7 +166,7 @@ fn ssh_config(bastion: &Host, key: &Path) -> String {
 
 /// Checks the error for a bastion that disables TCP forwarding.
 async fn closed_bastion(
-    scene: &mut Scene,
+    test: &mut TestContext,
     path: &str,
     hosts: &[Host],
     bastion: &Host,
@@ -178,11 +177,11 @@ async fn closed_bastion(
         )
     };
     bastion.sh(&set("no")).await?;
-    let before = Before::of(hosts).await?;
+    let before = Baseline::of(hosts).await?;
     let address = bastion.ip.to_string();
     let when = "behind a bastion that does not forward";
     let behind = BEHIND.map(|name| format!("{name}{DOMAIN}"));
-    let refusal = Refusal {
+    let refusal = ExpectedRefusal {
         when,
         within: Duration::from_secs(20),
         says: &[
@@ -194,22 +193,22 @@ async fn closed_bastion(
         ],
         never_says: &[],
     };
-    refused(scene, &["apply", "-c", path], &refusal).await?;
-    before.check_unchanged(scene, when).await?;
+    refused(test, &["apply", "-c", path], &refusal).await?;
+    before.check_unchanged(test, when).await?;
     bastion.sh(&set("yes")).await?;
     Ok(())
 }
 
 /// Checks that no connection tried to bypass the bastion, and that the nodes use the second interface.
 /// Then removes the firewall rules, so that later checks can reach the hosts.
-async fn check_ways(scene: &mut Scene, hosts: &[Host]) -> Result<()> {
+async fn check_ways(test: &mut TestContext, hosts: &[Host]) -> Result<()> {
     for host in hosts {
         let address = host
             .exec(["docker", "info", "--format", "{{.Swarm.NodeAddr}}"])
             .run()
             .await?;
         let wanted = format!("{PRIVATE}.{}", last_octet(host));
-        scene.check_equal(
+        test.check_equal(
             &format!("the address of the node {}", host.name),
             address.text(),
             &wanted,
@@ -222,7 +221,7 @@ async fn check_ways(scene: &mut Scene, hosts: &[Host]) -> Result<()> {
              iptables -D INPUT -s {MACHINE} -p tcp -j DROP"
         );
         let packets = host.sh(&script).await?;
-        scene.check_equal(
+        test.check_equal(
             &format!("packets of this machine that were dropped by {}", host.name),
             packets.text(),
             "0",

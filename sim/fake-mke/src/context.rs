@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::command::{Seed, World};
-use crate::engine::{Action, Login, Part, Refusal, Reply, View};
+use crate::command::{ProcessContext, Seed};
+use crate::engine::{Action, EngineError, Login, Reply, View, ViewSection};
 use crate::fault::{Faults, Point, RELEASE};
 use crate::flags::Flags;
 use crate::image::Release;
@@ -31,21 +31,21 @@ pub(crate) enum Stop {
 
 impl Stop {
     /// Creates the fatal error `unable to WHAT: ERROR`.
-    pub(crate) fn cannot(what: &str, refusal: &Refusal) -> Self {
+    pub(crate) fn cannot(what: &str, refusal: &EngineError) -> Self {
         Self::Fatal(format!("unable to {what}: {refusal}"))
     }
 }
 
 /// The context of a running operation.
-pub(crate) struct Stage {
+pub(crate) struct OperationContext {
     pub(crate) mailbox: Mailbox,
     pub(crate) flags: Flags,
     pub(crate) release: Release,
-    pub(crate) world: World,
+    pub(crate) world: ProcessContext,
     pub(crate) faults: Faults,
 }
 
-impl Stage {
+impl OperationContext {
     /// Triggers the faults that are configured for this point.
     pub(crate) async fn pass(&self, point: Point) -> Result<(), Stop> {
         let faults = &self.faults;
@@ -76,7 +76,7 @@ impl Stage {
     }
 
     async fn is_released(&self) -> bool {
-        let seen = self.mailbox.look(HELD, &[Part::Volumes]).await;
+        let seen = self.mailbox.look(HELD, &[ViewSection::Volumes]).await;
         seen.is_ok_and(|view| view.volumes.iter().any(|name| name == RELEASE))
     }
 
@@ -101,7 +101,7 @@ impl Stage {
     }
 
     /// Reads the engine's state immediately.
-    pub(crate) async fn look(&self, parts: &[Part]) -> Result<View, Stop> {
+    pub(crate) async fn look(&self, parts: &[ViewSection]) -> Result<View, Stop> {
         let seen = self.mailbox.look(Duration::ZERO, parts).await;
         seen.map_err(|refusal| Stop::cannot("ask the engine", &refusal))
     }
@@ -113,8 +113,8 @@ impl Stage {
     }
 
     /// Reads the engine's state. Fails unless the node is a manager of a healthy swarm.
-    pub(crate) async fn look_as_manager(&self, parts: &[Part]) -> Result<View, Stop> {
-        let view = self.look(&[&[Part::Swarm], parts].concat()).await?;
+    pub(crate) async fn look_as_manager(&self, parts: &[ViewSection]) -> Result<View, Stop> {
+        let view = self.look(&[&[ViewSection::Swarm], parts].concat()).await?;
         if !view.swarm.is_manager {
             return Err(Stop::Fatal(
                 "this node is not a swarm manager: run the command on a manager of the cluster"
