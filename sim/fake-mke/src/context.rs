@@ -36,7 +36,6 @@ impl Stop {
     }
 }
 
-/// The context of a running operation.
 pub(crate) struct OperationContext {
     pub(crate) mailbox: Mailbox,
     pub(crate) flags: Flags,

@@ -36,7 +36,6 @@ pub const POINTS: &[(&str, Point)] = &[
     ("finished", Point::Finished),
 ];
 
-/// The faults of one run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Faults {
     pub(crate) at: Option<Point>,

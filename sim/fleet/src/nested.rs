@@ -22,7 +22,6 @@ pub struct NestedHosts {
     made: usize,
 }
 
-/// The nested host of one container.
 #[derive(Debug, Clone)]
 pub(crate) struct NestedHost {
     /// The outer host, or the nested host's own ID if it has been removed.

@@ -145,7 +145,6 @@ impl Opener<'_> {
     }
 }
 
-/// A file that is open for appending.
 #[derive(Debug)]
 struct OpenFile {
     fleet: Fleet,

@@ -79,7 +79,6 @@ pub struct Firewall {
 }
 
 impl Firewall {
-    /// Returns whether a port is blocked.
     pub(crate) fn blocks(&self, port: Port) -> bool {
         self.drop.contains(&port) || self.reject.contains(&port)
     }

@@ -187,7 +187,6 @@ impl Control {
         state.ignored = ignored;
     }
 
-    /// Returns whether a signal is caught.
     pub(crate) fn catches(&self, signal: Signal) -> bool {
         self.state().caught.contains(&signal)
     }

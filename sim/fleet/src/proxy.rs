@@ -10,7 +10,6 @@ use crate::network::{self, Condition, Destination};
 use crate::web::{FetchError, HttpResponse, Request, Url};
 use crate::world::World;
 
-/// The default proxy port.
 const PORT: u16 = 1080;
 
 /// Proxy options from the command line, which override the environment.

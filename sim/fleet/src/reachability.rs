@@ -71,9 +71,7 @@ impl Reachability {
 pub(crate) enum ConnectOutcome {
     /// The server accepts the connection and starts the SSH handshake.
     Welcome(Behaviour),
-    /// The connection is refused.
     Refused,
-    /// Packets are dropped.
     Dropped,
     /// The connection is accepted, then reset.
     Reset,
@@ -86,7 +84,6 @@ pub(crate) enum ConnectOutcome {
 pub(crate) enum Behaviour {
     /// Behaves normally.
     Plain,
-    /// Rejects all client keys.
     RejectsAllKeys,
     /// Presents a different host key.
     OtherKey,

@@ -18,7 +18,6 @@ use crate::terminal::Terminal;
 /// The chunk size for file I/O.
 const PIECE: usize = 64 << 10;
 
-/// A bidirectional byte stream.
 pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
@@ -106,7 +105,6 @@ impl Reader {
         matches!(self.0, Source::File(_))
     }
 
-    /// Returns a reader of terminal input.
     pub(crate) fn terminal(terminal: Arc<Terminal>) -> Self {
         Self(Source::Terminal(terminal))
     }
@@ -244,7 +242,6 @@ impl Sink for Device {
 #[derive(Debug, Clone)]
 pub struct Writer {
     sink: Arc<dyn Sink>,
-    /// The terminal that it writes to.
     terminal: Option<Arc<Terminal>>,
     /// Whether programs treat this stream as a terminal (`isatty`).
     is_terminal: bool,
@@ -274,7 +271,6 @@ impl Writer {
         Self::new(Device::Closed)
     }
 
-    /// Returns a writer to a terminal.
     pub(crate) fn terminal(terminal: Arc<Terminal>) -> Self {
         Self {
             sink: Arc::<Terminal>::clone(&terminal),

@@ -93,7 +93,6 @@ pub struct ReadOnlyViolation {
 enum Visit {
     /// A host of the fleet, with its previous reachability if listeners are watching.
     Fleet(Option<Reachability>),
-    /// The nested host of a container.
     Container(NestedHost),
 }
 

@@ -17,7 +17,6 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 /// How long a client waits for a host that has stopped answering: three keep-alives.
 const KEEP_ALIVE: Duration = Duration::from_secs(45);
 
-/// A connection to a host.
 pub(crate) struct FleetConnection {
     fleet: Fleet,
     /// The bastions, in connection order.
@@ -35,7 +34,6 @@ impl FleetConnection {
         }
     }
 
-    /// Returns the destination host.
     pub(crate) fn host(&self) -> HostId {
         self.attached.host()
     }

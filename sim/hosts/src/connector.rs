@@ -135,7 +135,6 @@ async fn connect_ssh(
     Ok(open(fleet, host, way))
 }
 
-/// Connects to a bastion.
 pub(crate) async fn connect_bastion(
     fleet: &Fleet,
     bastion: &SshEndpoint,

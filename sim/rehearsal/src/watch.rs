@@ -16,7 +16,6 @@ pub struct Outage {
     pub is_over: bool,
 }
 
-/// Polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Polls a fleet and records outages and restarts.

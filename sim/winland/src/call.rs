@@ -140,7 +140,6 @@ impl Call {
         self.on_host(|host| place_of(&host.files, &path))
     }
 
-    /// Returns the content of a file.
     pub(crate) fn read(&self, path: &str) -> Option<Content> {
         let place = self.place(path);
         self.on_host(|host| host.files.read(&place, &Credentials::root()).ok())

@@ -20,7 +20,6 @@ const MORE: Duration = Duration::from_millis(5);
 /// The number of buffered chunks at which the command blocks.
 const WAITING: usize = 32;
 
-/// An output stream of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stream {
     Stdout,

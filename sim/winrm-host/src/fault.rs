@@ -1,6 +1,5 @@
 //! The SOAP faults of the service, with the error codes and messages of Windows.
 
-/// A SOAP fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fault {
     /// The fault code (`s:Sender` or `s:Receiver`).
@@ -51,12 +50,10 @@ pub(crate) fn schema(what: &str) -> Fault {
     sender("w:SchemaValidationError", 2_150_858_817, text)
 }
 
-/// A parameter is invalid.
 pub(crate) fn parameter() -> Fault {
     sender("w:InvalidParameter", 87, "The parameter is incorrect. ")
 }
 
-/// Access is denied.
 pub(crate) fn access() -> Fault {
     sender("w:AccessDenied", 5, "Access is denied. ")
 }

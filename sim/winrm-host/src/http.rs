@@ -24,7 +24,6 @@ use crate::{Service, action, frame};
 /// The content type of an unencrypted body.
 const PLAIN: &str = "application/soap+xml;charset=UTF-8";
 
-/// A connection of a client.
 struct Client {
     service: Service,
     /// The TLS channel binding data (RFC 5929); `None` without TLS.

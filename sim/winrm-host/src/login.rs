@@ -22,7 +22,6 @@ pub(crate) enum AuthOutcome {
     Known(AuthenticatedUser, Option<Vec<u8>>),
     /// The handshake continues with this challenge token.
     Continue(Vec<u8>),
-    /// The login is rejected.
     Refused,
 }
 

@@ -19,14 +19,14 @@ const FAULT: &str = "http://schemas.dmtf.org/wbem/wsman/1/wsman/fault";
 /// The operation that a client requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Operation {
-    /// Create a shell.
     Create {
         environment: Vec<(String, String)>,
         directory: Option<String>,
         idle: Option<Duration>,
     },
-    /// Start a command.
-    Command { line: String },
+    Command {
+        line: String,
+    },
     /// Write to a command's stdin.
     Send {
         command: String,
@@ -34,10 +34,14 @@ pub(crate) enum Operation {
         is_end: bool,
     },
     /// Read a command's output.
-    Receive { command: String },
+    Receive {
+        command: String,
+    },
     /// Stop a command (`ctrl_c`, `terminate`).
-    Signal { command: String, code: String },
-    /// Delete the shell.
+    Signal {
+        command: String,
+        code: String,
+    },
     Delete,
 }
 
@@ -56,7 +60,6 @@ pub(crate) struct Request {
     pub(crate) shell: String,
     /// The entries of the `OptionSet`.
     options: Vec<(String, String)>,
-    /// The operation and its arguments.
     pub(crate) ask: Operation,
 }
 
@@ -128,7 +131,6 @@ impl Request {
         })
     }
 
-    /// Returns whether an option is on.
     pub(crate) fn is_on(&self, option: &str) -> bool {
         let mut options = self.options.iter();
         options.any(|(name, value)| name == option && value.eq_ignore_ascii_case("true"))

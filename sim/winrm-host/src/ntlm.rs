@@ -83,7 +83,6 @@ pub(crate) struct Expected<'a> {
     pub(crate) binding: Binding,
 }
 
-/// A successful login.
 pub(crate) struct VerifiedLogin {
     pub(crate) account: Account,
     pub(crate) keys: Keys,

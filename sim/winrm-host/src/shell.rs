@@ -9,7 +9,6 @@ use tokio::time::Instant;
 use crate::command::Command;
 use crate::machine::Signal;
 
-/// The shells of a host.
 #[derive(Default)]
 pub(crate) struct Shells(Mutex<BTreeMap<String, Arc<Shell>>>);
 

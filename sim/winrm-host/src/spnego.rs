@@ -47,7 +47,6 @@ fn value(tag: u8, content: &[u8]) -> Vec<u8> {
     value
 }
 
-/// A SPNEGO token from a client.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SpnegoToken {
     /// The client's `mechTypes`, as raw DER. Only the first token has them.

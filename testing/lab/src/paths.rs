@@ -9,7 +9,6 @@ const LAB_DIR: &str = "LAUNCHPAD_LAB_DIR";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Paths {
-    /// The repository root.
     pub(crate) root: PathBuf,
     /// The lab's directory, which persists between runs.
     pub(crate) lab: PathBuf,
@@ -83,7 +82,6 @@ pub(crate) fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     std::fs::write(path, content).with_context(|| format!("cannot write `{}`", path.display()))
 }
 
-/// Writes a file with a mode.
 pub(crate) fn write_mode(path: &Path, content: impl AsRef<[u8]>, mode: u32) -> Result<()> {
     use std::os::unix::fs::PermissionsExt;
     write(path, content)?;

@@ -16,7 +16,6 @@ impl Progress {
         }
     }
 
-    /// Prints one line.
     pub(crate) fn say(self, line: impl AsRef<str>) {
         println!(
             "[{:7.1} s] {}",

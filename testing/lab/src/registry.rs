@@ -102,7 +102,6 @@ fn digest(bytes: &[u8]) -> String {
     format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
 }
 
-/// A connection to a registry.
 pub(crate) struct Registry {
     connection: Connection,
     host: String,

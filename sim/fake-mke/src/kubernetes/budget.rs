@@ -86,7 +86,6 @@ impl StoredBudget {
     }
 }
 
-/// The status of a budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct BudgetStatus {
     /// The expected number of pods.
@@ -100,7 +99,6 @@ pub(super) struct BudgetStatus {
 }
 
 impl Kubernetes {
-    /// Returns the budgets that protect a pod.
     pub(super) fn budgets_of(&self, pod: &Pod) -> Vec<&StoredBudget> {
         let Some(workload) = self.workloads.get(&pod.workload) else {
             return Vec::new();

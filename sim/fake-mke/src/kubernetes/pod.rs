@@ -45,7 +45,6 @@ impl Phase {
     }
 }
 
-/// The termination of a deleted pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Termination {
     /// The end of the grace period (`deletionTimestamp`).

@@ -71,7 +71,6 @@ pub(super) async fn deploy(context: &OperationContext, state: &ClusterState) -> 
     Ok(())
 }
 
-/// Returns the agent services to create.
 fn agents(context: &OperationContext) -> Vec<ServiceSpec> {
     if !context.has(Quirk::SeparateWorkerAgent) {
         return vec![deploy::agent_service(&context.release)];

@@ -106,7 +106,6 @@ pub async fn run_as_root(fleet: &Fleet, host: HostId, words: &[String]) -> u8 {
     launch.finish().await.status()
 }
 
-/// The request that starts a session.
 #[derive(Debug, Clone)]
 pub(crate) enum SessionRequest {
     /// Run a command line in the login shell.

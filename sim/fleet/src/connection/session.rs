@@ -18,7 +18,6 @@ use crate::windows::Shell;
 /// How long a command with an injected failure waits for its script on stdin.
 const MARK_LIMIT: Duration = Duration::from_secs(5);
 
-/// The streams of a command.
 pub(crate) struct Streams {
     pub(crate) stdin: Reader,
     pub(crate) stdout: Writer,

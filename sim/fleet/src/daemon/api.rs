@@ -43,7 +43,6 @@ pub struct Response {
 /// The latency of a request.
 pub(crate) const TAKES: Duration = Duration::from_millis(15);
 
-/// The interval for polling an engine that hangs.
 pub(crate) const HANG_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Response {

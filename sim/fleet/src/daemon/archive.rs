@@ -27,7 +27,6 @@ const UNPACKED: &str = "tmp/docker-import-2862146353";
 /// The images to save, each with the tags to include.
 type Chosen = Vec<(Arc<Image>, BTreeSet<String>)>;
 
-/// The directory layout of an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Layout {
     /// A directory for each layer.

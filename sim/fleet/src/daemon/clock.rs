@@ -160,7 +160,6 @@ pub(crate) fn begin(fleet: &Fleet, birth: PendingProcess) {
     });
 }
 
-/// The container of a process.
 struct ContainerHandle {
     fleet: Fleet,
     host: HostId,

@@ -155,7 +155,6 @@ impl Disk<'_> {
         Ok(path)
     }
 
-    /// Removes the directory of a volume.
     pub(crate) fn remove_volume(&mut self, name: &str) {
         let path = self.path(&format!("volumes/{name}"));
         self.remove(&path);

@@ -438,7 +438,6 @@ pub(crate) fn config(image: &Image) -> Vec<u8> {
     config.to_string().into_bytes()
 }
 
-/// Returns the manifest of an image.
 pub(crate) fn manifest(image: &Image) -> Vec<u8> {
     let of_layer = |layer: &Layer| {
         json!({

@@ -10,36 +10,24 @@ use crate::ids::HostId;
 pub(crate) enum Event {
     /// An MKE process takes its next step.
     Step {
-        /// The host of the container.
         host: HostId,
-        /// Its container.
         container: String,
         /// The run of the container.
         run: u32,
     },
     /// The process of a container exits.
     Ended {
-        /// The host of the container.
         host: HostId,
-        /// The container.
         container: String,
         /// The run of the container.
         run: u32,
-        /// The exit status.
         status: u8,
     },
     /// The grace period of a stopping container expires, and the container is removed.
-    Gone {
-        /// The host of the container.
-        host: HostId,
-        /// The container.
-        container: String,
-    },
+    Gone { host: HostId, container: String },
     /// The restart policy restarts a container.
     Restart {
-        /// The host of the container.
         host: HostId,
-        /// The container.
         container: String,
         /// The run that has ended.
         run: u32,
@@ -50,22 +38,11 @@ pub(crate) enum Event {
         host: HostId,
     },
     /// A swarm task advances to its next state.
-    Task {
-        /// The swarm.
-        swarm: usize,
-        /// The task.
-        task: String,
-    },
+    Task { swarm: usize, task: String },
     /// A swarm reconciles its tasks with its services.
-    Reconcile {
-        /// The swarm.
-        swarm: usize,
-    },
+    Reconcile { swarm: usize },
     /// A swarm re-evaluates its leader and the reachability of its nodes.
-    Members {
-        /// The swarm.
-        swarm: usize,
-    },
+    Members { swarm: usize },
 }
 
 /// Events, ordered by due time and then by insertion.

@@ -14,7 +14,6 @@ use crate::files::{Content, Errno, Files};
 use crate::windows;
 pub use flags::Flags;
 
-/// The default data root.
 pub(crate) const DATA_ROOT: &str = "/var/lib/docker";
 
 /// The subdirectory of the data root with `userns-remap`, named after the first subordinate UID and GID.

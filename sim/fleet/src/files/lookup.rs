@@ -19,7 +19,6 @@ pub enum Follow {
     No,
 }
 
-/// The result of resolving a path.
 pub(super) struct ResolvedPath<'a, 'p> {
     /// The path components from the root. Only the last can be a symbolic link.
     names: Vec<&'p str>,

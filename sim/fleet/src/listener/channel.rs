@@ -29,7 +29,6 @@ struct PtyRequest {
     modes: Modes,
 }
 
-/// The state of a session channel.
 pub(super) struct SessionChannel {
     pub(crate) writer: Option<ChannelWriteHalf<Msg>>,
     handle: Handle,

@@ -43,7 +43,6 @@ pub(super) struct IncomingConnection {
     pub(super) served: Arc<LoadedConfig>,
     /// Whether the server behaves normally or simulates a fault.
     pub(super) behaviour: Behaviour,
-    /// The address of the client.
     pub(super) peer: SocketAddr,
     /// Counts this connection towards the connection limits.
     pub(super) place: HostPermit,
@@ -173,7 +172,6 @@ impl PendingLogin {
     }
 }
 
-/// An authenticated user.
 pub(super) struct AuthenticatedUser {
     /// The credentials of the user's processes.
     pub(super) credentials: Credentials,

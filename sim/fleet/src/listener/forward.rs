@@ -47,7 +47,6 @@ pub(super) struct ForwardRequest {
     pub(super) cut: DisconnectToken,
     /// The destination host name or IP address.
     pub(super) target: String,
-    /// The destination port.
     pub(super) port: u16,
 }
 

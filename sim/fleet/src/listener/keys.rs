@@ -150,7 +150,6 @@ pub fn authority_of(seed: u64) -> Result<PrivateKey, ssh_key::Error> {
     key_of(seed, KeyKind::Ed25519, &["authority"])
 }
 
-/// Options for generating host keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct HostKeyOptions {
     pub(super) kinds: Vec<KeyKind>,

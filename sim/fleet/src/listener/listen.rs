@@ -26,7 +26,6 @@ const SILENCE: Duration = Duration::from_secs(300);
 /// The connect timeout after which the accept queue is considered full.
 const FILL: Duration = Duration::from_millis(200);
 
-/// The socket of a host.
 enum Socket {
     /// Accepts connections.
     Open(TcpListener),

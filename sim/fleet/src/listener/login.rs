@@ -25,10 +25,8 @@ pub(super) struct Grant {
     pub(super) forwards_nothing: bool,
 }
 
-/// A login attempt.
 #[derive(Debug, Clone)]
 pub(super) struct LoginAttempt<'a> {
-    /// The files of the host.
     pub(super) files: &'a Files,
     /// The host's `sshd_config`.
     pub(super) settings: &'a Settings,

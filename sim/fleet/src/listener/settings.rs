@@ -123,7 +123,6 @@ impl Settings {
         self.lines.iter().find(fits).map(|line| line.value.as_str())
     }
 
-    /// Returns all values of a keyword.
     pub(super) fn values<'a>(
         &'a self,
         key: &'a str,

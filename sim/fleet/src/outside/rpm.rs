@@ -140,7 +140,6 @@ impl Fleet {
     }
 }
 
-/// Returns the packages of the engine in a channel.
 fn engine(channel: &str, dist: &str, machine: &str) -> Vec<Arc<Package>> {
     let (engine, containerd) = versions_of(channel);
     let release = format!("1.{dist}");

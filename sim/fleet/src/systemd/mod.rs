@@ -118,7 +118,6 @@ impl Systemd {
         self.read = Arc::new(read.collect());
     }
 
-    /// Adds a unit to the base system.
     pub(crate) fn add_base(&mut self, unit: Unit, state: UnitState) {
         let (name, unit) = (unit.name.clone(), Arc::new(unit));
         self.set_state(&name, state.clone());

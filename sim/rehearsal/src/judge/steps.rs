@@ -11,12 +11,10 @@ use super::inventory::{Replica, replicas};
 use super::layout::Layout;
 use super::{Invariant, Violations};
 
-/// The steps of a run.
 #[derive(Default)]
 pub(super) struct Steps {
     /// The effects that the displayed plans permit, by phase and target.
     shown: BTreeMap<(String, String), Permission>,
-    /// The latest step on each host.
     latest: BTreeMap<HostId, Started>,
     /// The hooks that are running, by phase and host.
     hooks: BTreeSet<(String, String)>,
@@ -43,7 +41,6 @@ pub(super) enum Target {
     Node(String),
 }
 
-/// A step that has started.
 #[derive(Clone)]
 pub(super) struct Started {
     /// Start time, relative to the start of the fleet.
@@ -156,12 +153,10 @@ impl Steps {
         all.any(|one| matches!(one, Resource::Prefixed(prefix) if name.starts_with(prefix)))
     }
 
-    /// Returns whether a step has declared a loss of this kind.
     pub(super) fn declares(&self, kind: LossKind) -> bool {
         self.losses.iter().any(|(declared, _)| *declared == kind)
     }
 
-    /// Returns whether a step has declared a loss of this kind for a target.
     pub(super) fn declares_for(&self, kind: LossKind, target: Target) -> bool {
         self.losses.contains(&(kind, target))
     }

@@ -61,7 +61,6 @@ fn write(invocation: &mut Invocation, path: &str, text: String) -> Result<(), u8
     })
 }
 
-/// Returns the next free id.
 fn free_id(used: impl Iterator<Item = u32>, is_system: bool) -> u32 {
     let used: std::collections::BTreeSet<u32> = used.collect();
     let mut range = if is_system {
@@ -137,7 +136,6 @@ fn without(text: &str, name: &str) -> String {
     lines.map(|line| format!("{line}\n")).collect()
 }
 
-/// Changes the members of groups.
 fn change_members(
     invocation: &mut Invocation,
     change: impl Fn(&str, &mut Vec<String>),

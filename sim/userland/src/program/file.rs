@@ -298,7 +298,6 @@ pub(crate) fn targets(
     Ok(sources.into_iter().map(place).collect())
 }
 
-/// The options of a copy.
 #[derive(Clone, Copy)]
 struct Copying {
     is_recursive: bool,

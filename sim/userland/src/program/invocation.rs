@@ -51,7 +51,6 @@ pub(crate) struct Invocation {
     /// Whether output passes through the program's own pseudo-terminal, which converts LF to CRLF and
     /// merges stderr into stdout.
     pub(crate) is_on_terminal: bool,
-    /// Whether a write to stdout has failed.
     pub(crate) has_failed_to_write: bool,
     /// Whether the program may exit with 0 despite a failed write.
     pub(crate) ignores_failed_writes: bool,
@@ -94,12 +93,10 @@ impl Invocation {
         found.map(|(number, _)| number).collect()
     }
 
-    /// Prints text to stdout.
     pub(crate) fn print(&mut self, text: &str) {
         self.put(false, text.as_bytes());
     }
 
-    /// Prints bytes to stdout.
     pub(crate) fn print_bytes(&mut self, bytes: &[u8]) {
         self.put(false, bytes);
     }
@@ -260,7 +257,6 @@ impl Invocation {
         self.fleet.world(work)
     }
 
-    /// Returns an environment variable.
     pub(crate) fn variable(&self, name: &str) -> Option<&str> {
         self.environment.get(name)
     }

@@ -38,7 +38,6 @@ enum Style {
     Full,
     /// `1795641341.123456`.
     Unix,
-    /// The message only.
     Message,
 }
 
@@ -279,7 +278,6 @@ fn told(invocation: &Invocation, args: &Args) -> String {
     text
 }
 
-/// Returns the version of systemd.
 fn version(host: &Host) -> u32 {
     let package = host.packages.get("systemd").map(|one| &one.package.version);
     let digits =

@@ -11,7 +11,6 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(jq(invocation)),
 }];
 
-/// A step of a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Step {
     Member(String),
@@ -83,7 +82,6 @@ fn shown(value: &Json, is_raw: bool, is_compact: bool) -> String {
     }
 }
 
-/// Parses a path filter.
 fn parse(filter: &str) -> Option<Vec<Step>> {
     let mut rest = filter.strip_prefix('.')?;
     let mut steps = Vec::new();

@@ -28,7 +28,6 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// A key to sort by.
 #[derive(Debug, Clone, Default)]
 struct Key {
     /// First and last field, from 1; 0 for the end of the line.

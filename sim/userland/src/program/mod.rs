@@ -72,7 +72,6 @@ use futures_util::future::BoxFuture;
 
 pub(crate) use invocation::{Invocation, SLEEP_THRESHOLD};
 
-/// A simulated program.
 pub(crate) struct Program {
     /// The file name of the executable.
     pub(crate) name: &'static str,
@@ -154,7 +153,6 @@ pub(crate) fn is_known(image: &str) -> bool {
     image != "sshd" && find(coreutils::Coreutils::of(image).1).is_some()
 }
 
-/// Returns the names of all programs.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     TABLES
         .iter()

@@ -6,12 +6,9 @@ use super::coreutils::{Coreutils, usage};
 /// A long option: its name, the letter that stands for it, and whether it takes a value.
 pub(crate) type LongOption = (&'static str, char, Value);
 
-/// Whether an option takes a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Value {
-    /// No value.
     None,
-    /// A required value.
     Needed,
     /// An optional value, after `=`.
     Optional,
@@ -27,18 +24,15 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// Returns whether an option was given.
     pub(crate) fn has(&self, flag: char) -> bool {
         self.flags.iter().any(|(one, _)| *one == flag)
     }
 
-    /// Returns the last value of an option.
     pub(crate) fn value(&self, flag: char) -> Option<&str> {
         let found = self.flags.iter().rev().find(|(one, _)| *one == flag);
         found.map(|(_, value)| value.as_str())
     }
 
-    /// Returns all values of an option.
     pub(crate) fn values(&self, flag: char) -> impl Iterator<Item = &str> {
         let those = self.flags.iter().filter(move |(one, _)| *one == flag);
         those.map(|(_, value)| value.as_str())

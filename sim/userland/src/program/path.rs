@@ -33,7 +33,6 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// Returns the last part of a path.
 fn last_part(path: &str) -> &str {
     let trimmed = path.trim_end_matches('/');
     match trimmed.is_empty() {

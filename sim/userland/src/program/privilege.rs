@@ -25,7 +25,6 @@ pub(super) const SECURE_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/
 pub(super) enum Verdict {
     /// Allowed without a password.
     Free,
-    /// Allowed with a password.
     WithPassword,
     /// Denied because a terminal is required (`requiretty`).
     WithoutTerminal,
@@ -58,7 +57,6 @@ fn log_session(invocation: &Invocation, uid: u32, what: &str) {
 pub(super) struct RunAs {
     /// The sudo implementation to imitate.
     pub(super) flavor: SudoFlavor,
-    /// The target user.
     pub(super) target: String,
     /// Whether to preserve the environment (`-E`).
     pub(super) keeps: bool,
@@ -303,11 +301,9 @@ fn doas(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// An implementation of sudo.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SudoFlavor {
     /// The original sudo, from sudo.ws.
     Ws,
-    /// sudo-rs.
     Rs,
 }

@@ -48,7 +48,6 @@ enum Action {
     Simple(char),
 }
 
-/// A piece of a replacement.
 #[derive(Debug, Clone)]
 enum Piece {
     Text(String),

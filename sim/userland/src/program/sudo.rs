@@ -23,7 +23,6 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// The usage message of sudo-rs.
 const USAGE: &str = "\
 usage: sudo -h | -K | -k | -V
 usage: sudo [-ABbknS] [-p prompt] [-D directory] [-g group] [-u user] [-i | -s] [command [arg ...]]

@@ -2,9 +2,7 @@
 
 /// The shell variables that an expression can read and assign.
 pub(super) trait Variables {
-    /// Returns the value of a variable.
     fn value(&self, name: &str) -> Result<i64, String>;
-    /// Sets a variable.
     fn assign(&mut self, name: &str, value: i64) -> Result<(), String>;
 }
 

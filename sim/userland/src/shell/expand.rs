@@ -17,7 +17,6 @@ use fleet::pattern::Pattern;
 pub(super) struct ShellError {
     /// The message for stderr.
     pub(super) text: String,
-    /// The exit status.
     pub(super) status: u8,
 }
 
@@ -130,7 +129,6 @@ impl Fields {
     }
 }
 
-/// The value of a parameter.
 enum Value {
     Unset,
     One(String),
@@ -138,7 +136,6 @@ enum Value {
 }
 
 impl Shell {
-    /// Expands words to fields.
     pub(super) async fn expand_fields(
         &mut self,
         words: &[Word],
@@ -176,7 +173,6 @@ impl Shell {
         Ok(self.expand_one(word).await?.text)
     }
 
-    /// Expands a word to a pattern.
     pub(super) async fn expand_pattern(&mut self, word: &Word) -> Result<Pattern, ShellError> {
         Ok(Pattern::new(&self.expand_one(word).await?.pattern))
     }

@@ -5,7 +5,6 @@ use super::arithmetic::parse_prefix;
 /// The implementation whose error messages are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Style {
-    /// The dash builtin.
     Dash,
     /// The GNU coreutils program.
     Gnu,
@@ -14,7 +13,6 @@ pub(crate) enum Style {
 /// The output of `printf`.
 #[derive(Debug, Default)]
 pub(crate) struct PrintfOutput {
-    /// The bytes for stdout.
     pub(crate) bytes: Vec<u8>,
     /// The messages for stderr.
     pub(crate) errors: Vec<String>,

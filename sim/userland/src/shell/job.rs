@@ -13,7 +13,6 @@ use super::tree::Command;
 use super::{Context, Descriptor, Job, Shell};
 
 impl Shell {
-    /// Starts a subshell that runs a command.
     pub(super) fn start_subshell(
         &self,
         body: &Arc<Command>,
@@ -156,7 +155,6 @@ impl Shell {
         }
     }
 
-    /// Starts a command in the background.
     pub(super) fn start_background(&mut self, body: &Arc<Command>) {
         let mut descriptors = self.descriptors.clone();
         descriptors.insert(0, Descriptor::reader(Reader::null()));

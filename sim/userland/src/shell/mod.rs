@@ -43,7 +43,6 @@ enum SplitMode {
     Never,
 }
 
-/// An open descriptor.
 #[derive(Debug, Clone, Default)]
 struct Descriptor {
     reader: Option<Reader>,
@@ -115,7 +114,6 @@ enum Flow {
     Continue(usize),
     /// Return from the function or sourced file.
     Return,
-    /// Exit the shell.
     Exit,
 }
 
@@ -134,7 +132,6 @@ struct Job {
     child: Child,
 }
 
-/// A running shell.
 #[derive(Clone)]
 pub(crate) struct Shell {
     fleet: Fleet,

@@ -70,7 +70,6 @@ const RESERVED: &[&str] = &[
     "until", "while",
 ];
 
-/// Returns whether a word is reserved.
 pub(crate) fn is_reserved(word: &str) -> bool {
     RESERVED.contains(&word)
 }

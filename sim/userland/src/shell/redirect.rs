@@ -198,7 +198,6 @@ impl Shell {
         })
     }
 
-    /// Returns the reader of a descriptor.
     pub(super) fn reader(&self, number: u32) -> Reader {
         let found = self.descriptors.get(&number);
         found
@@ -206,7 +205,6 @@ impl Shell {
             .unwrap_or_else(Reader::closed)
     }
 
-    /// Returns the descriptors that are terminals.
     pub(super) fn terminals(&self) -> Vec<u32> {
         let is_one = |descriptor: &Descriptor| {
             let reader = descriptor.reader.as_ref().and_then(Reader::as_terminal);
@@ -218,7 +216,6 @@ impl Shell {
         found.map(|(number, _)| *number).collect()
     }
 
-    /// Returns the writer of a descriptor.
     pub(super) fn writer(&self, number: u32) -> Writer {
         let found = self.descriptors.get(&number);
         found

@@ -80,7 +80,6 @@ impl Shell {
         self.show(fault).await;
     }
 
-    /// Runs a command.
     pub(super) fn run<'a>(
         &'a mut self,
         command: &'a Command,
@@ -591,7 +590,6 @@ impl Shell {
         flow
     }
 
-    /// Calls a function.
     async fn call(&mut self, function: &Arc<Command>, words: Vec<String>, is_tested: bool) -> Flow {
         let arguments = words.into_iter().skip(1).collect();
         let positional = std::mem::replace(&mut self.positional, arguments);
@@ -615,7 +613,6 @@ impl Shell {
         }
     }
 
-    /// Runs a program.
     async fn external(
         &mut self,
         words: Vec<String>,

@@ -13,7 +13,6 @@ pub(crate) struct TestContext<'a> {
     pub(crate) directory: &'a str,
     /// The wording of error messages.
     pub(crate) style: Style,
-    /// The descriptors that are terminals.
     pub(crate) terminals: &'a [u32],
 }
 

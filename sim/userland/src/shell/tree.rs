@@ -21,11 +21,8 @@ pub(crate) enum Command {
     Background(Arc<Command>),
     /// A compound command with redirections.
     Redirected {
-        /// The command.
         body: Box<Command>,
-        /// Its redirections.
         redirections: Vec<Redirection>,
-        /// The line.
         line: u32,
     },
     /// `( … )`.
@@ -36,38 +33,29 @@ pub(crate) enum Command {
     Loop {
         /// Whether it is `until`.
         is_until: bool,
-        /// The condition.
         condition: Box<Command>,
-        /// The body.
         body: Box<Command>,
     },
     /// `for`.
     For {
-        /// The variable.
         name: String,
         /// The words; `None` for the positional parameters.
         words: Option<Vec<Word>>,
-        /// The body.
         body: Box<Command>,
-        /// The line.
         line: u32,
     },
     /// `case`.
     Case {
-        /// The word.
         word: Word,
         /// The patterns and body of each arm.
         arms: Vec<(Vec<Word>, Command)>,
-        /// The line.
         line: u32,
     },
-    /// A function definition.
     Function(String, Arc<Command>),
     /// Bash's `[[ … ]]`: its words, including operators, and its line number.
     Test(Vec<Word>, u32),
 }
 
-/// A simple command.
 #[derive(Debug, Default)]
 pub(crate) struct Simple {
     /// The assignments before the first word.
@@ -130,18 +118,15 @@ impl Word {
     }
 }
 
-/// A part of a word.
 #[derive(Debug, Clone)]
 pub(crate) enum WordPart {
     /// Text without quotes.
     Text(String),
-    /// Text in quotes.
     Quoted(String),
     /// `$x`, `${x…}`.
     Parameter(Box<Parameter>),
     /// `$( … )` and backquotes.
     Substitution {
-        /// The commands.
         body: Arc<Command>,
         /// Whether the substitution is inside double quotes.
         is_quoted: bool,
@@ -157,7 +142,6 @@ pub(crate) enum WordPart {
     Tilde(String),
 }
 
-/// A parameter expansion.
 #[derive(Debug, Clone)]
 pub(crate) struct Parameter {
     pub(crate) name: Name,
@@ -166,10 +150,8 @@ pub(crate) struct Parameter {
     pub(crate) is_quoted: bool,
 }
 
-/// The name of a parameter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Name {
-    /// A variable.
     Variable(String),
     /// `$1`, `${10}`.
     Positional(usize),

@@ -124,7 +124,6 @@ impl Parts {
 }
 
 impl Parser<'_> {
-    /// Reads a word.
     pub(super) fn word(&mut self) -> Parsed<Word> {
         let mut parts = Parts::default();
         self.parts(&mut parts, Place::Plain)?;

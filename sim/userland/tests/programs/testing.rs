@@ -55,7 +55,6 @@ pub(crate) fn tree() -> Files {
     files
 }
 
-/// Returns a fleet with one host.
 pub(crate) fn fleet() -> (Fleet, HostId) {
     let fleet = Fleet::new(1, Duration::from_secs(1_700_000_000), &userland::Posix);
     fleet.world(|world| {

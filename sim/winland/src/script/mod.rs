@@ -11,7 +11,6 @@ use futures_util::future::BoxFuture;
 
 use crate::call::{Call, Outcome};
 
-/// The simulation of one script.
 pub(crate) struct Script {
     /// The script's file name, without the extension.
     name: &'static str,

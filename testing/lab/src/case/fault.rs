@@ -469,7 +469,6 @@ END
     },
 ];
 
-/// Runs a script on a host.
 async fn on(lab: &mut Lab, host: &str, script: &'static str) -> Result<()> {
     lab.host(host)?.sh(script).await?;
     Ok(())

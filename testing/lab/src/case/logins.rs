@@ -14,7 +14,6 @@ use crate::lab::services::MKE_VERSIONS;
 /// The login environment of one host.
 struct Login {
     host: &'static str,
-    /// The login shell.
     shell: &'static str,
     /// The packages to install first.
     packages: &'static str,

@@ -16,7 +16,6 @@ use crate::lab::{Config, Host, PREFIX};
 use crate::paths::write;
 use crate::recipe::host::USER;
 
-/// The domain of the hosts.
 const DOMAIN: &str = ".lab.example";
 
 /// The bastion, which is not part of the cluster.

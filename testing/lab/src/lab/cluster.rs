@@ -18,7 +18,6 @@ use crate::https::{Connection, TrustedCa};
 /// The node label that lists the SANs of a manager's certificate.
 pub(crate) const SANS: &str = "com.docker.ucp.SANs";
 
-/// A node of the swarm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Node {
     pub(crate) hostname: String,

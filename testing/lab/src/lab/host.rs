@@ -30,7 +30,6 @@ enum Role {
 }
 
 impl Name {
-    /// Returns whether this is the name of a manager.
     pub(crate) fn is_manager(self) -> bool {
         self.role == Role::Manager
     }
@@ -90,7 +89,6 @@ impl SshCount {
     }
 }
 
-/// A host of the lab.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     pub(crate) name: Name,
@@ -109,12 +107,10 @@ impl Host {
         }
     }
 
-    /// Returns the name of its container.
     pub(crate) fn container(&self) -> String {
         format!("{PREFIX}-{}", self.name)
     }
 
-    /// Starts the container.
     pub(crate) async fn start(&self, image: &str, key: &str) -> Result<()> {
         let name = self.name.to_string();
         Cmd::new("docker")
@@ -360,7 +356,6 @@ impl Host {
         Ok(())
     }
 
-    /// Thaws the host.
     pub(crate) async fn unpause(&self) -> Result<()> {
         Cmd::new("docker")
             .args(["unpause", &self.container()])

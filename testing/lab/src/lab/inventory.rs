@@ -5,7 +5,6 @@ use std::fmt;
 
 use anyhow::{Context, Result, bail};
 
-/// The script that prints an inventory.
 pub(crate) const SCRIPT: &str = include_str!("../../files/inventory.sh");
 
 /// A snapshot of a host's state.
@@ -200,7 +199,6 @@ impl Inventory {
         Ok(inventory)
     }
 
-    /// Returns the names of all entries of a kind.
     pub(crate) fn names<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a str> {
         let entries = self.entries.keys().filter(move |key| key.kind == kind);
         entries.map(|key| key.name.as_str())

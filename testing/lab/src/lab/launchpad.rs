@@ -66,7 +66,6 @@ impl Launchpad {
         self.start(args)?.finish(DEADLINE).await
     }
 
-    /// Starts launchpad in the background.
     pub(crate) fn start(&self, args: &[&str]) -> Result<Running> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let mut child = Command::new(&self.binary)
@@ -158,7 +157,6 @@ impl Output {
     }
 }
 
-/// A running launchpad process.
 pub(crate) struct Running {
     args: String,
     child: Child,
@@ -172,7 +170,6 @@ impl Running {
         self.child.id().context("launchpad has ended already")
     }
 
-    /// Sends a signal.
     pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
         let pid = i32::try_from(self.pid()?).ok().and_then(Pid::from_raw);
         kill_process(pid.context("not the id of a process")?, signal)
@@ -229,7 +226,6 @@ impl Running {
     }
 }
 
-/// A run that has ended.
 #[derive(Clone, Debug)]
 pub(crate) struct Run {
     pub(crate) args: String,

@@ -84,7 +84,6 @@ pub(crate) struct Sighting {
     pub(crate) group: String,
 }
 
-/// The results of all scans.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ScanResults {
     pub(crate) sightings: BTreeSet<Sighting>,

@@ -21,7 +21,6 @@ const JOURNALD: &str = include_str!("../../files/journald.conf");
 /// The URL of the distribution's package archive.
 const ARCHIVE: &str = "http://archive.lab/ubuntu";
 
-/// The login user of the hosts.
 pub(crate) const USER: &str = "lab";
 
 /// The Dockerfile instructions for `docker import --change`.

@@ -30,7 +30,6 @@ pub(crate) struct Images {
     pub(crate) engine: String,
     /// `None` for [`Systems::Ubuntu`].
     pub(crate) rpm: Option<RpmImages>,
-    /// The image of the services.
     pub(crate) services: String,
     /// The files of the fake MKE, with their paths in its images.
     pub(crate) ucp: Vec<(PathBuf, String)>,

@@ -52,7 +52,6 @@ impl Keys {
         self.dir.join("repository.asc")
     }
 
-    /// Returns the fingerprint of the signing key.
     pub(crate) fn fingerprint(&self) -> Result<String> {
         let shown = std::process::Command::new("gpg")
             .args(["--batch", "--with-colons", "--show-keys"])

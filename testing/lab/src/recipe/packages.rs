@@ -259,7 +259,6 @@ pub(super) fn one_deb(dir: &Path, package: &str) -> Result<PathBuf> {
         .path())
 }
 
-/// Unpacks the files of a package.
 pub(super) async fn unpack(deb: &Path, to: &Path) -> Result<()> {
     std::fs::create_dir_all(to).with_context(|| format!("cannot create `{}`", to.display()))?;
     Cmd::new("dpkg-deb")
@@ -277,7 +276,6 @@ struct Versions {
     containerd: String,
 }
 
-/// Returns the version of a package.
 pub(super) async fn version_of(deb: &Path) -> Result<String> {
     let field = Cmd::new("dpkg-deb")
         .arg("-f")
@@ -383,7 +381,6 @@ async fn pack(engine: &Engine, tree: &Path, versions: &Versions, pool: &Path) ->
     Ok(())
 }
 
-/// A package to be built.
 struct Deb {
     name: &'static str,
     version: String,

@@ -28,7 +28,6 @@ pub(super) struct Outcome {
     pub(super) end: Verdict,
 }
 
-/// The verdict on an answer.
 #[derive(Debug)]
 pub(super) enum Verdict {
     /// The answer equals the recorded one.

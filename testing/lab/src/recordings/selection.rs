@@ -7,7 +7,6 @@ use conformance::{DATA, Recording, Rules, STATES, State};
 
 /// The selected recordings, and the normalisation rules for comparing them.
 pub(crate) struct Selection {
-    /// The root of the repository.
     pub(super) root: PathBuf,
     pub(super) rules: Rules,
     /// The recordings to run, grouped by state.

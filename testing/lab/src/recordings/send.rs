@@ -44,7 +44,6 @@ pub(super) async fn send(lab: &Lab, recording: &Recording) -> Result<Answer> {
     })
 }
 
-/// Returns the current value of a placeholder.
 async fn value(lab: &Lab, recording: &Recording, word: Placeholder) -> Result<String> {
     let Some((host, command)) = word.question(recording) else {
         let file = lab.dir().join(PRIVATE_PASSWORD_FILE);

@@ -15,7 +15,6 @@ use tokio::net::UnixListener;
 
 use crate::engine::Engine;
 
-/// A received request.
 #[derive(Debug, Clone)]
 pub(crate) struct ReceivedRequest {
     pub(crate) method: String,
@@ -63,7 +62,6 @@ impl MockEngine {
         Self { directory, seen }
     }
 
-    /// Returns a client for this engine.
     pub(crate) fn engine(&self) -> Engine {
         Engine::at(self.directory.path().join("docker.sock"))
     }

@@ -43,7 +43,6 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::engine::Engine;
 
-/// The engine socket.
 const SOCKET: &str = "/var/run/docker.sock";
 
 fn main() -> ExitCode {

@@ -392,7 +392,6 @@ fn system_in(files: &Content) -> Option<System> {
     found.map(|(_, system)| *system)
 }
 
-/// Builds an image from its config and its tags.
 fn image(
     config: Vec<u8>,
     described: &Json,

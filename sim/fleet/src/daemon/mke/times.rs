@@ -45,7 +45,6 @@ pub(crate) fn look(rng: &mut impl Rng, operation: Operation, is_first: bool) -> 
     Duration::from_millis(rng.random_range(seconds.start * 1000..seconds.end * 1000))
 }
 
-/// Returns the duration of an action.
 pub(crate) fn action(
     world: &mut World,
     host: HostId,

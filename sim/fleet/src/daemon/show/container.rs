@@ -213,7 +213,6 @@ pub fn networks(container: &Container) -> Vec<String> {
     vec![network.to_owned()]
 }
 
-/// Returns the address of a container in its network.
 fn address(world: &World, host: HostId, container: &Container) -> String {
     if container.spec.network == "host" || !container.state.status.is_alive() {
         return String::new();

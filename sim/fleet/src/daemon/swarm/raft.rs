@@ -71,7 +71,6 @@ pub(crate) fn soon(world: &mut World, swarm: usize, at: Duration) {
     world.engines.queue.put(at, Event::Members { swarm });
 }
 
-/// Returns whether the engine of a node takes part in its swarm.
 fn takes_part(world: &World, swarm: usize, node: &str, host: HostId, now: Duration) -> bool {
     let engine = world.engine(host);
     let is_member = engine
@@ -105,7 +104,6 @@ pub(crate) fn awaits_quorum(world: &World, host: HostId) -> bool {
     })
 }
 
-/// Returns whether a manager sees the leader of its swarm.
 pub(crate) fn sees_leader(world: &World, swarm: usize, host: HostId) -> bool {
     let state = world.swarm(swarm);
     let leader = state.leader.as_ref().and_then(|id| state.nodes.get(id));

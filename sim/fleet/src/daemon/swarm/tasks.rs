@@ -15,7 +15,6 @@ use crate::ids::HostId;
 use crate::process::Signal;
 use crate::world::World;
 
-/// Sets the state of a task.
 fn change(world: &mut World, swarm: usize, id: &str, state: TaskState, now: Duration) {
     if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) {
         task.state = state;

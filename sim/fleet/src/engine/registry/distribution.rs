@@ -252,7 +252,6 @@ impl Registry {
         }
     }
 
-    /// Returns the images of a repository.
     fn images(&self, name: &str) -> impl Iterator<Item = &Arc<Image>> {
         let kept = self.repositories.get(name).into_iter();
         let kept = kept.flat_map(|repository| repository.tags.values());

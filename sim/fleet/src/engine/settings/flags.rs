@@ -82,7 +82,6 @@ impl Flags {
         self.value("config-file").unwrap_or(PATH)
     }
 
-    /// Returns the last value of a flag.
     fn value(&self, name: &str) -> Option<&str> {
         let (_, values) = self.given.get(name)?;
         values.last().map(String::as_str)

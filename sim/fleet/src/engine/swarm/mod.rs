@@ -279,7 +279,6 @@ pub(crate) struct JoinAttempt {
     pub(crate) tries: u32,
 }
 
-/// Adds a node that has joined.
 pub(crate) fn add(swarm: &mut Swarm, node: Node, now: Duration) {
     swarm.note(
         now,

@@ -14,7 +14,6 @@ pub struct Object {
     pub id: String,
     /// Its name.
     pub name: String,
-    /// Its content.
     pub(crate) data: Vec<u8>,
     /// Its labels.
     pub labels: BTreeMap<String, String>,

@@ -129,7 +129,6 @@ pub struct Update {
 }
 
 impl Update {
-    /// Returns the name of its state.
     pub(crate) fn state(&self) -> &'static str {
         match self.completed {
             Some(_) => "completed",
@@ -166,7 +165,6 @@ pub struct Task {
     pub created: Duration,
     /// The error message, or empty.
     pub error: String,
-    /// Its container.
     pub(crate) container: Option<String>,
     /// The exit status of the container.
     pub(crate) exit_code: u8,

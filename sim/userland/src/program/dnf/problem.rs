@@ -9,7 +9,6 @@ pub(super) enum RequestKind {
     Install,
     /// Upgrade the named packages.
     Upgrade,
-    /// Upgrade all packages.
     UpgradeAll,
 }
 

@@ -11,7 +11,6 @@ pub(super) struct Flag {
 }
 
 impl Flag {
-    /// A boolean flag.
     pub(super) const fn switch(name: &'static str) -> Self {
         Self {
             name,
@@ -20,7 +19,6 @@ impl Flag {
         }
     }
 
-    /// A flag with a value.
     pub(super) const fn value(name: &'static str) -> Self {
         Self {
             name,
@@ -125,19 +123,16 @@ impl Flags {
         Ok(())
     }
 
-    /// Returns the last value of a flag.
     pub(super) fn value(&self, name: &str) -> Option<&str> {
         let found = self.values.iter().rev().find(|(known, _)| *known == name);
         found.map(|(_, value)| value.as_str())
     }
 
-    /// Returns all values of a flag.
     pub(super) fn all(&self, name: &str) -> Vec<String> {
         let found = self.values.iter().filter(|(known, _)| *known == name);
         found.map(|(_, value)| value.clone()).collect()
     }
 
-    /// Returns whether a switch is on.
     pub(super) fn has(&self, name: &str) -> bool {
         self.value(name)
             .is_some_and(|value| value != "false" && value != "0")

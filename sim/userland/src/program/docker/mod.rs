@@ -76,7 +76,6 @@ enum Failure {
     Said(String, u8),
     /// A flag that real Docker does not have either.
     NoFlag(String),
-    /// A feature that is not simulated.
     NotSimulated(String),
 }
 
@@ -486,7 +485,6 @@ fn some(flags: &Flags, command: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the only argument.
 fn only<'a>(flags: &'a Flags, command: &str) -> Result<&'a str, Failure> {
     match flags.rest.as_slice() {
         [one] => Ok(one),

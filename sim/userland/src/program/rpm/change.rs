@@ -85,7 +85,6 @@ fn broken_by(all: &[Installed], going: &[Installed]) -> String {
     text
 }
 
-/// The installation mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum InstallMode {
     /// `-i`, which the simulation treats like `-U`.

@@ -81,7 +81,6 @@ pub(super) fn requirements(package: &Package) -> Vec<String> {
     all
 }
 
-/// An error in a query format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum FormatError {
     /// There is no such tag.

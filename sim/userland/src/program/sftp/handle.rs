@@ -14,7 +14,6 @@ const KEPT: usize = 4 << 20;
 /// The maximum file size.
 const LONGEST: u64 = 4 << 30;
 
-/// An open directory handle.
 pub(super) struct Directory {
     pub(super) path: String,
     names: Vec<String>,
@@ -53,7 +52,6 @@ pub(super) struct OpenRequest<'a> {
     pub(super) elapsed: Duration,
 }
 
-/// An open file handle.
 pub(super) struct OpenFile {
     /// The path, with symlinks resolved.
     pub(super) path: String,

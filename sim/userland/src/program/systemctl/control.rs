@@ -15,7 +15,6 @@ use fleet::{Fleet, HostId};
 pub(crate) struct JobError {
     /// The message for stderr.
     pub(crate) text: String,
-    /// The exit status.
     pub(crate) status: u8,
 }
 

@@ -43,7 +43,6 @@ pub(super) const WITHOUT_IPTABLES: &str = "failed to start daemon: Error initial
 /// An unexpected or unsuccessful exit of a service's process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Exit {
-    /// The exit status.
     pub(super) status: u8,
     /// The error message, if any.
     pub(super) said: Option<String>,

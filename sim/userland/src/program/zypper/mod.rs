@@ -280,7 +280,6 @@ fn zypper(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     })
 }
 
-/// Returns the version of zypper.
 fn version(invocation: &Invocation) -> String {
     let own = invocation.host(|host| host.packages.get("zypper").cloned());
     let own = own.map_or_else(|| "1.14.42-1".to_owned(), |one| one.package.version.clone());

@@ -13,7 +13,6 @@ use super::expand::ShellError;
 use super::parse::Dialect;
 use super::{Flow, Shell};
 
-/// The result of a builtin.
 pub(super) type BuiltinResult = Result<Flow, ShellError>;
 
 pub(super) struct Builtin {
@@ -54,7 +53,6 @@ impl Shell {
         Ok(Flow::Next)
     }
 
-    /// Returns the error for an unknown option.
     fn illegal_option(&mut self, letter: char) -> ShellError {
         self.fail(&format!("Illegal option -{letter}"))
     }
