@@ -115,8 +115,8 @@ impl HostConnection {
             return Err(SessionError::TooManySessions);
         }
         tokio::time::sleep(link.latency * 2).await;
-        let (number, verdict) = self.fleet.before_command(self.host);
-        if verdict == Some(CommandFault::LoseBefore) {
+        let (number, injected) = self.fleet.before_command(self.host);
+        if injected == Some(CommandFault::LoseBefore) {
             self.cut.cut();
             return Err(SessionError::Reset);
         }
@@ -125,7 +125,7 @@ impl HostConnection {
             traffic.round_trips += 1;
         });
         let asked = SessionRequest::Command(line.to_owned());
-        Ok(self.start(asked, pipe(), (number, verdict), link))
+        Ok(self.start(asked, pipe(), (number, injected), link))
     }
 
     /// Starts a session that reads its stdin from the pipe `input`.
@@ -133,7 +133,7 @@ impl HostConnection {
         &self,
         asked: SessionRequest,
         input: (Writer, Reader),
-        (number, verdict): (u64, Option<CommandFault>),
+        (number, injected): (u64, Option<CommandFault>),
         link: Link,
     ) -> Command {
         let (stdin_writer, stdin_reader) = input;
@@ -145,7 +145,7 @@ impl HostConnection {
             fleet: self.fleet.clone(),
             host: self.host,
             number,
-            verdict,
+            injected,
             user: self.fleet.host(self.host, |host| host.login.clone()),
             environment: Environment::default(),
             given: self.given.clone(),

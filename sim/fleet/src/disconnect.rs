@@ -8,10 +8,10 @@ use crate::wakers::Wakers;
 
 /// A cancellation token for a connection, shared by its sessions and streams.
 #[derive(Debug, Clone, Default)]
-pub struct DisconnectToken(Arc<CutState>);
+pub struct DisconnectToken(Arc<State>);
 
 #[derive(Debug, Default)]
-struct CutState {
+struct State {
     is_cut: AtomicBool,
     wakers: Mutex<Wakers>,
 }

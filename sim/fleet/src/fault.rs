@@ -106,7 +106,7 @@ pub struct InjectedFault {
 /// The faults that commands will trigger, and the log of commands sent so far.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
-    pub(crate) verdicts: BTreeMap<(HostId, u64), CommandFault>,
+    pub(crate) of_commands: BTreeMap<(HostId, u64), CommandFault>,
     pub(crate) scheduled: BTreeMap<(HostId, u64), Vec<(HostId, Fault)>>,
     /// The channels to notify when a command is sent.
     pub(crate) waiting: BTreeMap<(HostId, u64), Vec<oneshot::Sender<()>>>,

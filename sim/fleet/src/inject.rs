@@ -19,7 +19,7 @@ use crate::undo::End;
 
 impl Fleet {
     /// Sets or clears an access problem on a host.
-    pub fn trouble(&self, host: HostId, trouble: AccessFault, is_there: bool) {
+    pub fn set_access_fault(&self, host: HostId, trouble: AccessFault, is_there: bool) {
         self.host(host, |host| set(host, trouble, is_there));
         // These problems only affect new connections, so force clients to reconnect.
         if is_there && trouble.sshd_state().is_some() {
@@ -32,7 +32,7 @@ impl Fleet {
         let count = self.world(|world| world.hosts.len());
         for host in (0..count).map(HostId) {
             for trouble in ACCESS_FAULTS {
-                self.trouble(host, *trouble, false);
+                self.set_access_fault(host, *trouble, false);
             }
         }
     }
@@ -40,8 +40,8 @@ impl Fleet {
 
 impl Fleet {
     /// Schedules a fault for the nth command sent to a host, counted from 1.
-    pub fn schedule_command_fault(&self, host: HostId, number: u64, verdict: CommandFault) {
-        self.world(|world| world.faults.verdicts.insert((host, number), verdict));
+    pub fn schedule_command_fault(&self, host: HostId, number: u64, injected: CommandFault) {
+        self.world(|world| world.faults.of_commands.insert((host, number), injected));
     }
 
     /// Schedules a fault on a host.
@@ -79,7 +79,7 @@ impl Fleet {
     /// Cancels the faults and notifications that are waiting for a command.
     pub fn forget_faults(&self) {
         self.world(|world| {
-            world.faults.verdicts.clear();
+            world.faults.of_commands.clear();
             world.faults.scheduled.clear();
             world.faults.waiting.clear();
         });
@@ -92,11 +92,11 @@ impl Fleet {
 
     /// Counts a new command and injects the faults that it triggers. Returns its number and its own fault, if any.
     pub(crate) fn before_command(&self, host: HostId) -> (u64, Option<CommandFault>) {
-        let (number, verdict, scheduled) = self.world(|world| {
+        let (number, injected, scheduled) = self.world(|world| {
             let count = world.faults.counts.entry(host).or_default();
             *count += 1;
             let number = *count;
-            let verdict = world.faults.verdicts.get(&(host, number)).cloned();
+            let injected = world.faults.of_commands.get(&(host, number)).cloned();
             let scheduled = world
                 .faults
                 .scheduled
@@ -111,20 +111,22 @@ impl Fleet {
                 // The receiver may have been dropped.
                 let _ = waiting.send(());
             }
-            (number, verdict, scheduled)
+            (number, injected, scheduled)
         });
         for (target, fault) in scheduled {
             let fleet = self.clone();
             tokio::spawn(async move { fleet.inject(target, fault).await });
         }
-        (number, verdict)
+        (number, injected)
     }
 
     pub(crate) fn cuts_after(&self, host: HostId, number: u64, bytes: u64) -> bool {
-        self.world(|world| match world.faults.verdicts.get(&(host, number)) {
-            Some(CommandFault::CutAfter(limit)) => bytes >= *limit,
-            _ => false,
-        })
+        self.world(
+            |world| match world.faults.of_commands.get(&(host, number)) {
+                Some(CommandFault::CutAfter(limit)) => bytes >= *limit,
+                _ => false,
+            },
+        )
     }
 
     pub(crate) fn command_started(&self, host: HostId, number: u64) {
@@ -253,9 +255,9 @@ impl Fleet {
                 });
             }
             Fault::Access(trouble, time) => {
-                self.trouble(host, trouble, true);
+                self.set_access_fault(host, trouble, true);
                 self.after(host, time).await;
-                self.trouble(host, trouble, false);
+                self.set_access_fault(host, trouble, false);
             }
             Fault::LockPackages(time) => {
                 let until = Some(self.elapsed() + time);

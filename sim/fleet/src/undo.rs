@@ -20,7 +20,7 @@ impl Fleet {
     /// Ends the lasting faults of a host, and starts the host if it is off.
     pub(crate) async fn undo(&self, host: HostId) {
         let own = self.world(|world| {
-            world.faults.verdicts.retain(|(of, _), _| *of != host);
+            world.faults.of_commands.retain(|(of, _), _| *of != host);
             let lasting = take(&mut world.lasting).into_iter();
             let (own, others): (Vec<_>, _) = lasting.partition(|(of, _)| *of == host);
             world.lasting = others;

@@ -130,7 +130,7 @@ async fn a_repository_with_an_unknown_key_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn locks_of_the_package_manager_are_waited_for_as_asked() {
+async fn apt_waits_for_the_lock_only_if_a_timeout_is_set() {
     let fleet = fleet(|_| {});
     root(&fleet, "apt-get update -q").await;
     fleet
@@ -156,7 +156,7 @@ async fn locks_of_the_package_manager_are_waited_for_as_asked() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sudo_finds_what_only_root_has_in_its_path() {
+async fn sudo_resolves_commands_with_the_root_path() {
     let fleet = fleet(|_| {});
 
     let said = ask(
@@ -193,7 +193,7 @@ async fn sudo_follows_its_rules() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn services_are_units_of_files() {
+async fn services_are_defined_by_unit_files() {
     let fleet = fleet(|_| {});
     let unit = "printf \"[Service]\\nExecStart=/usr/bin/sleep 9\\n[Install]\\nWantedBy=multi-user.target\\n\" > \
                 /etc/systemd/system/x.service";
@@ -227,7 +227,7 @@ async fn services_are_units_of_files() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reboot_breaks_connections_and_has_another_boot_id() {
+async fn reboot_drops_connections_and_changes_the_boot_id() {
     let fleet = fleet(|_| {});
     let connection = connect(&fleet).await;
     let read = "read -r id < /proc/sys/kernel/random/boot_id; echo $id";
@@ -256,7 +256,7 @@ async fn a_reboot_breaks_connections_and_has_another_boot_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn commands_go_wrong_as_planned() {
+async fn scheduled_command_faults_are_applied() {
     let fleet = fleet(|_| {});
     let lost = CommandFault::LoseAfter;
     let fail = CommandFault::Fail {
@@ -280,7 +280,7 @@ async fn commands_go_wrong_as_planned() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn servers_meet_connections_in_many_ways() {
+async fn sshd_failure_modes_map_to_connect_errors() {
     for (sshd, is_expected) in [
         (
             Sshd::Down,
@@ -321,7 +321,7 @@ async fn servers_meet_connections_in_many_ways() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn names_lead_to_the_host_that_has_the_whole_of_them() {
+async fn hosts_are_resolved_by_their_full_name() {
     let fleet = hosts::fleet(3, Duration::from_secs(1_795_000_000));
     for (name, alias, last) in [("m1", "m1.one.lab", 1), ("m1x", "m1.two.lab", 2)] {
         let mut spec = HostSpec::new(name, [10, 0, 0, last].into());
@@ -348,7 +348,7 @@ async fn names_lead_to_the_host_that_has_the_whole_of_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_host_does_not_know_fails_loudly() {
+async fn unsimulated_commands_fail_and_are_recorded() {
     let fleet = fleet(|_| {});
 
     let unknown = ask(&fleet, "chattr +i /tmp").await;
@@ -367,7 +367,7 @@ async fn what_a_host_does_not_know_fails_loudly() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interrupted_installation_is_told_and_mended() {
+async fn interrupted_installation_is_reported_and_can_be_repaired() {
     let fleet = fleet(|_| {});
     root(&fleet, "apt-get update -q").await;
     let connection = connect(&fleet).await;
@@ -392,7 +392,7 @@ async fn an_interrupted_installation_is_told_and_mended() {
 }
 
 #[test]
-fn a_host_costs_little() {
+fn fleet_supports_1000_hosts() {
     let fleet = hosts::fleet(1, Duration::from_secs(1_795_000_000));
     let count = 1000_u32;
     for number in 0..count {
@@ -406,7 +406,7 @@ fn a_host_costs_little() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn programs_do_not_start_where_the_mount_forbids_them() {
+async fn noexec_mount_prevents_execution() {
     let fleet = fleet(|_| {});
     let script = "printf '#!/bin/sh\\necho ran\\n' >/tmp/it && chmod 755 /tmp/it && ln -s /tmp/it \
                   /root/link";
@@ -416,7 +416,7 @@ async fn programs_do_not_start_where_the_mount_forbids_them() {
     );
     assert_eq!(root(&fleet, "/root/link").await.out, "ran\n");
 
-    fleet.trouble(HostId(0), AccessFault::NoexecTmp, true);
+    fleet.set_access_fault(HostId(0), AccessFault::NoexecTmp, true);
 
     for program in ["/tmp/it", "/root/link", "PATH=/tmp:$PATH; it"] {
         let said = root(&fleet, program).await;
@@ -431,7 +431,7 @@ async fn programs_do_not_start_where_the_mount_forbids_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_ends_with_the_bastion_that_it_goes_through() {
+async fn connection_closes_when_its_bastion_goes_down() {
     for fault in [Fault::Reboot, Fault::Cut, Fault::PowerOff(None)] {
         let fleet = fleet(|_| {});
         let Endpoint::Ssh(bastion) = endpoint("10.0.0.2") else {
@@ -458,7 +458,7 @@ async fn a_connection_ends_with_the_bastion_that_it_goes_through() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_many_hosts_some_are_named() {
+async fn long_host_list_is_truncated() {
     let fleet = hosts::fleet(3, Duration::from_secs(1_795_000_000));
     assert_eq!(fleet.world(|world| world.some_hosts()), "");
     for number in 1..=14 {
@@ -475,7 +475,7 @@ async fn of_many_hosts_some_are_named() {
 }
 
 #[test]
-fn a_repository_has_the_channels_of_all_lines() {
+fn repository_has_a_channel_for_every_release_series() {
     let fleet = hosts::fleet(1, Duration::ZERO);
     fleet.add_engine_repository("https://repos.example.com", "stable-23.0.9");
 
@@ -492,7 +492,7 @@ fn a_repository_has_the_channels_of_all_lines() {
 }
 
 #[tokio::test]
-async fn a_command_reads_what_it_is_given_and_ends_without_the_rest() {
+async fn command_reads_stdin_and_may_exit_without_consuming_it() {
     for (script, said) in [("cat", "hello\n"), ("head -n 0; echo done", "done\n")] {
         let fleet = fleet(|_| {});
         let simulation = Simulation::start(Pace::Instant).await.unwrap();

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_feed_too_many_is_noticed() {
+    fn extra_line_feed_is_rejected() {
         let body = seal(&mut Keys::new(&[1; 16]), b"<s/>");
         let wrong = [&body[..body.len() - END.len()], b"\r\n", END].concat();
 

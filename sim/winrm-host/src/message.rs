@@ -300,7 +300,7 @@ mod tests {
     const REQUEST: &str = r#"<s:Envelope xmlns:s="http://www.w3.org/2003/05/soap-envelope" xmlns:a="http://schemas.xmlsoap.org/ws/2004/08/addressing" xmlns:w="http://schemas.dmtf.org/wbem/wsman/1/wsman.xsd" xmlns:rsp="http://schemas.microsoft.com/wbem/wsman/1/windows/shell"><s:Header><a:To>x</a:To><a:ReplyTo><a:Address>y</a:Address></a:ReplyTo><a:Action>http://schemas.microsoft.com/wbem/wsman/1/windows/shell/Send</a:Action><a:MessageID>uuid:1</a:MessageID><w:ResourceURI>http://schemas.microsoft.com/wbem/wsman/1/windows/shell/cmd</w:ResourceURI><w:OperationTimeout>PT1M0.5S</w:OperationTimeout><w:SelectorSet><w:Selector Name="ShellId">S</w:Selector></w:SelectorSet></s:Header><s:Body><rsp:Send><rsp:Stream Name="stdin" CommandId="C" End="true">aGk=</rsp:Stream></rsp:Send></s:Body></s:Envelope>"#;
 
     #[test]
-    fn input_is_read() {
+    fn parses_a_send_request() {
         let request = Request::parse(REQUEST.as_bytes()).unwrap();
 
         let expected = Operation::Send {
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_or_out_of_place_is_a_fault() {
+    fn malformed_request_is_a_schema_validation_fault() {
         for (part, other) in [
             ("<a:To>x</a:To>", ""),
             ("PT1M", "1M"),
@@ -329,7 +329,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_request_makes_it_panic(at in 0..REQUEST.len(), cut in 0_usize..60, junk in "[<>&\"/PT0-9é]{0,6}") {
+        fn request_parsing_never_panics(at in 0..REQUEST.len(), cut in 0_usize..60, junk in "[<>&\"/PT0-9é]{0,6}") {
             let end = (at + cut).min(REQUEST.len());
             let text = format!("{}{junk}{}", &REQUEST[..at], &REQUEST[end..]);
             let _ = Request::parse(text.as_bytes());

@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_without_unicode_are_not_asked() {
+    fn clients_without_unicode_get_no_challenge() {
         let first = [&b"NTLMSSP\0\x01\0\0\0"[..], &(u32::MAX - 1).to_le_bytes()].concat();
 
         assert!(Challenge::ask(&first, "WIN-1", [1; 8], Duration::ZERO).is_none());
@@ -260,7 +260,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_answer_makes_it_panic(mut answer in prop::collection::vec(any::<u8>(), 0..256)) {
+        fn arbitrary_responses_are_rejected_without_panicking(mut answer in prop::collection::vec(any::<u8>(), 0..256)) {
             let start = b"NTLMSSP\0\x03\0\0\0";
             if answer.len() > start.len() {
                 answer[..start.len()].copy_from_slice(start);

@@ -137,7 +137,7 @@ mod tests {
 
     /// The client message from the example in MS-NLMP 4.2.4.4.
     #[test]
-    fn the_example_of_the_specification_can_be_read() {
+    fn decrypts_the_specification_example() {
         let data = [
             0x54, 0xe5, 0x01, 0x65, 0xbf, 0x19, 0x36, 0xdc, 0x99, 0x60, 0x20, 0xc1, 0x81, 0x1b,
             0x0f, 0x06, 0xfb, 0x5f,

@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrapped_can_be_taken_out_again() {
+    fn wrapped_token_round_trips() {
         let token = vec![7; 300];
 
         let wrapped = wrap(NegotiationState::Incomplete, Some(&token), Some(&[1; 16]));
@@ -137,7 +137,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_message_makes_it_panic(mut message in prop::collection::vec(any::<u8>(), 1..80), first: bool) {
+        fn token_parsing_never_panics(mut message in prop::collection::vec(any::<u8>(), 1..80), first: bool) {
             message[0] = if first { 0x60 } else { 0xa1 };
             let _ = SpnegoToken::parse(&message);
         }

@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_without_an_end_is_marked() {
+    fn missing_trailing_newline_is_marked() {
         let answer = Answer {
             status: 3,
             stdout: "one\r\ntwo".to_owned(),
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_recorded_as_nothing() {
+    fn empty_output_is_recorded_as_empty_sections() {
         let answer = Answer {
             status: 0,
             stdout: String::new(),

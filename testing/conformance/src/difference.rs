@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_rules_take_away_is_no_difference() {
+    fn differences_normalised_by_rules_are_ignored() {
         let rules = Rules::parse("find \\d+ s\nput N s\n").unwrap();
         let recording = recording(Some("status: 0\n--- stdout\nin 3 s\n--- stderr\n"));
 
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_of_one_side_only_are_shown() {
+    fn diff_shows_only_added_and_removed_lines() {
         let rules = Rules::parse("find x\nput\n").unwrap();
         let recording = recording(Some("status: 0\n--- stdout\none\ntwo\n--- stderr\n"));
 

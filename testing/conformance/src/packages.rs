@@ -143,7 +143,7 @@ mod tests {
         package other 1-1 x86_64\nwhere installed\nsystem sles15\n";
 
     #[test]
-    fn a_package_is_read_for_a_state() {
+    fn parses_packages_for_the_given_system() {
         let packages = Package::read_all(TABLE, "el9").unwrap();
 
         assert_eq!(packages.len(), 1);
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_word_is_refused() {
+    fn unknown_keyword_is_rejected() {
         let error = Package::read_all("package a 1-1 noarch\ncolour red\n", "el9").unwrap_err();
 
         assert!(error.to_string().contains("`colour red`"), "{error}");

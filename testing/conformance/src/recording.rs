@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recording_is_its_head_and_the_rest_byte_for_byte() {
+    fn parses_the_header_and_keeps_the_script_verbatim() {
         let recording = recording(
             "# from: label-nodes: docker node update\n# of: docker 20.10\n# user: root\n# host: w1\n# args: '' 'a=b'\n\
              # stdin: one\\ntwo\\\\\n\n# a comment of the script\necho $1\n",
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comment_that_looks_like_a_head_belongs_to_the_script() {
+    fn header_like_comment_stays_in_the_script() {
         let recording = recording("# from: hook\n# user: lab\n# note: this\ntrue\n");
 
         assert_eq!(recording.script, "# note: this\ntrue\n");
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn the_program_of_the_login_user_has_every_word_in_quotes() {
+    fn login_user_program_quotes_script_and_arguments() {
         let recording = recording("# user: lab\n# args: 'a b'\necho 'it'\n");
 
         let expected = "set -- 'a b'\n( eval 'echo '\\''it'\\''\n' ) </dev/null\nexit $?\n";
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_for_root_is_handed_on() {
+    fn root_program_runs_through_sudo() {
         let recording = recording("# user: root\nid\n");
 
         let expected = "printf '%s' 'set -- \n( eval '\\''id\n'\\'' ) </dev/null\nexit $?\n' \
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_replaced_wherever_they_stand() {
+    fn placeholders_are_replaced_in_arguments_and_stdin() {
         let recording = recording("# args: '{{node-id}}'\n# stdin: {{worker-token}}\ntrue\n");
 
         let words = recording.words();
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn the_id_of_a_node_is_asked_where_the_recording_is_run() {
+    fn node_id_is_queried_on_the_recording_host() {
         let recording = recording("# host: w1\necho {{node-id}}\n");
 
         assert_eq!(Placeholder::NodeId.question(&recording).unwrap().0, "w1");
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn recordings_are_sorted_and_need_no_answer_yet() {
+    fn recordings_are_sorted_and_recorded_output_is_optional() {
         let root = repository(&[
             ("testing/conformance/commands/bare/02-b.sh", "true\n"),
             ("testing/conformance/commands/bare/01-a.sh", "true\n"),

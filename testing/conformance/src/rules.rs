@@ -124,7 +124,7 @@ mod tests {
                             ```text\nfind (?m)^noise\\n\nput\n```\n";
 
     #[test]
-    fn rules_are_read_off_the_document_and_applied_in_their_order() {
+    fn rules_are_parsed_and_applied_in_order() {
         let rules = Rules::parse(DOCUMENT).unwrap();
 
         assert_eq!(rules.apply("noise\ndone in 12 s\n"), "done in N s");
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_order_is_sorted() {
+    fn unordered_output_is_sorted() {
         let rules = Rules::parse(DOCUMENT).unwrap();
 
         let sockets = "State\nLISTEN 0 4096 127.0.0.11\nLISTEN 0 128 0.0.0.0\nend";

@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hosts_are_kept_only_for_the_same_system() {
+    fn hosts_are_reused_only_for_the_same_system() {
         let follows = |state, before| {
             let before = State::named(before).unwrap();
             State::named(state).unwrap().follows(before)

@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_input_is_another_artefact() {
+    fn different_inputs_produce_different_artefact_ids() {
         let one = Recipe::new("x").with("ab").with("c").id();
         let two = Recipe::new("x").with("a").with("bc").id();
 

@@ -661,7 +661,7 @@ mod tests {
     }
 
     #[test]
-    fn every_case_names_hosts_that_can_be() {
+    fn every_case_has_valid_host_names() {
         for name in CASES.iter().flat_map(|case| case.hosts) {
             assert!(name.parse::<Name>().is_ok(), "{name}");
         }

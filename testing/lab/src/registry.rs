@@ -228,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_files_are_the_same_image() {
+    fn identical_files_produce_identical_images() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("program");
         std::fs::write(&file, "one").unwrap();

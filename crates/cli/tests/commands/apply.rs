@@ -81,7 +81,7 @@ async fn apply_is_refused_if_unreachable_workers_exhaust_the_concurrency_limit()
     let fleet = hosts();
     let ran = run(&fleet, &config(&[11, 12, 13]), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    fleet.trouble(HostId(3), AccessFault::Refused, true);
+    fleet.set_access_fault(HostId(3), AccessFault::Refused, true);
     let changed = config(&[11, 12, 13]).replace(
         "user: ubuntu}}",
         "user: ubuntu}, mcrConfig: {log-opts: {max-size: 10m}}}",
@@ -106,7 +106,7 @@ async fn partial_plan_covers_reachable_hosts_and_reports_missing_hosts() {
     let fleet = hosts();
     let ran = run(&fleet, &config(&[11, 12]), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    fleet.trouble(HostId(3), AccessFault::Refused, true);
+    fleet.set_access_fault(HostId(3), AccessFault::Refused, true);
     let changed = config(&[11, 12, 13]);
 
     let plan = run(&fleet, &changed, "plan").await;
@@ -125,7 +125,7 @@ async fn partial_plan_covers_reachable_hosts_and_reports_missing_hosts() {
     assert!(!allowed.stderr.contains("unless you"), "{}", allowed.stderr);
 
     // The cluster state is unknown if a manager is unreachable.
-    fleet.trouble(HostId(0), AccessFault::Refused, true);
+    fleet.set_access_fault(HostId(0), AccessFault::Refused, true);
     let ran = run(&fleet, &changed, "plan").await;
     assert_snapshot!(ran.transcript());
 }
@@ -428,7 +428,7 @@ async fn detects_the_mke_version_after_its_image_is_retagged() {
 async fn reaches_the_mke_api_without_ssh_port_forwarding() {
     let hosts = bare();
     for host in [0, 1] {
-        hosts.trouble(HostId(host), AccessFault::NoForwarding, true);
+        hosts.set_access_fault(HostId(host), AccessFault::NoForwarding, true);
     }
 
     let ran = run(&hosts, CONFIG, "apply").await;
@@ -520,7 +520,7 @@ async fn retry_hint_repeats_the_original_arguments() {
 #[tokio::test(start_paused = true)]
 async fn node_readiness_timeout_is_10_seconds_per_retry() {
     let hosts = installed().await;
-    hosts.trouble(HostId(1), AccessFault::Refused, true);
+    hosts.set_access_fault(HostId(1), AccessFault::Refused, true);
     hosts.power_off(HostId(1));
     let changed = CONFIG
         .replace(

@@ -70,7 +70,7 @@ async fn each_access_problem_is_reported_with_a_hint_and_changes_nothing() {
         let (class, succeeds) = expected(*trouble);
         let hosts = bare();
         let at = usize::from(*trouble != AccessFault::NoForwarding);
-        hosts.trouble(HostId(at), *trouble, true);
+        hosts.set_access_fault(HostId(at), *trouble, true);
         let before = hosts.snapshots();
         let config = behind_a_bastion();
 
@@ -99,7 +99,7 @@ async fn apply_succeeds_after_the_access_problem_is_fixed() {
     for trouble in ACCESS_FAULTS.iter().filter(|it| !expected(**it).1) {
         let hosts = bare();
         let at = usize::from(*trouble != AccessFault::NoForwarding);
-        hosts.trouble(HostId(at), *trouble, true);
+        hosts.set_access_fault(HostId(at), *trouble, true);
         let config = behind_a_bastion();
 
         let first = run(&hosts, &config, "apply").await;
@@ -126,7 +126,7 @@ async fn unreachable_subnet_is_reported_as_one_error() {
         spec.login = "lab".to_owned();
         let host = fleet.add_host(&spec).unwrap();
         if number > 3 {
-            fleet.trouble(host, AccessFault::Filtered, true);
+            fleet.set_access_fault(host, AccessFault::Filtered, true);
         }
         let role = if number <= 3 { "manager" } else { "worker" };
         rows.push_str(&format!(
@@ -162,7 +162,7 @@ async fn sudo_rs_password_prompt_is_reported_with_a_hint() {
         "lab".clone_into(&mut spec.login);
         "ubuntu-26.04".clone_into(&mut spec.profile);
         let host = fleet.add_host(&spec).unwrap();
-        fleet.trouble(host, trouble, true);
+        fleet.set_access_fault(host, trouble, true);
         let (head, _) = CONFIG.split_once("  - role").unwrap();
         let (_, tail) = CONFIG.split_once("  mcr:").unwrap();
         let row = "  - role: manager\n    ssh: {address: 10.77.1.1, user: lab}\n";

@@ -171,7 +171,7 @@ async fn missing_sudo_is_not_reported_as_an_unresponsive_engine() {
         (1, AccessFault::Requiretty),
     ] {
         let hosts = installed().await;
-        hosts.trouble(HostId(host), trouble, true);
+        hosts.set_access_fault(HostId(host), trouble, true);
 
         let ran = run(&hosts, CONFIG, "describe hosts").await;
 

@@ -178,7 +178,7 @@ async fn reset_removes_only_packages_installed_with_the_engine() {
 /// and SLES.
 type Trouble = (fn(&Fleet), [&'static str; 3]);
 
-const ACCESS_FAULTS: [Trouble; 3] = [
+const TROUBLES: [Trouble; 3] = [
     (
         |hosts| {
             change_engine(hosts, |package| {
@@ -237,7 +237,7 @@ fn change_engine(hosts: &Fleet, change: impl Fn(&mut fleet::packages::Package)) 
 
 #[tokio::test(start_paused = true)]
 async fn failed_install_shows_the_package_manager_error() {
-    for (damage, reasons) in ACCESS_FAULTS {
+    for (damage, reasons) in TROUBLES {
         for (profile, reason) in ["ubuntu-22.04", "rocky-9", "sles-15.5"].iter().zip(reasons) {
             let hosts = bare_of(profile);
             damage(&hosts);

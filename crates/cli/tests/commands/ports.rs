@@ -93,7 +93,7 @@ async fn port_in_use_is_not_reported_as_closed() {
 #[tokio::test(start_paused = true)]
 async fn unreachable_host_does_not_prevent_checking_the_others() {
     let (hosts, config) = three();
-    hosts.trouble(HostId(2), fleet::access::AccessFault::Refused, true);
+    hosts.set_access_fault(HostId(2), fleet::access::AccessFault::Refused, true);
     hosts.set_firewall(HostId(1), wall("4789/udp", false));
 
     let ran = run(&hosts, &config, "check ports --output json").await;

@@ -55,7 +55,7 @@ async fn refuses_if_a_worker_reaches_managers_that_reject_the_login() {
     Scenario::parse(events).unwrap().apply(&site.fleet).unwrap();
     for name in ["m2", "m3"] {
         site.fleet
-            .trouble(site.id(name), AccessFault::LoginRefused, true);
+            .set_access_fault(site.id(name), AccessFault::LoginRefused, true);
     }
     settle().await;
 

@@ -154,7 +154,7 @@ async fn fails_if_a_host_or_node_was_not_reset() {
     assert_snapshot!(ran.transcript());
 
     let hosts = installed().await;
-    hosts.trouble(HostId(1), fleet::access::AccessFault::Refused, true);
+    hosts.set_access_fault(HostId(1), fleet::access::AccessFault::Refused, true);
 
     let ran = run(&hosts, CONFIG, "reset --force --allow-unreachable 1").await;
 

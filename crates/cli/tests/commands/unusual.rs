@@ -75,7 +75,7 @@ async fn hooks_time_out_after_30_minutes() {
 #[tokio::test(start_paused = true)]
 async fn host_that_drops_packets_does_not_block_the_others() {
     let hosts = installed().await;
-    hosts.trouble(HostId(1), AccessFault::Filtered, true);
+    hosts.set_access_fault(HostId(1), AccessFault::Filtered, true);
 
     let started = hosts.elapsed();
     let ran = run(&hosts, CONFIG, "describe hosts").await;

@@ -24,7 +24,7 @@ fn content(path: &str) -> String {
 }
 
 #[test]
-fn has_the_certificates_for_every_client() {
+fn bundle_contains_certificates_for_every_client() {
     for directory in ["", "tls/docker/", "tls/kubernetes/"] {
         assert_eq!(content(&format!("{directory}ca.pem")), "CA");
         assert_eq!(content(&format!("{directory}cert.pem")), "CERT");
@@ -34,7 +34,7 @@ fn has_the_certificates_for_every_client() {
 }
 
 #[test]
-fn names_the_cluster() {
+fn bundle_files_contain_the_cluster_address() {
     for script in ["env.sh", "env.cmd"] {
         assert!(content(script).contains("DOCKER_HOST=tcp://mke.lab:8443\n"));
     }

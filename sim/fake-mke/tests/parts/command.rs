@@ -37,7 +37,7 @@ fn every_operation_has_its_flags() {
 }
 
 #[test]
-fn the_checks_of_an_upgrade_are_an_operation_of_their_own() {
+fn upgrade_checks_is_a_separate_operation() {
     let command = parse("upgrade checks --force-minimums").unwrap();
 
     assert_eq!(command.operation, Operation::UpgradeChecks);

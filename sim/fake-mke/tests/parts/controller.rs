@@ -101,7 +101,7 @@ fn a_ping_is_ok_only_with_a_quorum() {
 }
 
 #[test]
-fn only_the_password_opens_a_session() {
+fn login_requires_valid_credentials() {
     let mut controller = controller(1);
 
     for (body, wanted) in [
@@ -121,7 +121,7 @@ fn only_the_password_opens_a_session() {
 }
 
 #[test]
-fn a_session_is_good_on_every_controller() {
+fn session_is_valid_on_every_controller() {
     let mut first = controller(1);
     let mut second = controller(2);
     let mut request = request("GET", "/nodes");
@@ -153,7 +153,7 @@ fn eleventh_login_ends_the_least_recently_used_session() {
 }
 
 #[test]
-fn a_certificate_of_the_cluster_is_as_good_as_a_session() {
+fn client_certificate_authenticates_without_a_session() {
     let mut request = request("GET", "/info");
     request.has_certificate = true;
 
@@ -161,7 +161,7 @@ fn a_certificate_of_the_cluster_is_as_good_as_a_session() {
 }
 
 #[test]
-fn what_the_engine_knows_is_passed_on() {
+fn engine_requests_are_proxied() {
     let mut controller = controller(1);
     let mut request = request("GET", "/containers/json");
     request.has_certificate = true;
@@ -180,7 +180,7 @@ fn what_the_engine_knows_is_passed_on() {
 }
 
 #[test]
-fn a_bundle_is_made_for_users() {
+fn client_bundle_is_issued_to_authenticated_users() {
     let mut controller = controller(1);
     let mut request = request("GET", "/api/clientbundle");
     assert_eq!(status(&mut controller, &request), 401);
@@ -201,7 +201,7 @@ fn a_bundle_is_made_for_users() {
 }
 
 #[test]
-fn kubernetes_needs_a_session_and_is_not_there_with_swarm_alone() {
+fn kubernetes_api_requires_auth_and_is_absent_in_swarm_only_mode() {
     let mut controller = controller(1);
     let mut request = request("GET", "/api/v1/nodes");
     assert_eq!(status(&mut controller, &request), 401);
@@ -258,7 +258,7 @@ fn a_backup_is_made_by_a_container_and_listed() {
 }
 
 #[test]
-fn paths_and_methods_are_known_or_refused() {
+fn unknown_paths_and_methods_are_rejected() {
     let mut controller = controller(1);
 
     assert_eq!(status(&mut controller, &request("GET", "/nope")), 401);
@@ -278,7 +278,7 @@ fn paths_and_methods_are_known_or_refused() {
 }
 
 #[test]
-fn an_engine_that_is_silent_is_not_passed_on() {
+fn unresponsive_engine_returns_503() {
     let refusal = EngineError {
         status: None,
         message: "x".to_owned(),

@@ -3,7 +3,7 @@
 use fake_mke::engine::{Action, Identity, Login, Payload, View};
 
 #[test]
-fn what_is_secret_is_not_printed() {
+fn debug_output_omits_secrets() {
     let identity = Identity {
         certificate: "public".to_owned(),
         key: "secret".to_owned(),
@@ -27,7 +27,7 @@ fn what_is_secret_is_not_printed() {
 }
 
 #[test]
-fn an_image_is_there_under_either_name() {
+fn image_is_found_by_its_fully_qualified_name() {
     let view = View {
         images: vec!["mirantis/ucp:1".to_owned()],
         ..View::default()

@@ -6,7 +6,7 @@ use fake_mke::log::Line;
 use crate::fake_engine::FakeEngine;
 
 #[test]
-fn an_operation_fails_as_asked_before_it_changes_anything() {
+fn injected_failure_occurs_before_any_change() {
     for (line, environment) in [
         ("install --sim-fail=broken", &[][..]),
         ("install", &[("UCP_SIM_FAIL", "broken")][..]),
@@ -19,7 +19,7 @@ fn an_operation_fails_as_asked_before_it_changes_anything() {
 }
 
 #[test]
-fn a_fault_can_come_later() {
+fn fault_can_be_injected_at_a_later_stage() {
     let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --sim-fail broken --sim-at deployed", &[]);
@@ -29,7 +29,7 @@ fn a_fault_can_come_later() {
 }
 
 #[test]
-fn only_the_status_may_tell() {
+fn exit_faults_set_the_status_without_logging_an_error() {
     let run = FakeEngine::manager().run("install --sim-exit=3", &[]);
     assert_eq!(run.status, 3);
     assert!(
@@ -55,7 +55,7 @@ fn a_held_operation_waits_for_its_release() {
 }
 
 #[test]
-fn an_operation_can_be_slow() {
+fn sim_slow_delays_the_operation() {
     let run = FakeEngine::manager().run("install --sim-slow=10", &[]);
 
     assert_eq!(run.status, 0);
@@ -63,7 +63,7 @@ fn an_operation_can_be_slow() {
 }
 
 #[test]
-fn a_line_can_be_long() {
+fn sim_long_line_prints_a_line_over_64_kib() {
     let run = FakeEngine::manager().run("upgrade --id x --sim-long-line --sim-at started", &[]);
 
     let longest = run.lines.iter().map(|line| match line {
@@ -74,7 +74,7 @@ fn a_line_can_be_long() {
 }
 
 #[test]
-fn a_fault_that_makes_no_sense_is_refused() {
+fn invalid_fault_flags_are_rejected() {
     for line in [
         "install --sim-at=never",
         "install --sim-exit=many",

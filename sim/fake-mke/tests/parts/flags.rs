@@ -27,7 +27,7 @@ fn a_value_follows_an_equals_sign_or_is_the_next_argument() {
 }
 
 #[test]
-fn a_switch_is_on_unless_it_is_told_otherwise() {
+fn boolean_flag_without_a_value_is_true() {
     assert!(parse(&["-D"]).unwrap().has("debug"));
     assert!(parse(&["--debug=1"]).unwrap().has("debug"));
     assert!(!parse(&["--debug=false"]).unwrap().has("debug"));
@@ -35,14 +35,14 @@ fn a_switch_is_on_unless_it_is_told_otherwise() {
 }
 
 #[test]
-fn many_values_come_one_by_one_and_in_lists() {
+fn list_flags_accept_repeated_and_comma_separated_values() {
     let flags = parse(&["--san", "a", "--san=b, c,"]).unwrap();
 
     assert_eq!(flags.list("san"), ["a", "b", "c"]);
 }
 
 #[test]
-fn mistakes_are_told_as_go_tells_them() {
+fn parse_errors_match_go() {
     for (arguments, message) in [
         (&["--nope"][..], "flag provided but not defined: -nope"),
         (&["--id"], "flag needs an argument: -id"),
@@ -59,7 +59,7 @@ fn mistakes_are_told_as_go_tells_them() {
 }
 
 #[test]
-fn the_environment_speaks_where_the_arguments_do_not() {
+fn missing_flags_fall_back_to_the_environment() {
     let environment = [("ID", "from environment")];
 
     let flags = parse_in(&[], &environment).unwrap();

@@ -153,7 +153,7 @@ fn budget(name: &str, limit: Limit) -> Budget {
 }
 
 #[test]
-fn nodes_have_small_names_and_say_what_they_are() {
+fn nodes_have_lowercase_names_and_role_labels() {
     let mut cluster = Cluster::new();
 
     assert_eq!(cluster.names("/api/v1/nodes"), ["m1", "w1.lab", "w2"]);
@@ -170,7 +170,7 @@ fn nodes_have_small_names_and_say_what_they_are() {
 }
 
 #[test]
-fn a_silent_kubelet_is_missed_after_forty_seconds() {
+fn node_status_is_unknown_after_40_seconds_without_a_heartbeat() {
     let mut cluster = Cluster::new();
     cluster.fall_silent(1);
 
@@ -185,7 +185,7 @@ fn a_silent_kubelet_is_missed_after_forty_seconds() {
 }
 
 #[test]
-fn a_node_leaves_with_its_pods() {
+fn pods_of_a_removed_node_are_rescheduled() {
     let mut cluster = Cluster::new();
     cluster.web(2, &["w2"]);
     cluster.members.pop();
@@ -197,7 +197,7 @@ fn a_node_leaves_with_its_pods() {
 }
 
 #[test]
-fn pods_leave_a_lost_node_after_five_minutes_and_end_when_it_is_back() {
+fn lost_node_pods_are_replaced_after_five_minutes_and_deleted_on_recovery() {
     let mut cluster = Cluster::new();
     let old = cluster.web(1, &["w2"]);
     cluster.fall_silent(2);
@@ -321,7 +321,7 @@ fn pods_of_mke_are_on_every_node() {
 }
 
 #[test]
-fn pods_say_what_a_drain_has_to_know() {
+fn pods_expose_the_fields_needed_for_a_drain() {
     let mut cluster = Cluster::new();
     let place = |kind, name: &str| Workload {
         nodes: vec!["w2".to_owned()],
@@ -354,7 +354,7 @@ fn pods_say_what_a_drain_has_to_know() {
 }
 
 #[test]
-fn a_list_comes_in_chunks() {
+fn pod_list_is_paginated() {
     let mut cluster = Cluster::new();
     let all = cluster.web(5, &[]);
     let target = "/api/v1/namespaces/default/pods?limit=2";
@@ -395,7 +395,7 @@ fn a_list_comes_in_chunks() {
 }
 
 #[test]
-fn an_evicted_pod_ends_in_its_time_and_comes_back_elsewhere() {
+fn evicted_pod_terminates_and_is_rescheduled() {
     let mut cluster = Cluster::new();
     let pod = cluster.web(1, &["w2"]).remove(0);
     cluster.cordon("w2");
@@ -417,7 +417,7 @@ fn an_evicted_pod_ends_in_its_time_and_comes_back_elsewhere() {
 }
 
 #[test]
-fn a_pod_without_a_node_to_go_to_stays_pending() {
+fn pod_stays_pending_without_a_schedulable_node() {
     let mut cluster = Cluster::new();
     let pod = cluster.web(1, &["w2"]).remove(0);
     cluster.cordon("w1.lab");
@@ -434,7 +434,7 @@ fn a_pod_without_a_node_to_go_to_stays_pending() {
 }
 
 #[test]
-fn a_stateful_pod_comes_back_when_the_old_one_has_ended() {
+fn stateful_pod_is_recreated_after_the_old_one_terminates() {
     let mut cluster = Cluster::new();
     cluster.kubernetes.run(Workload {
         nodes: vec!["w2".to_owned()],
@@ -511,7 +511,7 @@ fn a_budget_forbids_an_eviction_until_enough_pods_are_healthy() {
 }
 
 #[test]
-fn a_new_budget_asks_for_ten_seconds() {
+fn eviction_under_a_new_budget_returns_retry_after_ten_seconds() {
     let mut cluster = Cluster::new();
     let pod = cluster.web(2, &["w2"]).remove(0);
     cluster
@@ -579,7 +579,7 @@ fn lease_is_renewed_only_while_the_kubelet_runs() {
 }
 
 #[test]
-fn budgets_count_as_their_controller_does() {
+fn budget_status_matches_the_disruption_controller() {
     let mut cluster = Cluster::new();
     cluster.web(3, &[]);
     cluster.kubernetes.run(Workload {
@@ -624,7 +624,7 @@ fn budgets_count_as_their_controller_does() {
 }
 
 #[test]
-fn nothing_is_evicted_from_a_namespace_that_ends() {
+fn eviction_in_a_terminating_namespace_is_forbidden() {
     let mut cluster = Cluster::new();
     cluster.kubernetes.run(Workload {
         namespace: "old".to_owned(),
@@ -671,7 +671,7 @@ fn a_dry_run_changes_nothing() {
 }
 
 #[test]
-fn a_deletion_asks_no_budget() {
+fn pod_deletion_ignores_disruption_budgets() {
     let mut cluster = Cluster::new();
     let pod = cluster.web(1, &["w2"]).remove(0);
     cluster
@@ -697,7 +697,7 @@ fn a_deletion_asks_no_budget() {
 }
 
 #[test]
-fn an_eviction_has_to_be_of_the_pod_in_its_address() {
+fn eviction_body_must_match_the_pod_in_the_url() {
     let mut cluster = Cluster::new();
     let pod = cluster.web(1, &["w2"]).remove(0);
     let name = pod.split_once('/').unwrap().1;
@@ -748,7 +748,7 @@ fn older_releases_have_the_beta_versions() {
 }
 
 #[test]
-fn it_can_be_stored() {
+fn state_round_trips_through_json() {
     let mut cluster = Cluster::new();
     cluster.web(2, &[]);
     cluster
@@ -762,7 +762,7 @@ fn it_can_be_stored() {
 }
 
 #[test]
-fn what_is_not_simulated_is_said() {
+fn unsimulated_endpoint_returns_501() {
     let mut cluster = Cluster::new();
 
     let (status, answer) = cluster.ask("GET", "/api/v1/services", &Value::Null);

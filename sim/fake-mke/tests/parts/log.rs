@@ -8,7 +8,7 @@ fn text_of(line: &Line) -> String {
 }
 
 #[test]
-fn only_what_needs_quotes_has_them() {
+fn values_are_quoted_only_if_needed() {
     let start = "time=\"2026-01-01T00:00:00Z\"";
 
     assert_eq!(
@@ -41,7 +41,7 @@ fn a_line_can_be_json() {
 }
 
 #[test]
-fn data_is_printed_as_it_is() {
+fn plain_lines_are_printed_verbatim() {
     let line = Line::Plain("mirantis/ucp-agent:3.8.8".to_owned()).with("x", "y");
 
     assert_eq!(text_of(&line), "mirantis/ucp-agent:3.8.8");

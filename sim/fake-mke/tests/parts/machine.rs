@@ -21,7 +21,7 @@ fn machine(line: &str) -> Machine {
 }
 
 #[test]
-fn a_machine_that_has_ended_says_that_it_is_asked_in_vain() {
+fn stepping_a_finished_machine_exits_with_70() {
     let mut machine = machine("images --list");
 
     let first = machine.step(Duration::ZERO, Input::Start);
@@ -31,7 +31,7 @@ fn a_machine_that_has_ended_says_that_it_is_asked_in_vain() {
 }
 
 #[test]
-fn an_answer_to_another_question_is_a_failure() {
+fn unexpected_reply_is_an_error() {
     let mut machine = machine("id");
 
     machine.step(Duration::ZERO, Input::Start);
@@ -41,7 +41,7 @@ fn an_answer_to_another_question_is_a_failure() {
 }
 
 #[test]
-fn the_form_of_lines_is_asked_for() {
+fn jsonlog_flag_selects_the_log_format() {
     assert_eq!(machine("id --jsonlog").format(), Format::Json);
     assert_eq!(machine("id").format(), Format::Text);
 }

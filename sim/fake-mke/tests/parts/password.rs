@@ -6,7 +6,7 @@ use fake_mke::command::Seed;
 use fake_mke::password::{PasswordHash, generate_password, stretch};
 
 #[test]
-fn the_hash_is_that_of_pbkdf2() {
+fn hash_matches_pbkdf2() {
     // The second vector of RFC 7914, section 11, is for 80000 rounds of a longer output; this
     // is `hashlib.pbkdf2_hmac("sha256", b"password", b"salt", 2)`.
     assert_eq!(
@@ -16,7 +16,7 @@ fn the_hash_is_that_of_pbkdf2() {
 }
 
 #[test]
-fn only_the_password_fits() {
+fn only_the_correct_password_verifies() {
     let hash = PasswordHash::of("orca'9 \"$x", Seed([1; 32]));
 
     assert!(hash.fits("orca'9 \"$x"));
@@ -33,7 +33,7 @@ fn equal_passwords_have_different_hashes() {
 }
 
 #[test]
-fn the_password_is_not_in_what_is_kept() {
+fn serialized_hash_does_not_contain_the_password() {
     let hash = PasswordHash::of("orcaorcaorca", Seed([1; 32]));
 
     let kept = serde_json::to_string(&hash).unwrap();
@@ -43,7 +43,7 @@ fn the_password_is_not_in_what_is_kept() {
 }
 
 #[test]
-fn a_made_up_password_is_long_and_plain() {
+fn generated_password_has_32_characters_and_depends_on_the_seed() {
     let password = generate_password(Seed([3; 32]));
 
     assert_eq!(password.len(), 32);

@@ -24,7 +24,7 @@ pub(crate) fn state() -> ClusterState {
 }
 
 #[test]
-fn what_is_stored_is_read_again() {
+fn state_round_trips_through_a_swarm_config() {
     let view = View {
         configs: vec![Config {
             id: "c1".to_owned(),

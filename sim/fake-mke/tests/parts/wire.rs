@@ -4,7 +4,7 @@ use fake_mke::http::Answer;
 use fake_mke::wire::response;
 
 #[test]
-fn a_client_is_told_when_to_try_again() {
+fn response_includes_the_retry_after_header() {
     let answer = Answer {
         retry_after: Some(10),
         ..Answer::text(429, "later")

@@ -31,7 +31,7 @@ pub(crate) struct Session {
     /// The command's sequence number on the host, from 1.
     pub(crate) number: u64,
     /// The fault to inject, if any.
-    pub(crate) verdict: Option<CommandFault>,
+    pub(crate) injected: Option<CommandFault>,
     /// The authenticated user.
     pub(crate) user: String,
     /// The environment variables set by the connection.
@@ -54,7 +54,7 @@ impl Session {
         } = streams;
         self.fleet.command_started(self.host, self.number);
         let before = self.fleet.before_audit(self.host);
-        let ended = match &self.verdict {
+        let ended = match &self.injected {
             Some(CommandFault::Fail { status, said }) => {
                 // Echo the script's marker, so that the client attributes the failure to the command itself.
                 // The timeout is for clients that send no script and keep stdin open.
@@ -80,7 +80,7 @@ impl Session {
         self.fleet
             .command_ended(self.host, self.number, ended.code());
         self.fleet.after_audit(self.host, self.number, before);
-        if self.verdict == Some(CommandFault::LoseAfter) {
+        if self.injected == Some(CommandFault::LoseAfter) {
             self.cut.cut();
             return None;
         }

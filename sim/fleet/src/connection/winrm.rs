@@ -147,8 +147,8 @@ impl Remote {
 
     /// Starts a command line. Returns `None` if the connection drops first.
     fn run(&self, order: &CommandRequest) -> Option<Running> {
-        let (number, verdict) = self.fleet.before_command(self.host);
-        if verdict == Some(CommandFault::LoseBefore) {
+        let (number, injected) = self.fleet.before_command(self.host);
+        if injected == Some(CommandFault::LoseBefore) {
             self.cut().cut();
             return None;
         }
@@ -163,7 +163,7 @@ impl Remote {
         };
         let asked = SessionRequest::Cmd(order.line.clone());
         let input = watched_pipe(self.watch.clone());
-        let command = attached.start(asked, input, (number, verdict), link);
+        let command = attached.start(asked, input, (number, injected), link);
         let exit = command.exit;
         let (fleet, host) = (self.fleet.clone(), self.host);
         let (own, others) = (attached.cut, self.cut());

@@ -86,7 +86,7 @@ fn copy_world(world: &World) -> Option<World> {
 
 fn copy_faults(faults: &Faults) -> Faults {
     Faults {
-        verdicts: faults.verdicts.clone(),
+        of_commands: faults.of_commands.clone(),
         scheduled: faults.scheduled.clone(),
         waiting: BTreeMap::new(),
         counts: faults.counts.clone(),

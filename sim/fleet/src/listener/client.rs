@@ -576,8 +576,8 @@ impl Client {
         };
         let shared = &self.server.shared;
         let (fleet, host) = (&shared.fleet, self.server.host);
-        let (number, verdict) = shared.simulation.enter(|| fleet.before_command(host));
-        if verdict == Some(CommandFault::LoseBefore) {
+        let (number, injected) = shared.simulation.enter(|| fleet.before_command(host));
+        if injected == Some(CommandFault::LoseBefore) {
             self.cut.cut();
             return Ok(());
         }
@@ -609,7 +609,7 @@ impl Client {
             fleet: fleet.clone(),
             host,
             number,
-            verdict,
+            injected,
             user: known.credentials.user.clone(),
             environment,
             given: known.given.clone(),

@@ -109,7 +109,7 @@ pub enum EventKind {
 impl EventSpec {
     /// Returns whether the event affects a single command, as opposed to a host, the network or a site.
     pub fn is_of_command(&self) -> bool {
-        self.verdict().is_some()
+        self.command_fault().is_some()
     }
 
     /// Returns whether the run has reached the time or command number that triggers the event.
@@ -125,8 +125,8 @@ impl EventSpec {
 }
 
 pub(super) enum Planned {
-    Verdict(HostId, u64, CommandFault),
-    Blow(HostId, Trigger, Fault),
+    Command(HostId, u64, CommandFault),
+    Fault(HostId, Trigger, Fault),
 }
 
 impl EventSpec {
@@ -140,7 +140,7 @@ impl EventSpec {
         let needs_host = || {
             host.ok_or_else(|| wrong("`host` is missing: which host does it happen to?".to_owned()))
         };
-        if let Some(verdict) = self.verdict() {
+        if let Some(injected) = self.command_fault() {
             let is_too_great = |status| status > u16::from(u8::MAX);
             if self.what == EventKind::FailCommand && self.status.is_some_and(is_too_great) {
                 return Err(wrong("`status` of a command is 255 at most".to_owned()));
@@ -148,7 +148,7 @@ impl EventSpec {
             let number = self.command.ok_or_else(|| {
                 wrong("`command` is missing: at which command that the host is sent?".to_owned())
             })?;
-            return Ok(Planned::Verdict(needs_host()?, number, verdict));
+            return Ok(Planned::Command(needs_host()?, number, injected));
         }
         let fault = self.fault(fleet, &needs_host, &wrong, entry)?;
         let when = match (self.at, self.command) {
@@ -160,10 +160,10 @@ impl EventSpec {
             }
         };
         let host = host.unwrap_or(HostId(0));
-        Ok(Planned::Blow(host, when, fault))
+        Ok(Planned::Fault(host, when, fault))
     }
 
-    fn verdict(&self) -> Option<CommandFault> {
+    fn command_fault(&self) -> Option<CommandFault> {
         Some(match self.what {
             EventKind::FailCommand => CommandFault::Fail {
                 // `plan` rejects statuses above 255.

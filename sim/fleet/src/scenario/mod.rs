@@ -371,15 +371,15 @@ impl Scenario {
                 fleet.set_firewall(host, firewall.clone());
             }
             for trouble in &traits.troubles {
-                fleet.trouble(host, *trouble, true);
+                fleet.set_access_fault(host, *trouble, true);
             }
         }
         for planned in planned {
             match planned {
-                Planned::Verdict(host, number, verdict) => {
-                    fleet.schedule_command_fault(host, number, verdict);
+                Planned::Command(host, number, injected) => {
+                    fleet.schedule_command_fault(host, number, injected);
                 }
-                Planned::Blow(host, when, fault) => fleet.schedule_fault(host, when, fault),
+                Planned::Fault(host, when, fault) => fleet.schedule_fault(host, when, fault),
             }
         }
         Ok(())

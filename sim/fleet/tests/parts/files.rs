@@ -49,7 +49,7 @@ fn a_clone_does_not_see_later_writes() {
 }
 
 #[test]
-fn rights_are_checked() {
+fn permissions_are_enforced() {
     let mut files = tree();
     files
         .write(
@@ -78,7 +78,7 @@ fn rights_are_checked() {
 }
 
 #[test]
-fn links_are_followed_and_loops_end() {
+fn symlinks_are_followed_and_loops_are_detected() {
     let mut files = tree();
     let root = Credentials::root();
     files
@@ -107,7 +107,7 @@ fn links_are_followed_and_loops_end() {
 }
 
 #[test]
-fn a_file_may_have_several_names() {
+fn hard_links_share_an_inode() {
     let mut files = tree();
     let (root, now) = (Credentials::root(), Duration::ZERO);
     files.write("/etc/a", "x", 0o644, &root, now).unwrap();
@@ -140,7 +140,7 @@ fn a_file_may_have_several_names() {
 }
 
 #[test]
-fn a_full_disk_refuses() {
+fn write_to_a_full_disk_fails() {
     let mut files = tree();
     files.change_mount("/", |mount| mount.size = mount.used + 4096);
     let root = Credentials::root();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use fleet::openrc::{Depends, in_order};
 
 #[test]
-fn services_come_behind_what_they_depend_on() {
+fn services_are_ordered_after_their_dependencies() {
     let names = ["own", "ssh", "cron", "bootlogs", "upper"];
     let depends = BTreeMap::from([
         ("own".to_owned(), Depends::read("after cron\n")),

@@ -3,7 +3,7 @@
 use fleet::outside::{is_offered, versions_of};
 
 #[test]
-fn channels_lead_to_versions() {
+fn channels_resolve_to_versions() {
     let rows = [
         ("stable-25.0", "25.0.14"),
         ("stable-25.0.9", "25.0.9"),

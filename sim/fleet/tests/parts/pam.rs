@@ -9,7 +9,7 @@ fn value(text: &str, longest: usize) -> Option<String> {
 }
 
 #[test]
-fn lines_mean_what_they_mean_to_the_module() {
+fn parsing_matches_pam_env() {
     for (text, expected) in [
         ("A=1\n", Some("1")),
         (" export A=1 2\n", Some("1 2")),

@@ -3,7 +3,7 @@
 use fleet::pattern::Pattern;
 
 #[test]
-fn patterns_fit_what_they_should() {
+fn matches_glob_patterns() {
     for (pattern, text, fits) in [
         ("*", "", true),
         ("a*c", "abbc", true),
@@ -27,7 +27,7 @@ fn patterns_fit_what_they_should() {
 }
 
 #[test]
-fn the_shortest_and_the_longest_part_is_cut() {
+fn finds_shortest_and_longest_prefix_and_suffix() {
     for (pattern, text, prefixes, suffixes) in [
         ("*/", "a/b/c", (Some(2), Some(4)), (None, None)),
         ("/*", "a/b/c", (None, None), (Some(3), Some(1))),
@@ -54,7 +54,7 @@ fn the_shortest_and_the_longest_part_is_cut() {
 }
 
 #[test]
-fn every_cut_is_one_that_fits() {
+fn prefix_and_suffix_agree_with_exhaustive_matching() {
     let parts = ["a", "b", "*", "?", "ä"];
     let words = |letters: &[&str]| -> Vec<String> {
         (0..letters.len().pow(4))

@@ -15,7 +15,7 @@ fn a_port_is_free_again_when_its_socket_is_gone() {
 }
 
 #[test]
-fn ports_are_written_as_firewalls_write_them() {
+fn ports_use_port_slash_protocol_notation() {
     let port: Port = "443".parse().unwrap();
 
     assert_eq!(port.to_string(), "443/tcp");

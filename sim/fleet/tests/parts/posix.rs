@@ -3,7 +3,7 @@
 use fleet::posix::{Syntax, compile};
 
 #[test]
-fn expressions_become_what_they_mean() {
+fn compiles_basic_and_extended_regular_expressions() {
     for (basic, extended, text, fits) in [
         ("a\\+b", "a+b", "aab", true),
         ("a+b", "a\\+b", "aab", false),

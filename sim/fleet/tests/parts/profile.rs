@@ -7,7 +7,7 @@ use std::time::Duration;
 use fleet::profile::{Family, Profile, names};
 
 #[test]
-fn every_line_of_the_data_makes_sense() {
+fn all_profile_data_parses() {
     for name in names() {
         let profile = Profile::read(name, "x86_64", Duration::ZERO).unwrap();
 

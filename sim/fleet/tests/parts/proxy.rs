@@ -14,7 +14,7 @@ fn chosen(url: &str, variables: &[(&str, &str)]) -> Option<String> {
 }
 
 #[test]
-fn the_environment_names_the_proxy() {
+fn proxy_is_selected_from_the_environment() {
     let proxy = Some("proxy:3128".to_owned());
 
     for (url, name, expected) in [
@@ -34,7 +34,7 @@ fn the_environment_names_the_proxy() {
 }
 
 #[test]
-fn hosts_are_taken_out_by_name_address_and_network() {
+fn no_proxy_excludes_hosts_by_name_address_and_cidr() {
     for (host, list, is_out) in [
         ("127.0.0.1", "10.0.0.0/8,.lab", false),
         ("127.0.0.1", "localhost", false),

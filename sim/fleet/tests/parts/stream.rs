@@ -4,7 +4,7 @@ use fleet::pipe::{self, WriteError};
 use fleet::stream::pipe;
 
 #[tokio::test]
-async fn a_reader_sees_the_end_when_the_last_writer_is_gone() {
+async fn reader_gets_eof_after_the_last_writer_is_dropped() {
     let (writer, reader) = pipe();
     let other = writer.clone();
     writer.write(b"ab").await.unwrap();
@@ -16,7 +16,7 @@ async fn a_reader_sees_the_end_when_the_last_writer_is_gone() {
 }
 
 #[tokio::test]
-async fn a_writer_waits_for_room_and_is_refused_without_a_reader() {
+async fn write_blocks_on_a_full_pipe_and_fails_without_a_reader() {
     let (writer, reader) = pipe();
     let many = vec![b'x'; pipe::CAPACITY * 3];
     let write = tokio::spawn(async move { writer.write(&many).await });
@@ -28,7 +28,7 @@ async fn a_writer_waits_for_room_and_is_refused_without_a_reader() {
 }
 
 #[tokio::test]
-async fn a_line_is_taken_and_no_more() {
+async fn read_line_consumes_exactly_one_line() {
     let (writer, reader) = pipe();
     writer.write(b"a\nb").await.unwrap();
     drop(writer);

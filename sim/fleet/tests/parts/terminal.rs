@@ -44,7 +44,7 @@ fn pieces(all: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn a_line_is_edited_before_it_is_handed_on() {
+fn line_editing_is_applied_before_input_is_read() {
     let (shown, read) = typed(|_| {}, b"ax\x7fb c d\x17e\r");
 
     assert_eq!(read, pieces(&["ab c e\n"]));
@@ -52,21 +52,21 @@ fn a_line_is_edited_before_it_is_handed_on() {
 }
 
 #[test]
-fn the_key_for_the_end_hands_on_what_there_is() {
+fn ctrl_d_flushes_pending_input() {
     let (_, read) = typed(|_| {}, b"ab\x04\x04");
 
     assert_eq!(read, pieces(&["ab", ""]));
 }
 
 #[test]
-fn a_whole_line_is_taken_back_and_a_wide_character_at_once() {
+fn ctrl_u_erases_the_line_and_backspace_a_multibyte_character() {
     let (_, read) = typed(|_| {}, "abc\u{15}ü\u{7f}d\n".as_bytes());
 
     assert_eq!(read, pieces(&["d\n"]));
 }
 
 #[test]
-fn the_key_for_an_interrupt_is_a_signal_and_takes_the_line_with_it() {
+fn ctrl_c_sends_sigint_and_discards_the_line() {
     let (terminal, signals) = terminal();
     terminal.type_in(b"abc");
     assert_eq!(signals.try_recv(), Err(TryRecvError::Empty));
@@ -80,7 +80,7 @@ fn the_key_for_an_interrupt_is_a_signal_and_takes_the_line_with_it() {
 }
 
 #[test]
-fn without_lines_every_key_is_handed_on_as_it_comes() {
+fn raw_mode_passes_input_through_unchanged() {
     let raw = |modes: &mut Modes| {
         modes.icanon = false;
         modes.isig = false;

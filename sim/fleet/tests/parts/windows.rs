@@ -6,7 +6,7 @@ use fleet::files::{Credentials, Files};
 use fleet::windows::{path_of, place_of};
 
 #[test]
-fn paths_have_no_case_and_keep_the_one_that_they_were_made_with() {
+fn paths_are_case_insensitive_and_case_preserving() {
     let mut files = Files::new();
     let root = Credentials::root();
     let made = files.make_dirs("/C:/ProgramData/docker", 0o755, &root, Duration::ZERO);

@@ -7,7 +7,7 @@ use fleet::HostId;
 use crate::setup::{Plan, Setup, finish, run};
 
 #[test]
-fn a_command_says_what_it_says_where_it_says_it_and_how_it_ended() {
+fn exec_returns_stdout_stderr_and_exit_status() {
     let setup = Setup::open();
 
     let answer = setup.ssh(&["m1", "echo out; echo err >&2; exit 7"]);
@@ -18,7 +18,7 @@ fn a_command_says_what_it_says_where_it_says_it_and_how_it_ended() {
 }
 
 #[test]
-fn bytes_go_in_and_come_out_as_they_are() {
+fn stdin_and_stdout_are_transferred_unchanged() {
     let setup = Setup::open();
     // More than twice the client's 2 MiB channel window.
     let input: Vec<u8> = (0..5_000_000_u32)
@@ -39,7 +39,7 @@ fn bytes_go_in_and_come_out_as_they_are() {
 }
 
 #[test]
-fn a_command_that_a_signal_has_ended_has_no_status() {
+fn killed_command_reports_exit_signal() {
     let setup = Setup::open();
 
     let answer = setup.ssh(&["-v", "m1", "kill -TERM $$"]);
@@ -49,7 +49,7 @@ fn a_command_that_a_signal_has_ended_has_no_status() {
 }
 
 #[test]
-fn variables_are_taken_where_the_server_accepts_them() {
+fn only_variables_in_accept_env_are_passed() {
     let setup = Setup::with(Plan::with_sshd("AcceptEnv LC_* WORD\n"));
     let mut command = setup.client("ssh");
     command.env("LC_WORD", "in").env("OTHER", "out");
@@ -62,7 +62,7 @@ fn variables_are_taken_where_the_server_accepts_them() {
 }
 
 #[test]
-fn what_runs_in_the_background_lives_on_and_what_reads_sees_the_end() {
+fn disconnect_closes_stdin_and_keeps_background_jobs_running() {
     let setup = Setup::open();
     let mut command = setup.client("ssh");
     let script = "(trap '' HUP; sleep 0.3; echo late > /tmp/late) >/dev/null 2>&1 </dev/null & cat; \
@@ -121,7 +121,7 @@ fn tar_goes_through_a_connection() {
 }
 
 #[test]
-fn a_script_on_the_input_of_a_shell_is_run() {
+fn shell_runs_a_script_from_stdin() {
     let setup = Setup::open();
     let mut command = setup.client("ssh");
     command.args(["-T", "m1"]);
@@ -137,7 +137,7 @@ fn a_script_on_the_input_of_a_shell_is_run() {
 }
 
 #[test]
-fn what_is_sent_comes_back_however_much_it_is() {
+fn large_input_round_trips_directly_and_through_a_jump_host() {
     let setup = Setup::with(Plan {
         hosts: 2,
         ..Plan::default()

@@ -29,7 +29,7 @@ fn a_host_is_reached_through_another() {
 }
 
 #[test]
-fn hosts_reach_each_other_by_the_addresses_that_they_have() {
+fn forwarding_reaches_hosts_by_address_and_name() {
     let setup = two();
     for target in ["10.0.0.2:22", "m2:22"] {
         let mut command = setup.client("ssh");
@@ -45,7 +45,7 @@ fn hosts_reach_each_other_by_the_addresses_that_they_have() {
 }
 
 #[test]
-fn a_way_that_is_cut_or_forbidden_is_none() {
+fn forwarding_fails_if_unreachable_or_prohibited() {
     let setup = two();
     let refused = |target: &str| {
         let mut command = setup.client("ssh");
@@ -63,6 +63,6 @@ fn a_way_that_is_cut_or_forbidden_is_none() {
     assert!(refused("m2:22").contains("connect failed: Connection timed out"));
     setup
         .fleet
-        .trouble(HostId(0), AccessFault::NoForwarding, true);
+        .set_access_fault(HostId(0), AccessFault::NoForwarding, true);
     assert!(refused("m2:22").contains("administratively prohibited: open failed"));
 }

@@ -7,7 +7,7 @@ use fleet::HostId;
 use crate::setup::{Plan, Setup, run};
 
 #[test]
-fn a_key_that_is_not_listed_does_not_get_in() {
+fn unauthorized_key_is_rejected() {
     let setup = Setup::open();
     assert_eq!(setup.as_root("rm /home/ubuntu/.ssh/authorized_keys"), 0);
 
@@ -24,7 +24,7 @@ fn a_key_that_is_not_listed_does_not_get_in() {
 }
 
 #[test]
-fn a_key_in_a_file_that_others_may_write_to_does_not_count() {
+fn world_writable_authorized_keys_is_ignored() {
     let setup = Setup::open();
     assert_eq!(
         setup.as_root("chmod 666 /home/ubuntu/.ssh/authorized_keys"),
@@ -41,7 +41,7 @@ fn a_key_in_a_file_that_others_may_write_to_does_not_count() {
 }
 
 #[test]
-fn a_password_gets_in_and_a_wrong_one_does_not() {
+fn password_login_requires_the_correct_password() {
     let setup = Setup::open();
     setup.fleet.set_password(HostId(0), "open sesame").unwrap();
     let with = |password: &str, method: &str| {
@@ -66,7 +66,7 @@ fn a_password_gets_in_and_a_wrong_one_does_not() {
 }
 
 #[test]
-fn a_password_gets_in_where_the_server_asks_for_it_the_second_time_too() {
+fn keyboard_interactive_login_succeeds_on_the_second_attempt() {
     let setup = Setup::with(Plan::with_sshd(
         "KbdInteractiveAuthentication yes\nPasswordAuthentication no\n",
     ));
@@ -95,7 +95,7 @@ fn a_password_gets_in_where_the_server_asks_for_it_the_second_time_too() {
 }
 
 #[test]
-fn a_certificate_of_an_authority_that_the_host_trusts_gets_in() {
+fn logs_in_with_a_certificate_from_a_trusted_ca() {
     let setup = Setup::open();
     let key = |name: &str| {
         let mut command = Command::new("ssh-keygen");
@@ -145,7 +145,7 @@ fn a_certificate_of_an_authority_that_the_host_trusts_gets_in() {
 }
 
 #[test]
-fn the_keys_of_a_host_are_those_in_its_files_and_an_authority_signs_them() {
+fn host_keys_match_the_key_files_and_are_signed_by_the_ca() {
     let setup = Setup::with(Plan {
         has_certificates: true,
         ..Plan::with_sshd("HostCertificate /etc/ssh/ssh_host_ed25519_key-cert.pub\n")
@@ -182,7 +182,7 @@ fn the_keys_of_a_host_are_those_in_its_files_and_an_authority_signs_them() {
 }
 
 #[test]
-fn a_key_may_run_the_command_that_its_line_names_and_no_other() {
+fn forced_command_overrides_the_requested_command() {
     let setup = Setup::open();
     let script = "sed -i 's/^/command=\"echo forced: $SSH_ORIGINAL_COMMAND\",no-port-forwarding /' \
                   /home/ubuntu/.ssh/authorized_keys";
@@ -194,7 +194,7 @@ fn a_key_may_run_the_command_that_its_line_names_and_no_other() {
 }
 
 #[test]
-fn a_banner_is_shown_and_algorithms_are_those_of_the_configuration() {
+fn banner_and_ciphers_follow_sshd_config() {
     let setup = Setup::with(Plan::with_sshd(
         "Banner /etc/os-release\nCiphers aes256-gcm@openssh.com\n",
     ));

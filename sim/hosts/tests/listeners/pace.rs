@@ -14,7 +14,7 @@ fn at(pace: Pace) -> Setup {
 }
 
 #[test]
-fn hours_of_a_host_pass_at_once_where_time_is_instant() {
+fn instant_pace_skips_long_sleeps() {
     let setup = at(Pace::Instant);
     let start = Instant::now();
 
@@ -48,7 +48,7 @@ fn the_clock_does_not_jump_while_a_command_waits_for_input() {
 }
 
 #[test]
-fn minutes_of_a_host_are_seconds_where_time_is_scaled() {
+fn scaled_pace_shortens_sleeps() {
     let setup = at(Pace::Scaled(600));
 
     let answer = setup.ssh(&["m1", "sleep 600; echo over"]);
@@ -57,7 +57,7 @@ fn minutes_of_a_host_are_seconds_where_time_is_scaled() {
 }
 
 #[test]
-fn a_link_takes_its_time_and_loses_nothing() {
+fn slow_link_adds_latency_without_losing_data() {
     let setup = Setup::open();
     let scenario = "network: {latency: 30ms, jitter: 10ms, bandwidth: 20MB}\n";
     setup.apply(scenario);
@@ -83,7 +83,7 @@ fn a_link_takes_its_time_and_loses_nothing() {
 }
 
 #[test]
-fn what_runs_for_ever_hurries_no_clock() {
+fn infinite_sleep_does_not_fast_forward_the_clock() {
     let setup = at(Pace::Instant);
     let unit = "[Service]\\nExecStart=/bin/sleep infinity\\n";
     let root = |script: &str| {

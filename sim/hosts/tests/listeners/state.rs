@@ -31,7 +31,7 @@ fn wait_for_note(setup: &Setup, words: &str) {
 }
 
 #[test]
-fn nothing_listens_where_the_server_is_stopped_until_it_is_started() {
+fn port_is_closed_while_sshd_is_stopped() {
     let setup = Setup::open();
     assert_eq!(setup.as_root("systemctl stop ssh"), 0);
     setup.until("the listener is closed", || {
@@ -49,7 +49,7 @@ fn nothing_listens_where_the_server_is_stopped_until_it_is_started() {
 }
 
 #[test]
-fn a_server_that_openrc_stops_is_closed_until_it_is_started() {
+fn port_is_closed_while_sshd_is_stopped_by_openrc() {
     let setup = Setup::with(Plan {
         init: Init::OpenRc,
         ..Plan::default()
@@ -68,7 +68,7 @@ fn a_server_that_openrc_stops_is_closed_until_it_is_started() {
 }
 
 #[test]
-fn troubles_of_the_way_are_met_as_the_client_says_it() {
+fn access_faults_produce_the_expected_ssh_errors() {
     let setup = Setup::open();
     let cases = [
         (AccessFault::Refused, "Connection refused"),
@@ -81,11 +81,11 @@ fn troubles_of_the_way_are_met_as_the_client_says_it() {
     ];
 
     for (trouble, said) in cases {
-        setup.fleet.trouble(FIRST, trouble, true);
+        setup.fleet.set_access_fault(FIRST, trouble, true);
         setup.until("the client notices", || {
             setup.ssh(&["m1", "true"]).err.contains(said)
         });
-        setup.fleet.trouble(FIRST, trouble, false);
+        setup.fleet.set_access_fault(FIRST, trouble, false);
         setup.until("it is over", || {
             setup.ssh(&["m1", "true"]).status == Some(0)
         });
@@ -93,20 +93,24 @@ fn troubles_of_the_way_are_met_as_the_client_says_it() {
 }
 
 #[test]
-fn a_client_of_a_host_that_is_filtered_waits_for_a_connection_that_never_comes() {
+fn connection_to_a_filtered_host_times_out() {
     let setup = Setup::open();
-    setup.fleet.trouble(FIRST, AccessFault::Filtered, true);
+    setup
+        .fleet
+        .set_access_fault(FIRST, AccessFault::Filtered, true);
 
     wait_until_packets_are_dropped(&setup);
 
-    setup.fleet.trouble(FIRST, AccessFault::Filtered, false);
+    setup
+        .fleet
+        .set_access_fault(FIRST, AccessFault::Filtered, false);
     setup.until("it is over", || {
         setup.ssh(&["m1", "true"]).status == Some(0)
     });
 }
 
 #[test]
-fn a_connection_breaks_when_the_server_restarts_by_a_fault() {
+fn sshd_restart_fault_drops_the_connection() {
     let setup = Setup::open();
     let mut command = setup.client("ssh");
     command.args(["m1", "echo begun; sleep 1000"]);
@@ -137,7 +141,7 @@ fn a_connection_breaks_when_the_server_restarts_by_a_fault() {
 }
 
 #[test]
-fn a_host_that_is_frozen_says_nothing_until_it_is_not() {
+fn frozen_host_does_not_respond_until_resumed() {
     let setup = Setup::open();
     let mut command = setup.client("ssh");
     command.args(["m1", "cat"]);
@@ -205,7 +209,7 @@ fn faults_of_commands_are_seen_by_clients() {
 }
 
 #[test]
-fn too_many_sessions_are_refused_one_by_one() {
+fn sessions_over_max_sessions_are_refused() {
     let setup = Setup::with(Plan::with_sshd("MaxSessions 1\n"));
     let socket = setup.path("mux").display().to_string();
     let mut command = setup.client("ssh");
@@ -273,7 +277,7 @@ fn a_silent_client_is_disconnected_after_the_login_grace_time() {
 }
 
 #[test]
-fn who_comes_while_too_many_are_about_to_log_in_is_turned_away() {
+fn connections_over_max_startups_are_refused() {
     let setup = Setup::with(Plan::with_sshd("MaxStartups 1\n"));
     let mut first = TcpStream::connect(setup.address()).unwrap();
     let mut greeting = [0; 8];
@@ -292,7 +296,7 @@ fn who_comes_while_too_many_are_about_to_log_in_is_turned_away() {
 }
 
 #[test]
-fn a_scenario_tells_servers_what_to_do() {
+fn scenario_configures_ssh_servers() {
     let setup = Setup::open();
     let scenario = "ssh: {banner: Look out!, methods: [password], password: word}\n\
                     hosts: [{host: m1, ssh: {banner: Stop!, accept-env: [WORD]}}]\n";

@@ -70,7 +70,7 @@ impl Typist {
 }
 
 #[test]
-fn a_shell_prompts_echoes_and_ends_as_it_is_told() {
+fn interactive_shell_prompts_echoes_and_returns_the_exit_status() {
     let setup = Setup::open();
     let mut typist = Typist::start(&setup, &["-tt", "m1"]);
 
@@ -93,7 +93,7 @@ fn a_shell_prompts_echoes_and_ends_as_it_is_told() {
 }
 
 #[test]
-fn a_key_interrupts_what_runs_and_not_the_shell() {
+fn ctrl_c_interrupts_the_command_but_not_the_shell() {
     let setup = Setup::open();
     let mut typist = Typist::start(&setup, &["-tt", "m1"]);
     typist.sees(&setup, "$ ");
@@ -113,7 +113,7 @@ fn a_key_interrupts_what_runs_and_not_the_shell() {
 }
 
 #[test]
-fn a_key_ends_a_command_that_has_a_terminal() {
+fn ctrl_c_terminates_a_command_with_a_pty() {
     let setup = Setup::open();
     let mut typist = Typist::start(&setup, &["-tt", "m1", "echo go; sleep 1000"]);
     typist.sees(&setup, "go\r\n");
@@ -125,7 +125,7 @@ fn a_key_ends_a_command_that_has_a_terminal() {
 }
 
 #[test]
-fn the_size_of_the_users_terminal_is_that_of_the_host_and_follows_it() {
+fn remote_pty_has_the_size_of_the_local_terminal() {
     let setup = Setup::open();
     let config = setup.path("config").display().to_string();
     let script = format!(
@@ -149,7 +149,7 @@ fn the_size_of_the_users_terminal_is_that_of_the_host_and_follows_it() {
 }
 
 #[test]
-fn what_runs_in_a_terminal_hears_when_it_is_gone() {
+fn closing_the_terminal_sends_sighup() {
     let setup = Setup::open();
     let script = "trap 'echo heard > /tmp/heard; exit' HUP; echo ready; sleep 1000";
     let mut typist = Typist::start(&setup, &["-tt", "m1", script]);
@@ -179,7 +179,7 @@ fn a_secret_is_not_echoed() {
 }
 
 #[test]
-fn a_terminal_gets_its_modes_back() {
+fn stty_restores_saved_modes() {
     let setup = Setup::open();
     let script = "old=$(stty -g); stty raw intr undef; stty -a | grep -o -e '-icanon' -e 'intr = [^;]*'; \
                   stty \"$old\"; stty -a | grep -o -e ' icanon' -e 'intr = [^;]*'; \

@@ -9,7 +9,7 @@ fn bytes(length: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_batch_of_sftp_does_what_it_says() {
+fn sftp_batch_commands_succeed() {
     let setup = Setup::open();
     let content = bytes(3_000_000);
     std::fs::write(setup.path("big"), &content).unwrap();
@@ -44,7 +44,7 @@ fn a_batch_of_sftp_does_what_it_says() {
 }
 
 #[test]
-fn hosts_of_all_families_take_files_and_restart_their_server() {
+fn upload_and_sshd_restart_work_on_all_linux_families() {
     for (os, unit) in [
         ("rocky-9", "sshd"),
         ("sles-15.5", "sshd"),
@@ -77,7 +77,7 @@ fn hosts_of_all_families_take_files_and_restart_their_server() {
 }
 
 #[test]
-fn sftp_says_no_as_the_file_system_does() {
+fn sftp_reports_file_system_errors() {
     let setup = Setup::open();
     let refused = |command: &str| {
         std::fs::write(setup.path("batch"), command).unwrap();
@@ -140,7 +140,7 @@ fn both_protocols_of_scp_copy_trees_with_modes_and_times() {
 }
 
 #[test]
-fn a_copy_that_is_refused_says_why() {
+fn scp_reports_permission_denied() {
     let setup = Setup::open();
     std::fs::write(setup.path("file"), "x").unwrap();
     for protocol in ["-s", "-O"] {
@@ -161,7 +161,7 @@ fn a_copy_that_is_refused_says_why() {
 }
 
 #[test]
-fn a_key_that_is_copied_gets_in() {
+fn logs_in_with_a_copied_key() {
     let setup = Setup::open();
     let mut keygen = Command::new("ssh-keygen");
     keygen
@@ -211,7 +211,7 @@ fn a_key_that_is_copied_gets_in() {
 }
 
 #[test]
-fn rsync_is_told_that_the_host_has_none() {
+fn rsync_fails_with_command_not_found() {
     let setup = Setup::open();
 
     // The command that `rsync` runs on the remote host.
@@ -222,7 +222,7 @@ fn rsync_is_told_that_the_host_has_none() {
 }
 
 #[test]
-fn an_archive_keeps_its_modes_where_it_is_asked_to() {
+fn tar_preserves_modes_only_with_p() {
     let setup = Setup::open();
 
     let script = "umask 022; cd /tmp; echo > f; chmod 664 f; tar -cf t f; tar -xf t; stat -c %a f; \

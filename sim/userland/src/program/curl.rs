@@ -18,12 +18,12 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
 struct Args {
     is_silent: bool,
     shows_errors: bool,
-    fails: bool,
+    fails_on_error: bool,
     is_insecure: bool,
     only_head: bool,
     shows_head: bool,
     output: Option<String>,
-    keeps_name: bool,
+    uses_remote_name: bool,
     write_out: Option<String>,
     method: Option<String>,
     headers: Vec<String>,
@@ -289,13 +289,13 @@ fn set(args: &mut Args, name: &str, value: String) -> Result<(), String> {
     match name {
         "silent" => args.is_silent = true,
         "show-error" => args.shows_errors = true,
-        "fail" => args.fails = true,
+        "fail" => args.fails_on_error = true,
         "insecure" => args.is_insecure = true,
         "head" => args.only_head = true,
         "include" => args.shows_head = true,
         "location" | "globoff" | "compressed" | "retry-connrefused" | "user-agent"
         | "retry-delay" | "no-progress-meter" => {}
-        "remote-name" => args.keeps_name = true,
+        "remote-name" => args.uses_remote_name = true,
         "output" => args.output = Some(value),
         "max-time" => args.max_time = Some(seconds(&value)?),
         "connect-timeout" => args.connect_timeout = Some(seconds(&value)?),
@@ -561,7 +561,7 @@ async fn failure(invocation: &mut Invocation, args: &Args, url: &Url, why: Fetch
 
 async fn deliver(invocation: &mut Invocation, args: &Args, url: &str, page: HttpResponse) -> u8 {
     let size = page.body.len();
-    if args.fails && page.status >= 400 {
+    if args.fails_on_error && page.status >= 400 {
         if !args.is_silent || args.shows_errors {
             let status = page.status;
             invocation.complain(&format!(
@@ -585,7 +585,7 @@ async fn deliver(invocation: &mut Invocation, args: &Args, url: &str, page: Http
     }
     let name = args.output.clone().or_else(|| {
         let last = url.rsplit('/').next().map(str::to_owned);
-        args.keeps_name.then_some(last).flatten()
+        args.uses_remote_name.then_some(last).flatten()
     });
     match name.as_deref() {
         None | Some("-") => invocation.print_bytes(&bytes),

@@ -36,7 +36,7 @@ const ACTIONS: &str = "expected one of these actions: --help, --version, --remov
                        --edit, --login, --shell, a command as a positional argument, --reset-timestamp";
 
 /// Options of sudo-rs that are not simulated. Grouped options and `--name=value` are detected separately.
-const OTHER: &[&str] = &[
+const UNSUPPORTED: &[&str] = &[
     "-A", "-B", "-b", "-K", "-D", "-g", "-U", "-e", "-s", "-h", "--help", "--shell", "--edit",
 ];
 
@@ -51,7 +51,7 @@ struct Call {
     reads_input: bool,
     prompt: Option<String>,
     /// `-E` or `--preserve-env`, as spelled on the command line.
-    keeps: Option<String>,
+    preserve_env: Option<String>,
     target: String,
     logs_in: bool,
     validates: bool,
@@ -107,8 +107,8 @@ fn run(invocation: &mut Invocation, flavor: SudoFlavor) -> BoxFuture<'_, u8> {
             complain_of_command(invocation, flavor, name);
             return 1;
         }
-        let mut keeps = call.keeps.is_some();
-        if let (SudoFlavor::Rs, Some(option)) = (flavor, &call.keeps)
+        let mut keeps = call.preserve_env.is_some();
+        if let (SudoFlavor::Rs, Some(option)) = (flavor, &call.preserve_env)
             && !option.contains('=')
         {
             invocation.complain(&format!(
@@ -138,7 +138,7 @@ fn read(invocation: &mut Invocation, flavor: SudoFlavor) -> Result<Call, u8> {
         match word.as_str() {
             "--" => break,
             "-n" | "--non-interactive" => call.never_asks = true,
-            "-E" | "--preserve-env" => call.keeps = Some(word),
+            "-E" | "--preserve-env" => call.preserve_env = Some(word),
             "-H" | "--set-home" | "-k" => {}
             "-S" | "--stdin" => call.reads_input = true,
             "-p" | "--prompt" => call.prompt = words.next(),
@@ -223,7 +223,7 @@ fn find(invocation: &Invocation, name: &str) -> Option<String> {
 /// Reports an option as invalid or not simulated.
 fn strange(invocation: &mut Invocation, flavor: SudoFlavor, word: &str) -> u8 {
     let is_group = !word.starts_with("--") && word.len() > 2;
-    if flavor == SudoFlavor::Ws || is_group || OTHER.contains(&word) || word.contains('=') {
+    if flavor == SudoFlavor::Ws || is_group || UNSUPPORTED.contains(&word) || word.contains('=') {
         return invocation.not_simulated(&format!("option {word}"));
     }
     misused(invocation, "invalid option provided")

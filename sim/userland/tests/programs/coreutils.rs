@@ -9,7 +9,7 @@ async fn on(profile: &str, script: &str) -> CommandOutput {
 
 /// The executable file determines the implementation.
 #[tokio::test(start_paused = true)]
-async fn the_file_says_whose_program_it_is() {
+async fn executable_file_determines_gnu_or_uutils_behaviour() {
     let script = "stat /nix; gnustat /nix; cp nix x; /usr/lib/cargo/bin/coreutils/cp --version; \
                   cp /usr/bin/gnustat /usr/local/bin/stat; /usr/local/bin/stat /nix";
 
@@ -26,7 +26,7 @@ async fn the_file_says_whose_program_it_is() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn older_releases_have_those_of_gnu() {
+async fn older_releases_use_gnu_coreutils() {
     let ran = on(
         "ubuntu-24.04",
         "stat /nix; readlink -f /usr/bin/stat /usr/bin/sudo; mkdir",
@@ -44,7 +44,7 @@ async fn older_releases_have_those_of_gnu() {
 /// Matches the file lists in Ubuntu's package index (resolute): one package owns the symlinks, others own their
 /// targets, and none owns an `update-alternatives` link.
 #[tokio::test(start_paused = true)]
-async fn packages_are_those_of_resolute() {
+async fn packages_match_ubuntu_resolute() {
     let script = "dpkg -S /usr/bin/stat; dpkg -S /usr/bin/cp; dpkg -S /usr/bin/gnucp; \
                   dpkg -S /usr/lib/cargo/bin/coreutils/stat; dpkg -S /usr/lib/cargo/bin/sudo; dpkg -S /usr/bin/sudo; \
                   dpkg-query -W -f '${Package} ${Version} ${Architecture}\\n' coreutils coreutils-from-uutils \
@@ -80,7 +80,7 @@ async fn install_reads_pipes() {
 
 /// sudo-rs does not support `requiretty`: it warns and continues.
 #[tokio::test(start_paused = true)]
-async fn sudo_rs_wants_no_terminal() {
+async fn sudo_rs_ignores_requiretty() {
     let (fleet, host) = testing::host_of("ubuntu-26.04", |spec| {
         "lab".clone_into(&mut spec.login);
     });
@@ -99,7 +99,7 @@ async fn sudo_rs_wants_no_terminal() {
 
 /// `uutils-usage.txt` lists only simulated programs, and programs without an entry do not get clap's errors.
 #[tokio::test(start_paused = true)]
-async fn calls_are_known_of_all_programs_that_let_clap_read() {
+async fn uutils_usage_data_names_known_programs_and_rejects_unknown_flags() {
     let data = include_str!("../../data/uutils-usage.txt");
     let names = data.lines().filter_map(|line| line.strip_prefix("p "));
     let unknown: Vec<&str> = names

@@ -10,7 +10,7 @@ const REPOSITORY: &str = "printf '[mirantis]\\nname=MCR\\nbaseurl=https://repos.
                           gpg\\ngpgcheck=1\\n' > /etc/yum.repos.d/docker-ee.repo\n";
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_comes_with_what_it_needs_and_goes() {
+async fn engine_installs_with_dependencies_and_uninstalls() {
     let (fleet, host) = host_of("rocky-9", |_| {});
     let script = format!(
         "{REPOSITORY}dnf install -y -q docker-ee && systemctl enable --now docker && docker version \
@@ -35,7 +35,7 @@ async fn an_engine_comes_with_what_it_needs_and_goes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn arm64_has_packages_of_its_own() {
+async fn arm64_host_installs_aarch64_packages() {
     let (fleet, host) = host_of("rocky-9", |spec| spec.machine = "aarch64".to_owned());
 
     let ran = sh(
@@ -56,7 +56,7 @@ async fn arm64_has_packages_of_its_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_repository_that_is_silent_is_given_up() {
+async fn unresponsive_repository_times_out() {
     let (fleet, host) = host_of("rocky-9", |_| {});
     fleet.world(|world| {
         if let Some(site) = world.network.sites.get_mut("archive.example.com") {
@@ -104,7 +104,7 @@ async fn a_host_that_is_not_registered_has_no_repositories() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_early_after_a_boot_waits_for_the_engine() {
+async fn docker_client_waits_for_the_engine_after_boot() {
     let (fleet, host) = host_of("rocky-9", |_| {});
     let script =
         format!("{REPOSITORY}dnf install -y -q docker-ee && systemctl enable --now docker");
@@ -134,7 +134,7 @@ async fn who_is_early_after_a_boot_waits_for_the_engine() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_query_takes_the_names_of_rpm_for_its_tags() {
+async fn repoquery_accepts_rpm_tag_names() {
     let (fleet, host) = crate::testing::host_of("rocky-9", |_| {});
 
     let script = "dnf repoquery --quiet --queryformat '%{NAME} %{name}' --whatprovides jq";
@@ -145,7 +145,7 @@ async fn a_query_takes_the_names_of_rpm_for_its_tags() {
 
 /// Matches the behaviour of dnf 4.14.
 #[tokio::test(start_paused = true)]
-async fn what_another_root_has_fetched_is_installed_without_a_network() {
+async fn packages_downloaded_to_an_installroot_install_offline() {
     let (fleet, host) = host_of("rocky-9", |_| {});
     let collect = "dnf -y -q --installroot=/srv/root --releasever=9 --setopt=keepcache=1 --downloadonly install jq\n\
                    echo $?; ls /srv/root/var/cache/dnf/*/packages | grep -c rpm";
@@ -167,7 +167,7 @@ async fn what_another_root_has_fetched_is_installed_without_a_network() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sizes_and_names_stand_in_columns() {
+async fn package_table_columns_are_aligned() {
     let (fleet, host) = host_of("rocky-9", |_| {});
 
     let ran = sh(&fleet, host, "dnf install -y jq").await;

@@ -30,7 +30,7 @@ async fn run(fleet: &Fleet, host: HostId, script: &str) -> CommandOutput {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_package_of_the_engine_brings_its_service() {
+async fn engine_package_installs_an_openrc_service() {
     let (fleet, host) = host();
 
     let ran = run(
@@ -55,7 +55,7 @@ async fn the_package_of_the_engine_brings_its_service() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_that_cannot_start_says_so_in_its_log_only() {
+async fn engine_startup_error_appears_only_in_the_log() {
     let (fleet, host) = host();
 
     let ran = run(
@@ -75,7 +75,7 @@ async fn an_engine_that_cannot_start_says_so_in_its_log_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_in_no_runlevel_does_not_come_back_after_a_boot() {
+async fn only_services_in_a_runlevel_start_at_boot() {
     let (fleet, host) = host();
     let script = format!("{INSTALL}{OWN}rc-service own start; rc-service docker status");
     let before = run(&fleet, host, &script).await;
@@ -115,7 +115,7 @@ async fn what_is_in_no_runlevel_does_not_come_back_after_a_boot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_that_is_killed_stays_dead() {
+async fn killed_engine_is_not_restarted() {
     let (fleet, host) = host();
 
     let ran = run(
@@ -135,7 +135,7 @@ async fn an_engine_that_is_killed_stays_dead() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_of_systemd_is_there() {
+async fn systemd_is_absent() {
     let (fleet, host) = host();
 
     let ran = run(
@@ -153,7 +153,7 @@ async fn nothing_of_systemd_is_there() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reboot_is_asked_for_as_anywhere() {
+async fn reboot_requires_root_and_restarts_the_host() {
     let (fleet, host) = host();
     let before = fleet.host(host, |host| host.boot_id.clone());
 
@@ -181,7 +181,7 @@ fn systems_without_openrc_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_knows_no_long_options_and_wants_a_time() {
+async fn shutdown_rejects_long_options_and_requires_a_time() {
     let (fleet, host) = host_of("ubuntu-22.04", |spec| spec.init = Init::OpenRc);
     let before = fleet.host(host, |host| host.boot_id.clone());
     for (words, said) in [
@@ -207,7 +207,7 @@ async fn it_knows_no_long_options_and_wants_a_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_reboots_now() {
+async fn shutdown_r_now_reboots_the_host() {
     for words in ["-r now", "-r 0", "now -r", "-fr +0"] {
         let (fleet, host) = host_of("ubuntu-22.04", |spec| spec.init = Init::OpenRc);
         let before = fleet.host(host, |host| host.boot_id.clone());

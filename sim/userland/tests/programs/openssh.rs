@@ -54,7 +54,7 @@ async fn connect(change: &str, port: u16) -> testing::CommandOutput {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_gets_output_and_status_of_the_command_that_the_server_has_set() {
+async fn client_receives_output_and_status_of_the_forced_command() {
     let ran = connect("", 7946).await;
 
     assert_eq!(
@@ -65,7 +65,7 @@ async fn a_client_gets_output_and_status_of_the_command_that_the_server_has_set(
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_has_another_key_is_refused() {
+async fn connection_fails_with_a_wrong_key_or_port() {
     for (change, port, said) in [
         (
             "cp /tmp/other /tmp/client",
@@ -102,7 +102,7 @@ async fn who_has_another_key_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_says_whether_it_listens() {
+async fn sshd_reports_a_bind_failure() {
     let script =
         "sed -i s/127.0.0.1/10.9.9.9/ /tmp/config; sshd -D -e -f /tmp/config -p 7946; echo $?";
     let ran = connect(&format!("{script}; exit 0"), 7946).await;

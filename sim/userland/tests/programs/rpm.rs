@@ -3,7 +3,7 @@
 use crate::testing::{bash as sh, host_of};
 
 #[tokio::test(start_paused = true)]
-async fn the_database_is_that_of_the_profile() {
+async fn rpm_database_matches_the_profile() {
     let (fleet, host) = host_of("rocky-9", |_| {});
 
     let ran = sh(
@@ -24,7 +24,7 @@ async fn the_database_is_that_of_the_profile() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_others_need_is_not_erased() {
+async fn erasing_a_required_package_fails() {
     let (fleet, host) = host_of("rocky-9", |_| {});
 
     let ran = sh(
@@ -47,7 +47,7 @@ async fn what_others_need_is_not_erased() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn selinux_is_what_its_file_says_and_its_configuration_after_a_boot() {
+async fn setenforce_applies_immediately_and_selinux_config_after_reboot() {
     let (fleet, host) = host_of("rocky-9", |_| {});
     let script = "PATH=$PATH:/usr/sbin; getenforce; setenforce 0; getenforce; sed -i s/^SELINUX=.*/SELINUX=disabled/ \
                   /etc/selinux/config";

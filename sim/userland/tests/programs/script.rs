@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use userland::script::mutate;
 
 #[test]
-fn a_mutation_looks_different() {
+fn mutation_changes_the_script_text() {
     let script = "dir=/tmp\nif [ -d \"$dir\" ]; then echo 'yes'; fi\n";
 
     let mutated: BTreeSet<String> = (0..20).map(|seed| mutate(script, seed)).collect();
@@ -18,7 +18,7 @@ fn a_mutation_looks_different() {
 }
 
 #[test]
-fn names_that_others_see_stay() {
+fn mutation_preserves_exported_and_quoted_names() {
     let script = "export value=1; other=2; printf '%s $other' \"$value\" $other\n";
 
     assert!(mutate(script, 3).contains("$value"));

@@ -3,7 +3,7 @@
 use userland::sizes;
 
 #[test]
-fn apt_counts_in_thousands() {
+fn apt_sizes_use_decimal_units() {
     // Package sizes and totals from a run in the lab.
     let rows = [
         (0, "0 B"),
@@ -20,7 +20,7 @@ fn apt_counts_in_thousands() {
 }
 
 #[test]
-fn dnf_counts_in_powers_of_two() {
+fn dnf_sizes_use_binary_units() {
     let rows = [
         (0, "0  "),
         (28, "28  "),

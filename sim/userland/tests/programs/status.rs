@@ -8,7 +8,7 @@ async fn on_ubuntu(script: &str) -> CommandOutput {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_says_how_long_it_is_up() {
+async fn uptime_reports_load_and_boot_time() {
     let ran = on_ubuntu("uptime; uptime -s").await;
 
     assert!(
@@ -23,7 +23,7 @@ async fn a_host_says_how_long_it_is_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn processors_and_memory_are_those_of_proc() {
+async fn cpu_and_memory_output_matches_proc() {
     let ran = on_ubuntu(
         "[ $(lscpu | sed -n 's/^CPU(s): *//p') = $(nproc) ] && echo same; \
          vmstat -s | grep -c \"$(sed -n 's/MemTotal: *//p' /proc/meminfo | tr -d ' kB') K total memory\"",
@@ -50,7 +50,7 @@ async fn logins_are_not_recorded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_set_of_the_locale_is_posix_in_quotes() {
+async fn locale_prints_unset_categories_in_quotes() {
     let ran =
         on_ubuntu("unset LC_ALL; LANG=C.UTF-8 locale | grep -E 'LANG=|TIME'; locale -a").await;
 
@@ -61,7 +61,7 @@ async fn what_is_not_set_of_the_locale_is_posix_in_quotes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn mounts_processes_and_parameters_are_listed_as_tools_ask_for_them() {
+async fn lists_mounts_processes_and_kernel_parameters() {
     let ran = on_ubuntu(
         "awk '$5 == \"/\" {print $1, $2, $7, $8, $9}' /proc/self/mountinfo; \
          ps -eo pid,user,stat,%cpu,%mem,comm,args --no-headers | head -n 1; \

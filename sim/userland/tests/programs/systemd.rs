@@ -8,7 +8,7 @@ use fleet::systemd::Entry;
 use crate::testing::{bash, fleet, host_of};
 
 #[tokio::test(start_paused = true)]
-async fn what_comes_to_a_port_is_for_the_program() {
+async fn socket_activation_passes_datagrams_to_the_program() {
     let (fleet, host) = fleet();
     let script = "timeout 5 systemd-socket-activate -d --inetd -l 4789 sh -c 'exec cat >&2' &
         sleep 1
@@ -49,7 +49,7 @@ async fn a_port_can_be_dialled_while_a_process_listens() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shutdown_comes_after_so_many_minutes() {
+async fn shutdown_waits_for_the_given_minutes() {
     let (fleet, host) = host_of("ubuntu-22.04", |_| {});
     for (time, delay) in [("0", 1), ("+0", 1), ("", 61), ("+2", 121)] {
         let before = fleet.host(host, |host| host.boot_id.clone());
@@ -65,7 +65,7 @@ async fn a_shutdown_comes_after_so_many_minutes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reboot_is_one_under_every_name() {
+async fn all_reboot_commands_restart_the_host() {
     for script in [
         "/usr/sbin/reboot",
         "PATH=/sbin:/bin reboot",
@@ -86,7 +86,7 @@ async fn a_reboot_is_one_under_every_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lines_of_the_journal_begin_with_the_time_that_was_asked_for() {
+async fn journal_timestamps_use_the_requested_format() {
     let rows = [
         ("ubuntu-22.04", "short", "Nov 25 21:15:41"),
         ("ubuntu-22.04", "short-precise", "Nov 25 21:15:41.001234"),
@@ -124,7 +124,7 @@ async fn lines_of_the_journal_begin_with_the_time_that_was_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn short_iso_is_taken() {
+async fn journalctl_accepts_short_iso() {
     let (fleet, host) = host_of("ubuntu-22.04", |_| {});
     let script = "systemctl restart ssh; journalctl -u ssh -o short-iso -n 1 | cut -c 1-5,11,20-";
 

@@ -3,7 +3,7 @@
 use crate::testing::run;
 
 #[tokio::test(start_paused = true)]
-async fn help_tells_which_stat_it_is() {
+async fn stat_help_identifies_gnu_coreutils() {
     let script = "stat --help | grep -c -e '^Usage: stat ' -e '--printf=' -e 'GNU coreutils'; stat --help > x";
 
     let ran = run(script).await;

@@ -6,7 +6,7 @@ use crate::testing::{bash as sh, host_of};
 use fleet::packages::Holder;
 
 #[tokio::test(start_paused = true)]
-async fn the_engine_of_the_distribution_makes_room_for_ours() {
+async fn mcr_installs_after_removing_the_distribution_docker() {
     let (fleet, host) = host_of("sles-15", |_| {});
     let script = "zypper -n -q in docker >/dev/null && rpm -q docker >/dev/null && zypper -n -q rm \
                   --clean-deps docker >/dev/null
@@ -25,7 +25,7 @@ systemctl enable --now docker && docker version --format '{{.Server.Version}}'; 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lock_is_waited_for_as_long_as_the_environment_says() {
+async fn lock_timeout_is_read_from_the_environment() {
     let (fleet, host) = host_of("sles-15", |_| {});
     fleet.host(host, |host| {
         host.packages.holder = Some(Holder {

@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_held_installer_must_end_well() {
+    fn held_installer_must_exit_successfully() {
         assert_eq!(
             one_installer("create x other \ndie held ucp 0\n", "held"),
             Ok(())
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_installer_is_seen() {
+    fn concurrent_second_installer_is_detected() {
         let events = "create second ucp \ndie held ucp 0\n";
 
         let problem = one_installer(events, "held").unwrap_err();
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn an_installer_after_the_first_has_ended_is_another_matter() {
+    fn second_installer_is_allowed_after_the_first_exits() {
         assert_eq!(
             one_installer("die held ucp 0\ncreate second ucp \n", "held"),
             Ok(())
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn the_second_of_two_runs_names_the_holder() {
+    fn second_concurrent_run_reports_the_lock_holder() {
         let run = |code: i32, text: &str| Run {
             args: String::new(),
             code,

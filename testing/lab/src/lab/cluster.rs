@@ -270,7 +270,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_read_from_the_engines_answer() {
+    fn parses_node_inspect_output() {
         // From `docker node inspect` of engine 20.10 on a lab host, shortened.
         let value = serde_json::json!({
             "ID": "x",

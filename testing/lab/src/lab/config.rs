@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tree_becomes_yaml() {
+    fn config_serializes_to_yaml() {
         let config = Config(json!({
             "spec": { "hosts": [{ "role": "manager", "ssh": { "port": 22 } }], "flags": ["--a b"] },
             "empty": {},
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_can_be_set_where_nothing_was() {
+    fn setting_a_value_creates_missing_parents() {
         let config = Config(json!({ "spec": { "hosts": [{}] } }));
 
         let config = config.with("/spec/hosts/0/mcrConfig/debug", json!(true));

@@ -409,7 +409,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_has_one_address() {
+    fn host_name_maps_to_a_fixed_address() {
         let ip = |name: &str| name.parse::<Name>().unwrap().ip().to_string();
 
         assert_eq!(ip("m3"), "10.77.1.3");
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn other_names_are_refused() {
+    fn invalid_host_names_are_rejected() {
         for name in ["", "m", "m0", "m10", "w100", "x1", "m-1"] {
             assert!(name.parse::<Name>().is_err(), "{name}");
         }

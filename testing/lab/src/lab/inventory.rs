@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_with_another_content_is_a_difference() {
+    fn changed_file_content_is_a_difference() {
         let after = BEFORE.replace("abcd", "ef01");
 
         let shown = shown(BEFORE, &after, Compare::Content);
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rewritten_file_counts_only_where_writes_count() {
+    fn identical_rewrite_differs_only_when_comparing_writes() {
         let after = BEFORE.replace("100.5 7", "200.5 8");
 
         assert_eq!(
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn new_and_gone_things_are_differences() {
+    fn added_and_removed_entries_are_differences() {
         let after = BEFORE.replace("package\tcurl", "package\tsocat");
 
         let shown = shown(BEFORE, &after, Compare::Content);
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_differ_is_left_out() {
+    fn volatile_paths_are_ignored() {
         let after = format!("{BEFORE}file\t/var/lib/systemd/timers/x\tf 644 root:root \t1 2\n");
         let (before, after) = (inventory(BEFORE), inventory(&after));
 

@@ -210,12 +210,12 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn every_byte_takes_its_time_and_arrives_in_order() {
+    async fn bytes_are_delayed_and_arrive_in_order() {
         let (mut near, from) = tokio::io::duplex(1 << 10);
         let (to, mut far) = tokio::io::duplex(1 << 10);
         let carried = AtomicU64::new(0);
         let started = Instant::now();
-        let progress = async {
+        let exchange = async {
             near.write_all(b"one ").await.unwrap();
             near.write_all(b"two").await.unwrap();
             drop(near);
@@ -226,7 +226,7 @@ mod tests {
 
         let ((), text) = tokio::join!(
             carry(from, to, Duration::from_millis(25), &carried),
-            progress
+            exchange
         );
 
         assert_eq!(text, "one two");

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_shows_a_secret_is_seen() {
+    fn secret_in_a_process_environment_is_detected() {
         let value = format!("planted-{}", std::process::id());
         let watch = SecretScanner::start(vec![Secret::new("planted", &value)]);
         let Ok(watch) = watch else {

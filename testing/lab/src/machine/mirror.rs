@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disabled_stanza_is_no_archive() {
+    fn disabled_stanza_is_ignored() {
         let text = "Types: deb\nEnabled: no\nURIs: http://one.example/debian\n\
             Suites: bookworm\nComponents: main\n";
 

@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_empty_machine_lacks_every_package_once() {
+    fn missing_packages_are_listed_without_duplicates() {
         let dir = tempfile::tempdir().unwrap();
 
         let missing = missing_packages(&[dir.path().to_owned()]);

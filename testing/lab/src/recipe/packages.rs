@@ -429,7 +429,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_lose_their_distribution() {
+    fn upstream_version_strips_epoch_and_distribution_suffix() {
         assert_eq!(upstream_version("20.10.24+dfsg1-1+deb12u1"), "20.10.24");
         assert_eq!(upstream_version("1.6.20~ds1-1+deb12u3"), "1.6.20");
         assert_eq!(upstream_version("1.36.1-9"), "1.36.1");
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn the_engine_depends_on_exactly_its_client() {
+    fn engine_depends_on_the_exact_cli_version() {
         let deb = Deb {
             name: "docker-ee",
             version: "5:26.1.5-1~ubuntu-jammy".to_owned(),

@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_package_of_the_table_becomes_a_specification() {
+    fn package_entry_renders_as_an_rpm_spec() {
         let table = "package tool 2:1.0-1.{dist} noarch\nwhere base\nsummary A tool\nlicense MIT\n\
             requires /bin/sh\nconfig /etc/tool.conf\nscript post echo \"$1\"\n";
         let package = &Package::read_all(table, "el9").unwrap()[0];

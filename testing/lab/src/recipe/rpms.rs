@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn channels_are_where_launchpad_looks_for_them() {
+    fn channel_paths_match_the_layout_launchpad_expects() {
         assert_eq!(
             product(Engines::Real, SLES, OLD_CHANNEL),
             "engines/sles/15/x86_64/stable-20.10"

@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn one_recording_that_differs_or_is_silent_is_a_failure() {
+    fn differing_or_missing_output_fails_the_report() {
         let different = report(
             RefreshMode::Nothing,
             vec![Verdict::Equal, Verdict::Different("- a".into())],
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_line_is_shown_where_it_differs() {
+    fn long_line_is_truncated_around_the_difference() {
         let (start, end) = ("s".repeat(300), "e".repeat(300));
         let difference = format!("- {start}one{end}\n+ {start}two{end}\n");
 

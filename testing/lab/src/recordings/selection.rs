@@ -92,13 +92,13 @@ mod tests {
     }
 
     #[test]
-    fn all_recordings_are_run_without_a_word() {
+    fn empty_filter_selects_all_recordings() {
         assert_eq!(paths("bare", &[]).len(), 4);
         assert_eq!(paths("manager", &[]).len(), 4);
     }
 
     #[test]
-    fn recordings_that_leave_hosts_alone_are_run_alone() {
+    fn read_only_recordings_run_without_their_predecessors() {
         assert_eq!(paths("bare", &["bare/03", "manager"]), ["bare/03-c"]);
     }
 
@@ -109,12 +109,12 @@ mod tests {
     }
 
     #[test]
-    fn a_state_without_a_chosen_recording_is_not_needed() {
+    fn state_without_selected_recordings_is_skipped() {
         assert!(paths("worker", &["manager"]).is_empty());
     }
 
     #[test]
-    fn a_word_that_no_recording_begins_with_is_refused() {
+    fn prefix_matching_no_recording_is_rejected() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
 
         let refused = Selection::read(&root, &["nosuch".to_owned()]);

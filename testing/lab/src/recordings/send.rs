@@ -67,14 +67,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_that_is_not_reached_gives_no_answer() {
+    fn unreachable_host_is_an_ssh_failure() {
         let refused = "ssh: connect to host 10.77.1.1 port 22: Connection refused\n";
 
         assert_eq!(ssh_failure(255, refused), Some(refused.trim_end()));
     }
 
     #[test]
-    fn a_shell_that_a_signal_has_ended_gives_one() {
+    fn shell_killed_by_a_signal_is_not_an_ssh_failure() {
         assert_eq!(ssh_failure(255, ""), None);
         assert_eq!(ssh_failure(255, "some: killed\n"), None);
         assert_eq!(ssh_failure(7, "ssh: not the client\n"), None);

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_differs_is_recorded_unless_all_is_wanted() {
+    fn refresh_writes_only_differing_recordings_by_default() {
         let wants = |refresh, all| {
             let writes = RefreshMode::from_flags(refresh, all);
             (writes.wants(false), writes.wants(true))
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recording_is_replaced_and_nothing_is_left_beside_it() {
+    fn replacing_a_recording_leaves_no_temporary_files() {
         let data = tempfile::tempdir().unwrap();
         let path = data.path().join("recorded/bare/01-some.txt");
 

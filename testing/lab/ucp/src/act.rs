@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_service_is_global_and_talks_to_the_engine() {
+    async fn service_is_global_and_mounts_the_engine_socket() {
         let sent = requests(Action::CreateService(spec()), |_| (201, "{}".into())).await;
 
         let body = &sent[0].body;
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_update_names_the_version_it_is_of() {
+    async fn service_update_sends_the_current_version() {
         let sent = requests(Action::UpdateService(spec()), |_| {
             (200, r#"{"Version":{"Index":42}}"#.into())
         })
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_not_there_is_removed_already() {
+    async fn removing_a_missing_resource_succeeds() {
         for action in [
             Action::RemoveConfig("x".to_owned()),
             Action::RemoveService("x".to_owned()),
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn own_files_are_written_and_read() {
+    async fn local_files_are_written_and_read() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("x").display().to_string();
         let engine = Engine::at("/nowhere");

@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_is_none_is_refused() {
+    fn invalid_san_or_ca_is_rejected() {
         let authority = authority().unwrap();
 
         assert!(issue(&authority, "x", &["ä".to_owned()]).is_err());

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_install_goes_over_the_socket_and_leaves_no_password() {
+    async fn install_uses_the_engine_socket_and_does_not_leak_the_password() {
         let memory = Arc::new(Mutex::new(Memory::default()));
         let fake = MockEngine::start(move |request| memory.lock().unwrap().answer(request));
         let password = "orca'9 \"$x";

@@ -175,7 +175,7 @@ mod tests {
     use crate::fake::MockEngine;
 
     #[tokio::test]
-    async fn a_refusal_has_the_words_of_the_engine() {
+    async fn error_contains_the_engine_status_and_message() {
         let fake = MockEngine::start(|_| (409, r#"{"message":"name is in use"}"#.into()));
 
         let refusal = fake.engine().json("/x").await.unwrap_err();
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_engine_that_is_not_there_is_named() {
+    async fn connection_error_includes_the_socket_path() {
         let refusal = Engine::at("/nowhere/docker.sock").json("/info").await;
 
         let message = refusal.unwrap_err().message;
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_engine_that_is_silent_is_given_up() {
+    async fn unresponsive_engine_times_out() {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("docker.sock");
         let _listener = tokio::net::UnixListener::bind(&socket).unwrap();
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_that_came_during_a_pause_counts() {
+    async fn response_received_during_a_pause_is_not_a_timeout() {
         let fake = MockEngine::start(|_| (200, "{}".into()));
         let limit = Duration::from_millis(20);
         let engine = fake.engine().within(limit);
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_pull_that_fails_half_way_is_a_failure() {
+    async fn error_in_the_progress_stream_fails_the_pull() {
         let body = "{\"status\":\"a\"}\n{\"errorDetail\":{},\"error\":\"manifest unknown\"}\n";
         let fake = MockEngine::start(move |_| (200, body.into()));
 
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_query_has_no_odd_characters() {
+    fn query_is_percent_encoded() {
         assert_eq!(encode(r#"{"a":1}"#), "%7B%22a%22:1%7D");
     }
 }

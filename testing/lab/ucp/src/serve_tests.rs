@@ -136,7 +136,7 @@ fn get(path: &str) -> Request<Full<Bytes>> {
 }
 
 #[tokio::test]
-async fn every_name_of_the_certificate_is_good_and_no_other() {
+async fn certificate_is_valid_only_for_its_sans() {
     let api = Api::start(engine()).await;
 
     for name in ["127.0.0.1", "mke.lab"] {
@@ -147,7 +147,7 @@ async fn every_name_of_the_certificate_is_good_and_no_other() {
 }
 
 #[tokio::test]
-async fn a_silent_or_leaderless_engine_is_not_well() {
+async fn ping_fails_if_the_engine_errors_or_has_no_leader() {
     let lost = r#"{"Swarm":{"ControlAvailable":true,"Error":"no leader"}}"#;
     let api = Api::start(MockEngine::start(move |_| (200, lost.into()))).await;
 
@@ -157,7 +157,7 @@ async fn a_silent_or_leaderless_engine_is_not_well() {
 }
 
 #[tokio::test]
-async fn the_password_opens_what_is_closed() {
+async fn login_grants_access_to_protected_endpoints() {
     let api = Api::start(engine()).await;
     assert_eq!(api.get("/nodes", None).await.0, 401);
     assert_eq!(api.log_in("another").await.0, 401);
@@ -174,7 +174,7 @@ async fn the_password_opens_what_is_closed() {
 }
 
 #[tokio::test]
-async fn a_bundle_holds_a_certificate_that_opens_the_api() {
+async fn bundle_certificate_authenticates_to_the_api() {
     let api = Api::start(engine()).await;
     let (_, body) = api.log_in(PASSWORD).await;
     let token = body["auth_token"].as_str().unwrap();
@@ -260,7 +260,7 @@ async fn a_cordon_is_kept_in_the_swarm() {
 }
 
 #[tokio::test]
-async fn a_path_has_its_methods() {
+async fn unsupported_method_returns_405() {
     let api = Api::start(engine()).await;
     let request = Request::post("/_ping").body(Full::default()).unwrap();
 
@@ -277,7 +277,7 @@ async fn a_request_that_is_too_large_is_refused() {
 }
 
 #[tokio::test]
-async fn a_certificate_that_is_none_is_an_error() {
+async fn invalid_server_certificate_is_an_error() {
     let site = ControllerConfig {
         server: Identity::default(),
         ..site(&authority().unwrap())

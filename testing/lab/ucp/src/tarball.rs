@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn an_archive_without_a_file_has_none() {
+    fn archive_without_a_complete_file_returns_none() {
         for archive in [vec![], vec![0; 1024], entry(b'5', b""), vec![b'x'; 700]] {
             assert_eq!(first_file(&archive), None);
         }

@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_engine_is_seen_as_it_is() {
+    async fn view_reflects_the_engine_state() {
         let fake = MockEngine::start(answer);
         let parts = [
             ViewSection::Swarm,
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_what_is_asked_for_is_looked_at() {
+    async fn only_requested_sections_are_queried() {
         let fake = MockEngine::start(answer);
 
         look(&fake.engine(), &[ViewSection::Containers])
@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_worker_and_a_lost_quorum_are_told_apart() {
+    async fn distinguishes_a_worker_from_a_lost_quorum() {
         let worker = r#"{"Swarm":{"NodeID":"n2","ControlAvailable":false,"Cluster":null}}"#;
         let lost = r#"{"Swarm":{"ControlAvailable":true,"Error":"no leader"}}"#;
 
@@ -444,7 +444,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_service_that_is_not_there_has_no_tasks() {
+    async fn missing_service_has_no_tasks() {
         let fake = MockEngine::start(|_| (404, r#"{"message":"service x not found"}"#.to_owned()));
 
         let view = look(&fake.engine(), &[ViewSection::Tasks("x")])

@@ -90,7 +90,7 @@ mod tests {
     use crate::fake::MockEngine;
 
     #[tokio::test]
-    async fn the_image_is_that_of_the_own_container() {
+    async fn image_is_read_from_the_current_container() {
         let fake = MockEngine::start(|request| match request.path.as_str() {
             "/containers/ucp/json" => (
                 200,
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_role_is_told_its_image() {
+    async fn image_is_read_from_the_ucp_image_variable() {
         let environment = [("UCP_IMAGE", "mirantis/ucp-agent:3.8.8")]
             .into_iter()
             .collect();
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_container_that_the_engine_does_not_know_has_no_image() {
+    async fn image_lookup_fails_for_an_unknown_container() {
         let fake = MockEngine::start(|_| (404, r#"{"message":"No such container: x"}"#.into()));
 
         let refusal = look(&fake.engine(), Environment::default())
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn no_seed_is_like_another() {
+    fn seeds_are_unique() {
         assert_ne!(seed().unwrap().0, seed().unwrap().0);
     }
 }

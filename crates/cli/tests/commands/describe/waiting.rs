@@ -83,7 +83,7 @@ async fn permanent_errors_end_the_wait_for_a_reboot_with_their_own_hint() {
 async fn missing_programs_end_a_wait_with_their_own_hint() {
     let site = Site::installed(&["m1", "w1"], &[]).await;
     site.fleet
-        .trouble(site.id("m1"), AccessFault::NoForwarding, true);
+        .set_access_fault(site.id("m1"), AccessFault::NoForwarding, true);
     site.on("m1", "rm /usr/bin/socat").await;
 
     for (line, hint, seconds) in [

@@ -87,7 +87,7 @@ const STRIKES: [(EventKind, Option<u64>); 7] = [
 ];
 
 /// Picks a bastion fault that begins during the first `length` of the run.
-fn inject(rng: &mut SmallRng, length: Duration) -> EventSpec {
+fn random_fault(rng: &mut SmallRng, length: Duration) -> EventSpec {
     let (what, longest) = *STRIKES.choose(rng).unwrap();
     let at = Duration::from_millis(rng.random_range(0..=length.as_millis() as u64));
     let troubles = [
@@ -217,7 +217,7 @@ fn pick(
         at -= count;
     }
     let event = if site.has_bastion && rng.random_bool(0.7) {
-        Event::Strike(Box::new(inject(&mut rng, run.length)))
+        Event::Strike(Box::new(random_fault(&mut rng, run.length)))
     } else {
         event(&mut rng, fleet, place.0, place.1)
     };

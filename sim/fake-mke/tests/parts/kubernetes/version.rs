@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{Cluster, document, request};
 
 #[test]
-fn a_release_has_the_kubernetes_of_its_minor_version() {
+fn kubernetes_version_follows_the_mke_minor_version() {
     let mut cluster = Cluster::new();
 
     for (release, wanted) in [

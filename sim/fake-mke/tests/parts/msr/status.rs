@@ -23,7 +23,7 @@ fn ask(status: &Status, path: &str, is_admin: bool) -> u16 {
 }
 
 #[test]
-fn a_replica_is_well_while_most_of_them_are() {
+fn replica_is_healthy_only_with_a_quorum() {
     for (answers, wanted) in [
         (&[true][..], 200),
         (&[true, true, false], 200),
@@ -39,7 +39,7 @@ fn a_replica_is_well_while_most_of_them_are() {
 }
 
 #[test]
-fn a_replica_that_was_removed_is_not_well() {
+fn removed_replica_is_unhealthy() {
     let mut removed = status(&[true, true, true]);
     removed.members.remove("0");
 

@@ -72,7 +72,7 @@ fn a_manager_has_a_controller_too() {
 }
 
 #[test]
-fn a_manager_adds_its_own_name_to_those_of_its_certificate() {
+fn manager_adds_its_hostname_to_the_san_label() {
     let mut engine = installed();
     let label = NAMES_LABEL.to_owned();
     engine.view.labels.insert(label, "mke.lab".to_owned());
@@ -84,7 +84,7 @@ fn a_manager_adds_its_own_name_to_those_of_its_certificate() {
 }
 
 #[test]
-fn another_name_restarts_the_controller_once() {
+fn new_san_restarts_the_controller_once() {
     let mut engine = installed();
     engine.rounds("agent", 2);
     let id = engine.view.configs[0].id.clone();
@@ -102,14 +102,14 @@ fn another_name_restarts_the_controller_once() {
 }
 
 #[test]
-fn a_manager_without_a_state_gets_nothing() {
+fn agent_does_nothing_on_a_manager_without_cluster_state() {
     let mut engine = FakeEngine::manager();
 
     assert_eq!(engine.rounds("agent", 3).actions, []);
 }
 
 #[test]
-fn another_version_another_state_and_a_dead_container_are_replaced() {
+fn outdated_and_exited_containers_are_replaced() {
     let mut engine = installed();
     engine.rounds("agent", 2);
     engine.image = "mirantis/ucp-agent:3.8.9".to_owned();
@@ -137,7 +137,7 @@ fn a_manager_that_became_a_worker_loses_its_controller() {
 }
 
 #[test]
-fn an_image_that_is_not_there_is_pulled() {
+fn missing_image_is_pulled() {
     let mut engine = FakeEngine::worker();
     engine.needs_images = true;
 
@@ -148,7 +148,7 @@ fn an_image_that_is_not_there_is_pulled() {
 }
 
 #[test]
-fn what_fails_is_tried_again() {
+fn failed_actions_are_retried() {
     let mut engine = FakeEngine::worker();
     engine.refuses = 3;
 
@@ -158,7 +158,7 @@ fn what_fails_is_tried_again() {
 }
 
 #[test]
-fn others_containers_are_left_alone() {
+fn unmanaged_containers_are_ignored() {
     let mut engine = FakeEngine::worker();
     engine
         .view

@@ -51,7 +51,7 @@ fn a_file_is_written_with_a_passphrase() {
 }
 
 #[test]
-fn what_cannot_be_backed_up_is_refused() {
+fn backup_fails_if_preconditions_are_not_met() {
     let mut engine = installed();
 
     let run = engine.run("backup", &[]);

@@ -22,7 +22,7 @@ fn installed(line: &str) -> FakeEngine {
 }
 
 #[test]
-fn prints_the_authority_of_the_cluster() {
+fn prints_the_cluster_ca() {
     let mut engine = installed("install");
     engine.files.retain(|path, _| !path.starts_with("/certs/"));
 
@@ -38,7 +38,7 @@ fn prints_the_authority_of_the_cluster() {
 }
 
 #[test]
-fn prints_what_the_user_has_brought() {
+fn prints_user_provided_certificates() {
     let mut engine = installed("install --external-server-cert");
 
     assert_eq!(engine.run("dump-certs --ca", &[]).data(), ["USER CA"]);
@@ -53,7 +53,7 @@ fn prints_what_the_user_has_brought() {
 }
 
 #[test]
-fn a_swarm_without_mke_has_none() {
+fn dump_certs_fails_if_mke_is_not_installed() {
     let run = FakeEngine::manager().run("dump-certs --ca", &[]);
 
     assert!(run.fatal().contains("not installed"), "{run:?}");

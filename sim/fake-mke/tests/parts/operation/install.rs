@@ -6,7 +6,7 @@ use fake_mke::state::{AGENT_SERVICE, ClusterState, SERVER_CERTS, USER_CONFIG};
 use crate::fake_engine::FakeEngine;
 
 #[test]
-fn makes_a_cluster_of_a_bare_swarm() {
+fn installs_mke_on_a_bare_swarm() {
     let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --san a,b --san=c --controller-port 8443", &[]);
@@ -22,7 +22,7 @@ fn makes_a_cluster_of_a_bare_swarm() {
 }
 
 #[test]
-fn an_engine_that_is_too_old_is_refused_before_anything_is_made() {
+fn install_rejects_an_outdated_engine() {
     for (engine, line, status) in [
         ("20.10.24", "install", 1),
         ("23.0.0", "install", 1),
@@ -41,7 +41,7 @@ fn an_engine_that_is_too_old_is_refused_before_anything_is_made() {
 }
 
 #[test]
-fn the_administrator_comes_from_flags_or_the_environment() {
+fn admin_credentials_come_from_flags_or_the_environment() {
     let environment = [("UCP_ADMIN_USER", "root"), ("UCP_ADMIN_PASSWORD", "orca'9")];
     for (line, environment) in [
         (
@@ -62,7 +62,7 @@ fn the_administrator_comes_from_flags_or_the_environment() {
 }
 
 #[test]
-fn the_password_is_in_nothing_that_is_emitted() {
+fn password_never_appears_in_output() {
     let password = r#"orca'9 "$x\`pw&*"#;
     let environment = [("UCP_ADMIN_PASSWORD", password)];
     let mut engine = FakeEngine::manager();
@@ -78,7 +78,7 @@ fn the_password_is_in_nothing_that_is_emitted() {
 }
 
 #[test]
-fn a_password_is_generated_where_none_is_given() {
+fn password_is_generated_by_default() {
     let mut engine = FakeEngine::manager();
 
     let run = engine.run("install", &[]);
@@ -103,7 +103,7 @@ fn a_second_install_is_refused() {
 }
 
 #[test]
-fn any_part_of_mke_is_an_install() {
+fn leftover_mke_component_blocks_install() {
     let container = Container {
         name: "ucp-proxy".to_owned(),
         ..Container::default()
@@ -134,7 +134,7 @@ fn a_worker_or_a_swarm_without_quorum_is_refused() {
 }
 
 #[test]
-fn what_a_flag_promises_has_to_be_there() {
+fn config_and_volume_required_by_flags_must_exist() {
     let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --existing-config", &[]);
@@ -154,7 +154,7 @@ fn what_a_flag_promises_has_to_be_there() {
 }
 
 #[test]
-fn the_configuration_tells_whether_there_is_metallb() {
+fn metallb_setting_is_read_from_the_configuration() {
     for (text, wanted) in [
         ("[cluster_config.metallb_config]\n  enabled = true\n", true),
         (
@@ -178,14 +178,14 @@ fn the_configuration_tells_whether_there_is_metallb() {
 }
 
 #[test]
-fn a_port_that_is_none_is_refused() {
+fn invalid_port_is_rejected() {
     let run = FakeEngine::manager().run("install --controller-port x", &[]);
 
     assert!(run.fatal().contains("--controller-port x"), "{run:?}");
 }
 
 #[test]
-fn images_come_from_where_the_bootstrapper_came() {
+fn images_are_pulled_from_the_bootstrapper_registry() {
     let mut engine = FakeEngine::manager();
     engine.image = "registry.lab:5000/foo/ucp:3.9.0".to_owned();
 
@@ -201,7 +201,7 @@ fn images_come_from_where_the_bootstrapper_came() {
 }
 
 #[test]
-fn nothing_is_pulled_where_that_is_forbidden() {
+fn pull_never_fails_on_a_missing_image() {
     let mut engine = FakeEngine::manager();
 
     let run = engine.run("install --pull never", &[]);
@@ -210,7 +210,7 @@ fn nothing_is_pulled_where_that_is_forbidden() {
 }
 
 #[test]
-fn a_node_that_does_not_come_up_is_not_waited_for_forever() {
+fn install_times_out_if_a_node_never_becomes_ready() {
     let mut engine = FakeEngine::manager();
     engine.has_agents = false;
 
@@ -222,7 +222,7 @@ fn a_node_that_does_not_come_up_is_not_waited_for_forever() {
 }
 
 #[test]
-fn a_node_that_came_up_during_a_pause_is_well() {
+fn install_succeeds_if_the_node_becomes_ready_during_a_pause() {
     let mut engine = FakeEngine::manager();
     engine.pause_at_look = Some(std::time::Duration::from_secs(3600));
 

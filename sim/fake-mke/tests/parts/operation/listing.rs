@@ -3,7 +3,7 @@
 use crate::fake_engine::FakeEngine;
 
 #[test]
-fn a_list_is_data_without_the_registry_that_needs_no_name() {
+fn image_list_omits_the_default_registry() {
     let mut engine = FakeEngine::worker();
     engine.image = "docker.io/mirantis/ucp:3.8.8".to_owned();
 
@@ -28,7 +28,7 @@ fn windows_has_more_images() {
 }
 
 #[test]
-fn without_a_list_the_images_are_pulled() {
+fn images_are_pulled_without_the_list_flag() {
     let mut engine = FakeEngine::worker();
 
     let run = engine.run("images", &[]);

@@ -34,7 +34,7 @@ fn serves_with_a_certificate_for_the_node() {
 }
 
 #[test]
-fn a_name_of_the_label_needs_another_certificate() {
+fn new_san_in_the_label_reissues_the_certificate() {
     let mut engine = installed("install --san mke.lab");
     serve(&mut engine);
     let names = "mke.lab, lb.lab".to_owned();
@@ -49,7 +49,7 @@ fn a_name_of_the_label_needs_another_certificate() {
 }
 
 #[test]
-fn comes_up_with_the_same_certificate_without_the_other_managers() {
+fn restart_without_other_managers_reuses_the_certificate() {
     let mut engine = installed("install");
     let first = serve(&mut engine).site.unwrap();
     engine.refuses = usize::MAX;
@@ -60,7 +60,7 @@ fn comes_up_with_the_same_certificate_without_the_other_managers() {
 }
 
 #[test]
-fn another_cluster_needs_another_certificate() {
+fn changed_cluster_state_reissues_the_certificate() {
     let mut engine = installed("install");
     serve(&mut engine);
     engine.view.configs[0].id = "another".to_owned();
@@ -82,7 +82,7 @@ fn waits_for_the_state() {
 }
 
 #[test]
-fn the_certificate_of_the_user_comes_first() {
+fn user_provided_certificate_takes_precedence() {
     let mut engine = installed("install --external-server-cert");
     for name in ["ca", "cert", "key"] {
         let content = format!("USER {name}");

@@ -26,7 +26,7 @@ fn removes_services_and_state() {
 }
 
 #[test]
-fn the_configuration_of_the_user_goes_only_when_asked() {
+fn user_configuration_is_removed_only_with_purge_config() {
     for (line, is_left) in [
         (LINE.to_owned(), true),
         (format!("{LINE} --purge-config"), false),
@@ -44,7 +44,7 @@ fn the_configuration_of_the_user_goes_only_when_asked() {
 }
 
 #[test]
-fn a_node_that_is_down_makes_it_take_too_long() {
+fn uninstall_times_out_if_a_node_is_down() {
     let mut engine = installed();
     engine.view.nodes.push(Node {
         id: "lost".to_owned(),
@@ -61,7 +61,7 @@ fn a_node_that_is_down_makes_it_take_too_long() {
 }
 
 #[test]
-fn the_id_has_to_be_that_of_the_cluster() {
+fn uninstall_requires_the_matching_cluster_id() {
     let mut engine = installed();
 
     let run = engine.run("uninstall-ucp --id other", &[]);
@@ -70,7 +70,7 @@ fn the_id_has_to_be_that_of_the_cluster() {
 }
 
 #[test]
-fn a_node_is_cleared_until_nothing_is_left() {
+fn uninstall_agent_removes_mke_containers_and_volumes() {
     let mut engine = FakeEngine::worker();
     let names = [
         "ucp",

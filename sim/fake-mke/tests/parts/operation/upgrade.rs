@@ -46,7 +46,7 @@ fn rolls_the_agents() {
 }
 
 #[test]
-fn the_id_has_to_be_that_of_the_cluster() {
+fn upgrade_requires_the_matching_cluster_id() {
     let mut engine = installed();
 
     let run = engine.run("upgrade --id other", &[]);
@@ -56,7 +56,7 @@ fn the_id_has_to_be_that_of_the_cluster() {
 }
 
 #[test]
-fn nothing_is_upgraded_where_nothing_is_installed() {
+fn upgrade_fails_if_mke_is_not_installed() {
     let run = FakeEngine::manager().run("upgrade --id cluster1", &[]);
 
     assert!(run.fatal().contains("not installed"), "{run:?}");
@@ -73,7 +73,7 @@ fn the_same_version_changes_nothing() {
 }
 
 #[test]
-fn an_update_that_stops_is_a_failure() {
+fn paused_service_update_fails_the_upgrade() {
     let mut engine = installed();
     engine.update_ends = "paused";
 
@@ -97,7 +97,7 @@ fn a_failed_upgrade_is_rolled_back() {
 }
 
 #[test]
-fn one_minor_version_at_a_time_and_never_back() {
+fn downgrades_and_skipped_minor_versions_are_rejected() {
     for (old, new, wanted) in [
         ("3.8.8", "3.8.12", None),
         ("3.7.1", "3.8.8", None),
@@ -125,7 +125,7 @@ fn one_minor_version_at_a_time_and_never_back() {
 }
 
 #[test]
-fn mke_3_9_needs_its_engine() {
+fn mke_3_9_requires_a_minimum_engine_version() {
     let mut engine = installed();
     let service = engine.view.services.iter_mut().next().unwrap();
     service.image = "mirantis/ucp-agent:3.8.12".to_owned();
@@ -140,7 +140,7 @@ fn mke_3_9_needs_its_engine() {
 }
 
 #[test]
-fn without_a_recent_backup_it_has_to_be_forced() {
+fn upgrade_without_a_recent_backup_requires_force() {
     let mut engine = installed();
     engine.view.time = Duration::from_secs(1_795_000_000);
     let line = "upgrade --id cluster1";

@@ -3,7 +3,7 @@
 use fleet::engine::container::Restart;
 
 #[test]
-fn policies_are_read() {
+fn parses_restart_policies() {
     for (text, wanted) in [
         ("no", Some(Restart::No)),
         ("unless-stopped", Some(Restart::UnlessStopped)),

@@ -6,7 +6,7 @@ use fleet::engine::image::{Behaviour, Image, Images, Reference};
 use fleet::engine::names;
 
 #[test]
-fn names_are_taken_apart() {
+fn parses_image_references() {
     for (text, domain, path, shown) in [
         ("alpine", "docker.io", "library/alpine", "alpine:latest"),
         (
@@ -45,7 +45,7 @@ fn names_are_taken_apart() {
 }
 
 #[test]
-fn an_image_is_found_by_name_and_by_the_beginning_of_its_id() {
+fn image_is_found_by_name_or_id_prefix() {
     let mut images = Images::default();
     let image = Arc::new(Image::new("mirantis/ucp", "3.8.8", 40, Behaviour::Mke));
     let reference = Reference::parse("docker.io/mirantis/ucp:3.8.8").unwrap();

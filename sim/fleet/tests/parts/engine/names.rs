@@ -5,7 +5,7 @@ use std::time::Duration;
 use fleet::engine::names::{binary_size, date, short_size, size, span, timestamp};
 
 #[test]
-fn sizes_and_spans_are_said_as_docker_says_them() {
+fn size_and_duration_formats_match_docker() {
     assert_eq!(size(13_256), "13.26kB");
     assert_eq!(short_size(0), "0B");
     assert_eq!(short_size(133_400_000), "133MB");
@@ -26,7 +26,7 @@ fn sizes_and_spans_are_said_as_docker_says_them() {
 }
 
 #[test]
-fn times_have_no_zeros_at_their_end() {
+fn timestamps_omit_trailing_zeros() {
     let wall = Duration::new(1_795_632_576, 29_363_900);
 
     assert_eq!(timestamp(wall), "2026-11-25T18:49:36.0293639Z");

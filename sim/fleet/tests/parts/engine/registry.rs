@@ -49,7 +49,7 @@ fn registries() -> Registries {
 }
 
 #[test]
-fn what_is_there_can_be_had_and_what_is_not_is_explained() {
+fn pull_succeeds_for_existing_images_and_reports_missing_ones() {
     let mut registries = registries();
 
     assert_eq!(pull(&mut registries, "alpine:3.19", None), Ok(()));
@@ -70,7 +70,7 @@ fn what_is_there_can_be_had_and_what_is_not_is_explained() {
 }
 
 #[test]
-fn private_repositories_want_the_right_password() {
+fn private_repositories_require_valid_credentials() {
     let mut registries = registries();
     let hub = registries.registry("docker.io");
     hub.users.insert("u".to_owned(), "p".to_owned());
@@ -94,7 +94,7 @@ fn private_repositories_want_the_right_password() {
 }
 
 #[test]
-fn a_registry_that_proves_nothing_is_refused() {
+fn untrusted_registry_is_rejected_unless_marked_insecure() {
     let mut registries = Registries::default();
     registries.add(
         "registry.lab:5000/x:1",
@@ -119,7 +119,7 @@ fn a_registry_that_proves_nothing_is_refused() {
 }
 
 #[test]
-fn a_registry_may_be_down_silent_or_tired() {
+fn pull_fails_if_the_registry_is_down_unresponsive_or_rate_limited() {
     let mut registries = registries();
     let plain = Settings::default();
     let cut = pull_by(

@@ -32,14 +32,14 @@ fn settings_are_read() {
 }
 
 #[test]
-fn an_empty_file_says_nothing() {
+fn empty_file_yields_default_settings() {
     let settings = Settings::parse("\n", &flags(&[], "25.0.14"));
 
     assert_eq!(settings.unwrap(), Settings::default());
 }
 
 #[test]
-fn what_makes_no_sense_keeps_an_engine_from_starting() {
+fn invalid_settings_prevent_engine_startup() {
     for (text, wanted) in [
         ("{", "unexpected end of JSON input"),
         (
@@ -82,7 +82,7 @@ fn what_makes_no_sense_keeps_an_engine_from_starting() {
 }
 
 #[test]
-fn versions_know_keys_of_their_own() {
+fn supported_keys_depend_on_the_engine_version() {
     let unknown = "the following directives don't match any configuration option: ";
     for (text, version, wanted) in [
         (
@@ -116,7 +116,7 @@ fn versions_know_keys_of_their_own() {
 }
 
 #[test]
-fn a_setting_is_a_flag_or_a_line_of_the_file() {
+fn setting_in_both_a_flag_and_the_file_is_an_error() {
     let flags = flags(
         &[
             "-H",
@@ -140,7 +140,7 @@ fn a_setting_is_a_flag_or_a_line_of_the_file() {
 }
 
 #[test]
-fn flags_that_are_not_there_are_refused() {
+fn unknown_and_incomplete_flags_are_rejected() {
     for (words, wanted) in [
         (vec!["--nope"], "unknown flag: --nope"),
         (vec!["-Z"], "unknown shorthand flag: 'Z' in -Z"),

@@ -109,7 +109,7 @@ fn functions() {
 }
 
 #[test]
-fn mistakes_have_the_words_of_the_real_one() {
+fn template_errors_match_go() {
     for (text, wanted) in [
         ("{{.ID", "template: :1: unclosed action"),
         ("{{if .ID}}x", "template: :1: unexpected EOF"),
@@ -129,7 +129,7 @@ fn mistakes_have_the_words_of_the_real_one() {
 }
 
 #[test]
-fn the_fields_that_are_mentioned_are_known() {
+fn lists_referenced_fields() {
     let template = Template::parse("{{if .A.B}}{{json .C}}{{end}}{{range .D}}{{.}}{{end}}");
     assert_eq!(template.unwrap().fields(), ["A.B", "D", "C", ""]);
 }

@@ -3,7 +3,7 @@
 use fleet::files::{Archive, BadArchive, Content, Member};
 
 #[test]
-fn long_names_of_posix_are_read() {
+fn reads_posix_long_names() {
     const BLOCK: usize = 512;
     let record = format!("{} path={}\n", 129, "p".repeat(119));
     assert_eq!(record.len(), 129);
@@ -27,7 +27,7 @@ fn long_names_of_posix_are_read() {
 }
 
 #[test]
-fn an_archive_is_read_back_from_its_bytes_whatever_the_pieces() {
+fn archive_round_trips_regardless_of_chunking() {
     let archive = Archive::new(vec![
         Member::directory("d/", 7),
         Member::file(format!("d/{}", "n".repeat(120)), "text", 8),

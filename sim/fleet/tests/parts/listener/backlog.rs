@@ -5,7 +5,7 @@ use std::time::Duration;
 use fleet::listener::backlog::{Backlog, InputChunk};
 
 #[test]
-fn who_sends_much_is_slowed_down_and_who_sends_too_much_is_thrown_out() {
+fn backlog_throttles_input_and_rejects_it_over_the_limit() {
     let backlog = Backlog::default();
     let data = vec![0; 1 << 20];
 

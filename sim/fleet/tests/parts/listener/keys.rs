@@ -3,7 +3,7 @@
 use fleet::listener::{KeyKind, key_of};
 
 #[test]
-fn a_key_is_that_of_its_seed_and_its_words() {
+fn key_is_determined_by_seed_and_labels() {
     for kind in [KeyKind::Ed25519, KeyKind::Ecdsa] {
         let key = |seed, name| {
             let key = key_of(seed, kind, &["host", name]).unwrap();

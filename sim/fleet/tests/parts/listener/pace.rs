@@ -45,7 +45,7 @@ async fn a_clock_jumps_only_while_a_client_waits_for_a_host() {
 }
 
 #[tokio::test]
-async fn what_is_to_be_done_at_once_takes_no_time_at_any_pace() {
+async fn run_at_once_skips_waits_at_any_pace() {
     for pace in [Pace::Real, Pace::Scaled(2), Pace::Instant] {
         let simulation = Simulation::start(pace).await.unwrap();
         let start = Instant::now();
@@ -101,7 +101,7 @@ async fn a_scaled_clock_does_not_scale_the_time_that_hosts_compute() {
 }
 
 #[tokio::test]
-async fn a_scaled_clock_is_so_many_times_as_fast() {
+async fn scaled_clock_runs_faster_by_its_factor() {
     let simulation = Simulation::start(Pace::Scaled(1000)).await.unwrap();
 
     let (inside, outside) = sleep(&simulation, Duration::from_secs(300)).await;

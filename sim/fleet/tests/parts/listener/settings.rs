@@ -20,7 +20,7 @@ fn settings(files: &[(&str, &str)]) -> Settings {
 }
 
 #[test]
-fn the_first_value_counts_and_included_files_come_where_they_are_named() {
+fn first_value_wins_and_includes_are_expanded_in_place() {
     let settings = settings(&[
         (
             PATH,
@@ -36,7 +36,7 @@ fn the_first_value_counts_and_included_files_come_where_they_are_named() {
 }
 
 #[test]
-fn a_block_is_for_those_whom_it_names() {
+fn match_block_applies_only_to_matching_users() {
     let settings = settings(&[(
         PATH,
         "PasswordAuthentication no\nMatch User ops* Group adm,wheel\n\
@@ -56,7 +56,7 @@ fn a_block_is_for_those_whom_it_names() {
 }
 
 #[test]
-fn who_may_log_in_is_said_by_patterns() {
+fn allow_users_and_deny_users_patterns_control_login() {
     let settings = settings(&[(PATH, "AllowUsers ubuntu dep*\nDenyUsers deputy\n")]);
     let lets_in = |user| settings.lets_in(MatchUser { user, groups: &[] });
 
@@ -65,7 +65,7 @@ fn who_may_log_in_is_said_by_patterns() {
 }
 
 #[test]
-fn the_more_are_about_to_log_in_the_more_are_refused() {
+fn refusal_rate_grows_with_unauthenticated_connections() {
     let limits = |value| settings(&[(PATH, &format!("MaxStartups {value}\n"))]).max_startups();
     let grace_time = |value| settings(&[(PATH, &format!("LoginGraceTime {value}\n"))]).grace_time();
     let refusals = [0, 9, 10, 35, 60, 99].map(|count| limits("10:30:60").refusal(count));

@@ -3,7 +3,7 @@
 use fleet::profile::release::{Family, PackageLocation, find, names, packages};
 
 #[test]
-fn every_system_has_all_that_is_said_of_it() {
+fn every_release_has_complete_metadata() {
     for name in names() {
         let release = find(name).unwrap();
 
@@ -27,14 +27,14 @@ fn every_system_has_all_that_is_said_of_it() {
 }
 
 #[test]
-fn a_name_without_a_service_pack_is_the_newest() {
+fn name_without_a_service_pack_resolves_to_the_latest() {
     assert_eq!(find("sles-15").unwrap().name, "sles-15.7");
     assert_eq!(find("sles-12").unwrap().name, "sles-12.5");
     assert_eq!(find("rhel-1"), None);
 }
 
 #[test]
-fn packages_are_those_of_the_release_and_the_machine() {
+fn packages_match_the_release_and_architecture() {
     let release = find("rocky-8").unwrap();
     let all = packages(&release, "aarch64");
     let find = |name: &str| all.iter().find(|(_, package)| package.name == name);

@@ -3,7 +3,7 @@
 use fleet::scenario::{Entry, Position, Scenario};
 
 #[test]
-fn parts_are_found_where_they_stand() {
+fn entries_map_to_their_line_and_column() {
     let text = "# one\nhosts: [{host: a}, {host: b}]\nevents:\n- do: reboot\n  host: a\n- {do: cut, host: b}\n";
 
     let places = Scenario::parse(text).unwrap().places;
@@ -19,7 +19,7 @@ fn parts_are_found_where_they_stand() {
 }
 
 #[test]
-fn what_cannot_be_read_is_told_once_with_its_place() {
+fn parse_errors_report_their_position_once() {
     for (text, line, told) in [
         ("events:\n- {do: explode}\n", 2, "explode"),
         ("events:\n- do: cut\n  for: 5\n", 3, "`5` is no time"),

@@ -3,7 +3,7 @@
 use fleet::scenario::SshSpec;
 
 #[test]
-fn keys_become_lines_of_the_configuration() {
+fn ssh_settings_render_as_sshd_config() {
     let spec: SshSpec = serde_saphyr::from_str(
         "max-startups: 2:50:4\nmax-sessions: 3\nlogin-grace-time: 5s\nbanner: Stop!\n\
          methods: [publickey]\nciphers: [aes256-ctr, aes128-ctr]\naccept-env: [LC_*]\n",

@@ -5,7 +5,7 @@ use std::time::Duration;
 use fleet::scenario::Time;
 
 #[test]
-fn times_are_read_as_they_are_written() {
+fn durations_round_trip_through_strings() {
     for milliseconds in [0, 1, 999, 1000, 59_000, 60_000, 61_000, 61_001, 7_200_000] {
         let time = Time(Duration::from_millis(milliseconds));
 

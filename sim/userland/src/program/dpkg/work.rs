@@ -1,14 +1,13 @@
 //! Unpacks, configures and removes packages, and runs their maintainer scripts.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::program::Invocation;
 use fleet::files::{Content, Credentials, Files, Follow, Kind};
 use fleet::handle::Launch;
 use fleet::packages::{Installed, Package, PackageFile, State};
 use fleet::stream::Reader;
-
-type DateTime = std::time::Duration;
 
 /// Prints `(Reading database ...` once per dpkg run, before the first change.
 #[derive(Debug, Default)]
@@ -90,7 +89,7 @@ pub(crate) async fn unpack(
             is_held: false,
             configured_version: host.packages.last_configured_version(name),
             origin: String::new(),
-            since: DateTime::ZERO,
+            since: Duration::ZERO,
         });
         Ok::<(), (String, fleet::files::Errno)>(())
     });
@@ -108,7 +107,7 @@ pub(crate) async fn unpack(
 pub(crate) fn place(
     files: &mut Files,
     file: &PackageFile,
-    now: DateTime,
+    now: Duration,
 ) -> Result<(), (String, fleet::files::Errno)> {
     let root = Credentials::root();
     let path = file.path();
@@ -142,7 +141,7 @@ pub(crate) fn place(
     }
 }
 
-pub(crate) fn take_away(files: &mut Files, file: &PackageFile, now: DateTime) {
+pub(crate) fn take_away(files: &mut Files, file: &PackageFile, now: Duration) {
     let root = Credentials::root();
     let path = file.path();
     // Ignore errors: non-empty directories stay, and files may already be gone.

@@ -26,7 +26,7 @@ struct Call {
     identity: String,
     alias: String,
     known_hosts: String,
-    patience: Duration,
+    connect_timeout: Duration,
     interval: Duration,
 }
 
@@ -37,7 +37,7 @@ impl Call {
         let mut settings: BTreeMap<&str, &str> = settings.collect::<Option<_>>()?;
         let mut take = |name: &str| settings.remove(name);
         let seconds = |text: &str| text.parse().ok().map(Duration::from_secs);
-        let is_as_it_should = take("BatchMode") == Some("yes")
+        let is_supported = take("BatchMode") == Some("yes")
             && take("StrictHostKeyChecking") == Some("yes")
             && take("GlobalKnownHostsFile") == Some("/dev/null")
             && words.value('F') == Some("/dev/null")
@@ -52,10 +52,10 @@ impl Call {
             identity: words.value('i')?.to_owned(),
             alias: take("HostKeyAlias")?.to_owned(),
             known_hosts: take("UserKnownHostsFile")?.to_owned(),
-            patience: seconds(take("ConnectTimeout")?)?,
+            connect_timeout: seconds(take("ConnectTimeout")?)?,
             interval: seconds(take("ServerAliveInterval")?)?,
         };
-        (is_as_it_should && settings.is_empty()).then_some(call)
+        (is_supported && settings.is_empty()).then_some(call)
     }
 }
 
@@ -80,7 +80,7 @@ pub(super) async fn ssh(invocation: &mut Invocation) -> u8 {
 async fn talk(invocation: &mut Invocation, call: &Call) -> Result<u8, String> {
     let (address, port) = (&call.address, call.port);
     let dialled = invocation.fleet.connect(invocation.host, address, port);
-    let stream = match timeout(call.patience, dialled).await {
+    let stream = match timeout(call.connect_timeout, dialled).await {
         Ok(Ok(stream)) => stream,
         Err(_) => return Err(unreached(call, "Connection timed out")),
         Ok(Err(barred)) => {

@@ -40,7 +40,7 @@ pub(super) async fn erase(invocation: &mut Invocation, args: &Args) -> u8 {
         invocation.complain(&format!("{}\n", super::LOCK_DENIED));
         return 1;
     }
-    if !args.ignores_needs {
+    if !args.skips_deps {
         let broken = broken_by(&all, &going);
         if !broken.is_empty() {
             invocation.complain(&format!("error: Failed dependencies:\n{broken}"));
@@ -129,7 +129,7 @@ pub(super) async fn install(invocation: &mut Invocation, args: &Args, how: Insta
                 .is_some_and(|old| compare(&package.version, &old.package.version).is_gt())
         });
     }
-    if !args.ignores_needs {
+    if !args.skips_deps {
         let missing = missing(invocation, &packages);
         if !missing.is_empty() {
             invocation.complain(&format!("error: Failed dependencies:\n{missing}"));

@@ -53,7 +53,7 @@ struct Args {
     is_quiet: bool,
     is_test: bool,
     is_forced: bool,
-    ignores_needs: bool,
+    skips_deps: bool,
     expressions: Vec<String>,
     operands: Vec<String>,
 }
@@ -149,7 +149,7 @@ fn parse(arguments: &[String]) -> Result<Args, UsageError> {
         is_quiet: false,
         is_test: false,
         is_forced: false,
-        ignores_needs: false,
+        skips_deps: false,
         expressions: Vec::new(),
         operands: Vec::new(),
     };
@@ -214,7 +214,7 @@ fn long_option(
         "qf" | "queryformat" => args.format = Some(needed()),
         "quiet" => args.is_quiet = true,
         "test" => args.is_test = true,
-        "nodeps" => args.ignores_needs = true,
+        "nodeps" => args.skips_deps = true,
         "force" | "replacepkgs" | "oldpackage" => args.is_forced = true,
         "nosignature" | "nodigest" | "hash" | "verbose" | "percent" | "allmatches"
         | "ignorearch" | "ignoreos" | "replacefiles" => {}

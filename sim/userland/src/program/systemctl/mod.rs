@@ -5,6 +5,8 @@ mod daemon;
 mod list;
 mod show;
 
+use std::time::Duration;
+
 use futures_util::future::BoxFuture;
 
 pub(crate) use control::{boot, kill_engine, restart, start, stop};
@@ -374,9 +376,8 @@ fn change_links(invocation: &mut Invocation, verb: &str, args: &Args) -> u8 {
 }
 
 type Files = fleet::files::Files;
-type DateTime = std::time::Duration;
 
-fn enable(files: &mut Files, name: &str, now: DateTime) -> Result<String, String> {
+fn enable(files: &mut Files, name: &str, now: Duration) -> Result<String, String> {
     let unit = Systemd::on_disk(files, name);
     match unit.load {
         Load::NotFound => {
@@ -399,7 +400,7 @@ fn enable(files: &mut Files, name: &str, now: DateTime) -> Result<String, String
     Ok(said)
 }
 
-fn disable(files: &mut Files, name: &str, now: DateTime) -> Result<String, String> {
+fn disable(files: &mut Files, name: &str, now: Duration) -> Result<String, String> {
     let root = Credentials::root();
     let unit = Systemd::on_disk(files, name);
     if unit.load == Load::NotFound {
@@ -418,7 +419,7 @@ fn disable(files: &mut Files, name: &str, now: DateTime) -> Result<String, Strin
     Ok(said)
 }
 
-fn mask(files: &mut Files, name: &str, now: DateTime) -> Result<String, String> {
+fn mask(files: &mut Files, name: &str, now: Duration) -> Result<String, String> {
     let path = format!("/etc/systemd/system/{name}");
     let mut said = String::new();
     if !systemd::is_known(files, name) {
@@ -438,7 +439,7 @@ fn mask(files: &mut Files, name: &str, now: DateTime) -> Result<String, String> 
     Ok(said)
 }
 
-fn unmask(files: &mut Files, name: &str, now: DateTime) -> String {
+fn unmask(files: &mut Files, name: &str, now: Duration) -> String {
     let root = Credentials::root();
     let path = format!("/etc/systemd/system/{name}");
     let target = files
@@ -452,7 +453,7 @@ fn unmask(files: &mut Files, name: &str, now: DateTime) -> String {
     String::new()
 }
 
-fn make_link(files: &mut Files, link: &str, target: &str, now: DateTime) -> String {
+fn make_link(files: &mut Files, link: &str, target: &str, now: Duration) -> String {
     let root = Credentials::root();
     if let Ok(stat) = files.stat(link, Follow::No, &root) {
         if stat.target.as_deref() == Some(target) {
@@ -515,7 +516,7 @@ fn helper(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
 }
 
 /// Removes the `.wants` symlinks of a purged unit. Returns whether any was removed.
-fn purge(files: &mut Files, name: &str, now: DateTime) -> bool {
+fn purge(files: &mut Files, name: &str, now: Duration) -> bool {
     let root = Credentials::root();
     let mut links = Vec::new();
     files.visit("/etc/systemd/system", &mut |path, node| {

@@ -97,7 +97,7 @@ async fn a_removed_package_is_remembered_until_it_is_purged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sizes_are_said_as_apt_says_them() {
+async fn size_format_matches_apt() {
     let (fleet, host) = host_of("ubuntu-22.04", |_| {});
     let script = "apt-get update >/dev/null; apt-get install -y jq socat \
                   | sed -n -e 's/^Get:.*\\[/[/p' -e '/^Need/p' -e '/^After/p'";

@@ -173,7 +173,7 @@ async fn nodes_follow_the_swarm() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_swarm_alone_has_no_kubernetes() {
+async fn swarm_only_cluster_has_no_kubernetes() {
     let cluster = Cluster::with_mke(23, 0, &["--swarm-only"]).await;
 
     let ran = cluster

@@ -129,7 +129,7 @@ async fn a_large_cluster_is_upgraded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn from_install_to_uninstall() {
+async fn mke_lifecycle_succeeds_from_install_to_uninstall() {
     let cluster = Cluster::swarm(11, 3, 2).await;
 
     let took = cluster.bootstrap(0, "3.8.8", INSTALL).await;
@@ -193,7 +193,7 @@ async fn from_install_to_uninstall() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn workers_that_are_held_back_are_upgraded_when_they_are_let_go() {
+async fn held_workers_are_upgraded_once_released() {
     let cluster = Cluster::swarm(18, 1, 2).await;
     cluster.bootstrap(0, "3.8.8", INSTALL).await;
     cluster.finish(0);
@@ -256,7 +256,7 @@ async fn workers_that_are_held_back_are_upgraded_when_they_are_let_go() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_healthy_cluster_survives_its_leader() {
+async fn cluster_recovers_from_leader_loss() {
     let cluster = Cluster::swarm(12, 3, 1).await;
     cluster.bootstrap(0, "3.8.8", INSTALL).await;
     cluster.wait(120).await;
@@ -273,7 +273,7 @@ async fn a_healthy_cluster_survives_its_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_drained_worker_loses_its_agent_and_a_new_one_gets_it() {
+async fn agent_stops_on_drain_and_restarts_on_reactivation() {
     let cluster = Cluster::swarm(13, 1, 1).await;
     cluster.bootstrap(0, "3.8.8", INSTALL).await;
     cluster.wait(60).await;
@@ -299,7 +299,7 @@ async fn a_drained_worker_loses_its_agent_and_a_new_one_gets_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_name_silences_the_controller_of_its_node_for_some_seconds() {
+async fn new_san_briefly_interrupts_the_controller_on_that_node_only() {
     let cluster = Cluster::swarm(17, 2, 0).await;
     cluster.bootstrap(0, "3.8.8", INSTALL).await;
     cluster.wait(120).await;
@@ -353,7 +353,7 @@ async fn a_fault_hits_the_next_bootstrapper_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_nodes_cost_nothing() {
+async fn idle_nodes_schedule_no_events() {
     let cluster = Cluster::swarm(15, 3, 200).await;
     cluster.bootstrap(0, "3.8.8", INSTALL).await;
     cluster.wait(300).await;

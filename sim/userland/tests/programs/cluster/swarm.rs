@@ -56,7 +56,7 @@ async fn hosts_join_with_the_right_token_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_manager_leads_when_the_leader_is_gone() {
+async fn new_leader_is_elected_after_leader_loss() {
     let cluster = Cluster::swarm(2, 3, 1).await;
     assert_eq!(cluster.leader(), Some(0));
 
@@ -85,7 +85,7 @@ async fn another_manager_leads_when_the_leader_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_quorum_nothing_can_be_done() {
+async fn swarm_requests_fail_without_a_quorum() {
     let cluster = Cluster::swarm(3, 3, 0).await;
 
     cluster.stop(1);
@@ -114,7 +114,7 @@ async fn without_a_quorum_nothing_can_be_done() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manager_that_is_cut_off_knows_no_leader() {
+async fn partitioned_manager_has_no_leader() {
     let cluster = Cluster::swarm(4, 3, 0).await;
     let hosts = cluster.hosts.clone();
 
@@ -132,7 +132,7 @@ async fn a_manager_that_is_cut_off_knows_no_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_global_service_is_on_every_node_that_takes_tasks() {
+async fn global_service_runs_on_every_schedulable_node() {
     let cluster = Cluster::swarm(5, 1, 2).await;
 
     cluster.see(|world, now| service::create(world, 0, everywhere("nginx"), now).unwrap());
@@ -170,7 +170,7 @@ async fn a_global_service_is_on_every_node_that_takes_tasks() {
 
 /// This is how a worker passes from one MKE release to the next.
 #[tokio::test(start_paused = true)]
-async fn a_task_ends_after_that_of_another_service_has_taken_its_place() {
+async fn old_task_overlaps_with_its_replacement_from_another_service() {
     let cluster = Cluster::swarm(8, 1, 1).await;
     for (name, operator) in [("old", "!="), ("new", "==")] {
         let spec = Spec {
@@ -273,7 +273,7 @@ async fn managers_leave_only_by_force() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_are_removed_by_the_rules() {
+async fn node_removal_enforces_swarm_preconditions() {
     let cluster = Cluster::swarm(8, 3, 1).await;
     let remove = |text: &str, is_forced: bool| {
         cluster.see(|world, now| node::remove(world, 0, text, is_forced, now))
@@ -304,7 +304,7 @@ async fn nodes_are_removed_by_the_rules() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_removed_from_the_disk_is_forgotten() {
+async fn deleting_the_data_root_resets_engine_state() {
     let cluster = Cluster::swarm(9, 1, 1).await;
     cluster.see(|world, now| service::create(world, 0, everywhere("nginx"), now).unwrap());
     cluster.wait(20).await;
@@ -327,7 +327,7 @@ async fn what_is_removed_from_the_disk_is_forgotten() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_crowd_of_nodes_keeps_some_waiting_and_all_join() {
+async fn concurrent_joins_may_time_out_but_all_complete() {
     let cluster = Cluster::new(7, 31);
     cluster.init(0).await;
     let token = cluster.see(|world, _| world.swarm(0).tokens.token(false));
@@ -342,7 +342,7 @@ async fn a_crowd_of_nodes_keeps_some_waiting_and_all_join() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_can_come_between_the_managers_and_a_new_node() {
+async fn updating_a_new_node_can_fail_as_out_of_sequence() {
     let cluster = Cluster::swarm(8, 1, 1).await;
     let label = || {
         let update = Update {

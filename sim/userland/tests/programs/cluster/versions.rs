@@ -25,7 +25,7 @@ async fn an_engine_refuses_clients_that_are_too_old_or_too_new() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn daemon_json_lowers_the_least_version() {
+async fn daemon_json_lowers_the_minimum_api_version() {
     let cluster = Cluster::new(62, 1);
     cluster.stop(0);
     cluster.fleet.host(cluster.hosts[0], |host| {

@@ -16,7 +16,7 @@ async fn validate(profile: &str, channel: &str, words: &[&str], stdin: &str) -> 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_good_file_is_ok_and_a_bad_one_is_explained() {
+async fn validate_accepts_valid_config_and_reports_errors() {
     // The messages are from published runs of 26.1.5 and 29.9.3.
     let rows = [
         ("{\"live-restore\": true}", "configuration OK\n"),
@@ -51,7 +51,7 @@ async fn a_good_file_is_ok_and_a_bad_one_is_explained() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_file_that_is_named_has_to_be_there() {
+async fn explicit_config_file_must_exist() {
     let words = ["--validate", "--config-file=/tmp/none.json"];
 
     let named = validate("rocky-9", "stable-25.0", &words, "").await;

@@ -72,7 +72,7 @@ async fn an_image_without_a_name_is_loaded_by_its_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_no_archive_is_refused_as_the_engine_does() {
+async fn invalid_archive_errors_match_docker() {
     let cluster = Cluster::new(53, 1);
     cluster
         .good(0, "docker pull -q alpine; docker save alpine > /tmp/i.tar; head -c 3000 /tmp/i.tar > /tmp/half")

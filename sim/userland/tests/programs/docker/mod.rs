@@ -119,7 +119,7 @@ async fn a_cluster_is_backed_up_by_its_bootstrapper_and_by_its_api() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_from_nothing_to_mke_and_back() {
+async fn cluster_lifecycle_succeeds_from_bare_hosts_to_mke_and_teardown() {
     let cluster = Cluster::new(31, 3);
     // The recordings are from the lab, which has no kubelet container.
     cluster
@@ -320,7 +320,7 @@ async fn get(
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_that_is_dead_or_hangs_is_told_apart() {
+async fn client_fails_on_a_stopped_engine_and_blocks_on_a_hung_one() {
     let cluster = Cluster::new(33, 1);
     cluster.stop(0);
 
@@ -348,7 +348,7 @@ async fn an_engine_that_is_dead_or_hangs_is_told_apart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn containers_live_and_die() {
+async fn container_lifecycle_commands_work() {
     let cluster = Cluster::new(34, 1);
 
     let id = cluster
@@ -400,7 +400,7 @@ async fn containers_live_and_die() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn containers_come_back_with_their_engine() {
+async fn restart_policy_applies_after_an_engine_restart() {
     let cluster = Cluster::new(35, 1);
     cluster
         .good(0, "docker run -d --name aa --restart unless-stopped nginx")
@@ -446,7 +446,7 @@ async fn volumes_are_directories_of_the_host() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_login_opens_a_private_repository() {
+async fn login_grants_access_to_a_private_repository() {
     let cluster = Cluster::new(37, 1);
     enter(&cluster.fleet, |world, _| {
         let hub = world.engines.registries.registry("docker.io");
@@ -551,7 +551,7 @@ async fn services_and_configs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_simulated_fails_loudly() {
+async fn unsimulated_command_fails_and_is_recorded() {
     let cluster = Cluster::new(41, 1);
 
     let words = ["docker", "commit"];
@@ -563,7 +563,7 @@ async fn what_is_not_simulated_fails_loudly() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_some_users_reach_the_engine() {
+async fn non_root_engine_access_requires_the_docker_group() {
     let cluster = Cluster::new(42, 1);
     let launch = |groups: Vec<u32>| {
         let (stderr, err) = fleet::stream::pipe();

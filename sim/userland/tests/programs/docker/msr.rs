@@ -99,7 +99,7 @@ async fn reconfigure_restarts_all_replicas_with_another_certificate() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_installer_takes_from_its_environment_what_the_flags_do_not_say() {
+async fn installer_falls_back_to_the_environment_for_missing_flags() {
     let cluster = cluster().await;
     let script = "docker run -i --rm -e UCP_URL=10.0.0.1 -e UCP_USERNAME=admin \
         -e UCP_PASSWORD='orca orca' -e UCP_CA=\"$(curl -ks https://10.0.0.1/ca)\" -e UCP_NODE=h9 \
@@ -111,7 +111,7 @@ async fn the_installer_takes_from_its_environment_what_the_flags_do_not_say() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_becomes_well_and_answers() {
+async fn replica_becomes_healthy_and_responds_to_ping() {
     let cluster = cluster().await;
     install_replica(&cluster).await;
     let ask = "docker ps -q -f health=healthy -f name=dtr-nginx | wc -l; \
@@ -127,7 +127,7 @@ async fn a_replica_becomes_well_and_answers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_be_is_refused() {
+async fn invalid_installer_invocations_are_rejected() {
     let cluster = cluster().await;
     install_replica(&cluster).await;
     let rows = [
@@ -293,7 +293,7 @@ async fn an_installer_older_than_2_10_is_refused_by_engine_29() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_command_speaks_the_version_that_it_is_told() {
+async fn client_honours_docker_api_version() {
     let cluster = Cluster::new(13, 1);
     cluster.stop(0);
     cluster.start_as(0, "29.0.4");

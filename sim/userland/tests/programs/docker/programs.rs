@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_container_runs_a_shell_of_its_own() {
+async fn container_runs_an_isolated_shell() {
     let cluster = Cluster::new(61, 1);
     cluster.good(0, "docker pull -q alpine").await;
 
@@ -24,7 +24,7 @@ async fn a_container_runs_a_shell_of_its_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn commands_run_in_a_container_that_runs() {
+async fn exec_requires_a_running_container() {
     let cluster = Cluster::new(62, 1);
     let script = "docker run -d --name cc -v data:/data -e A=b alpine sleep 1000 >/dev/null
         docker exec cc sh -c 'echo $A > /data/f; exit 5'; echo $?
@@ -53,7 +53,7 @@ async fn commands_run_in_a_container_that_runs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_process_listens_to_what_it_traps() {
+async fn pid_1_handles_only_trapped_signals() {
     let cluster = Cluster::new(63, 1);
     let script = "docker run -d --name aa alpine sh -c 'trap \"exit 7\" TERM; while :; do sleep 0.1; done' >/dev/null
         docker run -d --name bb alpine sleep 1000 >/dev/null
@@ -75,7 +75,7 @@ async fn the_first_process_listens_to_what_it_traps() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_in_an_image_cannot_be_run() {
+async fn running_a_program_missing_from_the_image_fails() {
     let cluster = Cluster::new(64, 1);
     let runc = "docker: Error response from daemon: failed to create task for container: failed to \
                 create shim task: OCI runtime create failed: runc create failed: unable to start \
@@ -157,7 +157,7 @@ async fn mounts_are_shared_and_may_be_read_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_is_described() {
+async fn node_inspect_pretty_prints_node_details() {
     let cluster = Cluster::swarm(67, 1, 0).await;
     cluster
         .good(0, "docker node update --label-add a=b h0")
@@ -187,7 +187,7 @@ async fn a_node_is_described() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_with_containers_stays_small() {
+async fn removed_containers_release_their_nested_hosts() {
     let cluster = Cluster::new(68, 1);
     cluster
         .good(

@@ -12,7 +12,7 @@ async fn a_pipeline_ends_when_its_reader_does() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_loop_that_does_nothing_can_be_ended() {
+async fn sigterm_stops_a_busy_loop() {
     let (fleet, host) = testing::fleet();
     let child = testing::launch(&fleet, host, &["sh", "-c", "while :; do :; done"]).start();
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -24,7 +24,7 @@ async fn a_loop_that_does_nothing_can_be_ended() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_known_fails_loudly() {
+async fn unsimulated_builtin_fails_with_an_error() {
     let ran = run("alias x=y; echo $?").await;
 
     assert_eq!(ran.stderr, "sh: not simulated: alias\n");
@@ -62,7 +62,7 @@ async fn commands_run_as_soon_as_they_are_complete() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn traps_run_on_hangup_and_at_the_end() {
+async fn traps_run_on_sighup_and_exit() {
     let (fleet, host) = testing::fleet();
     let (writer, out) = fleet::stream::pipe();
     let script = "trap 'echo bye' EXIT; trap 'exit 1' HUP INT TERM; \
@@ -80,7 +80,7 @@ async fn traps_run_on_hangup_and_at_the_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_parentheses_are_two_subshells_where_they_do_not_end_together() {
+async fn double_parentheses_closed_separately_are_nested_subshells() {
     let (fleet, host) = testing::fleet();
 
     let ran = testing::bash(

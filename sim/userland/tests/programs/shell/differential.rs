@@ -61,7 +61,7 @@ async fn compare(table: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_language_is_that_of_the_real_shell() {
+async fn language_matches_the_real_shell() {
     compare(include_str!("language.txt")).await;
 }
 
@@ -77,7 +77,7 @@ async fn owners_and_ids_match_the_real_programs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_script_is_recognised_by_its_text() {
+async fn mutated_scripts_behave_like_the_originals() {
     let tables = [
         include_str!("language.txt"),
         include_str!("programs.txt"),
@@ -141,7 +141,7 @@ proptest::proptest! {
     }
 
     #[test]
-    fn what_is_no_script_fails_as_in_the_real_shell(
+    fn invalid_scripts_fail_as_in_the_real_shell(
         text in "(if|then|fi|do|done|case|x|a|in|esac|\\(|\\)|;|;;|&&|\\||\\{|\\}|!|\"| |\n|'|\\$|<|:){1,8}",
     ) {
         let runtime = tokio::runtime::Builder::new_current_thread()

@@ -105,7 +105,7 @@ fn said(reader: &Reader, content: Vec<u8>) -> String {
 }
 
 #[test]
-fn archives_of_all_kinds_hold_the_same_image() {
+fn all_archive_formats_load_the_same_image() {
     for (major, content) in [
         (ENGINE_25, bytes(docker())),
         (ENGINE_25, gzip(&bytes(docker()))),
@@ -132,7 +132,7 @@ fn archives_of_all_kinds_hold_the_same_image() {
 }
 
 #[test]
-fn before_version_29_an_engine_takes_no_layout_of_oci_alone() {
+fn engine_before_29_rejects_oci_only_archives() {
     assert_eq!(
         said(&reader(ENGINE_25), bytes(oci())),
         "open /tmp/import/blobs/json: no such file or directory"
@@ -140,7 +140,7 @@ fn before_version_29_an_engine_takes_no_layout_of_oci_alone() {
 }
 
 #[test]
-fn damage_is_told_as_the_engine_tells_it() {
+fn corrupt_archive_errors_match_docker() {
     let whole = bytes(docker());
     let packed = gzip(&whole);
     let mut wrong_sum = packed.clone();

@@ -3,7 +3,7 @@
 use fleet::engine::registry::image_of_mke;
 
 #[test]
-fn mke_is_known_by_the_last_part_of_a_name() {
+fn mke_images_are_recognised_by_the_last_path_component() {
     assert!(image_of_mke("mirantis/ucp-agent", "3.8.8").is_some());
     assert!(image_of_mke("a/b/ucp", "3.9.0-rc1").is_some());
     assert!(image_of_mke("mirantis/ucp", "latest").is_none());

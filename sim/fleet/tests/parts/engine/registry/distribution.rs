@@ -48,7 +48,7 @@ fn registries() -> Registries {
 }
 
 #[test]
-fn everything_is_what_its_digest_says() {
+fn manifests_and_blobs_match_their_digests() {
     let mut registries = registries();
 
     for path in ["alpine/manifests/latest", "mirantis/ucp/manifests/3.8.8"] {
@@ -72,7 +72,7 @@ fn everything_is_what_its_digest_says() {
 }
 
 #[test]
-fn what_is_not_there_has_a_code_of_the_specification() {
+fn missing_resources_return_distribution_spec_error_codes() {
     let mut registries = registries();
 
     for (path, status, code) in [
@@ -117,7 +117,7 @@ fn a_private_registry_requires_authentication() {
 }
 
 #[test]
-fn lists_come_in_parts() {
+fn lists_are_paginated() {
     let mut registries = registries();
     let own = SelfHosted {
         versions: vec!["3.7.1".to_owned(), "3.8.8".to_owned()],
@@ -141,7 +141,7 @@ fn lists_come_in_parts() {
 }
 
 #[test]
-fn pulls_that_are_too_many_are_refused() {
+fn pulls_over_the_rate_limit_return_429() {
     let mut registries = registries();
     registries.registry(LAB).pulls_left = Some(1);
 

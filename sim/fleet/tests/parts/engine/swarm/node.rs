@@ -33,7 +33,7 @@ fn example(id: &str, host: usize, is_manager: bool) -> Node {
 }
 
 #[test]
-fn constraints_are_judged() {
+fn evaluates_placement_constraints() {
     let mut node = example("abc", 1, true);
     node.labels.insert("zone".to_owned(), "b".to_owned());
 
@@ -51,7 +51,7 @@ fn constraints_are_judged() {
 }
 
 #[test]
-fn silence_makes_a_node_down() {
+fn node_is_down_after_missed_heartbeats() {
     let mut node = example("abc", 1, false);
     let at = Duration::from_secs;
     assert_eq!(node.state(at(1)), "ready");

@@ -11,14 +11,14 @@ fn package(name: &str, version: &str) -> Package {
 }
 
 #[test]
-fn names_carry_the_epoch_where_there_is_one() {
+fn nevra_includes_the_epoch_if_set() {
     assert_eq!(nevra(&package("a", "1.0-1.el9")), "a-1.0-1.el9.x86_64");
     assert_eq!(nevra(&package("a", "3:1.0-1")), "a-3:1.0-1.x86_64");
     assert_eq!(nvra(&package("a", "3:1.0-1")), "a-1.0-1.x86_64");
 }
 
 #[test]
-fn a_need_is_met_by_name_capability_file_and_architecture() {
+fn dependency_is_satisfied_by_name_capability_file_or_architecture() {
     let mut one = package("containerd.io", "1.6.20-1.el9");
     one.provides = vec![relation("runc"), relation("libonig.so.5()(64bit)")];
     one.files = vec![PackageFile::Program("/usr/bin/runc".to_owned())];

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use fleet::packages::rpm::repofile::{read, replace, set};
 
 #[test]
-fn sections_have_values_that_may_go_on() {
+fn parses_sections_with_continuation_lines() {
     let text = "# head\n[a]\nname = A name\nbaseurl=http://one\n  http://two\n\n[b]\nenabled=0\n";
     let all = read("/x.repo", text).unwrap();
 
@@ -21,7 +21,7 @@ fn sections_have_values_that_may_go_on() {
 }
 
 #[test]
-fn variables_are_replaced_where_they_are_known() {
+fn only_known_variables_are_expanded() {
     let variables = [("releasever", "9"), ("basearch", "x86_64")];
     let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
     let variables = BTreeMap::from(variables);

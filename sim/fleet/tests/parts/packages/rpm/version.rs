@@ -40,7 +40,7 @@ fn orders_as_rpm_does() {
 }
 
 #[test]
-fn epochs_go_first_and_a_missing_release_fits_all() {
+fn epoch_takes_precedence_and_a_missing_release_matches_any() {
     let rows = [
         ("1:0.9-1", "2.0-1", Ordering::Greater),
         ("3:20.10.24-1.el9", "3:26.1.5-1.el9", Ordering::Less),
