@@ -150,6 +150,7 @@ fn in_shell(text: &str) -> [String; 3] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
 async fn remote_terminal_tracks_the_local_window_size() {
     let server = Server::start();
     expect_terminal_resize(&server.host()).await;
@@ -180,6 +181,7 @@ pub(crate) async fn expect_terminal_resize(host: &Host) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
 async fn ctrl_c_signals_the_remote_process() {
     let server = Server::start();
     expect_ctrl_c_to_interrupt(&server.host()).await;

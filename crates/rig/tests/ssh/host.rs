@@ -507,7 +507,8 @@ async fn failed_upload_reports_the_remote_stderr() {
     let server = Server::start();
     let host = server.host();
 
-    let error = upload(&host, &[1; 100_000], "/proc/nowhere/x", "0600")
+    // No user can create a directory below a file.
+    let error = upload(&host, &[1; 100_000], "/dev/null/nowhere/x", "0600")
         .await
         .unwrap_err();
 
@@ -515,7 +516,7 @@ async fn failed_upload_reports_the_remote_stderr() {
         panic!("{error}");
     };
     let (_, _, stderr) = source.exited().unwrap();
-    assert!(stderr.contains("/proc/nowhere"), "{stderr}");
+    assert!(stderr.contains("/dev/null/nowhere"), "{stderr}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

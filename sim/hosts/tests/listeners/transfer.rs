@@ -174,6 +174,7 @@ fn logs_in_with_a_copied_key() {
         .env_clear()
         .env("PATH", "/usr/bin:/bin")
         .env("HOME", setup.path(""));
+    command.args(["-F", "/dev/null"]);
     command.arg("-f").arg("-i").arg(setup.path("new.pub"));
     for option in ["IdentityFile", "UserKnownHostsFile"] {
         let file = if option == "IdentityFile" {

@@ -43,6 +43,7 @@ fn assert_found(server: &Server, class: &str, words: &str, succeeds: bool) {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn healthy_server_has_no_findings() {
     let server = Server::start("");
 
@@ -90,6 +91,7 @@ fn reports_a_changed_host_key() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn reports_a_login_shell_that_prints_a_greeting() {
     let server = Server::start("ForceCommand echo Welcome; eval \"$SSH_ORIGINAL_COMMAND\"");
 
@@ -104,6 +106,7 @@ fn reports_a_login_shell_that_exits() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn reports_a_low_session_limit() {
     let server = Server::start("MaxSessions 1");
 

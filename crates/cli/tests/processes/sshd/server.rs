@@ -118,7 +118,7 @@ fn write_configuration(home: &Path, port: u16) {
         "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: mke\nmetadata: {{name: toy}}\nspec:\n  \
          hosts:\n  - role: manager\n    ssh: {{address: 127.0.0.1, port: {port}, user: {user}, \
          keyPath: key}}\n  - role: worker\n    openSSH:\n      address: localhost.\n      \
-         port: {port}\n      user: {user}\n      keyPath: key\n      options:\n        \
+         port: {port}\n      user: {user}\n      keyPath: key\n      configPath: /dev/null\n      options:\n        \
          HostName: 127.0.0.1\n        StrictHostKeyChecking: accept-new\n        \
          UserKnownHostsFile: {path}/known\n  mcr: {{channel: stable-25.0}}\n  \
          mke: {{version: 3.8.8}}\n"

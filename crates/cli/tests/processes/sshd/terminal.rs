@@ -147,6 +147,7 @@ fn check_interactive_session(server: &Server, target: &str) {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn interactive_exec_works_over_ssh() {
     let server = Server::start("");
 
@@ -154,6 +155,7 @@ fn interactive_exec_works_over_ssh() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn interactive_exec_works_over_openssh() {
     let server = Server::start("");
 
@@ -168,6 +170,7 @@ fn interactive_exec_works_on_localhost() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn exec_without_a_command_opens_a_shell() {
     let server = Server::start("");
     let mut terminal = Terminal::start(server.home.path(), &["exec", "-t", "127.0.0.1"]);
@@ -180,6 +183,7 @@ fn exec_without_a_command_opens_a_shell() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn terminal_is_restored_after_a_signal() {
     let server = Server::start("");
     let words = [

@@ -302,6 +302,7 @@ async fn forwarding_fails_if_unreachable_or_forbidden() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
 async fn terminals_forward_resizes_and_ctrl_c() {
     let server = Server::start();
     let client = Client::of(&server);

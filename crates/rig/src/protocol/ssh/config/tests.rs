@@ -33,7 +33,10 @@ fn read_as(
         user,
         port,
         default_user: "root",
-        home: Path::new("/home/me"),
+        home: world
+            .homes
+            .get("me")
+            .map_or(Path::new("/home/me"), PathBuf::as_path),
         local_user: "me",
         local_uid: 1000,
         local_host: "box.lan",
@@ -373,7 +376,10 @@ fn expands_tokens_in_include_paths() {
     for (name, port) in [("web.conf", 1), ("db.conf", 2), ("deploy", 3)] {
         write_config(home.path().join(name), format!("Port {port}\n"));
     }
-    let port = |text: &str, alias: &str| read(text, alias).unwrap().port;
+    // Included files must belong to the owner of the home directory.
+    let mut world = Fake::default();
+    world.homes.insert("me".to_owned(), home.path().to_owned());
+    let port = |text: &str, alias: &str| read_in(&world, text, alias).unwrap().port;
 
     let by_host = format!("Include {place}/%n.conf\n");
     assert_eq!((port(&by_host, "web"), port(&by_host, "db")), (1, 2));
