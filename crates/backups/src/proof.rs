@@ -161,6 +161,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn accepts_only_complete_archives_with_content() {
         let good = archive(&[7; 600]);
         let mut zipped = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());

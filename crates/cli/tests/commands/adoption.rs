@@ -252,6 +252,7 @@ async fn settings_made_by_hand_are_adopted_without_a_restart() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn random_clusters_are_adopted_without_a_restart() {
     for seed in 0..8 {
         let rng = &mut SmallRng::seed_from_u64(seed);

@@ -188,6 +188,7 @@ async fn new_proxy_takes_effect_in_the_same_run() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn proxy_removal_takes_effect_in_the_same_run() {
     let fetch = "curl -fsS -m 9 -o /dev/null https://repos.mirantis.com/ubuntu/gpg";
     let hooks = format!("hooks: {{apply: {{before: [\"{fetch}\"], after: [\"{fetch}\"]}}}}");
@@ -320,6 +321,7 @@ fn many(seed: u64, managers: usize, workers: usize) -> (Fleet, String) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn thirty_hosts_converge_on_the_first_attempt() {
     let mut said = String::new();
     for seed in 0..3 {
@@ -437,6 +439,7 @@ async fn reaches_the_mke_api_without_ssh_port_forwarding() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn run_survives_a_lost_connection() {
     for command in [4, 6, 8, 10, 12] {
         let hosts = bare();

@@ -125,6 +125,7 @@ async fn installs_an_air_gapped_cluster_from_a_bundle() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn sles_and_el_10_are_installed_from_a_bundle() {
     for (profile, channel) in [("sles-15.5", "stable-25.0"), ("rocky-10", "stable-29.2")] {
         let hosts = site_with(profile, channel).await;
@@ -188,6 +189,7 @@ async fn building_a_bundle_requires_a_host_with_an_engine() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn engines_and_mke_are_upgraded_from_a_newer_bundle() {
     let hosts = site().await;
     let from = ["lab@10.77.1.21", "lab@10.77.1.22"];
@@ -220,6 +222,7 @@ async fn engines_and_mke_are_upgraded_from_a_newer_bundle() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn msr_is_installed_and_upgraded_from_a_bundle() {
     let hosts = site().await;
     let mut spec = HostSpec::new("r1", [10, 77, 1, 31].into());

@@ -264,6 +264,7 @@ async fn a_restore_holds_its_files_against_keep_and_against_removal() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn recover_restores_the_running_release_or_the_named_backup() {
     for is_named in [false, true] {
         let mut site = Site::installed(&["m1", "m2"], &[]).await;

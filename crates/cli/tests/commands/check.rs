@@ -95,6 +95,7 @@ async fn each_access_problem_is_reported_with_a_hint_and_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn apply_succeeds_after_the_access_problem_is_fixed() {
     for trouble in ACCESS_FAULTS.iter().filter(|it| !expected(**it).1) {
         let hosts = bare();

@@ -38,6 +38,7 @@ const READERS: [&str; 7] = [
 ];
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn files_saved_on_windows_are_read() {
     let hosts = installed().await;
     let saved = run(&hosts, CONFIG, "plan --out plan --facts facts").await;
@@ -444,6 +445,7 @@ fn standard_streams_are_recognised_by_any_name() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn report_stops_reading_a_pipe_at_the_limit() {
     let home = home_with(&[]);
     let pipe = home.path().join("work/pipe");

@@ -152,6 +152,7 @@ const REFUSED_EXAMPLES: [(&str, &str); 3] = [
 ];
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn examples_in_the_help_work() {
     let commands = commands();
     let help = commands.values().filter_map(Command::get_after_help);

@@ -21,6 +21,7 @@ pub(super) async fn saved(part: &str) -> tempfile::TempDir {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_cluster_is_installed_without_a_registry() {
     let images = saved(":").await;
     let own = format!("user: lab}}\n    imageDir: {}", images.path().display());

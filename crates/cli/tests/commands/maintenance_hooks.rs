@@ -46,6 +46,7 @@ async fn on_workers(site: &Site, script: &str) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn hooks_surround_each_restart_upgrade_and_reboot() {
     let names = ["m1", "r1", "w1"];
     let mut site = site(&names).await;

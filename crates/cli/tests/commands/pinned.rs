@@ -224,16 +224,19 @@ async fn assert_labels_are_read(site: &Site, config: &str, sample: &str) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn plans_of_0508bb08_still_run() {
     apply_plans_of("0508bb08").await;
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn plans_of_32c7200a_still_run() {
     apply_plans_of("32c7200a").await;
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn plans_and_labels_of_0_2_0_still_work() {
     let (site, config) = apply_plans_of("0.2.0").await;
     assert_labels_are_read(
@@ -245,6 +248,7 @@ async fn plans_and_labels_of_0_2_0_still_work() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn plans_and_labels_of_0_3_0_still_work() {
     let (site, config) = apply_plans_of("0.3.0").await;
     assert_labels_are_read(

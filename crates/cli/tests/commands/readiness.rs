@@ -127,6 +127,7 @@ async fn an_upgraded_worker_returns_with_its_new_kubelet() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_worker_that_is_down_after_its_upgrade_stops_the_rollout() {
     for (mke, channel) in [("3.8.12", "stable-25.0"), ("3.8.8", "stable-26.1")] {
         let mut site = Site::installed(&["m1", "w1"], &[]).await;
@@ -138,6 +139,7 @@ async fn a_worker_that_is_down_after_its_upgrade_stops_the_rollout() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn other_layouts_of_mke_are_installed_upgraded_and_removed() {
     for quirk in [Quirk::NoKubeletContainer, Quirk::SeparateWorkerAgent] {
         let mut site = Site::bare(&["m1", "w1"], &[]);

@@ -37,6 +37,7 @@ async fn with_one_survivor() -> Site {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn recover_and_apply_restore_three_managers_and_keep_the_workloads() {
     let mut site = with_one_survivor().await;
 
@@ -97,6 +98,7 @@ async fn plan_counts_the_managers_of_the_swarm_and_points_to_recover() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn names_that_are_not_in_the_configuration_must_match_in_number() {
     let mut site = with_one_survivor().await;
     site.hosts.retain(|name, _| ["m1", "w1"].contains(name));
@@ -172,6 +174,7 @@ async fn refuses_if_a_stopped_manager_completes_the_majority() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn recovers_from_the_survivor_with_the_newest_state() {
     let site = Site::installed(&["m1", "m2", "m3", "m4", "m5", "w1"], &[]).await;
     lose(&site, &["m1"]).await;
@@ -189,6 +192,7 @@ async fn recovers_from_the_survivor_with_the_newest_state() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn old_managers_that_elect_their_own_leader_never_join_as_they_are() {
     let site = with_one_survivor().await;
     site.expect(RECOVER, 0).await;
@@ -283,6 +287,7 @@ async fn the_refusal_after_a_swarm_was_forced_by_hand_can_be_skipped() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_run_that_skips_the_refusal_leaves_the_recovery_to_finish() {
     let site = Site::installed(&["m1", "m2", "m3"], &["m4", "m5"]).await;
     lose(&site, &["m2", "m3"]).await;
@@ -303,6 +308,7 @@ async fn a_run_that_skips_the_refusal_leaves_the_recovery_to_finish() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn old_managers_are_recognised_after_a_swarm_was_forced_by_hand() {
     let site = with_one_survivor().await;
     site.on("m1", "docker swarm init --force-new-cluster").await;
@@ -342,6 +348,7 @@ async fn pruning_records_the_old_managers_of_a_swarm_that_was_forced_by_hand() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn restores_the_newest_good_backup_and_never_removes_mke_without_one() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     let backup = Backup::of(&site, "backup").await;
@@ -383,6 +390,7 @@ async fn a_worker_reveals_the_stale_copy_while_the_survivor_is_down() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_backup_is_never_made_on_a_former_manager() {
     let site = with_one_survivor().await;
     site.expect(RECOVER, 0).await;
@@ -410,6 +418,7 @@ async fn leaves_an_mke_that_has_been_healthy_since_the_recovery() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_failed_query_does_not_end_the_wait_for_mke() {
     let site = with_one_survivor().await;
     site.expect(RECOVER, 0).await;
@@ -427,6 +436,7 @@ async fn a_failed_query_does_not_end_the_wait_for_mke() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn notifies_once_with_the_outcome_of_the_whole_command() {
     const NOTIFY: &str = "echo told: $LAUNCHPAD_STATUS $LAUNCHPAD_MESSAGE";
     let words: Vec<&str> = RECOVER.split(' ').chain(["--notify", NOTIFY]).collect();
@@ -476,6 +486,7 @@ async fn json_covers_the_recovery_the_backup_and_the_restore() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn an_interrupted_wait_is_not_reported_as_done() {
     let site = with_one_survivor().await;
     let (send, signals) = unbounded_channel();
@@ -501,6 +512,7 @@ async fn an_interrupted_wait_is_not_reported_as_done() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn one_timeout_covers_the_recovery_and_the_restore() {
     let site = with_one_survivor().await;
     let whole = with_one_survivor()

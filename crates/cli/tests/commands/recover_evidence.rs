@@ -148,6 +148,7 @@ async fn a_restored_manager_keeps_only_the_addresses_of_its_new_host() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn lost_accepts_every_name_if_ssh_and_swarm_addresses_differ() {
     let mut site = three_managers().await;
     lose_majority(&site).await;

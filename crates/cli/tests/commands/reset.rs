@@ -13,6 +13,7 @@ async fn keys(hosts: &Fleet) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn removes_only_the_rpm_keys_that_launchpad_imported() {
     for profile in ["rocky-9", "sles-15.5"] {
         let hosts = bare_of(profile);

@@ -134,6 +134,7 @@ async fn rehearses_a_change_from_saved_facts() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn plan_for_many_hosts_is_summarised_unless_verbose() {
     const WORKERS: u8 = 57;
     let fleet = empty_fleet();

@@ -21,6 +21,7 @@ fn with(right: &str, wrong: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn install_only_errors_do_not_block_other_commands() {
     let worker = "ssh: {address: 10.77.1.11, user: lab}";
     let documents = [

@@ -53,6 +53,7 @@ async fn on_manager(hosts: &Fleet, script: &str) -> u8 {
 const ALL_ACTIVE: &str = "! docker node ls --format '{{.Availability}}' | grep -vx Active";
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn engines_are_upgraded_to_the_configured_channel() {
     for profile in ["ubuntu-22.04", "rocky-9", "sles-15.5"] {
         let (hosts, config) = cluster(profile).await;
@@ -86,6 +87,7 @@ async fn engines_are_upgraded_to_the_configured_channel() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn newer_engines_in_the_channel_are_reported_and_installed_on_request() {
     for profile in ["ubuntu-22.04", "rocky-9"] {
         let (hosts, config) = cluster_of(profile, "stable-25.0.8").await;
@@ -288,6 +290,7 @@ async fn pods_are_evicted_before_the_engine_upgrade() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn disruption_budget_blocks_the_upgrade_unless_forced() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let budget = Budget::new("web", Limit::MinAvailable(2));
@@ -307,6 +310,7 @@ async fn disruption_budget_blocks_the_upgrade_unless_forced() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn nodes_drained_by_a_killed_run_are_restored_first() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let budget = Budget::new("web", Limit::MinAvailable(2));

@@ -175,6 +175,7 @@ async fn unsupported_upgrade_is_refused_with_the_supported_path() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn failed_upgrade_reports_the_running_version() {
     let faults = |point: &str| {
         let fault = [("UCP_SIM_AT", point), ("UCP_SIM_FAIL", "no quorum of etcd")];
@@ -305,6 +306,7 @@ fn blocks(page: &str) -> Vec<(&str, &str)> {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn documented_steps_upgrade_from_3_7_to_3_9() {
     let page = include_str!("../../../../docs/upgrade.md");
     let (_, way) = page.split_once("## From MKE 3.7").unwrap();

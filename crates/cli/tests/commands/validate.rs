@@ -370,6 +370,7 @@ async fn messages_name_what_is_wrong() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn init_and_validate_have_the_same_limit() {
     let init = async |last| {
         let line = format!("init --user ops --key /k --hosts n[0001-{last}].example.com:2222");
@@ -385,6 +386,7 @@ async fn init_and_validate_have_the_same_limit() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn every_example_passes_a_rehearsal() {
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/examples");
     let files: Vec<_> = std::fs::read_dir(examples).unwrap().collect();

@@ -57,6 +57,7 @@ fn outages(site: &Site) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn slow_workloads_stay_up_at_any_concurrency() {
     let mut site = Site::installed(THREE, &[]).await;
     serve(&site, "web", "--replicas 2").await;

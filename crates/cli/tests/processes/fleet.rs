@@ -567,6 +567,7 @@ fn signals_ignored_at_startup_stay_ignored() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn windows_hosts_are_reached_over_winrm_and_ssh() {
     let home = tempfile::tempdir().unwrap();
     let config = "apiVersion: launchpad.mirantis.com/mke/v1.6

@@ -173,6 +173,7 @@ fn all_docker_hub_aliases_are_simulated() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rehearses_windows_workers() {
     let home = home("hostname");
     let text = CONFIG.replace("HOOK", "hostname").replace(
@@ -345,6 +346,7 @@ fn home_with_upgrade() -> TempDir {
 }
 
 #[test]
+#[ignore = "slow"]
 fn same_seed_upgrades_workers_in_the_same_order() {
     let home = home_with_upgrade();
     let upgrade = || {
@@ -361,6 +363,7 @@ fn same_seed_upgrades_workers_in_the_same_order() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn worker_drained_twice_is_counted_once() {
     let home = home_with_upgrade();
 
@@ -500,6 +503,7 @@ fn scenario_reboot_is_reported_as_a_disruption() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rehearses_a_change_from_the_previous_configuration() {
     let home = home("\"true\"");
     let path = |name: &str| home.path().join(name);
@@ -792,6 +796,7 @@ fn uses_a_built_in_example_without_a_configuration() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_documented_drill_works_on_the_built_in_example() {
     let home = tempfile::tempdir().unwrap();
 
@@ -953,6 +958,7 @@ fn save_facts(home: &TempDir, nodes: &[(u8, bool)]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn drills_start_from_saved_facts_and_keep_no_backup() {
     let home = home("\"true\"");
     let managers = "  - {role: manager, ssh: {address: 10.1.0.3, user: ops}}\n  - role: worker";
@@ -1070,6 +1076,7 @@ fn local_host_needs_no_name() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hosts_have_their_swarm_addresses() {
     let tutorial = include_str!("../../../../docs/tutorial.yaml");
     let public = tutorial.replace("{address: 10.0.0.", "{address: 203.0.113.");
@@ -1146,6 +1153,7 @@ fn rehearse_tutorial(command: &str) -> (TempDir, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn report_of_a_restore_shows_the_outage_and_the_restored_mke() {
     for (command, hosts, shown) in [("restore", 5, "5"), ("recover", 3, "3 of 5")] {
         let (home, out) = rehearse_tutorial(command);
@@ -1184,6 +1192,7 @@ fn report_of_a_restore_without_health_checks_shows_the_outage() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reports_of_recover_and_reset_do_not_imply_that_mke_is_up() {
     let recover = report_of(&rehearse_tutorial("recover").0, "recover");
     let reset = report_of(&rehearse_tutorial("reset").0, "reset");

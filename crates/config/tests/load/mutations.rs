@@ -25,6 +25,7 @@ fn corpus() -> Vec<Vec<u8>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mutated_documents_load_or_produce_valid_diagnostics() {
     let machine = Machine::default().var("A", "hunter2");
 

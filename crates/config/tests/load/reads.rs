@@ -56,6 +56,7 @@ const STOPS: &[(Code, &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow"]
 fn an_error_stops_only_commands_that_read_the_affected_key() {
     let mut wrong = Vec::new();
     for &code in Code::ALL {

@@ -10,6 +10,7 @@ use crate::documents::{cases, machine};
 use crate::property::check_invariants;
 
 #[test]
+#[ignore = "slow"]
 fn mutated_documents_are_rejected_or_migrate_without_changing_meaning() {
     let documents = cases().into_iter().map(|case| case.before.into_bytes());
     let machine = machine();

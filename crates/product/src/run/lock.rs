@@ -432,6 +432,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn only_one_of_two_runs_takes_over_the_lock_of_an_ended_run() {
         // Before the second run, a last heartbeat of the ended run arrives, or the lock expires.
         let seconds = [

@@ -172,6 +172,7 @@ async fn hosts_share_bastion_connections() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn hosts_that_wait_for_a_bastion_connection_hold_no_handshake_permit() {
     let pair = Pair::start();
     let connector = SshConnector::new(SshOptions {

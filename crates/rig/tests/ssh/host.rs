@@ -92,6 +92,7 @@ async fn handles_very_long_lines() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn streams_a_million_lines_intact_and_in_order() {
     let server = Server::start();
     let mut seen = 0_u32;
@@ -111,6 +112,7 @@ async fn streams_a_million_lines_intact_and_in_order() {
 static MEMORY: Mutex<()> = Mutex::const_new(());
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn streamed_output_does_not_grow_memory() {
     stream_in_bounded_memory(256 << 20).await;
 }

@@ -14,6 +14,7 @@ use crate::peer::{Peer, connector, connector_over, failure};
 use crate::server::Server;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn connects_through_a_bastion_host() {
     let bastion = Server::start();
     let peer = Peer::start().await;

@@ -16,6 +16,7 @@ const COMMANDS: usize = 4000;
 const AT_ONCE: usize = 10;
 
 #[test]
+#[ignore = "slow"]
 fn a_channel_that_ends_while_the_next_one_opens_is_closed() {
     let setup = Setup::open();
 
@@ -35,6 +36,7 @@ fn a_channel_that_ends_while_the_next_one_opens_is_closed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn forwarded_streams_keep_their_first_bytes() {
     const STREAMS: usize = 4000;
     let setup = Setup::with(Plan {

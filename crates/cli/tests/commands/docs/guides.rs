@@ -224,6 +224,7 @@ async fn several_releases_are_upgraded_in_one_command() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn cluster_is_restored_and_recovered() {
     const MANAGERS: [&str; 3] = ["m1", "m2", "m3"];
     let mut reader = Reader::of(Site::installed(&["m1", "m2", "m3", "w1"], &[]).await);

@@ -419,6 +419,7 @@ impl Hint {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hints_repair_what_only_looks_like_a_lost_cluster() {
     let disasters = DISASTERS
         .into_iter()

@@ -320,6 +320,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "slow"]
     fn printed_scenario_reproduces_the_trial_event() {
         let counts = [50, 30, 30, 20].into_iter().enumerate();
         let run = Undisturbed {

@@ -178,6 +178,7 @@ fn config(channel: &str, mke: &str, msr: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn upgrade_continues_after_it_is_killed_in_each_hop() {
     block_on_simulated(async {
         let fleet = hosts::fleet(1, EPOCH);

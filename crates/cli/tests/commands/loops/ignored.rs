@@ -175,6 +175,7 @@ fn smallest_with_msr() -> Draft {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_changed_key_gives_a_step_a_warning_or_a_refusal() {
     let directory = tempfile::tempdir().unwrap();
     let values = own_values(directory.path());

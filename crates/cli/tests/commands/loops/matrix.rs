@@ -54,6 +54,7 @@ const DOCUMENTED: &[(&str, &str)] = &[
 const MANUAL: &str = include_str!("../../../../../docs/recovery.md");
 
 #[test]
+#[ignore = "slow"]
 fn every_command_succeeds_or_refuses_in_every_state() {
     let selection = std::env::var("MATRIX").unwrap_or_default();
     let commands = commands();

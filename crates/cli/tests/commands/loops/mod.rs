@@ -38,7 +38,7 @@ mod windows;
 
 use std::ops::Range;
 
-/// Number of seeds that `cargo test` runs. `./dev check` continues from here.
+/// Number of seeds that `./dev test --slow` runs. `./dev check full` continues from here.
 const SEEDS: u64 = 10;
 
 fn seeds() -> Range<u64> {
@@ -50,31 +50,37 @@ fn seeds() -> Range<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn whatever_happens_the_same_command_converges() {
     run_trials(trial::run);
 }
 
 #[test]
+#[ignore = "slow"]
 fn whatever_changes_the_invariants_hold() {
     run_trials(changes::run);
 }
 
 #[test]
+#[ignore = "slow"]
 fn whatever_is_lost_the_hints_lead_home() {
     run_trials(disasters::run);
 }
 
 #[test]
+#[ignore = "slow"]
 fn whatever_interrupts_a_recovery_the_cluster_survives() {
     run_trials(recovery::run);
 }
 
 #[test]
+#[ignore = "slow"]
 fn whatever_interrupts_a_roll_no_command_runs_twice() {
     run_trials(roll::run);
 }
 
 #[test]
+#[ignore = "slow"]
 fn whatever_interrupts_a_multi_hop_upgrade_it_continues() {
     run_trials(hops::run);
 }

@@ -88,6 +88,7 @@ fn a_lost_connection_leaves_no_container_of_the_installer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_engine_that_stays_down_ends_the_wait_for_an_upgrade() {
     let event = Event::parse("do: kill-engine");
     let fault = FaultPlan::At(HostId(0), "follow", event);
@@ -160,6 +161,7 @@ fn reset_resumes_after_its_last_command_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reset_survives_a_disconnect_during_engine_removal() {
     for title in [
         "remove the packages of the engine",
@@ -170,6 +172,7 @@ fn reset_survives_a_disconnect_during_engine_removal() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reset_survives_an_engine_restart_while_a_node_leaves() {
     for (host, title) in [
         (3, "docker swarm leave"),
@@ -198,6 +201,7 @@ fn reset_survives_an_engine_restart_while_a_node_leaves() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn install_survives_a_dropped_connection() {
     let (ran, _) = block_on_simulated(reference(&["apply"], false));
     for (host, title) in [
@@ -306,6 +310,7 @@ fn lock_lost_in_a_reboot_is_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reattaching_to_a_killed_installer_does_not_block_the_next_install() {
     let has_stored_state = |world: &World| {
         let swarm = world.engines.swarms.first();
@@ -333,6 +338,7 @@ fn reset_removes_dependencies_after_an_interrupted_removal_of_packages() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recover_finishes_its_interrupted_restore() {
     let fault = FaultPlan::At(
         HostId(1),
@@ -349,6 +355,7 @@ fn recover_finishes_its_interrupted_restore() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recover_does_not_rely_on_the_health_check_alone() {
     let event = Event::parse("do: api-answers, path: /_ping, status: 200, for: 5m");
     let fault = FaultPlan::At(HostId(0), "docker swarm init", event);
@@ -362,6 +369,7 @@ fn recover_does_not_rely_on_the_health_check_alone() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_upgrade_that_was_killed_between_two_agents_succeeds_after_a_restore() {
     let has_second_agent =
         |world: &World| world.swarm(0).find_service("ucp-worker-agent-y").is_ok();
@@ -373,6 +381,7 @@ fn an_upgrade_that_was_killed_between_two_agents_succeeds_after_a_restore() {
 
 /// OpenRC does not start a killed engine again.
 #[test]
+#[ignore = "slow"]
 fn restore_starts_a_killed_engine() {
     let fault = FaultPlan::At(
         HostId(0),
@@ -404,6 +413,7 @@ fn restore_replaces_the_agents_of_windows_workers() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
     let event = Event::parse("do: fail-command, status: 1");
     let fault = FaultPlan::At(HostId(1), "docker swarm init", event);
@@ -417,6 +427,7 @@ fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
     let fault = FaultPlan::At(HostId(1), "remove a node from the swarm", Event::Abort(2));
 
@@ -429,6 +440,7 @@ fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repeated_restore_finishes_a_swarm_that_has_no_marker_yet() {
     let event = Event::parse("do: fail-command, status: 1");
     let fault = FaultPlan::At(HostId(1), "change nodes of the swarm", event);

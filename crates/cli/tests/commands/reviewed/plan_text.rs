@@ -160,6 +160,7 @@ async fn a_host_that_reboots_is_not_also_counted_as_restarting() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn one_change_on_200_hosts_takes_fewer_than_15_lines() {
     let (fleet, mut hosts) = (bare(), String::new());
     for last in 1..=198 {

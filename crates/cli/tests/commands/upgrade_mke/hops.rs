@@ -119,6 +119,7 @@ async fn plan_shows_every_hop_and_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn one_question_covers_all_hops_and_each_has_a_backup() {
     let fleet = installed().await;
     let given = Given {
@@ -143,6 +144,7 @@ async fn one_question_covers_all_hops_and_each_has_a_backup() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn hooks_and_other_changes_run_once() {
     let fleet = installed().await;
     let version = "docker version --format {{.Server.Version}} >>/tmp/hooks";
@@ -160,6 +162,7 @@ async fn hooks_and_other_changes_run_once() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn labels_are_planned_only_for_the_first_hop() {
     let fleet = installed().await;
     let config = newest().replace("role: worker,", "role: worker, labels: {zone: a},");
@@ -177,6 +180,7 @@ async fn labels_are_planned_only_for_the_first_hop() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn saved_plan_covers_all_hops() {
     let fleet = installed().await;
     let directory = tempfile::tempdir().unwrap();
@@ -284,6 +288,7 @@ async fn hop_with_an_unannounced_step_does_not_start() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn hop_does_not_start_on_an_unhealthy_cluster() {
     let fleet = installed().await;
     let break_api = async || {
@@ -309,6 +314,7 @@ async fn hop_does_not_start_on_an_unhealthy_cluster() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn stopped_engine_is_started_before_the_hops_are_planned() {
     let fleet = installed().await;
     let stop = "systemctl stop docker.socket docker";
@@ -322,6 +328,7 @@ async fn stopped_engine_is_started_before_the_hops_are_planned() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn rehearsal_of_all_hops_passes() {
     let home = tempfile::tempdir().unwrap();
     let before = home.path().join("before.yaml");

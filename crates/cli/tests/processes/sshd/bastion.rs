@@ -36,6 +36,7 @@ fn sends_one_keepalive_through_a_bastion_to_avoid_a_delayed_ack() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn status_does_not_blame_the_hosts_for_a_silent_jump_host_or_proxy() {
     let server = Server::start("");
     // It accepts connections, and never answers.

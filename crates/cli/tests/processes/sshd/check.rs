@@ -61,6 +61,7 @@ fn healthy_server_has_no_findings() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reports_a_refused_connection() {
     let mut server = Server::start("");
     server.stop();
@@ -133,6 +134,7 @@ fn reports_an_algorithm_mismatch() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reports_a_connection_reset_before_the_banner() {
     let mut server = Server::start("");
     server.stop();
@@ -148,6 +150,7 @@ fn reports_a_connection_reset_before_the_banner() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reports_a_non_ssh_server() {
     let mut server = Server::start("");
     server.stop();

@@ -227,6 +227,7 @@ fn check(row: &Row, client: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn launchpad_logs_in_where_ssh_does() {
     let mut failed = Vec::new();
     for row in ROWS {

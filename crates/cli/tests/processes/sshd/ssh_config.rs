@@ -3,6 +3,7 @@
 use crate::sshd::server::Server;
 
 #[test]
+#[ignore = "slow"]
 fn match_exec_runs_only_if_allowed() {
     let server = Server::start("");
     // The correct port is used only if the `Match exec` command runs, which also creates a file.

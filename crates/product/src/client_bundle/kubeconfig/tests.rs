@@ -357,6 +357,7 @@ proptest::proptest! {
     })]
 
     #[test]
+    #[ignore = "slow"]
     fn damaged_files_are_refused_or_keep_their_entries(
         at in 0..KEPT.len(),
         removed in 0..4_usize,

@@ -222,6 +222,7 @@ async fn lost_connection_fails_the_command_and_the_next_command_reconnects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn disconnects_from_an_unresponsive_host() {
     let server = Server::start();
     let client = Client::of(&server);

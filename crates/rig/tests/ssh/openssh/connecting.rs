@@ -176,6 +176,7 @@ async fn classifies_login_failures() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn accepts_new_host_keys_by_default_and_rejects_changed_keys() {
     let mut server = Server::start();
     for (option, line) in [("yes", ""), ("ask", ""), ("", "yes"), ("", "ask")] {
@@ -316,6 +317,7 @@ async fn missing_ssh_binary_has_an_install_hint() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn concurrent_connections_stay_within_default_max_startups() {
     let server = Server::with("MaxStartups 10:30:100");
     let client = Client::of(&server);

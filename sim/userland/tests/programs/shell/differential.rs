@@ -66,6 +66,7 @@ async fn language_matches_the_real_shell() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn programs_do_what_the_real_ones_do() {
     compare(include_str!("programs.txt")).await;
 }

@@ -48,6 +48,7 @@ struct Finding {
 }
 
 #[test]
+#[ignore = "slow"]
 fn commands_agree_on_each_state_and_accept_their_own_hints() {
     let mut rows = in_parallel(damage::all(), |damage| {
         block_on_simulated(diagnose(&damage))

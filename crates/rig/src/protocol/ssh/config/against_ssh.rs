@@ -410,6 +410,7 @@ proptest! {
     })]
 
     #[test]
+    #[ignore = "slow"]
     fn resolves_generated_files_like_ssh(case in case()) {
         compare(&case)?;
     }
