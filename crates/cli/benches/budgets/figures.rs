@@ -4,6 +4,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
+use crate::reference;
+
 /// A measured value and its budget.
 pub(crate) struct Figure {
     pub(crate) name: &'static str,
@@ -46,6 +48,10 @@ fn table(figures: &[Figure]) -> String {
             unit = one.unit
         )
         .unwrap();
+    }
+    if figures.iter().any(|one| one.unit == reference::UNIT) {
+        let milliseconds = reference::seconds() * 1e3;
+        writeln!(text, "\nOne `ref` took {milliseconds:.1} ms.").unwrap();
     }
     text
 }

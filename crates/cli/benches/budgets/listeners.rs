@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use crate::figures::{Figure, median, report};
 use crate::listening::Fleet;
+use crate::reference::{self, Reference};
 use crate::run::{self, Run};
 
 /// Number of hosts in the installed cluster.
@@ -21,6 +22,7 @@ const BASTION: &str = "bastion: {address: 10.77.0.5, user: ops}";
 
 /// Measures the time and memory needed to open the listeners of many hosts.
 fn opening(home: &Path, figures: &mut Vec<Figure>) {
+    let reference = Reference::start();
     let (mut seconds, mut megabytes) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         let fleet = Fleet::up(home, BARE_HOSTS, &[]);
@@ -29,9 +31,9 @@ fn opening(home: &Path, figures: &mut Vec<Figure>) {
     }
     figures.push(Figure {
         name: "open",
-        value: median(seconds),
-        unit: "s",
-        budget: 5.0,
+        value: median(seconds) / reference.finish(),
+        unit: reference::UNIT,
+        budget: 500.0,
         about: "time until 1000 hosts in one process listen",
     });
     figures.push(Figure {
@@ -51,6 +53,7 @@ fn again(home: &Path, figures: &mut Vec<Figure>) {
         HOSTS,
         &["--from", "installed", "--scenario", "links.yaml"],
     );
+    let reference = Reference::start();
     let mut fleet_cpu = Vec::new();
     let runs: Vec<Run> = (0..ROUNDS)
         .map(|_| {
@@ -60,6 +63,7 @@ fn again(home: &Path, figures: &mut Vec<Figure>) {
             run
         })
         .collect();
+    let reference = reference.finish();
     let of = |value: fn(&Run) -> f64| median(runs.iter().map(value).collect());
     println!(
         "apply with nothing to do on {HOSTS} hosts: the fleet used {:.2} s of processor time, and \
@@ -69,16 +73,16 @@ fn again(home: &Path, figures: &mut Vec<Figure>) {
     );
     figures.push(Figure {
         name: "sockets",
-        value: of(|run| run.seconds),
-        unit: "s",
-        budget: 15.0,
+        value: of(|run| run.seconds) / reference,
+        unit: reference::UNIT,
+        budget: 1500.0,
         about: "`apply` that changes nothing on 500 hosts, with 20 ms of latency each way",
     });
     figures.push(Figure {
         name: "sockets-cpu",
-        value: of(|run| run.cpu_seconds),
-        unit: "s",
-        budget: 2.0,
+        value: of(|run| run.cpu_seconds) / reference,
+        unit: reference::UNIT,
+        budget: 300.0,
         about: "processor time of that `apply`, without the hosts",
     });
     figures.push(Figure {

@@ -19,6 +19,7 @@ use product::run::{Clock, Hosts, Run, RunInputs};
 
 use crate::figures::{Figure, median, memory, report};
 use crate::peak::wait_with_peak_memory;
+use crate::reference;
 use crate::run::BINARY;
 
 const BARE: &str = include_str!("../../../product/tests/recorded/bare.txt");
@@ -35,10 +36,11 @@ struct Measurement {
     once: Box<dyn FnMut() -> f64>,
 }
 
+/// Returns the duration of `work` in seconds.
 fn timed(work: impl FnOnce()) -> f64 {
     let started = Instant::now();
     work();
-    started.elapsed().as_secs_f64() * 1e3
+    started.elapsed().as_secs_f64()
 }
 
 fn measurements() -> Vec<Measurement> {
@@ -57,33 +59,33 @@ fn measurements() -> Vec<Measurement> {
     vec![
         Measurement {
             name: "version",
-            about: "`launchpad version`, start to end",
-            unit: "ms",
-            budget: 10.0,
+            about: "`launchpad version`, start to end, compared with `ssh -V`",
+            unit: "×",
+            budget: 3.0,
             rounds: 40,
-            once: Box::new(|| timed(|| launch(&["version"]))),
+            once: Box::new(|| timed(|| launch(BINARY, "version")) / timed(|| launch("ssh", "-V"))),
         },
         Measurement {
             name: "load",
             about: "a configuration of 1000 hosts: read, substitute, decode, validate",
-            unit: "ms",
-            budget: 30.0,
+            unit: reference::UNIT,
+            budget: 3.0,
             rounds: 10,
             once: Box::new(move || timed(|| drop(load(&document)))),
         },
         Measurement {
             name: "old",
             about: "the same 1000 hosts in the format of 2020, including nine migrations",
-            unit: "ms",
-            budget: 60.0,
+            unit: reference::UNIT,
+            budget: 6.0,
             rounds: 10,
             once: Box::new(move || timed(|| drop(load(&old)))),
         },
         Measurement {
             name: "migrate",
             about: "`migrate` of that file",
-            unit: "ms",
-            budget: 200.0,
+            unit: reference::UNIT,
+            budget: 20.0,
             rounds: 10,
             once: Box::new(move || timed(|| drop(migrated(&again)))),
         },
@@ -91,8 +93,8 @@ fn measurements() -> Vec<Measurement> {
             name: "hostile",
             about: "the worst of: aliases of aliases, 100 000 levels, 1 MiB of one value, of empty lists, \
                     29 000 keys, half of them twice",
-            unit: "ms",
-            budget: 500.0,
+            unit: reference::UNIT,
+            budget: 50.0,
             rounds: 5,
             once: Box::new(move || {
                 let each = hostile.iter().map(|text| timed(|| drop(refused(text))));
@@ -124,8 +126,8 @@ fn measurements() -> Vec<Measurement> {
         Measurement {
             name: "facts",
             about: "parsing the facts of 1000 managers",
-            unit: "ms",
-            budget: 1000.0,
+            unit: reference::UNIT,
+            budget: 100.0,
             rounds: 5,
             once: Box::new(|| {
                 timed(|| {
@@ -138,16 +140,16 @@ fn measurements() -> Vec<Measurement> {
         Measurement {
             name: "plan",
             about: "the whole plan of an install on 1000 bare hosts",
-            unit: "ms",
-            budget: 500.0,
+            unit: reference::UNIT,
+            budget: 50.0,
             rounds: 5,
             once: Box::new(move || timed(|| plan(&run, &facts))),
         },
         Measurement {
             name: "redact",
             about: "100 000 lines, with three secrets in five spellings",
-            unit: "ms",
-            budget: 20.0,
+            unit: reference::UNIT,
+            budget: 3.0,
             rounds: 5,
             once: Box::new(move || {
                 timed(|| {
@@ -168,9 +170,10 @@ fn measurements() -> Vec<Measurement> {
     ]
 }
 
-fn launch(arguments: &[&str]) {
-    let status = Command::new(BINARY)
-        .args(arguments)
+fn launch(program: &str, argument: &str) {
+    let status = Command::new(program)
+        .arg(argument)
+        .stderr(Stdio::null())
         .stdout(Stdio::null())
         .status();
     assert!(status.unwrap().success());
@@ -343,9 +346,15 @@ pub(crate) fn benchmark() -> ExitCode {
     let mut samples: Vec<Vec<f64>> = measurements.iter().map(|_| Vec::new()).collect();
     let rounds = measurements.iter().map(|one| one.rounds).max().unwrap_or(0);
     for round in 0..rounds {
+        let reference = reference::seconds();
         for (one, samples) in measurements.iter_mut().zip(&mut samples) {
             if round < one.rounds {
-                samples.push((one.once)());
+                let scale = if one.unit == reference::UNIT {
+                    reference
+                } else {
+                    1.0
+                };
+                samples.push((one.once)() / scale);
             }
         }
     }

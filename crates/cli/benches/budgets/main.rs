@@ -1,6 +1,6 @@
 //! Measures launchpad, and compares the results with budgets: `./dev bench [--write] [SUITE…]`.
 //!
-//! All suites share one binary, because each link of a release build takes minutes.
+//! All suites share one binary, so that the optimised build links only once.
 
 #![allow(
     clippy::unwrap_used,
@@ -18,6 +18,7 @@ mod local;
 mod peak;
 #[path = "../../../rig/tests/ssh/port.rs"]
 mod port;
+mod reference;
 mod run;
 mod simulated;
 mod ssh;

@@ -17,6 +17,7 @@ use fleet::engine::swarm::service::Spec;
 use phase::{Envelope, Event, Sink};
 
 use crate::figures::{Figure, median, memory, report};
+use crate::reference::{self, Reference};
 use crate::run;
 
 /// Number of hosts in a large cluster.
@@ -40,16 +41,18 @@ pub(crate) fn thousand_hosts() -> ExitCode {
         budget: 300.0,
         about: "memory of an idle host",
     });
+    let reference = Reference::start();
     figures.push(Figure {
         name: "script",
-        value: script(),
-        unit: "ms",
-        budget: 1.0,
+        value: script() / 1e3 / reference.finish(),
+        unit: reference::UNIT,
+        budget: 0.1,
         about: "a shell script of 100 lines on a host",
     });
     let runtime = rehearsal::runtime().unwrap();
     // These hosts were created before the runtime's clock existed, so recreate them in the runtime.
     drop(fleet);
+    let reference = Reference::start();
     let (fresh, again, grown) = runtime.block_on(async {
         let fleet = hosts();
         let whole = config(HOSTS, CHANNEL);
@@ -60,6 +63,7 @@ pub(crate) fn thousand_hosts() -> ExitCode {
         }
         (fresh, again, grown(&fleet, HOSTS).await)
     });
+    let reference = reference.finish();
     let join = rehearsal::runtime().unwrap().block_on(join());
     let (adopted, checked) = rehearsal::runtime().unwrap().block_on(first_contact());
     let again_took = median(again.iter().map(|one| one.real.as_secs_f64()).collect());
@@ -73,9 +77,9 @@ pub(crate) fn thousand_hosts() -> ExitCode {
     };
     figures.push(figure(
         "fresh",
-        fresh.real.as_secs_f64(),
-        "s",
-        60.0,
+        fresh.real.as_secs_f64() / reference,
+        reference::UNIT,
+        6000.0,
         "apply on 1000 bare hosts",
     ));
     figures.push(figure(
@@ -87,9 +91,8 @@ pub(crate) fn thousand_hosts() -> ExitCode {
     ));
     figures.push(figure(
         "no-op",
-        again_took,
-        "s",
-        5.0,
+        again_took / reference,
+        reference::UNIT, 500.0,
         "`apply` that changes nothing; median of five runs",
     ));
     figures.push(figure(

@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 
 use crate::figures::{Figure, median, report};
 use crate::port::{ReservedPort, wait_for_sshd};
+use crate::reference::{self, Reference};
 use crate::run::{self, Run};
 
 const SSHD: &str = "/usr/sbin/sshd";
@@ -199,6 +200,7 @@ async fn bare(port: u16, key: &Path, user: &str) {
     }
 }
 
+/// Returns the seconds that it takes to copy a file, and to compute the checksums of both copies.
 fn scp(bench: &Bench, source: &Path, target: &Path) -> f64 {
     let started = Instant::now();
     let copied = Command::new("scp")
@@ -213,6 +215,8 @@ fn scp(bench: &Bench, source: &Path, target: &Path) -> f64 {
         .arg(format!("direct0:{}", target.display()))
         .status();
     assert!(copied.unwrap().success());
+    let summed = Command::new("sha256sum").args([source, target]).output();
+    assert!(summed.unwrap().status.success());
     started.elapsed().as_secs_f64()
 }
 
@@ -227,6 +231,7 @@ fn commands(bench: &Bench, figures: &mut Vec<Figure>) {
         .enable_all()
         .build()
         .unwrap();
+    let reference = Reference::start();
     let (key, user) = (bench.path("key"), user());
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
@@ -248,9 +253,9 @@ fn commands(bench: &Bench, figures: &mut Vec<Figure>) {
     });
     figures.push(Figure {
         name: "exec-cpu",
-        value: of(|run| run.cpu_seconds),
-        unit: "s",
-        budget: 1.0,
+        value: of(|run| run.cpu_seconds) / reference.finish(),
+        unit: reference::UNIT,
+        budget: 150.0,
         about: "processor time of that command",
     });
     figures.push(Figure {
@@ -275,13 +280,13 @@ fn files(bench: &Bench, figures: &mut Vec<Figure>) {
         fs::remove_file(&target).unwrap();
     }
     let (ours, theirs) = (median(ours), median(theirs));
-    println!("upload of 1 GiB: {ours:.2} s, scp {theirs:.2} s");
+    println!("upload of 1 GiB: {ours:.2} s, scp with checksums {theirs:.2} s");
     figures.push(Figure {
         name: "upload",
         value: ours / theirs,
         unit: "×",
         budget: 1.1,
-        about: "`upload` of 1 GiB with checksums on both sides, compared with `scp` without checksums",
+        about: "`upload` of 1 GiB with checksums on both sides, compared with `scp` and `sha256sum` of both files",
     });
 }
 
