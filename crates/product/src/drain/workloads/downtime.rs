@@ -9,8 +9,8 @@ use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, Polled, Pollin
 
 use super::census::{Census, Kind, Place};
 use super::containers::{self, Record};
-use super::ledger::{Claim, Obstacle};
 use super::observer::Sources;
+use super::tracker::{NodeDown, Obstacle};
 use super::{
     DIAGNOSE, Interruption, READ_TIMEOUT, Workloads, lock, pods, postcondition, warn_unknown,
 };
@@ -36,7 +36,7 @@ struct Downtime {
 
 /// The obstacles that hold a node back.
 #[derive(Clone, Copy)]
-enum Respect {
+enum WaitFor {
     All,
     OtherNodes,
     Nothing,
@@ -53,10 +53,10 @@ pub(crate) async fn admit(
     };
     Record::forget(&cx.run, downtime.host);
     downtime.sources = downtime.connect(cx, hosts).await?;
-    let has_overdue = !downtime.workloads.ledger().overdue.is_empty();
+    let has_failed = !downtime.workloads.tracker().failed.is_empty();
     match downtime.interruption {
         // The plan has no outages for a command, and a removal cannot avoid any.
-        Interruption::Command if !has_overdue => downtime.record(cx, hosts).await,
+        Interruption::Command if !has_failed => downtime.record(cx, hosts).await,
         Interruption::Removal => downtime.record(cx, hosts).await,
         _ if !cx.run.protects_workloads() => downtime.record(cx, hosts).await,
         _ => downtime.wait_for_turn(cx, hosts).await?,
@@ -94,7 +94,7 @@ impl Admission<MkeDomain> for Downtime {
 
 impl Drop for Downtime {
     fn drop(&mut self) {
-        self.workloads.ledger().claims.remove(self.node_id());
+        self.workloads.tracker().nodes_down.remove(self.node_id());
     }
 }
 
@@ -163,7 +163,7 @@ impl Downtime {
         if self.read(cx, "services", list_services).await.is_none() {
             sources.swarm = None;
         }
-        if self.workloads.ledger().knows_pods {
+        if self.workloads.tracker().knows_pods {
             let manager = responding_manager(hosts).unwrap_or(node.leader);
             let list_pods = || async {
                 let kubernetes = Kubernetes::connect(cx, manager, hosts).await;
@@ -198,8 +198,10 @@ impl Downtime {
     }
 
     async fn record(&self, cx: &Context<MkeDomain>, hosts: &Hosts) {
-        self.read(cx, "workloads", || self.claim(cx, hosts, Respect::Nothing))
-            .await;
+        self.read(cx, "workloads", || {
+            self.try_admit(cx, hosts, WaitFor::Nothing)
+        })
+        .await;
     }
 
     async fn record_containers(&self, cx: &Context<MkeDomain>) {
@@ -213,7 +215,7 @@ impl Downtime {
     }
 
     async fn wait_for_turn(&self, cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
-        let (last, mut respect) = (Mutex::new(None), Respect::All);
+        let (last, mut wait_for) = (Mutex::new(None), WaitFor::All);
         let (polling, policy) = (
             Polling::until(cx.run.drain_timeout()),
             cx.run.drain_policy(),
@@ -221,7 +223,7 @@ impl Downtime {
         loop {
             let what = "workloads to be ready on other nodes";
             let admitted = cx.wait_until(self.host, what, polling, || async {
-                let obstacle = self.claim(cx, hosts, respect).await;
+                let obstacle = self.try_admit(cx, hosts, wait_for).await;
                 *lock(&last) = obstacle.clone().ok().flatten();
                 match obstacle {
                     Ok(None) => Ok(Polled::Done(())),
@@ -242,9 +244,9 @@ impl Downtime {
                 // The steps of the other nodes have their own timeouts.
                 Some(Obstacle::Queued(_)) => continue,
                 Some(Obstacle::Starting(id, _)) => {
-                    self.workloads.ledger().announced.insert(id.clone());
+                    self.workloads.tracker().announced.insert(id.clone());
                 }
-                _ if policy == DrainPolicy::Force => respect = Respect::OtherNodes,
+                _ if policy == DrainPolicy::Force => wait_for = WaitFor::OtherNodes,
                 _ => return Err(self.refusal(&failure, policy)),
             }
             cx.warn(Some(self.host), format!("{failure}; continuing"), None);
@@ -271,11 +273,11 @@ impl Downtime {
     }
 
     /// Records the node as down, with its workloads, or returns the obstacle.
-    async fn claim(
+    async fn try_admit(
         &self,
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
-        respect: Respect,
+        wait_for: WaitFor,
     ) -> Result<Option<Obstacle>, Failure> {
         let Some(node) = &self.node else {
             return Ok(None);
@@ -285,7 +287,7 @@ impl Downtime {
         let matters = |is_system: bool| !is_system || self.interruption.evicts_pods();
         own.retain(|_, one| matters(one.is_system));
         for (id, workload) in &mut own {
-            if let Some(before) = self.workloads.ledger().debts.get(id) {
+            if let Some(before) = self.workloads.tracker().awaited.get(id) {
                 workload.desired = before.desired;
             }
         }
@@ -300,7 +302,7 @@ impl Downtime {
             census().partition(|(_, one)| one.kind == Kind::Job);
         stopped.extend(own.iter().filter(|(_, one)| one.is_per_node()));
         stopped.retain(|(_, one)| one.ready_on(&place) > 0);
-        let claim = Claim {
+        let down = NodeDown {
             name: cx.run.name(self.host).to_owned(),
             place,
             interruption: self.interruption,
@@ -310,24 +312,24 @@ impl Downtime {
                 .collect(),
             is_back: false,
         };
-        let mut ledger = self.workloads.ledger();
-        let obstacle = ledger.obstacle(&claim, census(), &hosts.cluster.nodes);
+        let mut tracker = self.workloads.tracker();
+        let obstacle = tracker.obstacle(&down, census(), &hosts.cluster.nodes);
         let obstacle = obstacle.or_else(|| {
             self.sources
                 .swarm
-                .and(survey.services.obstacle(&claim.place))
+                .and(survey.services.obstacle(&down.place))
         });
         let obstacle = obstacle.filter(|one| {
             matches!(
-                (respect, one),
-                (Respect::All, _) | (Respect::OtherNodes, Obstacle::Queued(_))
+                (wait_for, one),
+                (WaitFor::All, _) | (WaitFor::OtherNodes, Obstacle::Queued(_))
             )
         });
         if obstacle.is_none() {
-            ledger
+            tracker
                 .jobs
                 .extend(jobs.into_iter().map(|(_, job)| job.name.clone()));
-            ledger.admit(claim);
+            tracker.admit(down);
         }
         Ok(obstacle)
     }

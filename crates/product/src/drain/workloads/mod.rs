@@ -8,7 +8,7 @@
 //! | `census` | the replicas of workloads, in the same form for both orchestrators |
 //! | `services`, `rules`, `pods`, [`containers`] | read them, and where a service may run |
 //! | `observer` | shares one census between all waiting hosts |
-//! | `ledger` | what the hosts that are down have stopped, and whether another may go down |
+//! | `tracker` | what the hosts that are down have stopped, and whether another may go down |
 //! | [`forecast`] | the outages and risks in the plan |
 //! | [`downtime`] | accompanies the steps of one host |
 //! | [`postcondition`], `shortfall` | wait for the workloads, and report those that stay down |
@@ -17,13 +17,13 @@ mod census;
 pub(crate) mod containers;
 pub(crate) mod downtime;
 pub(crate) mod forecast;
-mod ledger;
 mod observer;
 mod pods;
 pub(crate) mod postcondition;
 mod rules;
 pub(crate) mod services;
 mod shortfall;
+mod tracker;
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -33,8 +33,8 @@ use config::Suggest;
 use phase::{Context, Effect, Failure, HostId};
 
 use self::census::Census;
-use self::ledger::Ledger;
 use self::observer::Observer;
+use self::tracker::Tracker;
 use crate::check_id::CheckId;
 use crate::drain::Node;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
@@ -51,13 +51,13 @@ const DIAGNOSE: &str = "see `docker service ps --no-trunc NAME` or `kubectl get 
 
 #[derive(Default)]
 struct Workloads {
-    ledger: Mutex<Ledger>,
+    tracker: Mutex<Tracker>,
     observer: Observer,
 }
 
 impl Workloads {
-    fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        lock(&self.ledger)
+    fn tracker(&self) -> MutexGuard<'_, Tracker> {
+        lock(&self.tracker)
     }
 }
 
@@ -98,7 +98,12 @@ pub(super) struct Pace(Census);
 
 impl Pace {
     pub(super) fn of(cx: &Context<MkeDomain>, node: &Node) -> Self {
-        Self(cx.run.cache::<Workloads>().ledger().gathered_on(&node.id))
+        Self(
+            cx.run
+                .cache::<Workloads>()
+                .tracker()
+                .concentrated_on(&node.id),
+        )
     }
 
     pub(super) fn applies_to(&self, controller: &str) -> bool {
@@ -120,7 +125,7 @@ impl Pace {
 pub(super) fn has_job(cx: &Context<MkeDomain>, tasks: &[String]) -> bool {
     let workloads = cx.run.cache::<Workloads>();
     let mut services = tasks.iter().filter_map(|task| task.rsplit_once('.'));
-    services.any(|(name, _)| workloads.ledger().jobs.contains(name))
+    services.any(|(name, _)| workloads.tracker().jobs.contains(name))
 }
 
 /// Warns that the run continues without knowing some workloads. `what` is their plural noun.

@@ -27,12 +27,12 @@ const SETTLE_TIME: Duration = Duration::from_secs(5);
 struct Deferred(Mutex<Option<Failure>>);
 
 /// What one host waits for.
-struct Awaited<'a> {
+struct Wait<'a> {
     cx: &'a Context<MkeDomain>,
     workloads: &'a Workloads,
     host: HostId,
     place: Place,
-    owed: Census,
+    awaited: Census,
     record: Record,
     kubernetes: Option<&'a Kubernetes>,
 }
@@ -52,33 +52,33 @@ pub(super) async fn enforce(
     sources: &Sources,
 ) -> Result<(), Failure> {
     let workloads = &*cx.run.cache::<Workloads>();
-    let owed = workloads.ledger().owed_by(node);
+    let awaited = workloads.tracker().awaited_by(node);
     let place = workloads
-        .ledger()
-        .claims
+        .tracker()
+        .nodes_down
         .get(node)
-        .map(|claim| claim.place.clone());
-    let awaited = Awaited {
+        .map(|down| down.place.clone());
+    let awaited = Wait {
         cx,
         workloads,
         host,
         place: place.unwrap_or_default(),
-        owed,
+        awaited,
         record: Record::of(&cx.run, host),
         kubernetes: sources.kubernetes.as_deref(),
     };
     let mut result = Ok(());
-    if !awaited.owed.is_empty() || awaited.record.covers_any() {
+    if !awaited.awaited.is_empty() || awaited.record.covers_any() {
         let watch = workloads
             .observer
-            .watch(&sources.of(&awaited.owed), &awaited.owed);
+            .watch(&sources.of(&awaited.awaited), &awaited.awaited);
         result = awaited.wait(&watch).await;
     }
-    workloads.ledger().settle(node);
+    workloads.tracker().end_wait(node);
     result
 }
 
-impl Awaited<'_> {
+impl Wait<'_> {
     async fn wait(&self, watch: &Watch<'_>) -> Result<(), Failure> {
         let (cx, timeout) = (self.cx, self.cx.run.drain_timeout());
         let last = Mutex::new((Progress::Waiting, Instant::now(), Vec::new()));
@@ -126,9 +126,9 @@ impl Awaited<'_> {
             }
             // No other node goes down, and the end of the run reports what is missing.
             Ok(false) => {
-                self.owed
+                self.awaited
                     .keys()
-                    .for_each(|id| self.workloads.ledger().write_off(id));
+                    .for_each(|id| self.workloads.tracker().stop_awaiting(id));
                 Ok(())
             }
             Err(failure) if late.is_empty() => self.give_up(
@@ -154,25 +154,29 @@ impl Awaited<'_> {
         let refusal = containers::start(cx, self.host, &down).await.err();
         let daemons = self.daemons().await?;
         let survey = watch.next(cx).await?;
-        let mut ledger = self.workloads.ledger();
-        let owed = self.owed.keys().filter(|id| ledger.debts.contains_key(*id));
+        let mut tracker = self.workloads.tracker();
+        let awaited = self
+            .awaited
+            .keys()
+            .filter(|id| tracker.awaited.contains_key(*id));
         // A workload that is not listed was removed.
-        let owed =
-            Vec::from_iter(owed.filter_map(|id| Some((id, survey.get(id).or(daemons.get(id))?))));
+        let awaited = Vec::from_iter(
+            awaited.filter_map(|id| Some((id, survey.get(id).or(daemons.get(id))?))),
+        );
         let is_stale = |one: &Workload| one.replicas_on(place).iter().any(|id| ended.contains(id));
-        if let Some((_, stale)) = owed.iter().find(|(_, one)| is_stale(one)) {
+        if let Some((_, stale)) = awaited.iter().find(|(_, one)| is_stale(one)) {
             return Err(Failure::new(format!(
                 "the node has not reported that it has stopped {stale}"
             )));
         }
-        ledger.mark_back(&place.swarm_id);
+        tracker.mark_back(&place.swarm_id);
         let of_workload = |(id, now): (&String, &Workload)| match now.is_per_node() {
-            true => Shortfall::of_node(&ledger, id, now, place, &survey.services),
-            false => Shortfall::of_total(&ledger, id, now, ledger.due(id, now)),
+            true => Shortfall::of_node(&tracker, id, now, place, &survey.services),
+            false => Shortfall::of_total(&tracker, id, now, tracker.required(id, now)),
         };
         let of_container =
             |one: &Container| Shortfall::of_container(&cx.run, self.host, one, refusal.as_ref());
-        Ok(owed
+        Ok(awaited
             .into_iter()
             .filter_map(of_workload)
             .chain(down.iter().map(of_container))
@@ -181,7 +185,7 @@ impl Awaited<'_> {
 
     /// Returns the workloads on the node, if it had the pod of a DaemonSet.
     async fn daemons(&self) -> Result<Census, Failure> {
-        let is_needed = self.owed.values().any(|one| one.kind == Kind::DaemonSet);
+        let is_needed = self.awaited.values().any(|one| one.kind == Kind::DaemonSet);
         match (self.kubernetes, &self.place.kubernetes_name) {
             (Some(kubernetes), Some(name)) if is_needed => pods::on_node(kubernetes, name).await,
             _ => Ok(Census::new()),
@@ -191,7 +195,7 @@ impl Awaited<'_> {
     /// Stops the run for workloads that are `late`, unless it may continue without them. `late` is
     /// empty if their state is unknown.
     fn give_up(&self, failure: Failure, late: &[Shortfall]) -> Result<(), Failure> {
-        let (cx, mut ledger) = (self.cx, self.workloads.ledger());
+        let (cx, mut tracker) = (self.cx, self.workloads.tracker());
         let is_excused = !late.is_empty() && late.iter().all(|one| one.is_as_planned);
         let is_skipped = cx
             .run
@@ -206,23 +210,23 @@ impl Awaited<'_> {
             DrainPolicy::Stop => {
                 let is_named =
                     |id: &&String| late.is_empty() || late.iter().any(|one| one.id == **id);
-                self.owed
+                self.awaited
                     .keys()
                     .filter(|id| !is_named(id))
-                    .for_each(|id| ledger.write_off(id));
+                    .for_each(|id| tracker.stop_awaiting(id));
                 return cx.enforce(self.host, failure.stopping_run());
             }
             DrainPolicy::Skip => {
                 let is_surveyed = |one: &Shortfall| {
-                    self.owed
+                    self.awaited
                         .get(&one.id)
-                        .is_some_and(|owed| owed.kind != Kind::DaemonSet)
+                        .is_some_and(|awaited| awaited.kind != Kind::DaemonSet)
                 };
                 if late.is_empty() || !late.iter().all(is_surveyed) {
                     *lock(&cx.run.cache::<Deferred>().0) =
                         Some(failure.clone().on_host(cx.run.name(self.host)));
                 }
-                ledger.overdue.extend(
+                tracker.failed.extend(
                     late.iter()
                         .filter(|one| !one.is_as_planned)
                         .map(|one| one.id.clone()),
@@ -230,7 +234,7 @@ impl Awaited<'_> {
                 "nodes with their remaining replicas are not changed"
             }
         };
-        late.iter().for_each(|one| ledger.write_off(&one.id));
+        late.iter().for_each(|one| tracker.stop_awaiting(&one.id));
         let message = format!("{failure}; {consequence}");
         cx.warn_of(
             CheckId::WorkloadDown.as_str(),
@@ -249,9 +253,9 @@ impl Awaited<'_> {
 /// Fails if neither the plan nor an override excuses one of them.
 pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
     let workloads = cx.run.cache::<Workloads>();
-    let before = workloads.ledger().written_off.clone();
+    let before = workloads.tracker().reported_at_end.clone();
     let found = tokio::time::timeout(READ_TIMEOUT, still_down(cx, hosts, &before)).await;
-    let ledger = workloads.ledger();
+    let tracker = workloads.tracker();
     let (failure, ids) = match found.unwrap_or_else(|elapsed| Err(Failure::of(&elapsed))) {
         Ok(down) => (
             shortfall::failure("still down after the run", &down),
@@ -265,11 +269,11 @@ pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(
             )
         }
     };
-    if ids.iter().any(|id| ledger.overdue.contains(id)) {
+    if ids.iter().any(|id| tracker.failed.contains(id)) {
         return Err(failure);
     }
     if !ids.is_empty() {
-        let check = match ids.iter().all(|id| ledger.ceilings.contains_key(id)) {
+        let check = match ids.iter().all(|id| tracker.limits.contains_key(id)) {
             true => CheckId::WillNotReturn,
             false => CheckId::WorkloadDown,
         };
@@ -303,10 +307,10 @@ async fn still_down(
     let workloads = cx.run.cache::<Workloads>();
     let watch = workloads.observer.watch(&sources.of(before), before);
     let survey = watch.next(cx).await?;
-    let ledger = workloads.ledger();
+    let tracker = workloads.tracker();
     let shortfall = |(id, before): (&String, _)| {
         let now = survey.get(id)?;
-        Shortfall::of_total(&ledger, id, now, now.recovered_at(before))
+        Shortfall::of_total(&tracker, id, now, now.recovered_at(before))
     };
     Ok(before.iter().filter_map(shortfall).collect())
 }

@@ -7,8 +7,8 @@ use phase::{Context, Failure, HostId};
 use rig::{Command, Effect, Host};
 
 use super::census::{Census, Kind, Place, Workload};
-use super::ledger::Obstacle;
 use super::rules::{Nodes, Rules};
+use super::tracker::Obstacle;
 use crate::facts::Availability;
 use crate::run::MkeDomain;
 use crate::run::failure::explain;

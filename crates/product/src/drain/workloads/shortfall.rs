@@ -7,9 +7,9 @@ use phase::{Failure, HostId};
 
 use super::census::{Kind, Place, Workload};
 use super::containers::Container;
-use super::ledger::Ledger;
 use super::rules::Rules;
 use super::services::Services;
+use super::tracker::Tracker;
 use super::{DIAGNOSE, list};
 use crate::check_id::CheckId;
 use crate::run::Run;
@@ -36,20 +36,20 @@ enum Cure {
 impl Shortfall {
     /// Compares a workload with the number of ready replicas that it should have.
     pub(super) fn of_total(
-        ledger: &Ledger,
+        tracker: &Tracker,
         id: &str,
         now: &Workload,
         wanted: usize,
     ) -> Option<Self> {
         let is_final = now.is_service()
             && now.scheduled.len() < wanted
-            && (now.kind != Kind::Global || may_give_up(ledger, id));
-        Some(Self::new(ledger, id, now, now.shortage(wanted)?, is_final))
+            && (now.kind != Kind::Global || may_give_up(tracker, id));
+        Some(Self::new(tracker, id, now, now.shortage(wanted)?, is_final))
     }
 
     /// Checks that a global service or a DaemonSet has its replica on a node, if it still wants one.
     pub(super) fn of_node(
-        ledger: &Ledger,
+        tracker: &Tracker,
         id: &str,
         now: &Workload,
         place: &Place,
@@ -60,11 +60,11 @@ impl Shortfall {
             now.is_service() && !now.scheduled.contains(node) && !services.unready.contains(node);
         let is_unwanted = lacks_task
             && (services.inactive.contains(node)
-                || !may_give_up(ledger, id)
-                || ledger.ceilings.get(id) == Some(&0));
+                || !may_give_up(tracker, id)
+                || tracker.limits.get(id) == Some(&0));
         let text = format!("{now} has no ready replica on this node");
         (now.ready_on(place) == 0 && !is_unwanted)
-            .then(|| Self::new(ledger, id, now, text, lacks_task))
+            .then(|| Self::new(tracker, id, now, text, lacks_task))
     }
 
     /// `refusal` is the result of an attempt to start it.
@@ -97,8 +97,8 @@ impl Shortfall {
         }
     }
 
-    fn new(ledger: &Ledger, id: &str, now: &Workload, text: String, is_final: bool) -> Self {
-        let (rules, name) = (ledger.rules.get(id), rig::shell::show([now.name.as_str()]));
+    fn new(tracker: &Tracker, id: &str, now: &Workload, text: String, is_final: bool) -> Self {
+        let (rules, name) = (tracker.rules.get(id), rig::shell::show([now.name.as_str()]));
         let (cause, cure) = if rules.is_some_and(Rules::has_paused_update) {
             let cause = "new tasks get the specification of its failed update".to_owned();
             (
@@ -115,8 +115,8 @@ impl Shortfall {
                 Some(cause),
                 Cure::Command(format!("`docker service update --force {name}`")),
             )
-        } else if ledger
-            .ceilings
+        } else if tracker
+            .limits
             .get(id)
             .is_some_and(|most| now.total() >= *most)
         {
@@ -135,7 +135,7 @@ impl Shortfall {
             cure,
             is_final,
             is_as_planned: !is_final
-                && ledger
+                && tracker
                     .incomplete
                     .get(id)
                     .is_some_and(|ready| now.total() >= *ready),
@@ -144,8 +144,8 @@ impl Shortfall {
 }
 
 /// Returns whether the restart policy of a service can explain a missing task.
-fn may_give_up(ledger: &Ledger, id: &str) -> bool {
-    ledger
+fn may_give_up(tracker: &Tracker, id: &str) -> bool {
+    tracker
         .rules
         .get(id)
         .is_none_or(|rules| rules.restart_limits().is_some())

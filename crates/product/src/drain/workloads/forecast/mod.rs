@@ -24,14 +24,14 @@ pub(super) const MAKE_ROOM: &str = "add a node, or relax their constraints";
 /// The nodes that a plan takes down, once for each phase.
 type Interruptions = Vec<(Node, Interruption)>;
 
-/// The findings for the plan, and the fields of the same names for the ledger.
+/// The findings for the plan, and the fields of the same names for the tracker.
 #[derive(Default)]
 struct Forecast {
     /// The names of the workloads for each cause, each with an optional detail.
     causes: BTreeMap<Cause, BTreeMap<String, Option<String>>>,
     announced: BTreeSet<String>,
     incomplete: BTreeMap<String, usize>,
-    ceilings: BTreeMap<String, usize>,
+    limits: BTreeMap<String, usize>,
 }
 
 /// Adds the risks to `plan`, with their notices and warnings. `kubernetes` is the client of its drains.
@@ -62,16 +62,16 @@ pub(crate) async fn announce(
     match super::services::read(cx, leader, Detail::Rules).await {
         Ok(found) => {
             services::add(&mut forecast, &found, hosts, plan, &nodes);
-            workloads.ledger().rules = found.rules;
+            workloads.tracker().rules = found.rules;
         }
         Err(failure) => warn_unknown(cx, None, "services", &failure),
     }
     let knows_pods = add_pods(cx, hosts, kubernetes, &nodes, &mut forecast).await;
     let knows_pods = knows_pods.inspect_err(|failure| warn_unknown(cx, None, "pods", failure));
-    let mut ledger = workloads.ledger();
-    ledger.knows_pods = knows_pods.unwrap_or(false);
-    (ledger.announced, ledger.incomplete, ledger.ceilings) =
-        (forecast.announced, forecast.incomplete, forecast.ceilings);
+    let mut tracker = workloads.tracker();
+    tracker.knows_pods = knows_pods.unwrap_or(false);
+    (tracker.announced, tracker.incomplete, tracker.limits) =
+        (forecast.announced, forecast.incomplete, forecast.limits);
     let present = |(cause, names)| present(cx, plan, first, cause, names);
     Vec::from_iter(forecast.causes.into_iter().map(present))
         .into_iter()
@@ -187,10 +187,10 @@ impl Forecast {
         }
     }
 
-    /// Records that at most `ceiling` replicas of a workload will return.
-    fn limit(&mut self, id: &str, name: &str, cause: Cause, ceiling: usize) {
+    /// Records that at most `limit` replicas of a workload will return.
+    fn limit(&mut self, id: &str, name: &str, cause: Cause, limit: usize) {
         self.add(cause, name, None);
-        self.ceilings.insert(id.to_owned(), ceiling);
+        self.limits.insert(id.to_owned(), limit);
         self.announced.insert(id.to_owned());
     }
 

@@ -7,29 +7,29 @@ use super::census::{Census, Kind, Place, Workload};
 use super::rules::{Nodes, Rules};
 
 #[derive(Default)]
-pub(super) struct Ledger {
+pub(super) struct Tracker {
     /// The workloads that may lose their last replica for a time, because the plan has said so.
     pub(super) announced: BTreeSet<String>,
     /// The number of ready replicas of each workload that lacked some in the plan.
     pub(super) incomplete: BTreeMap<String, usize>,
     /// The number of replicas that can return, if the plan has said that the others will not.
-    pub(super) ceilings: BTreeMap<String, usize>,
+    pub(super) limits: BTreeMap<String, usize>,
     pub(super) rules: BTreeMap<String, Rules>,
     /// Whether the plan could read the pods. If not, it has warned of that.
     pub(super) knows_pods: bool,
     /// The names of the jobs of the swarm.
     pub(super) jobs: BTreeSet<String>,
     /// The nodes between their admission and the end of their last step, by their ids.
-    pub(super) claims: BTreeMap<String, Claim>,
+    pub(super) nodes_down: BTreeMap<String, NodeDown>,
     /// The workloads that have not been seen to recover, as they were before they first lost a replica.
-    pub(super) debts: Census,
+    pub(super) awaited: Census,
     /// The workloads that the run has stopped and does not wait for, in the same form.
-    pub(super) written_off: Census,
+    pub(super) reported_at_end: Census,
     /// Those of them that are down without an override. They keep their other nodes up.
-    pub(super) overdue: BTreeSet<String>,
+    pub(super) failed: BTreeSet<String>,
 }
 
-pub(super) struct Claim {
+pub(super) struct NodeDown {
     pub(super) name: String,
     pub(super) place: Place,
     pub(super) interruption: Interruption,
@@ -52,66 +52,65 @@ pub(super) enum Obstacle {
     Final(String),
 }
 
-impl Claim {
+impl NodeDown {
     /// Returns the workloads with several replicas, of which the node held all ready ones.
-    fn gathered(&self) -> impl Iterator<Item = (&String, &Workload)> {
+    fn concentrated(&self) -> impl Iterator<Item = (&String, &Workload)> {
         let all = self.stopped.iter();
         all.filter(|(_, one)| one.is_redundant() && one.ready_on(&self.place) == one.total())
     }
 }
 
-impl Ledger {
-    /// Returns the first obstacle to a new claim. `census` includes all workloads on its node.
+impl Tracker {
+    /// Returns the first obstacle to taking a node down. `census` includes all workloads on its node.
     pub(super) fn obstacle<'c>(
         &self,
-        claim: &Claim,
+        down: &NodeDown,
         census: impl Iterator<Item = (&'c String, &'c Workload)>,
         nodes: &Nodes,
     ) -> Option<Obstacle> {
         if let Some(other) = self
-            .claims
+            .nodes_down
             .values()
-            .find(|one| one.gathered().next().is_some())
+            .find(|one| one.concentrated().next().is_some())
         {
             return Some(Obstacle::Queued(format!("{} is changed alone", other.name)));
         }
-        let mut stopped = claim.stopped.iter();
+        let mut stopped = down.stopped.iter();
         let obstacle = stopped.find_map(|(id, one)| {
             self.unrecovered(id, one)
-                .or_else(|| self.outage(id, one, claim))
+                .or_else(|| self.outage(id, one, down))
         });
         let mut moving =
-            census.filter(|(id, _)| claim.stopped.contains_key(*id) || self.is_claimed(id));
-        obstacle
-            .or_else(|| moving.find_map(|(id, one)| self.crowding(id, one, &claim.place, nodes)))
+            census.filter(|(id, _)| down.stopped.contains_key(*id) || self.is_interrupted(id));
+        obstacle.or_else(|| moving.find_map(|(id, one)| self.crowding(id, one, &down.place, nodes)))
     }
 
     /// Objects to stopping more replicas of a workload that has not recovered.
     fn unrecovered(&self, id: &str, now: &Workload) -> Option<Obstacle> {
-        if self.overdue.contains(id) {
-            let wanted = self.target(id, self.written_off.get(id)?, now);
+        if self.failed.contains(id) {
+            let wanted = self.target(id, self.reported_at_end.get(id)?, now);
             return now.shortage(wanted).map(Obstacle::Final);
         }
         let before = self
-            .debts
+            .awaited
             .get(id)
-            .filter(|one| one.is_redundant() && !self.is_claimed(id))?;
+            .filter(|one| one.is_redundant() && !self.is_interrupted(id))?;
         now.shortage(self.target(id, before, now))
             .map(Obstacle::Recovering)
     }
 
-    /// Objects if the claim would take the last ready replicas of a workload.
-    fn outage(&self, id: &str, workload: &Workload, claim: &Claim) -> Option<Obstacle> {
-        let own = workload.ready_on(&claim.place);
+    /// Objects if the node would take the last ready replicas of a workload.
+    fn outage(&self, id: &str, workload: &Workload, down: &NodeDown) -> Option<Obstacle> {
+        let own = workload.ready_on(&down.place);
         let leaving = self.away().map(|other| workload.ready_on(&other.place));
         if workload.total() > own + leaving.sum::<usize>() {
             return None;
         }
         let reason = format!("{workload} has no ready replica on another node");
         if !workload.is_redundant() {
-            (workload.kind == Kind::Global && self.is_claimed(id))
+            (workload.kind == Kind::Global && self.is_interrupted(id))
                 .then_some(Obstacle::Queued(reason))
-        } else if !self.claims.is_empty() {
+        } else if !self.nodes_down.is_empty() {
             Some(Obstacle::Queued(reason))
         } else if self.announced.contains(id) {
             None
@@ -124,7 +123,7 @@ impl Ledger {
             // Pods are evicted one at a time, but the swarm stops all tasks of a node at once.
             // Without a drain, the plan has said that all containers stop.
             let surprise = format!("{reason}, and the plan did not announce its outage");
-            (workload.is_service() && claim.interruption == Interruption::Drain)
+            (workload.is_service() && down.interruption == Interruption::Drain)
                 .then_some(Obstacle::Final(surprise))
         }
     }
@@ -141,74 +140,76 @@ impl Ledger {
         let can_gather =
             |rules: &&Rules| workload.is_redundant() && rules.per_node() >= workload.desired;
         let eligible = BTreeSet::from_iter(self.rules.get(id).filter(can_gather)?.eligible(nodes));
-        let away = self.away().map(|claim| &claim.place.swarm_id);
+        let away = self.away().map(|down| &down.place.swarm_id);
         let away = away.filter(|node| eligible.contains(node)).count();
         let is_crowded = eligible.contains(&place.swarm_id) && away > 0;
-        (is_crowded && eligible.len() < away + 3)
+        let in_service = eligible.len().saturating_sub(away + 1);
+        (is_crowded && in_service < 2)
             .then(|| Obstacle::Queued(format!("{workload} needs two other nodes in service")))
     }
 
-    /// Records that a node goes down. This replaces an earlier claim of that node.
-    pub(super) fn admit(&mut self, claim: Claim) {
-        self.settle(&claim.place.swarm_id);
-        for (id, workload) in claim.stopped.iter().filter(|(_, one)| !one.is_system) {
-            if self.ceilings.contains_key(id) {
-                self.written_off
+    /// Records that a node goes down. This replaces an earlier entry of that node.
+    pub(super) fn admit(&mut self, down: NodeDown) {
+        self.end_wait(&down.place.swarm_id);
+        for (id, workload) in down.stopped.iter().filter(|(_, one)| !one.is_system) {
+            if self.limits.contains_key(id) {
+                self.reported_at_end
                     .entry(id.clone())
                     .or_insert_with(|| workload.clone());
             }
-            let ends = workload.is_per_node() && claim.interruption == Interruption::Removal;
-            if !ends && !self.is_claimed(id) {
-                self.debts.insert(id.clone(), workload.clone());
+            let ends = workload.is_per_node() && down.interruption == Interruption::Removal;
+            if !ends && !self.is_interrupted(id) {
+                self.awaited.insert(id.clone(), workload.clone());
             }
         }
-        self.claims.insert(claim.place.swarm_id.clone(), claim);
+        self.nodes_down.insert(down.place.swarm_id.clone(), down);
     }
 
     /// Returns the workloads that the downtime of a node has stopped, and that must recover.
-    pub(super) fn owed_by(&self, node: &str) -> Census {
+    pub(super) fn awaited_by(&self, node: &str) -> Census {
         let stopped = self
-            .claims
+            .nodes_down
             .get(node)
             .into_iter()
             .flat_map(|one| one.stopped.keys());
-        let owed = stopped.filter_map(|id| self.debts.get_key_value(id));
-        owed.map(|(id, before)| (id.clone(), before.clone()))
+        let awaited = stopped.filter_map(|id| self.awaited.get_key_value(id));
+        awaited
+            .map(|(id, before)| (id.clone(), before.clone()))
             .collect()
     }
 
     pub(super) fn mark_back(&mut self, node: &str) {
-        if let Some(claim) = self.claims.get_mut(node) {
-            claim.is_back = true;
+        if let Some(down) = self.nodes_down.get_mut(node) {
+            down.is_back = true;
         }
     }
 
-    /// Ends the wait of a node. A debt stays if another node shares it.
-    pub(super) fn settle(&mut self, node: &str) {
+    /// Ends the wait of a node. A workload stays awaited if another node has stopped it, too.
+    pub(super) fn end_wait(&mut self, node: &str) {
         self.mark_back(node);
-        let claim = self.claims.get_mut(node);
-        let stopped = claim.map(|claim| std::mem::take(&mut claim.stopped));
+        let down = self.nodes_down.get_mut(node);
+        let stopped = down.map(|down| std::mem::take(&mut down.stopped));
         for id in stopped.unwrap_or_default().keys() {
-            if !self.is_claimed(id) {
-                self.debts.remove(id);
+            if !self.is_interrupted(id) {
+                self.awaited.remove(id);
             }
         }
     }
 
     /// Stops waiting for a workload. The end of the run reports it, if it is still down.
-    pub(super) fn write_off(&mut self, id: &str) {
-        if let Some(before) = self.debts.remove(id) {
+    pub(super) fn stop_awaiting(&mut self, id: &str) {
+        if let Some(before) = self.awaited.remove(id) {
             self.announced.insert(id.to_owned());
-            self.written_off.entry(id.to_owned()).or_insert(before);
+            self.reported_at_end.entry(id.to_owned()).or_insert(before);
         }
     }
 
     /// Returns how many replicas of a workload must be ready now. Those from nodes that are still
     /// away do not count, because there may be no room for them until these nodes are back.
-    pub(super) fn due(&self, id: &str, now: &Workload) -> usize {
-        let held = |claim: &Claim| Some(claim.stopped.get(id)?.ready_on(&claim.place));
+    pub(super) fn required(&self, id: &str, now: &Workload) -> usize {
+        let held = |down: &NodeDown| Some(down.stopped.get(id)?.ready_on(&down.place));
         let away: usize = self.away().filter_map(held).sum();
-        let before = self.debts.get(id);
+        let before = self.awaited.get(id);
         before.map_or(0, |before| {
             self.target(id, before, now).saturating_sub(away)
         })
@@ -216,29 +217,29 @@ impl Ledger {
 
     /// Returns the number of ready replicas with which a workload has recovered as far as it can.
     fn target(&self, id: &str, before: &Workload, now: &Workload) -> usize {
-        let ceiling = self.ceilings.get(id).copied();
-        now.recovered_at(before).min(ceiling.unwrap_or(usize::MAX))
+        let limit = self.limits.get(id).copied();
+        now.recovered_at(before).min(limit.unwrap_or(usize::MAX))
     }
 
     /// Returns the Kubernetes workloads whose ready pods were all on a node, and can move one by one.
-    pub(super) fn gathered_on(&self, node: &str) -> Census {
-        let claim = self
-            .claims
+    pub(super) fn concentrated_on(&self, node: &str) -> Census {
+        let down = self
+            .nodes_down
             .get(node)
             .filter(|one| one.interruption != Interruption::Removal);
-        let gathered = claim.into_iter().flat_map(Claim::gathered);
-        let paced = gathered.filter(|(id, one)| {
+        let concentrated = down.into_iter().flat_map(NodeDown::concentrated);
+        let paced = concentrated.filter(|(id, one)| {
             one.total() > 1 && !one.is_service() && !self.announced.contains(*id)
         });
         paced.map(|(id, one)| (id.clone(), one.clone())).collect()
     }
 
-    fn away(&self) -> impl Iterator<Item = &Claim> {
-        self.claims.values().filter(|claim| !claim.is_back)
+    fn away(&self) -> impl Iterator<Item = &NodeDown> {
+        self.nodes_down.values().filter(|down| !down.is_back)
     }
 
-    fn is_claimed(&self, id: &str) -> bool {
-        let mut claims = self.claims.values();
-        claims.any(|claim| claim.stopped.contains_key(id))
+    fn is_interrupted(&self, id: &str) -> bool {
+        let mut nodes_down = self.nodes_down.values();
+        nodes_down.any(|down| down.stopped.contains_key(id))
     }
 }
