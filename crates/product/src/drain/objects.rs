@@ -234,9 +234,14 @@ impl Pod {
         self.metadata.deletion_timestamp.is_some()
     }
 
-    /// Returns whether the pod is a part of MKE.
-    pub(super) fn is_system(&self) -> bool {
-        self.metadata.namespace == "kube-system"
+    /// Returns whether the pod is a part of MKE. Users also install add-ons in `kube-system`.
+    pub(super) fn is_vendor(&self) -> bool {
+        let Metadata {
+            name, namespace, ..
+        } = &self.metadata;
+        let prefixes = ["calico-", "coredns", "kube-dns", "ucp-"];
+        matches!(namespace.as_str(), "kube-system" | "node-feature-discovery")
+            && prefixes.iter().any(|prefix| name.starts_with(prefix))
     }
 
     /// Returns the node of the pod, unless the pod is ending.

@@ -375,3 +375,21 @@ async fn the_number_of_commands_does_not_grow_with_the_workloads() {
     // The waits poll a few times more or less.
     assert!(counts[1] < counts[0] + 10, "{counts:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn interlock_and_add_ons_in_kube_system_are_awaited() {
+    let site = with_new_setting().await;
+    serve(&site, "ucp-interlock-proxy", "--replicas 2").await;
+    let ingress = Workload {
+        namespace: "kube-system".to_owned(),
+        ..Workload::new(Kind::DaemonSet, "ingress")
+    };
+    run_pods(&site, ingress, &["w1", "w2"]).await;
+
+    let ran = site
+        .expect("apply --fail-on-warning --drain-timeout 30s", 1)
+        .await;
+
+    assert_has(&ran.stderr, "`ucp-interlock-proxy` has 1 of 2");
+    assert_has(&ran.stderr, "`kube-system/ingress` has no ready replica");
+}

@@ -11,8 +11,8 @@ pub(super) type Census = BTreeMap<String, Workload>;
 pub(super) struct Workload {
     pub(super) name: String,
     pub(super) kind: Kind,
-    /// Whether it is a part of MKE, which has waits of its own.
-    pub(super) is_system: bool,
+    /// Whether it is a part of MKE, so that the user cannot act on advice about it.
+    pub(super) is_vendor: bool,
     pub(super) desired: usize,
     /// The ids of the ready tasks or containers on each node, by the name that its orchestrator uses.
     pub(super) ready: BTreeMap<String, Vec<String>>,
@@ -59,17 +59,24 @@ pub(super) struct Place {
 
 impl Workload {
     /// Returns a workload without replicas.
-    pub(super) fn new(name: String, kind: Kind, is_system: bool) -> Self {
+    pub(super) fn new(name: String, kind: Kind, is_vendor: bool) -> Self {
         Self {
             name,
             kind,
-            is_system,
+            is_vendor,
             desired: 0,
             ready: BTreeMap::new(),
             scheduled: Vec::new(),
             is_starting: false,
             problem: None,
         }
+    }
+
+    /// Returns whether it is an agent of MKE. The waits for MKE's health cover these.
+    pub(super) fn is_agent(&self) -> bool {
+        let serves_users =
+            matches!(self.kind, Kind::Pods(_)) || self.name.starts_with("ucp-interlock");
+        self.is_vendor && !serves_users
     }
 
     pub(super) fn is_service(&self) -> bool {

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use config::DrainPolicy;
 use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, Polled, Polling, Target};
 
-use super::census::{Census, Kind, Place};
+use super::census::{Census, Kind, Place, Workload};
 use super::containers::{self, Record};
 use super::observer::Sources;
 use super::tracker::{NodeDown, Obstacle};
@@ -283,9 +283,9 @@ impl Downtime {
             return Ok(None);
         };
         let (place, mut own) = own_pods(node, self.sources.kubernetes.as_deref()).await?;
-        // Only a drain can keep the parts of MKE available.
-        let matters = |is_system: bool| !is_system || self.interruption.evicts_pods();
-        own.retain(|_, one| matters(one.is_system));
+        // Only a drain can keep the agents of MKE available.
+        let matters = |one: &Workload| !one.is_agent() || self.interruption.evicts_pods();
+        own.retain(|_, one| matters(one));
         for (id, workload) in &mut own {
             if let Some(before) = self.workloads.tracker().awaited.get(id) {
                 workload.desired = before.desired;
@@ -296,7 +296,7 @@ impl Downtime {
         let census = || {
             survey
                 .workloads()
-                .filter(|(_, one)| self.sources.cover(one) && matters(one.is_system))
+                .filter(|(_, one)| self.sources.cover(one) && matters(one))
         };
         let (jobs, mut stopped): (Vec<_>, Vec<_>) =
             census().partition(|(_, one)| one.kind == Kind::Job);

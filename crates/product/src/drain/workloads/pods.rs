@@ -22,7 +22,7 @@ const MAX_HASHES: usize = 1000;
 pub(super) fn group(pods: &[Pod]) -> Census {
     let mut census = Census::new();
     for (pod, owner) in pods.iter().filter_map(|pod| Some((pod, pod.replicator()?))) {
-        let new = || Workload::new(name(pod, owner), kind(pod, owner), pod.is_system());
+        let new = || Workload::new(name(pod, owner), kind(pod, owner), pod.is_vendor());
         let workload = census.entry(owner.uid.clone()).or_insert_with(new);
         workload.is_starting |= pod.is_starting();
         workload.desired += usize::from(!pod.is_terminating());
@@ -85,7 +85,7 @@ pub(super) async fn refresh(
     // Pods can be missing because their controller was scaled down, or cannot create them.
     let mut sizes = None;
     for (id, before, controller) in known {
-        let empty = || Workload::new(before.name.clone(), before.kind.clone(), before.is_system);
+        let empty = || Workload::new(before.name.clone(), before.kind.clone(), before.is_vendor);
         let mut now = seen.remove(id).unwrap_or_else(empty);
         if now.desired < before.desired && !controller.has_size {
             now.desired = before.desired;

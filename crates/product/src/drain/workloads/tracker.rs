@@ -151,7 +151,7 @@ impl Tracker {
     /// Records that a node goes down. This replaces an earlier entry of that node.
     pub(super) fn admit(&mut self, down: NodeDown) {
         self.end_wait(&down.place.swarm_id);
-        for (id, workload) in down.stopped.iter().filter(|(_, one)| !one.is_system) {
+        for (id, workload) in down.stopped.iter().filter(|(_, one)| !one.is_agent()) {
             if self.limits.contains_key(id) {
                 self.reported_at_end
                     .entry(id.clone())

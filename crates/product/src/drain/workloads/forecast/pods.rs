@@ -79,7 +79,7 @@ impl Cluster<'_> {
             own.iter()
                 .find(|pod| pod.node().is_some_and(|node| nodes.contains(node)))
         };
-        let is_job = |pod: &&Pod| pod.replicator().is_none() && !pod.is_system();
+        let is_job = |pod: &&Pod| pod.replicator().is_none() && !pod.is_vendor();
         if on(&self.evicted)
             .or(on(&self.restarted))
             .is_some_and(is_job)
@@ -97,10 +97,10 @@ impl Cluster<'_> {
                 Some(format!("budget {}", names.join(", "))),
             );
         }
-        if pod.has_empty_dir() && !pod.is_system() {
+        if pod.has_empty_dir() && !pod.is_vendor() {
             forecast.add(Cause::EmptyDir, name, None);
         }
-        if let Some(rule) = pod.unknown_rule().filter(|_| !pod.is_system()) {
+        if let Some(rule) = pod.unknown_rule().filter(|_| !pod.is_vendor()) {
             forecast.add(Cause::UnknownRule, name, Some(rule.to_owned()));
         }
     }
@@ -115,16 +115,15 @@ impl Cluster<'_> {
             .iter()
             .filter(|node| evicted.first().is_some_and(|pod| node.accepts(pod)));
         let moves = !evicted.is_empty();
-        if moves && !workload.is_system && !self.gains_nodes && accepting.clone().next().is_none() {
-            return forecast.limit(
-                id,
-                &workload.name,
-                Cause::NoNode,
-                workload.total() - evicted.len(),
-            );
+        if moves && !self.gains_nodes && accepting.clone().next().is_none() {
+            let room = workload.total() - evicted.len();
+            if !workload.is_vendor {
+                return forecast.limit(id, &workload.name, Cause::NoNode, room);
+            }
+            forecast.limits.insert(id.to_owned(), room);
         }
         let is_gathered = workload.ready.len() == 1;
-        let is_restarted = !workload.is_system
+        let is_restarted = !workload.is_vendor
             && workload
                 .ready
                 .keys()

@@ -72,10 +72,14 @@ pub(super) fn add(
             continue;
         }
         prospect.add_outage(forecast);
-        if !service.is_system && !prospect.stopped.is_empty() {
+        if !service.is_vendor && !prospect.stopped.is_empty() {
             prospect.add_risks(forecast, found);
+        } else if !prospect.stopped.is_empty()
+            && let Some(room) = prospect.insufficient_room()
+        {
+            forecast.limits.insert(id.clone(), room);
         }
-        if !service.is_system && prospect.can_end_cleanly() {
+        if !service.is_vendor && prospect.can_end_cleanly() {
             let cause = match found.given_up(id, swarm.present) {
                 0 => Cause::OnFailure,
                 _ => Cause::GivenUp,
@@ -195,7 +199,7 @@ impl<'a> Prospect<'a> {
         let moves = service.kind == Kind::Replicated
             && (is_drained || is_removed)
             && !self.eligible.is_empty();
-        let is_restarted = !service.is_system && !self.stopped.is_disjoint(&swarm.restarted);
+        let is_restarted = !service.is_vendor && !self.stopped.is_disjoint(&swarm.restarted);
         let is_displaced = |node: &String| swarm.changes_role(node) && !eligible.contains(node);
         let (is_gathered, is_complete) =
             (service.ready.len() == 1, service.total() >= service.desired);
