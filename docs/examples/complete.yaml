@@ -177,6 +177,7 @@ spec:
     drain: always
     drainTimeout: 10m
     drainPolicy: stop
+    ignoreWorkloads: [cleanup]
     mcr: channel
 
   backup:

@@ -83,6 +83,9 @@ pub(crate) struct RunOptions {
     /// remaining workloads
     #[arg(long)]
     pub(crate) force_drain: bool,
+    /// Do not wait for this service, container or `NAMESPACE/NAME`, in addition to `spec.update.ignoreWorkloads`
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) ignore_workload: Vec<String>,
     /// Maximum number of hosts to process in parallel [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) parallel_hosts: Option<u16>,
@@ -138,6 +141,10 @@ impl RunOptions {
                 self.parallel_hosts.map(|it| it.to_string()),
             ),
             ("timeout", self.timeout.map(seconds)),
+            (
+                "ignore-workload",
+                Some(self.ignore_workload.join(",")).filter(|names| !names.is_empty()),
+            ),
         ];
         let values = values.into_iter();
         let values = values.filter_map(|(name, value)| Some([format!("--{name}"), value?]));

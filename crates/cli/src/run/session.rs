@@ -140,6 +140,9 @@ pub(crate) async fn run_with_prompts(
         max_unavailable: request.run.and_then(|flags| flags.concurrency),
         drain_timeout: request.run.and_then(|flags| flags.drain_timeout),
         forces_drain: request.run.is_some_and(|flags| flags.force_drain),
+        ignored_workloads: request
+            .run
+            .map_or_else(Vec::new, |flags| flags.ignore_workload.clone()),
         skipped_checks: request.run.map(|flags| {
             let reviewed = request.reviewed.iter().flat_map(Reviewed::skipped_checks);
             flags.skip_check.iter().chain(reviewed).cloned().collect()

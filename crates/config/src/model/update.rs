@@ -16,6 +16,8 @@ pub struct Update {
     /// Timeout for draining a worker.
     pub drain_timeout: Duration,
     pub drain_policy: DrainPolicy,
+    /// The names of the workloads that never hold up a run.
+    pub ignore_workloads: Vec<String>,
     pub mcr: Engines,
 }
 
@@ -27,6 +29,7 @@ impl Default for Update {
             drain: Drain::Upgrades,
             drain_timeout: Duration::from_secs(600),
             drain_policy: DrainPolicy::Stop,
+            ignore_workloads: Vec::new(),
             mcr: Engines::Channel,
         }
     }
@@ -99,6 +102,7 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
         .and_then(|value| value.parsed("a nonzero duration such as `10m`", nonzero_duration));
     let drain_policy = fields.take("drainPolicy");
     let drain_policy = drain_policy.and_then(|value| value.one_of("a policy", &POLICIES));
+    let ignore_workloads = fields.take("ignoreWorkloads").map(|value| value.texts());
     let mcr = fields.take("mcr");
     let mcr = mcr.and_then(|value| value.one_of("an engine upgrade mode", &ENGINES));
     fields.finish();
@@ -108,6 +112,7 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
         drain: drain.unwrap_or(otherwise.drain),
         drain_timeout: drain_timeout.unwrap_or(otherwise.drain_timeout),
         drain_policy: drain_policy.unwrap_or(otherwise.drain_policy),
+        ignore_workloads: ignore_workloads.unwrap_or_default(),
         mcr: mcr.unwrap_or(otherwise.mcr),
     })
 }

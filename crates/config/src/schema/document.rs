@@ -193,6 +193,12 @@ pub(crate) static UPDATE: Block = Block {
         .value("stop")
         .example("skip"),
         key(
+            "ignoreWorkloads",
+            Kind::Texts,
+            "services, containers and `NAMESPACE/NAME` of pod controllers that no run waits for (`--ignore-workload`)",
+        )
+        .example("[cleanup, shop/importer]"),
+        key(
             "mcr",
             Kind::Word(&["channel", "newest"]),
             "`channel`: upgrade only engines older than the channel's version. `newest`: always upgrade to its \

@@ -109,6 +109,11 @@ fn update(update: &Update) -> Tree {
     };
     map.put("drainTimeout", plain(&timeout));
     map.put("drainPolicy", word(&POLICIES, update.drain_policy));
+    let ignored = Vec::from_iter(update.ignore_workloads.iter().map(|name| plain(name)));
+    map.some(
+        "ignoreWorkloads",
+        (!ignored.is_empty()).then_some(Tree::List(ignored)),
+    );
     map.put("mcr", word(&ENGINES, update.mcr));
     map.done()
 }

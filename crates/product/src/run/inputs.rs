@@ -23,6 +23,8 @@ pub struct RunInputs {
     pub drain_timeout: Option<Duration>,
     /// `--force-drain`: continue after the drain timeout, even if workloads are still running.
     pub forces_drain: bool,
+    /// `--ignore-workload`.
+    pub ignored_workloads: Vec<String>,
     /// `--skip-check`. `None` if the command does not have that flag.
     pub skipped_checks: Option<BTreeSet<String>>,
     /// Whether the run applies a saved plan of a release that did not list risks to workloads.
@@ -55,6 +57,7 @@ impl Default for RunInputs {
             max_unavailable: None,
             drain_timeout: None,
             forces_drain: false,
+            ignored_workloads: Vec::new(),
             skipped_checks: None,
             plan_predates_risks: false,
             is_dry_run: false,

@@ -196,6 +196,16 @@ impl Run {
         self.inputs.drain_timeout.unwrap_or(configured)
     }
 
+    /// Returns whether the operator has said not to wait for the workload with this name.
+    pub fn ignores_workload(&self, name: &str) -> bool {
+        let mut ignored = self
+            .inputs
+            .ignored_workloads
+            .iter()
+            .chain(&self.config.update.ignore_workloads);
+        ignored.any(|one| one == name)
+    }
+
     pub fn drain_policy(&self) -> DrainPolicy {
         match self.inputs.forces_drain {
             true => DrainPolicy::Force,

@@ -67,6 +67,9 @@ impl Workloads {
                 };
                 self.not_returning
                     .extend(named(CheckId::WillNotReturn.as_str()));
+                let ignored = plan.risks.iter().filter(|risk| risk.cause == "ignored");
+                self.not_returning
+                    .extend(ignored.map(|risk| risk.workload.clone()));
                 self.announced
                     .extend(named("outage").chain(self.not_returning.clone()));
                 let mut drains = plan.steps.iter().filter(|step| step.has(Effect::Drains));

@@ -160,6 +160,7 @@ const VALUES: &[(&str, &str)] = &[
     ("update.drainTimeout", r#""5m""#),
     ("update.drainPolicy", r#""skip""#),
     ("update.drainPolicy", r#""force""#),
+    ("update.ignoreWorkloads", r#"["cleanup"]"#),
     ("update.mcr", r#""newest""#),
 ];
 

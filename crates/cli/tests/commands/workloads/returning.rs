@@ -393,3 +393,32 @@ async fn interlock_and_add_ons_in_kube_system_are_awaited() {
     assert_has(&ran.stderr, "`ucp-interlock-proxy` has 1 of 2");
     assert_has(&ran.stderr, "`kube-system/ingress` has no ready replica");
 }
+
+#[tokio::test(start_paused = true)]
+async fn ignoring_a_workload_keeps_the_others_protected() {
+    let mut site = with_new_setting().await;
+    site.edits.push((
+        "cluster:",
+        "update: {ignoreWorkloads: [default/shop]}\n  cluster:",
+    ));
+    create(&site, "web", FRAGILE).await;
+    serve(&site, "slow", "--replicas 2").await;
+    let shop = Workload {
+        name: "shop-5d9c".to_owned(),
+        ..deployment("5d9c")
+    };
+    run_pods(&site, shop, &["w1", "w2"]).await;
+
+    let ran = site
+        .expect(
+            "apply --fail-on-warning --drain-timeout 30s --ignore-workload web",
+            1,
+        )
+        .await;
+
+    assert_has(
+        &ran.stderr,
+        "may lose all replicas: default/shop-5d9c, web.",
+    );
+    assert_has(&ran.stderr, "pass `--ignore-workload slow`");
+}

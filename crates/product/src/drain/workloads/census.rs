@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::run::Run;
+
 /// Workloads by the id of their service or controller.
 pub(super) type Census = BTreeMap<String, Workload>;
 
@@ -77,6 +79,24 @@ impl Workload {
         let serves_users =
             matches!(self.kind, Kind::Pods(_)) || self.name.starts_with("ucp-interlock");
         self.is_vendor && !serves_users
+    }
+
+    /// Returns the name that outlasts updates: for a ReplicaSet, that of its Deployment.
+    pub(super) fn stable_name(&self) -> &str {
+        let Kind::Pods(Controller {
+            label: Label::TemplateHash(hash),
+            ..
+        }) = &self.kind
+        else {
+            return &self.name;
+        };
+        self.name
+            .strip_suffix(&format!("-{hash}"))
+            .unwrap_or(&self.name)
+    }
+
+    pub(super) fn is_ignored(&self, run: &Run) -> bool {
+        run.ignores_workload(&self.name) || run.ignores_workload(self.stable_name())
     }
 
     pub(super) fn is_service(&self) -> bool {

@@ -112,6 +112,11 @@ async fn stranded(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container
 /// Starts the containers of a node that an interrupted run had left drained.
 pub(crate) async fn start_stranded(cx: &Context<MkeDomain>, host: HostId) -> Result<(), Failure> {
     let down = stranded(cx, host).await?;
+    let (ignored, down): (Vec<_>, Vec<_>) = down
+        .into_iter()
+        .partition(|one| cx.run.ignores_workload(&one.name));
+    // These get one attempt, whose failure must not stop the run.
+    let _ = start(cx, host, &ignored).await;
     retry(cx, host, "start the containers", || start(cx, host, &down)).await
 }
 

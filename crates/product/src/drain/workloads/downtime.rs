@@ -301,7 +301,7 @@ impl Downtime {
         let (jobs, mut stopped): (Vec<_>, Vec<_>) =
             census().partition(|(_, one)| one.kind == Kind::Job);
         stopped.extend(own.iter().filter(|(_, one)| one.is_per_node()));
-        stopped.retain(|(_, one)| one.ready_on(&place) > 0);
+        stopped.retain(|(_, one)| one.ready_on(&place) > 0 && !one.is_ignored(&cx.run));
         let down = NodeDown {
             name: cx.run.name(self.host).to_owned(),
             place,

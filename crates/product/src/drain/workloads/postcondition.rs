@@ -152,6 +152,7 @@ impl Wait<'_> {
         let ended = self.record.ended(&down);
         down.retain(|one| self.record.misses(one) && !one.is_of_msr());
         let refusal = containers::start(cx, self.host, &down).await.err();
+        down.retain(|one| !cx.run.ignores_workload(&one.name));
         let daemons = self.daemons().await?;
         let survey = watch.next(cx).await?;
         let mut tracker = self.workloads.tracker();
@@ -214,6 +215,7 @@ impl Wait<'_> {
                     .keys()
                     .filter(|id| !is_named(id))
                     .for_each(|id| tracker.stop_awaiting(id));
+                let failure = shortfall::offer_override(failure, late);
                 return cx.enforce(self.host, failure.stopping_run());
             }
             DrainPolicy::Skip => {

@@ -10,7 +10,7 @@ use super::containers::Container;
 use super::rules::Rules;
 use super::services::Services;
 use super::tracker::Tracker;
-use super::{DIAGNOSE, list};
+use super::{DIAGNOSE, MAX_NAMED, list};
 use crate::check_id::CheckId;
 use crate::run::Run;
 
@@ -18,6 +18,8 @@ use crate::run::Run;
 pub(super) struct Shortfall {
     /// The id of the service, controller or container.
     pub(super) id: String,
+    /// The name for `--ignore-workload`.
+    name: String,
     pub(super) text: String,
     cure: Cure,
     /// Whether the swarm has given up, so that waiting does not help.
@@ -83,6 +85,7 @@ impl Shortfall {
         };
         Self {
             id: now.id.clone(),
+            name: now.name.clone(),
             text: format!(
                 "the container `{}` is not ready ({})",
                 now.name,
@@ -129,6 +132,7 @@ impl Shortfall {
         };
         Self {
             id: id.to_owned(),
+            name: now.stable_name().to_owned(),
             text: cause
                 .into_iter()
                 .fold(text, |text, cause| format!("{text}: {cause}")),
@@ -169,4 +173,21 @@ pub(super) fn failure(title: &str, shortfalls: &[Shortfall]) -> Failure {
     let texts = list(shortfalls.iter().map(|one| &one.text), "; ");
     CheckId::WorkloadDown
         .failure(Failure::new(format!("{title}: {texts}")).hint(list(hints.iter(), "; ")))
+}
+
+/// Adds the override for these workloads to the hint of a failure that holds up the run.
+pub(super) fn offer_override(mut failure: Failure, shortfalls: &[Shortfall]) -> Failure {
+    let names = Vec::from_iter(
+        shortfalls
+            .iter()
+            .take(MAX_NAMED)
+            .map(|one| one.name.as_str()),
+    );
+    if let Some(hint) = failure.hint.as_mut().filter(|_| !names.is_empty()) {
+        *hint += &format!(
+            ". To accept the outage, pass `--ignore-workload {}`",
+            names.join(",")
+        );
+    }
+    failure
 }

@@ -105,6 +105,9 @@ causes! {
     Incomplete "incomplete" Outage,
         "workloads that already lack replicas are down if no other replica becomes ready"
         "repair them first";
+    Ignored "ignored" Outage,
+        "ignored workloads are not awaited, and may lose all replicas"
+        "remove them from `--ignore-workload` and `spec.update.ignoreWorkloads`";
     UnknownRule "unknown-rule" Unknown,
         "workloads with rules that launchpad cannot evaluate may be down until their node is back"
         "make sure that another node can take them";

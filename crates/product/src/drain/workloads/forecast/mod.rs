@@ -17,7 +17,7 @@ use super::{Interruption, Workloads, list, warn_unknown};
 use crate::check_id::CheckId;
 use crate::drain::Node;
 use crate::drain::kubernetes::Kubernetes;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{Hosts, MkeDomain, Run};
 
 pub(super) const MAKE_ROOM: &str = "add a node, or relax their constraints";
 
@@ -62,6 +62,7 @@ pub(crate) async fn announce(
     match super::services::read(cx, leader, Detail::Rules).await {
         Ok(found) => {
             services::add(&mut forecast, &found, hosts, plan, &nodes);
+            forecast.note_ignored(&cx.run, &found.census);
             workloads.tracker().rules = found.rules;
         }
         Err(failure) => warn_unknown(cx, None, "services", &failure),
@@ -122,7 +123,8 @@ async fn add_pods(
         .facts()
         .any(|(id, facts)| hosts.run.adds_node(id, facts) || hosts.run.changes_role(id, facts));
     let added = pods::add(forecast, &kubernetes, nodes, gains_nodes).await;
-    added.map(|()| true).map_err(super::pods::unreadable)
+    forecast.note_ignored(&cx.run, &added.map_err(super::pods::unreadable)?);
+    Ok(true)
 }
 
 /// Adds the risks of one cause to the plan, and a warning or a notice on the step with index `first`.
@@ -192,6 +194,21 @@ impl Forecast {
         self.add(cause, name, None);
         self.limits.insert(id.to_owned(), limit);
         self.announced.insert(id.to_owned());
+    }
+
+    /// Replaces what the plan says about the availability of ignored workloads with one notice. Warnings
+    /// about their data, and about drains that they block, stay.
+    fn note_ignored(&mut self, run: &Run, census: &Census) {
+        use Cause::{BlockingJob, Budget, EmptyDir, LocalVolume};
+        for workload in census.values().filter(|one| one.is_ignored(run)) {
+            self.causes.retain(|cause, names| {
+                if !matches!(cause, LocalVolume | EmptyDir | Budget | BlockingJob) {
+                    names.remove(&workload.name);
+                }
+                !names.is_empty()
+            });
+            self.add(Cause::Ignored, &workload.name, None);
+        }
     }
 
     fn note_incomplete(&mut self, census: &Census) {

@@ -6,7 +6,7 @@ use super::cause::Cause;
 use super::{Forecast, Interruptions};
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::{Budget, KubeNode, Pod};
-use crate::drain::workloads::census::Workload;
+use crate::drain::workloads::census::{Census, Workload};
 use crate::drain::workloads::{Interruption, pods};
 
 /// The nodes of Kubernetes, and the names of those that a plan takes down.
@@ -21,12 +21,13 @@ struct Cluster<'a> {
     gains_nodes: bool,
 }
 
+/// Returns the workloads that it has read.
 pub(super) async fn add(
     forecast: &mut Forecast,
     kubernetes: &Kubernetes,
     interruptions: &Interruptions,
     gains_nodes: bool,
-) -> Result<(), KubernetesError> {
+) -> Result<Census, KubernetesError> {
     let (nodes, all) = (
         kubernetes.nodes().await?,
         kubernetes.pods_with(None, "").await?,
@@ -69,7 +70,7 @@ pub(super) async fn add(
             cluster.add_outage(forecast, id, workload, own);
         }
     }
-    Ok(())
+    Ok(census)
 }
 
 impl Cluster<'_> {
