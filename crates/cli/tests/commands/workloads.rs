@@ -2,6 +2,7 @@
 //! outage which its plan does not name, or that succeeds while a workload is down.
 
 mod forecast;
+mod history;
 mod returning;
 
 use fleet::daemon::mke::kubernetes::{Kind, Workload};

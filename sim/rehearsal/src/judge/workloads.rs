@@ -67,9 +67,12 @@ impl Workloads {
                 };
                 self.not_returning
                     .extend(named(CheckId::WillNotReturn.as_str()));
-                let ignored = plan.risks.iter().filter(|risk| risk.cause == "ignored");
+                let unawaited = plan
+                    .risks
+                    .iter()
+                    .filter(|risk| matches!(risk.cause.as_str(), "ignored" | "restart-delay"));
                 self.not_returning
-                    .extend(ignored.map(|risk| risk.workload.clone()));
+                    .extend(unawaited.map(|risk| risk.workload.clone()));
                 self.announced
                     .extend(named("outage").chain(self.not_returning.clone()));
                 let mut drains = plan.steps.iter().filter(|step| step.has(Effect::Drains));

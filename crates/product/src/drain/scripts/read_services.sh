@@ -1,6 +1,6 @@
 # Prints the services of the swarm, without the global ones of MKE, which have a task on each node.
 #
-# $1 `tasks` to add the tasks that should run, and the nodes that get no new tasks
+# $1 `tasks` to add the tasks that should run, the ended ones of services that may lack some, and the nodes that get no new tasks
 #    `rules` to add all tasks, and the specifications, which can contain secrets
 #    `global-rules` to add the same only for global services
 set -eu
@@ -15,13 +15,20 @@ if [ "$detail" = global-rules ]; then
 fi
 # shellcheck disable=SC2046 # one word for each id
 set -- $(printf '%s\n' "$services" | cut -d ' ' -f 2)
+tasks() {
+  docker service ps --no-resolve --no-trunc \
+    --format 'task {{.ID}} {{.Name}} {{.Node}} {{.DesiredState}} {{.CurrentState}} {{json .Error}}' "$@"
+}
 if [ "$detail" != tasks ]; then
   docker service inspect --format 'rules {{json .}}' "$@"
-else
-  nodes=$(docker node ls --format 'node {{.ID}} {{.Status}} {{.Availability}} {{.Hostname}}')
-  printf '%s\n' "$nodes" | sed '/^node [^ ]* Ready Active /d'
-  # During the restart delay, the desired state of a task is `ready`.
-  set -- --filter desired-state=running --filter desired-state=ready "$@"
+  tasks "$@"
+  exit 0
 fi
-docker service ps --no-resolve --no-trunc \
-  --format 'task {{.ID}} {{.Name}} {{.Node}} {{.DesiredState}} {{.CurrentState}} {{json .Error}}' "$@"
+nodes=$(docker node ls --format 'node {{.ID}} {{.Status}} {{.Availability}} {{.Hostname}}')
+printf '%s\n' "$nodes" | sed '/^node [^ ]* Ready Active /d'
+# During the restart delay, the desired state of a task is `ready`.
+tasks --filter desired-state=running --filter desired-state=ready "$@"
+# The counts of a global service omit the tasks that are not replaced.
+lacking=$(printf '%s\n' "$services" | awk '$5 != "job" { split($5, n, "/"); if ($4 == "global" || n[1] != n[2]) print $2 }')
+# shellcheck disable=SC2086 # one word for each id
+[ -z "$lacking" ] || tasks --filter desired-state=shutdown $lacking

@@ -20,6 +20,10 @@ pub(super) struct Workload {
     pub(super) ready: BTreeMap<String, Vec<String>>,
     /// The node of each task that the swarm wants to run, ready or not. Empty if it has none yet.
     pub(super) scheduled: Vec<String>,
+    /// The node of each task that waits for its restart delay.
+    pub(super) delayed: Vec<String>,
+    /// The node of each task that has exited with 0 and has no successor, by the id of the task.
+    pub(super) completed: BTreeMap<String, String>,
     /// Whether a replica has a node, is not ready yet, and is not known to fail.
     pub(super) is_starting: bool,
     /// The orchestrator's reason why a replica is not ready.
@@ -69,6 +73,8 @@ impl Workload {
             desired: 0,
             ready: BTreeMap::new(),
             scheduled: Vec::new(),
+            delayed: Vec::new(),
+            completed: BTreeMap::new(),
             is_starting: false,
             problem: None,
         }
@@ -128,15 +134,6 @@ impl Workload {
 
     pub(super) fn ready_on(&self, place: &Place) -> usize {
         self.replicas_on(place).len()
-    }
-
-    /// Returns the number of ready replicas with which it is as available as `before`, unless it was
-    /// scaled down. The desired number of a global service omits the tasks that were given up.
-    pub(super) fn recovered_at(&self, before: &Self) -> usize {
-        match self.is_per_node() {
-            true => before.total(),
-            false => before.total().min(self.desired),
-        }
     }
 
     /// Describes the shortage if fewer than `wanted` replicas are ready.

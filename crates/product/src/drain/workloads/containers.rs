@@ -30,6 +30,8 @@ struct Records(Mutex<BTreeMap<HostId, Record>>);
 pub(super) struct Record {
     /// The ids by which orchestrators know the containers.
     replicas: BTreeSet<String>,
+    /// The tasks that ran before the first step.
+    tasks: BTreeSet<String>,
     /// The containers with the restart policy `always` or `unless-stopped`.
     covered: BTreeMap<String, State>,
 }
@@ -58,6 +60,11 @@ pub(super) async fn record(cx: &Context<MkeDomain>, host: HostId) -> Result<(), 
     let earlier = std::mem::take(&mut record.covered);
     let mut all = list(cx, host).await?;
     all.retain(|one| one.runs() || earlier.contains_key(&one.id));
+    if record.is_empty() {
+        record
+            .tasks
+            .extend(all.iter().filter_map(Container::task).map(str::to_owned));
+    }
     record
         .replicas
         .extend(all.iter().map(|one| one.replica().to_owned()));
@@ -223,6 +230,16 @@ impl Record {
         self.covered
             .get(&now.id)
             .is_some_and(|before| now.state() < *before)
+    }
+
+    /// Returns the recorded tasks if the engine has kept running. No task survives its restart.
+    pub(super) fn undisturbed_tasks(
+        &self,
+        now: &[Container],
+    ) -> impl Iterator<Item = &String> + use<'_> {
+        let mut running = now.iter().filter(|one| one.runs());
+        let has_survivor = running.any(|one| self.tasks.contains(one.replica()));
+        self.tasks.iter().filter(move |_| has_survivor)
     }
 
     /// Returns the replicas that no longer run. Their orchestrator lists them as ready until the

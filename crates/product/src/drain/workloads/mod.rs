@@ -7,22 +7,25 @@
 //! |---|---|
 //! | `census` | the replicas of workloads, in the same form for both orchestrators |
 //! | `services`, `rules`, `pods`, [`containers`] | read them, and where a service may run |
+//! | `history` | what the ended tasks of a service show |
 //! | `observer` | shares one census between all waiting hosts |
 //! | `tracker` | what the hosts that are down have stopped, and whether another may go down |
 //! | [`forecast`] | the outages and risks in the plan |
 //! | [`downtime`] | accompanies the steps of one host |
-//! | [`postcondition`], `shortfall` | wait for the workloads, and report those that stay down |
+//! | [`postcondition`], `stability`, `shortfall` | wait for the workloads, and report those that stay down |
 
 mod census;
 pub(crate) mod containers;
 pub(crate) mod downtime;
 pub(crate) mod forecast;
+mod history;
 mod observer;
 mod pods;
 pub(crate) mod postcondition;
 mod rules;
 pub(crate) mod services;
 mod shortfall;
+mod stability;
 mod tracker;
 
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Shares one census between all hosts that wait, so that the load on the managers does not grow
 //! with `--concurrency`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
@@ -21,6 +21,8 @@ pub(super) struct Observer {
     /// What each watch needs, by its start.
     watches: Mutex<BTreeMap<u64, (Sources, Census)>>,
     latest: tokio::sync::Mutex<Survey>,
+    /// The slots of services that were in a crash loop before the run.
+    pub(super) crash_loops: Mutex<BTreeSet<String>>,
 }
 
 /// The orchestrators to ask.
@@ -76,7 +78,10 @@ impl Observer {
         let (sources, known) = self.wanted();
         if let Some(manager) = sources.swarm {
             match services::read(cx, manager, Detail::Tasks).await {
-                Ok(services) => survey.services = services,
+                Ok(mut services) => {
+                    services.discount(&lock(&self.crash_loops));
+                    survey.services = services;
+                }
                 Err(failure) => survey.swarm_failure = Some(failure),
             }
         }

@@ -1,7 +1,6 @@
 //! Waits until what a host was running before its downtime is available again.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use config::DrainPolicy;
 use phase::{Context, Failure, HostId, Polled, Polling};
@@ -11,15 +10,12 @@ use super::census::{Census, Kind, Place, Workload};
 use super::containers::{self, Container, Record};
 use super::observer::{Sources, Watch};
 use super::shortfall::{self, Shortfall};
+use super::stability::{Progress, Stability};
 use super::{DIAGNOSE, READ_TIMEOUT, Workloads, list, lock, pods};
 use crate::check_id::CheckId;
 use crate::drain::kubernetes::Kubernetes;
 use crate::drain::summarise;
 use crate::run::{Hosts, MkeDomain};
-
-/// How long a result must hold. A task that crashes runs for a moment, and the swarm takes a moment
-/// to create one. The swarm's own updates monitor a task for as long.
-const SETTLE_TIME: Duration = Duration::from_secs(5);
 
 /// The failures that the drain policy `skip` has put off until the end of the run, for workloads
 /// that only their host can check.
@@ -35,13 +31,6 @@ struct Wait<'a> {
     awaited: Census,
     record: Record,
     kubernetes: Option<&'a Kubernetes>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Progress {
-    Returned,
-    Waiting,
-    GivenUp,
 }
 
 /// Waits for the workloads of a node, and applies the drain policy to those that do not return.
@@ -81,40 +70,40 @@ pub(super) async fn enforce(
 impl Wait<'_> {
     async fn wait(&self, watch: &Watch<'_>) -> Result<(), Failure> {
         let (cx, timeout) = (self.cx, self.cx.run.drain_timeout());
-        let last = Mutex::new((Progress::Waiting, Instant::now(), Vec::new()));
-        let waited = cx.wait_until(
-            self.host,
-            "the workloads to return",
-            Polling::until(timeout),
-            || async {
-                let found = self.poll(watch).await;
-                let progress = match &found {
-                    Ok(all) if all.is_empty() => Progress::Returned,
-                    Ok(all) if all.iter().any(|one| one.is_final) => Progress::GivenUp,
-                    Ok(_) | Err(_) => Progress::Waiting,
-                };
-                let mut last = lock(&last);
-                let since = if last.0 == progress {
-                    last.1
-                } else {
-                    Instant::now()
-                };
-                *last = (progress, since, found.clone().unwrap_or_default());
-                let is_settled = progress != Progress::Waiting && since.elapsed() >= SETTLE_TIME;
-                Ok(match found {
-                    _ if is_settled || cx.stop.is_stopping() => Polled::Done(is_settled),
-                    Ok(all) if all.is_empty() => Polled::NotYet("all are ready".to_owned()),
-                    Ok(all) => Polled::NotYet(summarise(&Vec::from_iter(
-                        all.into_iter().map(|one| one.text),
-                    ))),
-                    Err(failure) => Polled::failed(failure),
-                })
-            },
+        let (last, start) = (
+            Mutex::new((Stability::default(), Vec::new())),
+            Instant::now(),
         );
-        let waited = waited.await;
-        let (progress, _, mut late) = lock(&last).clone();
+        let poll = || async {
+            let found = self.poll(watch).await;
+            let progress = match &found {
+                Ok(all) if all.is_empty() => Progress::Returned,
+                Ok(all) if all.iter().any(|one| one.is_final) => Progress::GivenUp,
+                Ok(_) => Progress::Waiting,
+                Err(_) => Progress::Unknown,
+            };
+            let (stability, late) = &mut *lock(&last);
+            let is_stable = stability.observe(start.elapsed(), progress);
+            if progress != Progress::Returned {
+                *late = found.clone().unwrap_or_default();
+            }
+            Ok(match found {
+                _ if is_stable => Polled::Done(true),
+                Ok(all) if all.is_empty() => Polled::NotYet("all are ready".to_owned()),
+                _ if cx.stop.is_stopping() => Polled::Done(false),
+                Ok(all) => Polled::NotYet(summarise(&Vec::from_iter(
+                    all.into_iter().map(|one| one.text),
+                ))),
+                Err(failure) => Polled::failed(failure),
+            })
+        };
+        let what = "the workloads to return";
+        let waited = cx
+            .wait_until(self.host, what, Polling::until(timeout), poll)
+            .await;
+        let (stability, mut late) = lock(&last).clone();
         match waited {
-            _ if progress == Progress::Returned => Ok(()),
+            _ if stability.has_returned() => Ok(()),
             Ok(true) => {
                 late.retain(|one| one.is_final);
                 self.give_up(
@@ -150,6 +139,9 @@ impl Wait<'_> {
             down = containers::list(cx, self.host).await?;
         }
         let ended = self.record.ended(&down);
+        for task in self.record.undisturbed_tasks(&down) {
+            self.workloads.tracker().stopped_tasks.remove(task);
+        }
         down.retain(|one| self.record.misses(one) && !one.is_of_msr());
         let refusal = containers::start(cx, self.host, &down).await.err();
         down.retain(|one| !cx.run.ignores_workload(&one.name));
@@ -312,7 +304,7 @@ async fn still_down(
     let tracker = workloads.tracker();
     let shortfall = |(id, before): (&String, _)| {
         let now = survey.get(id)?;
-        Shortfall::of_total(&tracker, id, now, now.recovered_at(before))
+        Shortfall::of_total(&tracker, id, now, tracker.recovered_at(id, before, now))
     };
     Ok(before.iter().filter_map(shortfall).collect())
 }

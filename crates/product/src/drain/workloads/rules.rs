@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -63,6 +64,8 @@ pub(super) struct RestartPolicy {
     /// Zero means no limit.
     pub(super) max_attempts: usize,
     window: u64,
+    /// In nanoseconds.
+    delay: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
@@ -101,6 +104,10 @@ impl Rules {
         let policy = self.restart_policy();
         let was_updated = self.previous_spec.is_some() || !self.update_status.is_null();
         (1..=predecessors).contains(&policy.max_attempts) && policy.window == 0 && !was_updated
+    }
+
+    pub(super) fn restart_delay(&self) -> Duration {
+        Duration::from_nanos(self.restart_policy().delay)
     }
 
     pub(super) fn has_paused_update(&self) -> bool {

@@ -7,6 +7,7 @@ use phase::{Context, Failure, HostId};
 use rig::{Command, Effect, Host};
 
 use super::census::{Census, Kind, Place, Workload};
+use super::history::{EndedTask, History, parse_age};
 use super::rules::{Nodes, Rules};
 use super::tracker::Obstacle;
 use crate::facts::Availability;
@@ -46,8 +47,10 @@ pub(super) struct Services {
     running: BTreeMap<String, usize>,
     /// The slot of each ready task, by its id.
     slots: BTreeMap<String, String>,
-    /// The number of ended tasks in each slot, as far as the swarm keeps them.
-    history: BTreeMap<String, usize>,
+    /// The slots with a task that should run.
+    occupied: BTreeSet<String>,
+    /// The ended tasks in each slot, as far as the swarm keeps them.
+    history: BTreeMap<String, History>,
 }
 
 pub(super) async fn read(
@@ -85,6 +88,7 @@ async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
             .add(start, &line[start.len()..])
             .ok_or_else(unexpected)?;
     }
+    services.interpret_history();
     Ok(services)
 }
 
@@ -101,8 +105,47 @@ impl Services {
 
     /// Returns how many tasks are known to have preceded a ready one in its slot.
     pub(super) fn predecessors(&self, task: &str) -> usize {
-        let count = self.slots.get(task).and_then(|slot| self.history.get(slot));
-        count.copied().unwrap_or(0)
+        let history = self.slots.get(task).and_then(|slot| self.history.get(slot));
+        history.map_or(0, |history| history.0.len())
+    }
+
+    /// Returns the slots that are in a crash loop, each with the id of its service.
+    pub(super) fn crash_loops(&self) -> impl Iterator<Item = (&str, &String)> {
+        let looping = self.history.iter().filter(|(_, one)| one.is_crash_loop());
+        looping.filter_map(|(slot, _)| Some((slot.get(..SHORT_ID)?, slot)))
+    }
+
+    /// Counts the tasks in these slots as not ready, although they run at times.
+    pub(super) fn discount(&mut self, slots: &BTreeSet<String>) {
+        for service in self.census.values_mut() {
+            service.ready.retain(|_, tasks| {
+                tasks.retain(|task| !slots.contains(&self.slots[task]));
+                !tasks.is_empty()
+            });
+        }
+    }
+
+    /// Adds to each service why its slots have no ready task.
+    fn interpret_history(&mut self) {
+        let ready = BTreeSet::from_iter(self.slots.values());
+        for (slot, history) in self
+            .history
+            .iter()
+            .filter(|(slot, _)| !ready.contains(slot))
+        {
+            let Some(service) = slot.get(..SHORT_ID).and_then(|id| self.census.get_mut(id)) else {
+                continue;
+            };
+            if let Some(task) = history
+                .completed()
+                .filter(|_| !self.occupied.contains(slot))
+            {
+                service.completed.insert(task.id.clone(), task.node.clone());
+            }
+            if service.problem.is_none() {
+                service.problem = history.error().cloned();
+            }
+        }
     }
 
     /// Returns how many tasks of a service have ended, and are not replaced because of its restart
@@ -160,12 +203,16 @@ impl Services {
                 id,
                 slot,
                 node,
-                "Running" | "Ready" | "Complete",
+                desired @ ("Running" | "Ready" | "Complete"),
                 state,
                 ..,
             ] => {
                 let service = self.census.get_mut(slot.get(..SHORT_ID)?)?;
                 service.scheduled.push(node.to_owned());
+                service
+                    .delayed
+                    .extend((desired == "Ready").then(|| node.to_owned()));
+                self.occupied.insert(slot.to_owned());
                 if state == "Running" {
                     service
                         .ready
@@ -177,12 +224,21 @@ impl Services {
                 }
                 service.is_starting |=
                     matches!(state, "Assigned" | "Accepted" | "Preparing" | "Starting");
-                let error: String = serde_json::from_str(json).ok()?;
+                let error = parse_error(json)?;
                 if !error.is_empty() {
-                    service.problem = Some(error.trim_matches('"').to_owned());
+                    service.problem = Some(error);
                 }
             }
-            ["task", _, slot, _, _, ..] => *self.history.entry(slot.to_owned()).or_default() += 1,
+            ["task", id, slot, node, _, state, ref age @ ..] => {
+                let history = self.history.entry(slot.to_owned()).or_default();
+                history.0.push(EndedTask {
+                    id: id.to_owned(),
+                    node: node.to_owned(),
+                    state: state.to_owned(),
+                    age: parse_age(age),
+                    error: parse_error(json)?,
+                });
+            }
             ["rules", ""] => {
                 let rules: Rules = serde_json::from_str(json).ok()?;
                 self.rules
@@ -212,6 +268,12 @@ impl Services {
         self.census.insert(id.to_owned(), service);
         Some(())
     }
+}
+
+/// Parses the error of a task, which the client puts in quotes of its own.
+fn parse_error(json: &str) -> Option<String> {
+    let error: String = serde_json::from_str(json).ok()?;
+    Some(error.trim_matches('"').to_owned())
 }
 
 #[cfg(test)]
@@ -259,6 +321,7 @@ mod tests {
             desired: 4,
             ready: BTreeMap::from([("n1".to_owned(), vec!["t1".to_owned(), "t2".to_owned()])]),
             scheduled: ["n1", "n1", "n2", ""].map(str::to_owned).into(),
+            delayed: vec![String::new()],
             is_starting: true,
             problem: Some("no suitable node".to_owned()),
             ..Workload::new("web".to_owned(), Kind::Replicated, false)

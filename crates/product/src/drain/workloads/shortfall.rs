@@ -65,7 +65,7 @@ impl Shortfall {
                 || !may_give_up(tracker, id)
                 || tracker.limits.get(id) == Some(&0));
         let text = format!("{now} has no ready replica on this node");
-        (now.ready_on(place) == 0 && !is_unwanted)
+        (now.ready_on(place) == 0 && !is_unwanted && !tracker.idle(id, now).contains(&node))
             .then(|| Self::new(tracker, id, now, text, lacks_task))
     }
 

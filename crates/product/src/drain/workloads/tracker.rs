@@ -1,6 +1,7 @@
 //! Records what the downtimes of a run have stopped, and decides whether another node may go down.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::Interruption;
 use super::census::{Census, Kind, Place, Workload};
@@ -15,6 +16,10 @@ pub(super) struct Tracker {
     /// The number of replicas that can return, if the plan has said that the others will not.
     pub(super) limits: BTreeMap<String, usize>,
     pub(super) rules: BTreeMap<String, Rules>,
+    /// The services whose restart delay exceeds the drain timeout.
+    slow_restarts: BTreeSet<String>,
+    /// The tasks that a downtime has stopped. If they exit with 0, they have not finished their work.
+    pub(super) stopped_tasks: BTreeSet<String>,
     /// Whether the plan could read the pods. If not, it has warned of that.
     pub(super) knows_pods: bool,
     /// The names of the jobs of the swarm.
@@ -61,6 +66,37 @@ impl NodeDown {
 }
 
 impl Tracker {
+    pub(super) fn set_rules(&mut self, rules: BTreeMap<String, Rules>, timeout: Duration) {
+        let slow = rules
+            .iter()
+            .filter(|(_, one)| one.restart_delay() > timeout);
+        self.slow_restarts = slow.map(|(id, _)| id.clone()).collect();
+        self.rules = rules;
+    }
+
+    /// Returns the node of each replica that is not expected to run: it has completed by itself, or it
+    /// waits for a restart delay that exceeds the timeout.
+    pub(super) fn idle<'w>(&self, id: &str, now: &'w Workload) -> Vec<&'w String> {
+        let completed = now.completed.iter();
+        let finished = completed.filter(|(task, _)| !self.stopped_tasks.contains(*task));
+        let delayed = now
+            .delayed
+            .iter()
+            .filter(|_| self.slow_restarts.contains(id));
+        finished.map(|(_, node)| node).chain(delayed).collect()
+    }
+
+    /// Returns the number of ready replicas with which a workload is as available as `before`, unless it
+    /// was scaled down. The desired number of a global service omits the tasks that were given up.
+    pub(super) fn recovered_at(&self, id: &str, before: &Workload, now: &Workload) -> usize {
+        match now.is_per_node() {
+            true => before.total(),
+            false => before
+                .total()
+                .min(now.desired.saturating_sub(self.idle(id, now).len())),
+        }
+    }
+
     /// Returns the first obstacle to taking a node down. `census` includes all workloads on its node.
     pub(super) fn obstacle<'c>(
         &self,
@@ -152,6 +188,10 @@ impl Tracker {
     pub(super) fn admit(&mut self, down: NodeDown) {
         self.end_wait(&down.place.swarm_id);
         for (id, workload) in down.stopped.iter().filter(|(_, one)| !one.is_agent()) {
+            if workload.is_service() {
+                self.stopped_tasks
+                    .extend(workload.replicas_on(&down.place).iter().cloned());
+            }
             if self.limits.contains_key(id) {
                 self.reported_at_end
                     .entry(id.clone())
@@ -218,7 +258,8 @@ impl Tracker {
     /// Returns the number of ready replicas with which a workload has recovered as far as it can.
     fn target(&self, id: &str, before: &Workload, now: &Workload) -> usize {
         let limit = self.limits.get(id).copied();
-        now.recovered_at(before).min(limit.unwrap_or(usize::MAX))
+        self.recovered_at(id, before, now)
+            .min(limit.unwrap_or(usize::MAX))
     }
 
     /// Returns the Kubernetes workloads whose ready pods were all on a node, and can move one by one.

@@ -105,6 +105,9 @@ causes! {
     Incomplete "incomplete" Outage,
         "workloads that already lack replicas are down if no other replica becomes ready"
         "repair them first";
+    RestartDelay "restart-delay" Outage,
+        "tasks whose restart delay exceeds the drain timeout are not awaited"
+        "shorten the delay, or raise `--drain-timeout`";
     Ignored "ignored" Outage,
         "ignored workloads are not awaited, and may lose all replicas"
         "remove them from `--ignore-workload` and `spec.update.ignoreWorkloads`";

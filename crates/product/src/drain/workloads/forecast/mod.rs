@@ -13,7 +13,7 @@ use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
 use self::cause::{Cause, Class};
 use super::census::Census;
 use super::services::Detail;
-use super::{Interruption, Workloads, list, warn_unknown};
+use super::{Interruption, Workloads, list, lock, warn_unknown};
 use crate::check_id::CheckId;
 use crate::drain::Node;
 use crate::drain::kubernetes::Kubernetes;
@@ -60,10 +60,15 @@ pub(crate) async fn announce(
     };
     let (mut forecast, workloads) = (Forecast::default(), cx.run.cache::<Workloads>());
     match super::services::read(cx, leader, Detail::Rules).await {
-        Ok(found) => {
+        Ok(mut found) => {
+            let looping = found.crash_loops().map(|(_, slot)| slot.clone()).collect();
+            found.discount(&looping);
+            *lock(&workloads.observer.crash_loops) = looping;
             services::add(&mut forecast, &found, hosts, plan, &nodes);
             forecast.note_ignored(&cx.run, &found.census);
-            workloads.tracker().rules = found.rules;
+            workloads
+                .tracker()
+                .set_rules(found.rules, cx.run.drain_timeout());
         }
         Err(failure) => warn_unknown(cx, None, "services", &failure),
     }

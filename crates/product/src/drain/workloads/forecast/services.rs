@@ -74,6 +74,9 @@ pub(super) fn add(
         prospect.add_outage(forecast);
         if !service.is_vendor && !prospect.stopped.is_empty() {
             prospect.add_risks(forecast, found);
+            if rules.restart_delay() > hosts.run.drain_timeout() {
+                forecast.add(Cause::RestartDelay, &service.name, None);
+            }
         } else if !prospect.stopped.is_empty()
             && let Some(room) = prospect.insufficient_room()
         {

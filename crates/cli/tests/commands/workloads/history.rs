@@ -1,0 +1,60 @@
+//! Tests services that are idle or broken for reasons of their own.
+
+use super::*;
+
+const ROLL_MANAGER: &str = "roll --yes --only m1 --drain-timeout 30s --sudo --";
+
+async fn with_service(flags: &str, script: &str) -> Site {
+    let site = Site::installed(TWO, &[]).await;
+    let create = "docker service create --detach --name app --constraint node.hostname==m1";
+    site.on("m1", &format!("{create} {flags} busybox sh -c '{script}'"))
+        .await;
+    // The simulated swarm advances when it is queried.
+    site.on(
+        "m1",
+        "for _ in $(seq 60); do sleep 1; docker service ls; done",
+    )
+    .await;
+    site
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_crash_loop_is_not_awaited() {
+    let site = with_service("", "sleep 4; exit 1").await;
+    site.on("m1", "for n in 0 1; do until docker service ls | grep \" app .* $n/1\"; do sleep 0.1; done; done").await;
+
+    let ran = site.expect(&format!("{ROLL_MANAGER} true"), 0).await;
+
+    assert!(!ran.stderr.contains("workload-down"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_task_that_completes_by_itself_is_not_down() {
+    for flags in ["--restart-condition on-failure", "--restart-delay 24h"] {
+        let site = with_service(flags, "sleep 100").await;
+
+        let ran = site.expect(&format!("{ROLL_MANAGER} sleep 100"), 0).await;
+
+        assert!(!ran.stderr.contains("workload-down"), "{}", ran.stderr);
+        site.on("m1", "docker service ps app | grep Complete").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_crash_loop_is_reported_with_its_error() {
+    let mount = "--mount type=bind,src=/tmp,dst=/host";
+    let site = with_service(
+        mount,
+        "until test -e /host/broken; do sleep 1; done; exit 78",
+    )
+    .await;
+
+    let ran = site
+        .expect(&format!("{ROLL_MANAGER} touch /tmp/broken"), 1)
+        .await;
+
+    assert_has(
+        &ran.stderr,
+        "0 of 1 replicas ready: task: non-zero exit (78)",
+    );
+}

@@ -1,0 +1,102 @@
+//! Interprets how the tasks of one slot of a service have ended.
+
+use std::time::Duration;
+
+/// How many crashes in a row make a loop. By default, the swarm keeps five tasks of each slot.
+const CRASHES: usize = 3;
+
+/// How long ago the first of these crashes may have been.
+const RECENT: Duration = Duration::from_mins(15);
+
+/// The statuses of a container that has ended with its engine or host: SIGKILL, SIGTERM, power loss.
+const KILLED: [&str; 3] = ["exit (137)", "exit (143)", "exit (255)"];
+
+/// The ended tasks of a slot, newest first.
+#[derive(Debug, Default)]
+pub(super) struct History(pub(super) Vec<EndedTask>);
+
+#[derive(Debug)]
+pub(super) struct EndedTask {
+    pub(super) id: String,
+    pub(super) node: String,
+    pub(super) state: String,
+    /// `None` after an hour or more.
+    pub(super) age: Option<Duration>,
+    pub(super) error: String,
+}
+
+impl History {
+    /// Returns whether the slot has crashed repeatedly, and has not outlived that pattern since.
+    pub(super) fn is_crash_loop(&self) -> bool {
+        let crashes = self.0.iter().take(CRASHES);
+        let ages = crashes.map_while(|task| task.age.filter(|_| task.has_crashed()));
+        match <[Duration; CRASHES]>::try_from(Vec::from_iter(ages)) {
+            Ok([newest, .., oldest]) => oldest <= RECENT && newest <= oldest.saturating_sub(newest),
+            Err(_) => false,
+        }
+    }
+
+    /// Returns the newest task, if it has exited with 0.
+    pub(super) fn completed(&self) -> Option<&EndedTask> {
+        self.0.first().filter(|task| task.state == "Complete")
+    }
+
+    /// Returns why the newest task has failed, unless it was killed.
+    pub(super) fn error(&self) -> Option<&String> {
+        let newest = self.0.first().filter(|task| !task.was_killed());
+        newest
+            .map(|task| &task.error)
+            .filter(|error| !error.is_empty())
+    }
+}
+
+impl EndedTask {
+    fn has_crashed(&self) -> bool {
+        self.error.contains("non-zero exit") && !self.was_killed()
+    }
+
+    fn was_killed(&self) -> bool {
+        KILLED.iter().any(|status| self.error.ends_with(status))
+    }
+}
+
+/// Parses an age below one hour, as `docker service ps` prints it.
+pub(super) fn parse_age(words: &[&str]) -> Option<Duration> {
+    let seconds: u32 = match words {
+        ["less", "than", "a", "second", ..] => 0,
+        [count, "second" | "seconds", ..] => count.parse().ok()?,
+        ["about", "a", "minute", ..] => 60,
+        [count, "minutes", ..] => count.parse::<u32>().ok()?.checked_mul(60)?,
+        _ => return None,
+    };
+    Some(Duration::from_secs(seconds.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_recent_and_continuing_crashes_are_a_loop() {
+        for (status, ages, is_loop) in [
+            (1, "less than a second,9 seconds,17 seconds", true),
+            (1, "about a minute,2 minutes,3 minutes", true),
+            (1, "1 second,9 seconds", false),
+            (1, "8 minutes,8 minutes,9 minutes", false),
+            (1, "1 second,9 minutes,2 hours", false),
+            (137, "1 second,9 seconds,17 seconds", false),
+        ] {
+            let task = |age: &str| EndedTask {
+                id: String::new(),
+                node: String::new(),
+                state: "Failed".to_owned(),
+                age: parse_age(&Vec::from_iter(age.split(' '))),
+                error: format!("task: non-zero exit ({status})"),
+            };
+
+            let history = History(ages.split(',').map(task).collect());
+
+            assert_eq!(history.is_crash_loop(), is_loop, "{status}: {ages}");
+        }
+    }
+}
