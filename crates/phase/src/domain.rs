@@ -35,8 +35,15 @@ impl<D: Domain> Clone for Hop<D> {
 /// step fails.
 #[async_trait]
 pub trait Admission<D: Domain>: Send + Sync {
-    /// Observes what `step` is about to disrupt. Must not change hosts.
-    async fn before(&mut self, _cx: &Context<D>, _step: &AnyStep, _hosts: &Hosts<D>) {}
+    /// Records what `step` is about to disrupt. An error fails `step` before it runs.
+    async fn before(
+        &mut self,
+        _cx: &Context<D>,
+        _step: &AnyStep,
+        _hosts: &Hosts<D>,
+    ) -> Result<(), Failure> {
+        Ok(())
+    }
 
     /// Enforces the postconditions of the effects of the steps so far. An error fails `step`, but
     /// does not run its cleanup, because its own work is complete.
@@ -109,6 +116,11 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// Returns whether one of `hosts` is currently out of service.
     fn is_down(hosts: &Hosts<Self>, host: HostId) -> bool;
 
+    /// Returns whether the other hosts of a rollout wait until this one has completed the phase.
+    fn goes_first(_hosts: &Hosts<Self>, _host: HostId) -> bool {
+        false
+    }
+
     /// Returns the hint for hosts that are `down`, if the product knows how to bring them back.
     fn way_back(_hosts: &Hosts<Self>, _down: &[HostId]) -> Option<String> {
         None
@@ -167,6 +179,12 @@ pub trait Domain: Send + Sync + Sized + 'static {
         _hosts: &Hosts<Self>,
     ) -> Result<Box<dyn Admission<Self>>, Failure> {
         Ok(Box::new(()))
+    }
+
+    /// Completes what earlier runs were waiting for, after all plans have succeeded, even empty ones.
+    /// May change only the product's own records.
+    async fn finish(_cx: &Context<Self>, _hosts: &Hosts<Self>) -> Result<(), Failure> {
+        Ok(())
     }
 
     /// Reports what the steps of a run have left down, however the run has ended. An error fails the

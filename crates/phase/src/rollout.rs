@@ -99,6 +99,8 @@ impl FromStr for Bound {
 /// All phases share one window, so that two overlapping phases cannot double the limit.
 pub(crate) struct Window {
     unavailable: Mutex<BTreeMap<HostId, Unavailable>>,
+    /// The hosts that go first, each with the index of the phase that it has reached.
+    first: Mutex<BTreeMap<HostId, usize>>,
     /// A `watch` channel would wake hosts in random order and make rehearsals non-deterministic.
     changed: Notify,
 }
@@ -132,8 +134,19 @@ impl Window {
         let lost = left.iter().map(|host| (*host, Unavailable::Lost));
         Self {
             unavailable: Mutex::new(down.chain(lost).collect()),
+            first: Mutex::default(),
             changed: Notify::new(),
         }
+    }
+
+    /// Makes the other hosts of each rollout wait until these have completed its phase.
+    pub(crate) fn with_first(self, hosts: impl Iterator<Item = HostId>) -> Self {
+        self.first().extend(hosts.map(|host| (host, 0)));
+        self
+    }
+
+    fn first(&self) -> MutexGuard<'_, BTreeMap<HostId, usize>> {
+        self.first.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<HostId, Unavailable>> {
@@ -173,6 +186,14 @@ impl Window {
         most: usize,
     ) -> Option<Entry> {
         let mut unavailable = self.lock();
+        let first = self.first();
+        let is_ahead = |(one, at): (&HostId, &usize)| rollout.includes(*one) && *at <= index;
+        if !unavailable.contains_key(&host)
+            && !first.contains_key(&host)
+            && first.iter().any(is_ahead)
+        {
+            return None;
+        }
         let others = unavailable
             .iter()
             .filter(|(one, _)| rollout.includes(**one));
@@ -199,6 +220,10 @@ impl Window {
 
     /// Records that a host has reached the phase at `index`.
     pub(crate) fn reached(&self, host: HostId, index: usize) {
+        if let Some(at) = self.first().get_mut(&host) {
+            *at = index;
+            self.changed.notify_waiters();
+        }
         if let Some(Unavailable::Down { at }) = self.lock().get_mut(&host) {
             *at = index;
             self.changed.notify_waiters();
@@ -208,6 +233,9 @@ impl Window {
     /// Records that a host has left the run. It stays unavailable if it `is_down` or was being
     /// changed.
     pub(crate) fn lose(&self, host: HostId, is_down: bool) {
+        if self.first().remove(&host).is_some() {
+            self.changed.notify_waiters();
+        }
         let mut unavailable = self.lock();
         if is_down || unavailable.contains_key(&host) {
             unavailable.insert(host, Unavailable::Lost);
@@ -258,6 +286,19 @@ mod tests {
         window.leave(A);
         assert_eq!(window.try_enter(B, 3, &all(), 1), Some(Entry::Open));
         assert_eq!(window.try_enter(C, 3, &all(), 1), None);
+    }
+
+    #[test]
+    fn hosts_that_go_first_hold_the_others_back_within_the_limit() {
+        let window = Window::new(&[], &[]).with_first([B, C].into_iter());
+
+        assert_eq!(window.try_enter(A, 3, &all(), 1), None);
+        assert_eq!(window.try_enter(B, 3, &all(), 1), Some(Entry::Open));
+        assert_eq!(window.try_enter(C, 3, &all(), 1), None);
+        window.leave(B);
+        window.reached(B, 4);
+        window.lose(C, false);
+        assert_eq!(window.try_enter(A, 3, &all(), 1), Some(Entry::Open));
     }
 
     #[test]

@@ -79,7 +79,8 @@ pub async fn walk<D: Domain>(
             .iter()
             .map(|phase| PhaseState::new(hosts.states.len(), due(phase.id(), rules.shown, &ids)))
             .collect(),
-        window: Window::new(&down(&cx.roster, &hosts), &absent),
+        window: Window::new(&down(&cx.roster, &hosts), &absent)
+            .with_first(hosts.ids().filter(|host| D::goes_first(&hosts, *host))),
         state: Mutex::new(State {
             cluster: Arc::clone(&hosts.cluster),
             known: hosts.states.clone(),

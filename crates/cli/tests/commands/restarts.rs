@@ -22,9 +22,13 @@ pub(crate) fn history(site: &Site, name: &str) -> Vec<&'static str> {
         })
         .collect()
     });
-    seen.dedup();
     // Each update of a label also sets the availability.
-    Vec::from_iter(seen.into_iter().skip_while(|one| *one == "active"))
+    let mut is_drained = false;
+    seen.retain(|one| {
+        *one == "stopped" || std::mem::replace(&mut is_drained, *one == "drained") || is_drained
+    });
+    seen.dedup();
+    seen
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,6 +3,7 @@
 
 mod forecast;
 mod history;
+mod repeating;
 mod returning;
 
 use fleet::daemon::mke::kubernetes::{Kind, Workload};

@@ -76,7 +76,7 @@ impl<D: Domain> Manager<D> {
                 .pass(&cx, options, lock, &mut progress, outcome)
                 .await
             else {
-                return;
+                break;
             };
             // Notes, such as those of logins, do not survive the next discovery.
             self.close(&cx, outcome).await;
@@ -89,6 +89,10 @@ impl<D: Domain> Manager<D> {
                 (cx.run, cx.roster) = (stage.run, stage.roster);
                 (later, progress) = (Some(stage.manager), Progress::NONE);
             }
+        }
+        if options.mode == Mode::Run && outcome.may_continue(&cx) {
+            let (cx, hosts) = (outcome.context(&cx), outcome.report.hosts.clone());
+            self.attempt(&cx, D::finish(&cx, &hosts), outcome).await;
         }
     }
 
@@ -253,7 +257,7 @@ impl<D: Domain> Manager<D> {
         }
     }
 
-    /// Awaits read-only work. Returns `None` if it fails, or as soon as the run is asked to stop.
+    /// Awaits work that may be cancelled. Returns `None` if it fails, or as soon as the run is asked to stop.
     async fn attempt<T>(
         &self,
         cx: &Context<D>,

@@ -62,12 +62,14 @@ impl<D: Domain> Walker<'_, D> {
         let (mut failure, cleaned) = match checked {
             Ok(_turn) => {
                 let started = self.step_started(cx, index, step, hosts, &predicted);
-                admission.before(cx, step, hosts).await;
-                let (result, cleaned) =
-                    match self.run_verified(cx, phase, step, &predicted, hosts).await {
-                        Ok(()) => (admission.after(cx, step).await, None),
-                        failed => (failed, Some(step)),
-                    };
+                let ran = async {
+                    admission.before(cx, step, hosts).await?;
+                    self.run_verified(cx, phase, step, &predicted, hosts).await
+                };
+                let (result, cleaned) = match ran.await {
+                    Ok(()) => (admission.after(cx, step).await, None),
+                    failed => (failed, Some(step)),
+                };
                 self.step_finished(cx, index, step, started, result.is_ok());
                 let Err(failure) = result else { return Ok(()) };
                 (failure, cleaned)

@@ -12,7 +12,7 @@ use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::drain::workloads;
-use crate::facts::{Facts, NodeState, Notes};
+use crate::facts::{Facts, LABEL_DOWNTIME, NodeState, Notes};
 use crate::maintenance::hooks;
 use crate::mke::inspect_mke;
 use crate::msr;
@@ -92,6 +92,15 @@ impl Domain for MkeDomain {
             || hooks::is_pending(hosts, host)
     }
 
+    /// The change may be the cure for the workloads that the other hosts would wait for.
+    fn goes_first(hosts: &Hosts, host: HostId) -> bool {
+        let node = hosts[host]
+            .facts
+            .node_id()
+            .and_then(|id| hosts.cluster.nodes.get(id));
+        node.is_some_and(|node| node.labels.contains_key(LABEL_DOWNTIME))
+    }
+
     fn way_back(hosts: &Hosts, down: &[HostId]) -> Option<String> {
         hooks::way_back(hosts, down)
     }
@@ -135,6 +144,10 @@ impl Domain for MkeDomain {
         hosts: &Hosts,
     ) -> Result<Box<dyn phase::Admission<Self>>, Failure> {
         workloads::downtime::admit(cx, steps, hosts).await
+    }
+
+    async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
+        workloads::unfinished::finish_all(cx, hosts).await
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {

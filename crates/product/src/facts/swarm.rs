@@ -147,5 +147,8 @@ pub(crate) const LABEL_CLUSTER: &str = "com.mirantis.launchpad.cluster";
 /// Label of a node whose maintenance has begun, until its hooks of `maintenance.after` have succeeded.
 pub(crate) const LABEL_PENDING_HOOKS: &str = "com.mirantis.launchpad.pending-hooks";
 
+/// Label of a node whose workloads have not been seen to return since its last downtime. It lists them.
+pub(crate) const LABEL_DOWNTIME: &str = "com.mirantis.launchpad.downtime";
+
 /// Label that lists the labels that launchpad has set from the configuration, as a JSON object.
 pub(crate) const LABEL_CONFIGURED: &str = "com.mirantis.launchpad.labels";

@@ -6,7 +6,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use phase::plan::Edit;
-use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Domain as _, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -66,7 +66,7 @@ fn test_hosts(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
             hosts.run.changes_role(*id, facts),
             hosts.run.is_manager(*id),
             // Such a host is out of service already.
-            !hosts.cluster.pending_hooks.contains(id),
+            !hosts.cluster.pending_hooks.contains(id) && !MkeDomain::goes_first(hosts, *id),
             facts.swarm.is_leader,
         )
     };

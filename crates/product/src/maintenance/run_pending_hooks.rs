@@ -6,6 +6,7 @@ use phase::plan::Edit;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde_json::Value;
 
+use crate::drain::workloads::unfinished;
 use crate::facts::NodeState;
 use crate::host::run_hooks;
 use crate::maintenance::hooks::{self, Hooks, Side};
@@ -87,6 +88,7 @@ impl Phase<MkeDomain> for RunPendingHooks {
         step: &Step<&Hooks>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
+        unfinished::finish_host(cx, step.host, hosts).await?;
         hooks::run(cx, step.host, Side::After, hosts).await
     }
 }

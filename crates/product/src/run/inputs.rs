@@ -94,7 +94,7 @@ impl DrainSettings {
             DrainPolicy::Force => "force",
         };
         Self {
-            max_unavailable: run.window().of(run.workers_without_msr().len()).max(1),
+            max_unavailable: run.max_unavailable_workers(),
             drain_seconds: run.drain_timeout().as_secs(),
             drain_policy: policy.to_owned(),
             only: run

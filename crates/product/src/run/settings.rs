@@ -191,6 +191,10 @@ impl Run {
         wanted.unwrap_or(careful)
     }
 
+    pub(crate) fn max_unavailable_workers(&self) -> usize {
+        self.window().of(self.workers_without_msr().len()).max(1)
+    }
+
     pub fn drain_timeout(&self) -> Duration {
         let configured = self.config.update.drain_timeout;
         self.inputs.drain_timeout.unwrap_or(configured)

@@ -74,7 +74,7 @@ impl Status {
         let nodes = nodes::check(survey, &mut problems);
         products::check(hosts, &mut problems);
         products::check_login(survey, &mut problems);
-        problems.extend(services::finding(survey));
+        services::check(survey, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);
         let last_backup = backups::check(hosts, now, &mut problems);

@@ -1,24 +1,43 @@
-//! Warns of services that lack replicas. They do not make the cluster itself unhealthy.
+//! Warns of services that lack replicas, and of unfinished downtimes.
+//! They do not make the cluster itself unhealthy.
 
-use phase::Finding;
+use config::Suggest;
 
 use super::Survey;
+use super::problem::Problems;
 use crate::check_id::CheckId;
 use crate::drain::workloads::list;
 
 const HINT: &str = "see `docker service ps --no-trunc NAME` on a manager; \
     `docker service update --force NAME` replaces tasks that the swarm has given up on";
 
-pub(super) fn finding(survey: &Survey) -> Option<Finding> {
-    Some(match survey.services.as_ref()? {
-        Ok(lacking) if lacking.is_empty() => return None,
-        Ok(lacking) => {
-            let message = format!("services lack replicas: {}", list(lacking.iter(), ", "));
-            CheckId::MissingReplicas.warning(None, message, HINT)
-        }
-        Err(failure) => {
+pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
+    let found = match &survey.services {
+        None => return,
+        Some(Ok(found)) => found,
+        Some(Err(failure)) => {
             let message = format!("the state of the services is unknown: {failure}");
-            CheckId::WorkloadsUnknown.warning(None, message, "see `docker service ls` on a manager")
+            let hint = "see `docker service ls` on a manager";
+            return problems.push(CheckId::WorkloadsUnknown.warning(None, message, hint));
         }
-    })
+    };
+    for (node, workloads) in &found.unfinished {
+        let message = format!(
+            "no run has seen these workloads return since the node was down: {}",
+            list(workloads.iter(), ", ")
+        );
+        let apply = survey.hosts.run.config.command_line(Suggest::Apply);
+        let hint = format!("repair those that are down, then run `{apply}`, which waits for them");
+        problems.add(
+            Some(node),
+            CheckId::UnfinishedDowntime.warning(None, message, hint),
+        );
+    }
+    if !found.lacking.is_empty() {
+        let message = format!(
+            "services lack replicas: {}",
+            list(found.lacking.iter(), ", ")
+        );
+        problems.push(CheckId::MissingReplicas.warning(None, message, HINT));
+    }
 }

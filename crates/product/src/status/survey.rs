@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::login::{self, Login};
 use crate::diagnosis::hint::{TOO_LATE, run_hint};
 use crate::discovery::gather_with;
-use crate::drain::workloads::services;
+use crate::drain::workloads::services::{self, Shortages};
 use crate::engine::inspect_engine_storage;
 use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::mke::api::handshake;
@@ -44,7 +44,7 @@ pub struct Survey {
     /// `None` if no manager has tested the login.
     pub(super) login: Option<Result<Login, Failure>>,
     /// The services that lack replicas. `None` if no manager can list the swarm.
-    pub(super) services: Option<Result<Vec<String>, Failure>>,
+    pub(super) services: Option<Result<Shortages, Failure>>,
 }
 
 impl Survey {
@@ -148,7 +148,7 @@ struct Asking<'r> {
     /// Locked while a manager tests the login.
     login: Mutex<Option<Result<Login, Failure>>>,
     /// Locked while a manager lists the services.
-    services: Mutex<Option<Result<Vec<String>, Failure>>>,
+    services: Mutex<Option<Result<Shortages, Failure>>>,
     /// Locked while the password of MSR is in use, so that it is not sent again after a rejection.
     is_refused: Mutex<bool>,
     routes: Mutex<Routes>,
@@ -200,7 +200,7 @@ impl Asking<'_> {
     async fn list_services(&self, host: &Host, facts: &Facts) {
         let mut found = self.services.lock().await;
         if found.is_none() && !facts.nodes.is_empty() {
-            *found = Some(self.in_time(services::lacking(host, &facts.nodes)).await);
+            *found = Some(self.in_time(services::shortages(host, &facts.nodes)).await);
         }
     }
 

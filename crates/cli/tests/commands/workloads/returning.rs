@@ -7,13 +7,13 @@ const FRAGILE: &str = "--replicas 2 --constraint node.role==worker --restart-con
 const SETTING: &str = "mcrConfig: {log-level: warn}";
 
 /// Returns a cluster whose next `apply` restarts the engines of both workers without a drain.
-async fn with_new_setting() -> Site {
+pub(super) async fn with_new_setting() -> Site {
     let mut site = Site::installed(TWO, &[]).await;
     site.hosts.extend([("w1", SETTING), ("w2", SETTING)]);
     site
 }
 
-async fn assert_replicas(site: &Site, name: &str, count: &str) {
+pub(super) async fn assert_replicas(site: &Site, name: &str, count: &str) {
     site.on(
         "m1",
         &format!("docker service ls | grep ' {name} .* {count} '"),

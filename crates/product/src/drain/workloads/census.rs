@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::run::Run;
 
 /// Workloads by the id of their service or controller.
@@ -30,7 +32,9 @@ pub(super) struct Workload {
     pub(super) problem: Option<String>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Records of downtimes store this, so its serialised form must stay readable.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Kind {
     Replicated,
     Global,
@@ -40,7 +44,8 @@ pub(super) enum Kind {
 }
 
 /// A controller whose pods can move.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) struct Controller {
     pub(super) namespace: String,
     pub(super) label: Label,
@@ -49,7 +54,8 @@ pub(super) struct Controller {
 }
 
 /// The label by which the pods of a controller are listed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Label {
     TemplateHash(String),
     StatefulPod,
@@ -85,6 +91,10 @@ impl Workload {
         let serves_users =
             matches!(self.kind, Kind::Pods(_)) || self.name.starts_with("ucp-interlock");
         self.is_vendor && !serves_users
+    }
+
+    pub(super) fn is_awaitable(&self) -> bool {
+        self.kind != Kind::Job && !self.is_agent()
     }
 
     /// Returns the name that outlasts updates: for a ReplicaSet, that of its Deployment.

@@ -7,18 +7,20 @@ use async_trait::async_trait;
 use config::DrainPolicy;
 use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, Polled, Polling, Target};
 
-use super::census::{Census, Kind, Place, Workload};
+use super::census::{Census, Kind, Workload};
 use super::containers::{self, Record};
 use super::observer::Sources;
 use super::tracker::{NodeDown, Obstacle};
 use super::{
-    DIAGNOSE, Interruption, READ_TIMEOUT, Workloads, lock, pods, postcondition, warn_unknown,
+    DIAGNOSE, Interruption, READ_TIMEOUT, Workloads, lock, pods, postcondition, unfinished,
+    warn_unknown,
 };
+use crate::check_id::CheckId;
 use crate::drain::Node;
 use crate::drain::connect::responding_manager;
-use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::drain::kubernetes::Kubernetes;
 use crate::run::retry::retry;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{Hosts, MkeDomain, Run};
 
 struct Downtime {
     workloads: Arc<Workloads>,
@@ -32,6 +34,10 @@ struct Downtime {
     steps_left: usize,
     /// Whether hooks have run since the workloads were recorded.
     is_outdated: bool,
+    /// Whether the record is on the node.
+    is_saved: bool,
+    /// Whether the run began to stop before the workloads were back.
+    is_cut_short: bool,
 }
 
 /// The obstacles that hold a node back.
@@ -39,6 +45,7 @@ struct Downtime {
 enum WaitFor {
     All,
     OtherNodes,
+    EarlierRuns,
     Nothing,
 }
 
@@ -54,19 +61,37 @@ pub(crate) async fn admit(
     Record::forget(&cx.run, downtime.host);
     downtime.sources = downtime.connect(cx, hosts).await?;
     let has_failed = !downtime.workloads.tracker().failed.is_empty();
-    match downtime.interruption {
-        // The plan has no outages for a command, and a removal cannot avoid any.
-        Interruption::Command if !has_failed => downtime.record(cx, hosts).await,
-        Interruption::Removal => downtime.record(cx, hosts).await,
-        _ if !cx.run.protects_workloads() => downtime.record(cx, hosts).await,
-        _ => downtime.wait_for_turn(cx, hosts).await?,
+    let has_inherited = downtime.workloads.tracker().has_inherited();
+    // The plan has no outages for a command, and a removal cannot avoid any.
+    let avoids_outages = match downtime.interruption {
+        Interruption::Command => has_failed,
+        Interruption::Removal => false,
+        _ => cx.run.protects_workloads(),
+    };
+    if avoids_outages {
+        downtime.wait_for_turn(cx, hosts, WaitFor::All).await?;
+    } else if has_inherited {
+        downtime
+            .wait_for_turn(cx, hosts, WaitFor::EarlierRuns)
+            .await?;
+    } else {
+        downtime.record(cx, hosts).await;
     }
     Ok(Box::new(downtime))
 }
 
 #[async_trait]
 impl Admission<MkeDomain> for Downtime {
-    async fn before(&mut self, cx: &Context<MkeDomain>, step: &AnyStep, hosts: &Hosts) {
+    async fn before(
+        &mut self,
+        cx: &Context<MkeDomain>,
+        step: &AnyStep,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        // The hooks would send traffic to replicas that are not ready.
+        if self.is_cut_short && step.has(Effect::RunsHooks) {
+            return Err(postcondition::cut_short());
+        }
         // What the operator's hooks have stopped is theirs to start again.
         if interrupts(step) && std::mem::take(&mut self.is_outdated) {
             self.record(cx, hosts).await;
@@ -74,6 +99,10 @@ impl Admission<MkeDomain> for Downtime {
         if step.has(Effect::StopsEngine) || step.has(Effect::RunsCommand) {
             self.record_containers(cx).await;
         }
+        if interrupts(step) && !std::mem::replace(&mut self.is_saved, true) {
+            self.save(cx).await?;
+        }
+        Ok(())
     }
 
     async fn after(&mut self, cx: &Context<MkeDomain>, step: &AnyStep) -> Result<(), Failure> {
@@ -85,10 +114,15 @@ impl Admission<MkeDomain> for Downtime {
             return Ok(());
         }
         self.steps_left -= 1;
-        match self.steps_left {
-            0 => postcondition::enforce(cx, self.host, self.node_id(), &self.sources).await,
-            _ => Ok(()),
+        if self.steps_left > 0 {
+            return Ok(());
         }
+        let waited = postcondition::enforce(cx, self.host, self.node_id(), &self.sources).await;
+        if let Some(node) = &self.node {
+            unfinished::save_or_warn(cx, self.host, node).await;
+        }
+        self.is_cut_short = waited? == postcondition::Ending::CutShort;
+        Ok(())
     }
 }
 
@@ -127,7 +161,17 @@ impl Downtime {
             sources: Sources::default(),
             steps_left: steps.iter().filter(|step| interrupts(step)).count(),
             is_outdated: false,
+            is_saved: false,
+            is_cut_short: false,
         })
+    }
+
+    /// Returns how many nodes of this host's role may be unavailable.
+    fn slots(&self, run: &Run) -> usize {
+        match run.is_manager(self.host) {
+            true => 1,
+            false => run.max_unavailable_workers(),
+        }
     }
 
     fn node_id(&self) -> &str {
@@ -170,7 +214,7 @@ impl Downtime {
                 // It has retried already, and must not send a rejected password again.
                 let kubernetes =
                     kubernetes.map_err(|failure| failure.lasting(phase::Persistence::Permanent))?;
-                own_pods(node, kubernetes.as_ref()).await?;
+                pods::of_node(node, kubernetes.as_ref()).await?;
                 Ok(kubernetes.map(Arc::new))
             };
             sources.kubernetes = self.read(cx, "pods", list_pods).await.flatten();
@@ -204,6 +248,23 @@ impl Downtime {
         .await;
     }
 
+    /// Stores on the node what must return, before anything is stopped.
+    async fn save(&self, cx: &Context<MkeDomain>) -> Result<(), Failure> {
+        let Some(node) = self.node.as_ref().filter(|_| cx.run.protects_workloads()) else {
+            return Ok(());
+        };
+        self.workloads.tracker().open_record(&node.id);
+        unfinished::save(cx, self.host, node)
+            .await
+            .or_else(|mut failure| {
+                failure.message = format!(
+                    "cannot record the workloads that must return: {}",
+                    failure.message
+                );
+                cx.enforce(self.host, CheckId::WorkloadDown.failure(failure))
+            })
+    }
+
     async fn record_containers(&self, cx: &Context<MkeDomain>) {
         if Record::of(&cx.run, self.host).is_empty() {
             self.read(cx, "containers", || containers::record(cx, self.host))
@@ -214,8 +275,13 @@ impl Downtime {
         }
     }
 
-    async fn wait_for_turn(&self, cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
-        let (last, mut wait_for) = (Mutex::new(None), WaitFor::All);
+    async fn wait_for_turn(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        mut wait_for: WaitFor,
+    ) -> Result<(), Failure> {
+        let last = Mutex::new(None);
         let (polling, policy) = (
             Polling::until(cx.run.drain_timeout()),
             cx.run.drain_policy(),
@@ -226,7 +292,7 @@ impl Downtime {
                 let obstacle = self.try_admit(cx, hosts, wait_for).await;
                 *lock(&last) = obstacle.clone().ok().flatten();
                 match obstacle {
-                    Ok(None) => Ok(Polled::Done(())),
+                    Ok(None | Some(Obstacle::Unfinished(..))) => Ok(Polled::Done(())),
                     Ok(Some(Obstacle::Final(why))) => Err(Failure::new(why)),
                     Ok(Some(
                         Obstacle::Queued(why)
@@ -236,10 +302,19 @@ impl Downtime {
                     Err(failure) => Ok(Polled::failed(failure)),
                 }
             });
-            let Err(failure) = admitted.await else {
+            let admitted = admitted.await;
+            let obstacle = lock(&last).take();
+            if let Some(Obstacle::Unfinished(node, ids)) = &obstacle {
+                unfinished::resume(cx, self.host, hosts, node, Some(ids)).await?;
+                // The drain policy `skip` has continued without them.
+                if !self.workloads.tracker().failed.is_disjoint(ids) {
+                    wait_for = WaitFor::All;
+                }
+                continue;
+            }
+            let Err(failure) = admitted else {
                 return Ok(());
             };
-            let obstacle = lock(&last).take();
             match &obstacle {
                 // The steps of the other nodes have their own timeouts.
                 Some(Obstacle::Queued(_)) => continue,
@@ -282,7 +357,7 @@ impl Downtime {
         let Some(node) = &self.node else {
             return Ok(None);
         };
-        let (place, mut own) = own_pods(node, self.sources.kubernetes.as_deref()).await?;
+        let (place, mut own) = pods::of_node(node, self.sources.kubernetes.as_deref()).await?;
         // Only a drain can keep the agents of MKE available.
         let matters = |one: &Workload| !one.is_agent() || self.interruption.evicts_pods();
         own.retain(|_, one| matters(one));
@@ -325,6 +400,11 @@ impl Downtime {
                 (WaitFor::All, _) | (WaitFor::OtherNodes, Obstacle::Queued(_))
             )
         });
+        let unfinished = match wait_for {
+            WaitFor::Nothing => None,
+            _ => tracker.unfinished(&down, self.slots(&cx.run), &hosts.cluster.nodes),
+        };
+        let obstacle = unfinished.or(obstacle);
         if obstacle.is_none() {
             tracker
                 .jobs
@@ -343,26 +423,4 @@ fn interrupts(step: &AnyStep) -> bool {
         Effect::ReturnsToService,
     ];
     effects.into_iter().any(|effect| step.has(effect))
-}
-
-/// Returns the names of a node, and the Kubernetes workloads with only the pods that are on it.
-async fn own_pods(
-    node: &Node,
-    kubernetes: Option<&Kubernetes>,
-) -> Result<(Place, Census), Failure> {
-    let mut place = Place {
-        swarm_id: node.id.clone(),
-        kubernetes_name: None,
-    };
-    let Some(kubernetes) = kubernetes else {
-        return Ok((place, Census::new()));
-    };
-    let name = match node.find(kubernetes).await {
-        // A drain reports this.
-        Err(KubernetesError::UnknownNode(_)) => return Ok((place, Census::new())),
-        found => found.map_err(pods::unreadable)?.metadata.name,
-    };
-    let own = pods::on_node(kubernetes, &name).await?;
-    place.kubernetes_name = Some(name);
-    Ok((place, own))
 }

@@ -12,6 +12,7 @@
 //! | `tracker` | what the hosts that are down have stopped, and whether another may go down |
 //! | [`forecast`] | the outages and risks in the plan |
 //! | [`downtime`] | accompanies the steps of one host |
+//! | `record`, [`unfinished`] | store what must return on the node, and wait for it in a later run |
 //! | [`postcondition`], `stability`, `shortfall` | wait for the workloads, and report those that stay down |
 
 mod census;
@@ -22,11 +23,13 @@ mod history;
 mod observer;
 mod pods;
 pub(crate) mod postcondition;
+mod record;
 mod rules;
 pub(crate) mod services;
 mod shortfall;
 mod stability;
 mod tracker;
+pub(crate) mod unfinished;
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -56,6 +59,8 @@ const DIAGNOSE: &str = "see `docker service ps --no-trunc NAME` or `kubectl get 
 struct Workloads {
     tracker: Mutex<Tracker>,
     observer: Observer,
+    /// Held while a host waits for the record of an earlier run.
+    resuming: tokio::sync::Mutex<()>,
 }
 
 impl Workloads {

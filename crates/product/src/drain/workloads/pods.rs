@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use phase::Failure;
 
-use super::census::{Census, Controller, Kind, Label, Workload};
+use super::census::{Census, Controller, Kind, Label, Place, Workload};
+use crate::drain::Node;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::{Owner, Pod};
 use crate::run::failure::Classify as _;
@@ -45,6 +46,28 @@ pub(super) async fn on_node(kubernetes: &Kubernetes, name: &str) -> Result<Censu
     // A reboot can leave the pod of a DaemonSet failed until it is replaced.
     pods.retain(|pod| !pod.is_ignored() || pod.controller() == Some("DaemonSet"));
     Ok(group(&pods))
+}
+
+/// Returns the names of a node, and the Kubernetes workloads with only the pods that are on it.
+pub(super) async fn of_node(
+    node: &Node,
+    kubernetes: Option<&Kubernetes>,
+) -> Result<(Place, Census), Failure> {
+    let mut place = Place {
+        swarm_id: node.id.clone(),
+        kubernetes_name: None,
+    };
+    let Some(kubernetes) = kubernetes else {
+        return Ok((place, Census::new()));
+    };
+    let name = match node.find(kubernetes).await {
+        // A drain reports this.
+        Err(KubernetesError::UnknownNode(_)) => return Ok((place, Census::new())),
+        found => found.map_err(unreadable)?.metadata.name,
+    };
+    let own = on_node(kubernetes, &name).await?;
+    place.kubernetes_name = Some(name);
+    Ok((place, own))
 }
 
 pub(super) fn name(pod: &Pod, owner: &Owner) -> String {

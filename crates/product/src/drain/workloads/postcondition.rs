@@ -1,5 +1,6 @@
 //! Waits until what a host was running before its downtime is available again.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use config::DrainPolicy;
@@ -11,10 +12,11 @@ use super::containers::{self, Container, Record};
 use super::observer::{Sources, Watch};
 use super::shortfall::{self, Shortfall};
 use super::stability::{Progress, Stability};
-use super::{DIAGNOSE, READ_TIMEOUT, Workloads, list, lock, pods};
+use super::tracker::EntryOutcome;
+use super::{DIAGNOSE, READ_TIMEOUT, Workloads, list, lock, pods, warn_unknown};
 use crate::check_id::CheckId;
 use crate::drain::kubernetes::Kubernetes;
-use crate::drain::summarise;
+use crate::drain::{Node, summarise};
 use crate::run::{Hosts, MkeDomain};
 
 /// The failures that the drain policy `skip` has put off until the end of the run, for workloads
@@ -28,9 +30,22 @@ struct Wait<'a> {
     workloads: &'a Workloads,
     host: HostId,
     place: Place,
-    awaited: Census,
+    /// What this run has stopped on the node.
+    stopped: Census,
+    /// What earlier runs have stopped there.
+    inherited: Census,
+    /// The name of the node, if this run has not taken it down.
+    resumed: Option<&'a str>,
     record: Record,
-    kubernetes: Option<&'a Kubernetes>,
+    sources: &'a Sources,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    /// The workloads are back, or the run may continue without them.
+    Finished,
+    /// The run is stopping.
+    CutShort,
 }
 
 /// Waits for the workloads of a node, and applies the drain policy to those that do not return.
@@ -39,36 +54,107 @@ pub(super) async fn enforce(
     host: HostId,
     node: &str,
     sources: &Sources,
-) -> Result<(), Failure> {
+) -> Result<Ending, Failure> {
     let workloads = &*cx.run.cache::<Workloads>();
-    let awaited = workloads.tracker().awaited_by(node);
-    let place = workloads
-        .tracker()
-        .nodes_down
-        .get(node)
-        .map(|down| down.place.clone());
-    let awaited = Wait {
-        cx,
-        workloads,
-        host,
-        place: place.unwrap_or_default(),
-        awaited,
-        record: Record::of(&cx.run, host),
-        kubernetes: sources.kubernetes.as_deref(),
+    let wait = {
+        let tracker = workloads.tracker();
+        Wait {
+            cx,
+            workloads,
+            host,
+            place: tracker.place(node),
+            stopped: tracker.awaited_by(node),
+            inherited: tracker.inherited(node),
+            resumed: None,
+            record: Record::of(&cx.run, host),
+            sources,
+        }
     };
-    let mut result = Ok(());
-    if !awaited.awaited.is_empty() || awaited.record.covers_any() {
-        let watch = workloads
-            .observer
-            .watch(&sources.of(&awaited.awaited), &awaited.awaited);
-        result = awaited.wait(&watch).await;
-    }
+    let result = wait.run().await;
     workloads.tracker().end_wait(node);
     result
 }
 
+/// Like [`enforce`], for workloads that an earlier run has stopped.
+pub(super) async fn resume(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    node: &Node,
+    sources: &Sources,
+    inherited: Census,
+) -> Result<(), Failure> {
+    let workloads = &*cx.run.cache::<Workloads>();
+    let place = workloads.tracker().place(&node.id);
+    let wait = Wait {
+        cx,
+        workloads,
+        host,
+        place,
+        stopped: Census::new(),
+        inherited,
+        resumed: Some(&node.hostname),
+        record: Record::default(),
+        sources,
+    };
+    match wait.run().await? {
+        Ending::Finished => Ok(()),
+        Ending::CutShort => Err(cut_short()),
+    }
+}
+
+pub(super) fn cut_short() -> Failure {
+    Failure::new("the run is stopping, and the workloads are not back yet")
+        .hint("the next `apply` or `roll` waits for them")
+        .excluding_host()
+}
+
 impl Wait<'_> {
-    async fn wait(&self, watch: &Watch<'_>) -> Result<(), Failure> {
+    async fn run(mut self) -> Result<Ending, Failure> {
+        // The caller has warned of the orchestrators that it cannot read.
+        for (id, workload) in self.all() {
+            if !self.sources.cover(&workload) {
+                self.end(&id, EntryOutcome::Kept);
+            }
+        }
+        let all = self.all();
+        if all.is_empty() && !self.record.covers_any() {
+            return Ok(Ending::Finished);
+        }
+        let watch = self.workloads.observer.watch(&self.sources.of(&all), &all);
+        self.wait(&watch).await
+    }
+
+    /// Returns the awaited workloads, as they were before they first lost a replica.
+    fn all(&self) -> Census {
+        let all = self.stopped.iter().chain(&self.inherited);
+        all.map(|(id, one)| (id.clone(), one.clone())).collect()
+    }
+
+    fn end(&mut self, id: &str, outcome: EntryOutcome) {
+        self.stopped.remove(id);
+        self.inherited.remove(id);
+        self.workloads
+            .tracker()
+            .end_entry(&self.place.swarm_id, id, outcome);
+    }
+
+    fn end_all(&mut self, outcome: EntryOutcome) -> Ending {
+        self.all().keys().for_each(|id| self.end(id, outcome));
+        Ending::Finished
+    }
+
+    /// Lets the end of the run name the `selected` workloads, if they are still down then.
+    fn report_at_end(&self, selected: impl Fn(&str) -> bool) {
+        for (id, before) in self.all().into_iter().filter(|(id, _)| selected(id)) {
+            self.workloads
+                .tracker()
+                .reported_at_end
+                .entry(id)
+                .or_insert(before);
+        }
+    }
+
+    async fn wait(&mut self, watch: &Watch<'_>) -> Result<Ending, Failure> {
         let (cx, timeout) = (self.cx, self.cx.run.drain_timeout());
         let (last, start) = (
             Mutex::new((Stability::default(), Vec::new())),
@@ -97,38 +183,43 @@ impl Wait<'_> {
                 Err(failure) => Polled::failed(failure),
             })
         };
-        let what = "the workloads to return";
+        let subject = self.resumed.map_or("workloads".to_owned(), |name| {
+            format!("workloads that an earlier run has stopped on {name}")
+        });
+        let what = format!("the {subject} to return");
         let waited = cx
-            .wait_until(self.host, what, Polling::until(timeout), poll)
+            .wait_until(self.host, &what, Polling::until(timeout), poll)
             .await;
         let (stability, mut late) = lock(&last).clone();
         match waited {
-            _ if stability.has_returned() => Ok(()),
+            _ if stability.has_returned() => {}
             Ok(true) => {
                 late.retain(|one| one.is_final);
-                self.give_up(
-                    shortfall::failure("workloads will not return by themselves", &late),
-                    &late,
-                )?;
+                let title = format!("{subject} will not return by themselves");
+                self.give_up(shortfall::failure(&title, &late), &late)?;
                 // The others must still return before the next host goes down.
-                Box::pin(self.wait(watch)).await
+                return Box::pin(self.wait(watch)).await;
             }
-            // No other node goes down, and the end of the run reports what is missing.
             Ok(false) => {
-                self.awaited
-                    .keys()
-                    .for_each(|id| self.workloads.tracker().stop_awaiting(id));
-                Ok(())
+                self.report_at_end(|_| true);
+                return Ok(Ending::CutShort);
             }
-            Err(failure) if late.is_empty() => self.give_up(
-                CheckId::WorkloadDown.failure(failure.or_hint(DIAGNOSE)),
-                &[],
-            ),
+            Err(failure) if late.is_empty() => {
+                match self.resumed {
+                    Some(_) => warn_unknown(cx, Some(self.host), "workloads", &failure),
+                    None => self.give_up(
+                        CheckId::WorkloadDown.failure(failure.or_hint(DIAGNOSE)),
+                        &[],
+                    )?,
+                }
+                return Ok(self.end_all(EntryOutcome::Kept));
+            }
             Err(_) => {
-                let title = format!("workloads have not returned after {} s", timeout.as_secs());
-                self.give_up(shortfall::failure(&title, &late), &late)
+                let title = format!("{subject} have not returned after {} s", timeout.as_secs());
+                self.give_up(shortfall::failure(&title, &late), &late)?;
             }
         }
+        Ok(self.end_all(EntryOutcome::Closed))
     }
 
     /// Starts the containers that the engine has left stopped, and returns what is still missing.
@@ -148,10 +239,11 @@ impl Wait<'_> {
         let daemons = self.daemons().await?;
         let survey = watch.next(cx).await?;
         let mut tracker = self.workloads.tracker();
-        let awaited = self
-            .awaited
+        let stopped = self
+            .stopped
             .keys()
             .filter(|id| tracker.awaited.contains_key(*id));
+        let awaited = BTreeSet::from_iter(stopped.chain(self.inherited.keys())).into_iter();
         // A workload that is not listed was removed.
         let awaited = Vec::from_iter(
             awaited.filter_map(|id| Some((id, survey.get(id).or(daemons.get(id))?))),
@@ -162,10 +254,22 @@ impl Wait<'_> {
                 "the node has not reported that it has stopped {stale}"
             )));
         }
-        tracker.mark_back(&place.swarm_id);
-        let of_workload = |(id, now): (&String, &Workload)| match now.is_per_node() {
-            true => Shortfall::of_node(&tracker, id, now, place, &survey.services),
-            false => Shortfall::of_total(&tracker, id, now, tracker.required(id, now)),
+        if self.resumed.is_none() {
+            tracker.mark_back(&place.swarm_id);
+        }
+        let of_workload = |(id, now): (&String, &Workload)| {
+            let inherited = self.inherited.get(id);
+            let required = match inherited {
+                Some(before) => tracker.required_by_record(&place.swarm_id, id, before, now),
+                None => tracker.required(id, now),
+            };
+            let mut shortfall = match now.is_per_node() {
+                true => Shortfall::of_node(&tracker, id, now, place, &survey.services),
+                false => Shortfall::of_total(&tracker, id, now, required),
+            }?;
+            // What an earlier run has stopped was not "already down".
+            shortfall.is_as_planned &= inherited.is_none();
+            Some(shortfall)
         };
         let of_container =
             |one: &Container| Shortfall::of_container(&cx.run, self.host, one, refusal.as_ref());
@@ -178,8 +282,12 @@ impl Wait<'_> {
 
     /// Returns the workloads on the node, if it had the pod of a DaemonSet.
     async fn daemons(&self) -> Result<Census, Failure> {
-        let is_needed = self.awaited.values().any(|one| one.kind == Kind::DaemonSet);
-        match (self.kubernetes, &self.place.kubernetes_name) {
+        let is_needed = self
+            .stopped
+            .values()
+            .chain(self.inherited.values())
+            .any(|one| one.kind == Kind::DaemonSet);
+        match (&self.sources.kubernetes, &self.place.kubernetes_name) {
             (Some(kubernetes), Some(name)) if is_needed => pods::on_node(kubernetes, name).await,
             _ => Ok(Census::new()),
         }
@@ -187,8 +295,9 @@ impl Wait<'_> {
 
     /// Stops the run for workloads that are `late`, unless it may continue without them. `late` is
     /// empty if their state is unknown.
-    fn give_up(&self, failure: Failure, late: &[Shortfall]) -> Result<(), Failure> {
-        let (cx, mut tracker) = (self.cx, self.workloads.tracker());
+    fn give_up(&mut self, failure: Failure, late: &[Shortfall]) -> Result<(), Failure> {
+        let (cx, all) = (self.cx, self.all());
+        let is_late = |id: &str| late.iter().any(|one| one.id == id);
         let is_excused = !late.is_empty() && late.iter().all(|one| one.is_as_planned);
         let is_skipped = cx
             .run
@@ -197,38 +306,48 @@ impl Wait<'_> {
             .iter()
             .flatten()
             .any(|id| id == CheckId::WorkloadDown.as_str());
-        let consequence = match cx.run.drain_policy() {
-            _ if is_excused || is_skipped || !cx.run.protects_workloads() => "continuing",
-            DrainPolicy::Force => "continuing",
+        let (consequence, outcome) = match cx.run.drain_policy() {
+            _ if is_excused || is_skipped || !cx.run.protects_workloads() => {
+                ("continuing", EntryOutcome::Closed)
+            }
+            DrainPolicy::Force => ("continuing", EntryOutcome::Closed),
             DrainPolicy::Stop => {
-                let is_named =
-                    |id: &&String| late.is_empty() || late.iter().any(|one| one.id == **id);
-                self.awaited
-                    .keys()
-                    .filter(|id| !is_named(id))
-                    .for_each(|id| tracker.stop_awaiting(id));
+                self.report_at_end(|id| !late.is_empty() && !is_late(id));
                 let failure = shortfall::offer_override(failure, late);
                 return cx.enforce(self.host, failure.stopping_run());
             }
             DrainPolicy::Skip => {
                 let is_surveyed = |one: &Shortfall| {
-                    self.awaited
-                        .get(&one.id)
+                    all.get(&one.id)
                         .is_some_and(|awaited| awaited.kind != Kind::DaemonSet)
                 };
                 if late.is_empty() || !late.iter().all(is_surveyed) {
                     *lock(&cx.run.cache::<Deferred>().0) =
                         Some(failure.clone().on_host(cx.run.name(self.host)));
                 }
-                tracker.failed.extend(
+                self.workloads.tracker().failed.extend(
                     late.iter()
                         .filter(|one| !one.is_as_planned)
                         .map(|one| one.id.clone()),
                 );
-                "nodes with their remaining replicas are not changed"
+                (
+                    "nodes with their remaining replicas are not changed",
+                    EntryOutcome::Kept,
+                )
             }
         };
-        late.iter().for_each(|one| tracker.stop_awaiting(&one.id));
+        self.report_at_end(is_late);
+        for one in late {
+            self.workloads.tracker().stop_awaiting(&one.id);
+            self.end(
+                &one.id,
+                if one.is_as_planned {
+                    EntryOutcome::Closed
+                } else {
+                    outcome
+                },
+            );
+        }
         let message = format!("{failure}; {consequence}");
         cx.warn_of(
             CheckId::WorkloadDown.as_str(),

@@ -8,9 +8,10 @@ use rig::{Command, Effect, Host};
 
 use super::census::{Census, Kind, Place, Workload};
 use super::history::{EndedTask, History, parse_age};
+use super::record::DowntimeRecord;
 use super::rules::{Nodes, Rules};
 use super::tracker::Obstacle;
-use crate::facts::Availability;
+use crate::facts::{Availability, Node};
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
 use crate::run::retry::retry;
@@ -62,9 +63,23 @@ pub(super) async fn read(
     retry(cx, manager, TITLE, || query(host, detail)).await
 }
 
-/// Returns the services that run fewer tasks than they should, as `web (1/2)`.
-pub(crate) async fn lacking(manager: &Host, nodes: &Nodes) -> Result<Vec<String>, Failure> {
-    Ok(query(manager, Detail::GlobalRules).await?.lacking(nodes))
+/// What `status` reports about workloads.
+pub(crate) struct Shortages {
+    /// The services that run fewer tasks than they should, as `web (1/2)`.
+    pub(crate) lacking: Vec<String>,
+    /// The name of each node with an unfinished downtime, and its workloads that may still be down.
+    pub(crate) unfinished: Vec<(String, Vec<String>)>,
+}
+
+pub(crate) async fn shortages(manager: &Host, nodes: &Nodes) -> Result<Shortages, Failure> {
+    let services = query(manager, Detail::GlobalRules).await?;
+    Ok(Shortages {
+        lacking: services.lacking(nodes),
+        unfinished: nodes
+            .values()
+            .filter_map(|node| services.unfinished(node, nodes))
+            .collect(),
+    })
 }
 
 async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
@@ -170,15 +185,40 @@ impl Services {
         }
     }
 
+    /// Returns how many tasks of a service should run.
+    fn wanted(&self, id: &str, service: &Workload, nodes: &Nodes) -> usize {
+        match service.kind {
+            Kind::Job => 0,
+            // The swarm does not count the tasks of a global service that it has given up on.
+            Kind::Global => service.desired + self.given_up(id, nodes),
+            _ => service.desired,
+        }
+    }
+
+    /// Returns the workloads in the record of a node, without the services that are back. Pods are not read.
+    fn unfinished(&self, node: &Node, nodes: &Nodes) -> Option<(String, Vec<String>)> {
+        let mut record = DowntimeRecord::of(node)?;
+        record
+            .workloads
+            .retain(|id, entry| match self.census.get(id) {
+                Some(service) => {
+                    self.running[id] < self.wanted(id, service, nodes).min(entry.ready.into())
+                }
+                None => !entry.workload().is_service(),
+            });
+        let mut names = Vec::from_iter(record.workloads.into_values().map(|entry| entry.name));
+        names.sort();
+        names.extend(
+            record
+                .is_partial
+                .then(|| "any that lack replicas".to_owned()),
+        );
+        (!names.is_empty()).then(|| (node.hostname.clone(), names))
+    }
+
     fn lacking(&self, nodes: &Nodes) -> Vec<String> {
         let lack = |(id, service): (&String, &Workload)| {
-            let wanted = match service.kind {
-                Kind::Job => return None,
-                // The swarm does not count the tasks of a global service that it has given up on.
-                Kind::Global => service.desired + self.given_up(id, nodes),
-                _ => service.desired,
-            };
-            let running = self.running[id];
+            let (running, wanted) = (self.running[id], self.wanted(id, service, nodes));
             (running < wanted).then(|| format!("{} ({running}/{wanted})", service.name))
         };
         let mut lacking = Vec::from_iter(self.census.iter().filter_map(lack));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Interruption;
 use super::census::{Census, Kind, Place, Workload};
+use super::record::{DowntimeRecord, Entry};
 use super::rules::{Nodes, Rules};
 
 #[derive(Default)]
@@ -32,6 +33,13 @@ pub(super) struct Tracker {
     pub(super) reported_at_end: Census,
     /// Those of them that are down without an override. They keep their other nodes up.
     pub(super) failed: BTreeSet<String>,
+    /// What must return after the downtimes of this run and of earlier ones, by the id of the node.
+    pub(super) records: BTreeMap<String, DowntimeRecord>,
+    /// These records, as the nodes store them now.
+    pub(super) labels: BTreeMap<String, String>,
+    pub(super) has_records_loaded: bool,
+    /// Whether the labels must stay as they are, because another run holds the lock.
+    pub(super) is_read_only: bool,
 }
 
 pub(super) struct NodeDown {
@@ -53,6 +61,8 @@ pub(super) enum Obstacle {
     Recovering(String),
     /// The workload with this id was incomplete in the plan, but one of its replicas is starting.
     Starting(String, String),
+    /// An earlier run has stopped these workloads on the node with this id, and has not seen them return.
+    Unfinished(String, BTreeSet<String>),
     /// Waiting does not help.
     Final(String),
 }
@@ -236,12 +246,16 @@ impl Tracker {
         }
     }
 
-    /// Stops waiting for a workload. The end of the run reports it, if it is still down.
+    /// Stops waiting for a workload on all nodes.
     pub(super) fn stop_awaiting(&mut self, id: &str) {
-        if let Some(before) = self.awaited.remove(id) {
-            self.announced.insert(id.to_owned());
-            self.reported_at_end.entry(id.to_owned()).or_insert(before);
-        }
+        self.awaited.remove(id);
+        self.announced.insert(id.to_owned());
+    }
+
+    pub(super) fn place(&self, node: &str) -> Place {
+        let recorded = self.records.get(node).map(|record| record.place(node));
+        let down = || Some(self.nodes_down.get(node)?.place.clone());
+        recorded.or_else(down).unwrap_or_default()
     }
 
     /// Returns how many replicas of a workload must be ready now. Those from nodes that are still
@@ -283,4 +297,133 @@ impl Tracker {
         let mut nodes_down = self.nodes_down.values();
         nodes_down.any(|down| down.stopped.contains_key(id))
     }
+}
+
+/// The records of downtimes.
+impl Tracker {
+    pub(super) fn inherit(
+        &mut self,
+        records: BTreeMap<String, DowntimeRecord>,
+        labels: BTreeMap<String, String>,
+    ) {
+        let entries = records.values().flat_map(|one| one.workloads.values());
+        self.stopped_tasks
+            .extend(entries.flat_map(|one| one.replicas.clone()));
+        (self.records, self.labels, self.has_records_loaded) = (records, labels, true);
+    }
+
+    /// Returns the workloads in the record of a node that this run has yet to wait for.
+    pub(super) fn inherited(&self, node: &str) -> Census {
+        let entries = self
+            .records
+            .get(node)
+            .into_iter()
+            .flat_map(DowntimeRecord::inherited);
+        entries
+            .map(|(id, one)| (id.clone(), one.workload()))
+            .collect()
+    }
+
+    pub(super) fn has_inherited(&self) -> bool {
+        self.records
+            .values()
+            .any(|one| one.inherited().next().is_some())
+    }
+
+    pub(super) fn is_recorded(&self, id: &str) -> bool {
+        self.records
+            .values()
+            .any(|one| one.workloads.contains_key(id))
+    }
+
+    /// Objects if another node's record lists a workload that `down` would stop, or if that node takes the
+    /// last of the `slots` for managers or workers. Nothing holds back the cure of a node's own record.
+    pub(super) fn unfinished(
+        &self,
+        down: &NodeDown,
+        slots: usize,
+        nodes: &Nodes,
+    ) -> Option<Obstacle> {
+        let node = &down.place.swarm_id;
+        let own = self.inherited(node);
+        let role = |id: &String| nodes.get(id).map(|one| one.is_manager());
+        let is_peer = |id: &&String| *id != node && role(id) == role(node);
+        let open = self
+            .records
+            .iter()
+            .filter(|(id, one)| *id != node && one.inherited().next().is_some());
+        let busy = open.clone().map(|(id, _)| id).chain(self.nodes_down.keys());
+        let needs_slot = own.is_empty()
+            && down.interruption != Interruption::Removal
+            && BTreeSet::from_iter(busy.filter(is_peer)).len() >= slots;
+        open.into_iter().find_map(|(other, record)| {
+            let mut ids = BTreeSet::from_iter(record.inherited().map(|(id, _)| id.clone()));
+            if !(needs_slot && is_peer(&other)) {
+                ids.retain(|id| down.stopped.contains_key(id) && !own.contains_key(id));
+            }
+            (!ids.is_empty()).then(|| match self.nodes_down.get(other) {
+                Some(other) => Obstacle::Queued(format!("{} is changed first", other.name)),
+                None => Obstacle::Unfinished(other.clone(), ids),
+            })
+        })
+    }
+
+    /// Adds what an admitted node is about to stop to its record. A removal closes the record.
+    pub(super) fn open_record(&mut self, node: &str) {
+        let Some(down) = self.nodes_down.get(node) else {
+            return;
+        };
+        let mut record = self.records.remove(node).unwrap_or_default();
+        if down.interruption == Interruption::Removal {
+            return;
+        }
+        for (id, before) in self.awaited_by(node) {
+            let now = &down.stopped[&id];
+            if let ready @ 1.. = self.target(&id, &before, now) {
+                record.add(&id, Entry::new(now, &down.place, ready));
+            }
+        }
+        record.kubernetes_name = down
+            .place
+            .kubernetes_name
+            .clone()
+            .or(record.kubernetes_name);
+        self.records.insert(node.to_owned(), record);
+    }
+
+    /// Ends this run's wait for an entry of a record. Unless it is closed, the next run waits again.
+    pub(super) fn end_entry(&mut self, node: &str, id: &str, outcome: EntryOutcome) {
+        let Some(record) = self.records.get_mut(node) else {
+            return;
+        };
+        match (outcome, record.workloads.get_mut(id)) {
+            (EntryOutcome::Kept, Some(entry)) => entry.is_inherited = false,
+            _ => drop(record.workloads.remove(id)),
+        }
+    }
+
+    /// Returns how many replicas must be ready to close an inherited entry of `node`. Those that other
+    /// records still miss do not count, so that the nodes can be cured one after the other.
+    pub(super) fn required_by_record(
+        &self,
+        node: &str,
+        id: &str,
+        before: &Workload,
+        now: &Workload,
+    ) -> usize {
+        let others = self.records.iter().filter(|(other, _)| *other != node);
+        let missing = others.filter_map(|(other, record)| {
+            let stopped = record.workloads.get(id)?.replicas.len();
+            Some(stopped.saturating_sub(now.ready_on(&record.place(other))))
+        });
+        self.recovered_at(id, before, now)
+            .saturating_sub(missing.sum())
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum EntryOutcome {
+    /// The workload is back, or an override covers it.
+    Closed,
+    Kept,
 }

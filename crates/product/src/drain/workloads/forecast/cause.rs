@@ -111,6 +111,9 @@ causes! {
     Ignored "ignored" Outage,
         "ignored workloads are not awaited, and may lose all replicas"
         "remove them from `--ignore-workload` and `spec.update.ignoreWorkloads`";
+    Unfinished "unfinished-downtime" Unknown,
+        "an earlier run has not seen these workloads return, so this one waits for them"
+        "repair them, or pass `--ignore-workload NAME`";
     UnknownRule "unknown-rule" Unknown,
         "workloads with rules that launchpad cannot evaluate may be down until their node is back"
         "make sure that another node can take them";

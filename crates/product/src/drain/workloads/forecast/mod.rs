@@ -13,7 +13,7 @@ use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
 use self::cause::{Cause, Class};
 use super::census::Census;
 use super::services::Detail;
-use super::{Interruption, Workloads, list, lock, warn_unknown};
+use super::{Interruption, Workloads, list, lock, unfinished, warn_unknown};
 use crate::check_id::CheckId;
 use crate::drain::Node;
 use crate::drain::kubernetes::Kubernetes;
@@ -46,6 +46,8 @@ pub(crate) async fn announce(
     plan: &mut PlanReport,
     kubernetes: Option<Kubernetes>,
 ) -> Result<(), Failure> {
+    unfinished::load(cx, hosts).await;
+    announce_unfinished(cx, hosts, plan)?;
     let nodes = interruptions(hosts, plan);
     let is_relevant = |step: &PlannedStep| {
         let changes_role = step.has(Effect::Promotes) || step.has(Effect::Demotes);
@@ -61,7 +63,12 @@ pub(crate) async fn announce(
     let (mut forecast, workloads) = (Forecast::default(), cx.run.cache::<Workloads>());
     match super::services::read(cx, leader, Detail::Rules).await {
         Ok(mut found) => {
-            let looping = found.crash_loops().map(|(_, slot)| slot.clone()).collect();
+            // A recorded workload may crash because of an earlier run.
+            let looping = found
+                .crash_loops()
+                .filter(|(id, _)| !workloads.tracker().is_recorded(id))
+                .map(|(_, slot)| slot.clone())
+                .collect();
             found.discount(&looping);
             *lock(&workloads.observer.crash_loops) = looping;
             services::add(&mut forecast, &found, hosts, plan, &nodes);
@@ -82,6 +89,27 @@ pub(crate) async fn announce(
     Vec::from_iter(forecast.causes.into_iter().map(present))
         .into_iter()
         .collect()
+}
+
+/// Names the workloads that earlier runs have not seen return, each with one of its nodes.
+fn announce_unfinished(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    plan: &mut PlanReport,
+) -> Result<(), Failure> {
+    let mut names = BTreeMap::new();
+    for (id, record) in &cx.run.cache::<Workloads>().tracker().records {
+        let node = hosts.cluster.nodes.get(id).map(|node| &node.hostname);
+        names.extend(
+            record
+                .inherited()
+                .map(|(_, one)| (one.name.clone(), node.cloned())),
+        );
+    }
+    if names.is_empty() || plan.steps.is_empty() {
+        return Ok(());
+    }
+    present(cx, plan, 0, Cause::Unfinished, names)
 }
 
 /// Returns the running nodes that the plan takes down.

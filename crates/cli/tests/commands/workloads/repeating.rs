@@ -1,0 +1,176 @@
+//! Tests that repeating a failed or interrupted run does no more harm than the first one.
+
+use super::returning::{assert_replicas, with_new_setting};
+use super::*;
+
+const LABEL: &str = "com.mirantis.launchpad.downtime";
+
+/// Returns a `roll` of these hosts.
+fn roll(only: &str, command: &str) -> String {
+    format!("roll --yes --drain-timeout 1m --sudo --only {only} -- {command}")
+}
+
+const BREAK: &str = "touch /tmp/broken";
+
+/// Returns three workers with one replica of `web` each, after a run has broken those on `only`.
+async fn broken(only: &str) -> Site {
+    let site = Site::installed(THREE, &[]).await;
+    let create = "docker service create --quiet --name web --replicas 3 --replicas-max-per-node 1 \
+        --constraint node.role==worker --mount type=bind,src=/tmp,dst=/host \
+        busybox sh -c 'test ! -e /host/broken && sleep 1000000'";
+    site.on("m1", create).await;
+    site.expect(&roll(only, BREAK), 1).await;
+    site
+}
+
+async fn has_record(site: &Site) -> bool {
+    let script = format!("docker node inspect $(docker node ls -q) | grep -F {LABEL}");
+    site.fleet.run_script(site.id("m1"), &script).await == 0
+}
+
+async fn assert_untouched(site: &Site, name: &str) {
+    site.on(name, "test ! -e /tmp/broken").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_repetition_takes_another_replica_or_succeeds() {
+    let site = broken("w2").await;
+
+    let all = site.expect(&roll("worker", BREAK), 1).await;
+    let others = site
+        .expect(
+            &roll(
+                "w1,w3 --concurrency 3 --fail-on-warning --skip-check LP-C0084",
+                BREAK,
+            ),
+            1,
+        )
+        .await;
+    let idle = site.expect("apply --drain-timeout 1m", 1).await;
+
+    assert_has(&all.stderr, "w2: workloads have not returned");
+    assert_untouched(&site, "w1").await;
+    assert_untouched(&site, "w3").await;
+    assert_has(&others.stderr, "so this one waits for them: web (w2).");
+    assert_snapshot!(idle.transcript());
+    assert_has(
+        &site.expect("status", 0).await.stdout,
+        "web [unfinished-downtime]",
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_damaged_nodes_are_cured_first_and_one_at_a_time() {
+    let site = broken("w2,w3 --concurrency 2").await;
+
+    site.expect(&roll("worker", "rm -f /tmp/broken"), 0).await;
+
+    assert_replicas(&site, "web", "3/3").await;
+    assert!(!has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_record_closes_after_a_repair_a_scale_down_or_an_override() {
+    for (host, script, line) in [
+        ("w2", "rm /tmp/broken", "apply"),
+        ("m1", "docker service scale --detach web=1", "apply"),
+        ("m1", "docker service rm web", "apply"),
+        ("m1", "true", "apply --ignore-workload web"),
+        ("m1", "true", "apply --force-drain --drain-timeout 10s"),
+    ] {
+        let site = broken("w2").await;
+        site.on(host, script).await;
+
+        site.expect("plan --fail-on-warning --skip-check LP-C0084", 0)
+            .await;
+        assert!(has_record(&site).await);
+        site.expect(line, 0).await;
+
+        assert!(!has_record(&site).await, "{script}; {line}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_record_blocks_neither_unrelated_nodes_nor_backups_nor_its_removal() {
+    let mut site = broken("w2").await;
+
+    site.expect(&roll("m1", "true"), 0).await;
+    site.expect("backup", 0).await;
+    site.hosts.remove("w2");
+    site.cluster = "prune: true";
+    site.expect("apply", 0).await;
+
+    assert!(!has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_policy_skip_spares_the_remaining_replicas_in_every_run() {
+    let mut site = broken("w2").await;
+    site.edits
+        .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
+
+    site.expect(&roll("w1", BREAK), 1).await;
+    site.expect("apply --drain-timeout 10s", 1).await;
+
+    assert_untouched(&site, "w1").await;
+    assert!(has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_record_covers_every_incomplete_workload() {
+    let site = broken("w2").await;
+    site.on(
+        "m1",
+        &format!("docker node update --label-add {LABEL}=x w2"),
+    )
+    .await;
+
+    site.expect(&roll("w1", BREAK), 1).await;
+
+    assert_untouched(&site, "w1").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_run_waits_for_pods() {
+    for kind in [Kind::StatefulSet, Kind::DaemonSet] {
+        let site = with_new_setting().await;
+        run_pods(&site, Workload::new(kind, "db"), &["w1", "w2"]).await;
+        site.expect("apply --drain-timeout 20s", 1).await;
+
+        let again = site.expect("apply --drain-timeout 20s", 1).await;
+        site.expect("plan", 3).await;
+        site.expect("apply", 0).await;
+
+        assert_has(&again.stderr, "that an earlier run has stopped on");
+        assert!(!has_record(&site).await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_ctrl_c_the_hook_stays_pending_until_the_workloads_are_back() {
+    let mut site = Site::installed(TWO, &[]).await;
+    let keys = "mcrConfig: {log-level: warn}, hooks: {maintenance: {after: [touch /tmp/joined]}}";
+    site.hosts.insert("w1", keys);
+    serve(&site, "proxy", "--mode global").await;
+    let (sender, signals) = tokio::sync::mpsc::unbounded_channel();
+    let given = Given {
+        signals: Some(signals),
+        ..Given::default()
+    };
+    let interrupt = async {
+        site.on(
+            "m1",
+            "until docker service ps proxy | grep Starting; do sleep 1; done",
+        )
+        .await;
+        sender.send(2).unwrap();
+    };
+
+    tokio::join!(site.expect_with(given, "apply", 130), interrupt);
+    site.expect("apply --drain-timeout 10s", 1).await;
+    site.on("w1", "test ! -e /tmp/joined").await;
+    site.expect("apply", 0).await;
+
+    site.on("w1", "test -e /tmp/joined").await;
+    assert_replicas(&site, "proxy", "2/2").await;
+}
