@@ -154,6 +154,15 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(upgrade::maintenance::settings(test)),
     },
     Case {
+        name: "hard/repeated",
+        about: "repeating a run that breaks a service takes no further replica; reverting the setting cures it",
+        hosts: &["m1", "w1", "w2", "w3"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        run: |test| Box::pin(upgrade::repeated::run(test)),
+    },
+    Case {
         name: "hard/maintenance",
         about: "a slow service stays up during an upgrade and a new setting; a worker and a manager exchange roles",
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],

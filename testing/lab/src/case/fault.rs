@@ -145,6 +145,18 @@ END
         plant: |lab| Box::pin(on(lab, "m1", REPLACE_REPLICAS)),
     },
     Fault {
+        name: "downtime-forgotten",
+        case: "hard/repeated",
+        moment: "run-failed",
+        about: "the record of the downtime is removed, so the next run takes another replica",
+        sign: "replicas after run 2",
+        plant: |lab| {
+            let script = "for node in w1 w2 w3; do \
+                docker node update --label-rm com.mirantis.launchpad.downtime $node || true; done";
+            Box::pin(on(lab, "m1", script))
+        },
+    },
+    Fault {
         name: "port-opened",
         case: "hard/diagnosis",
         moment: "port-closed",

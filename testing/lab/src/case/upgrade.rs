@@ -6,6 +6,7 @@ mod clients;
 mod damaged;
 mod history;
 pub(super) mod maintenance;
+pub(super) mod repeated;
 mod workloads;
 
 use std::time::Duration;

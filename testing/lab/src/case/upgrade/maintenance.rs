@@ -48,7 +48,7 @@ async fn change_workers(test: &mut TestContext, command: &[&str], what: &str) ->
     changed.with_context(|| what.to_owned())
 }
 
-fn on_workers(test: &TestContext, config: Config, settings: &Value) -> Config {
+pub(super) fn on_workers(test: &TestContext, config: Config, settings: &Value) -> Config {
     let workers = test.lab.hosts.iter().filter(|one| !one.name.is_manager());
     workers.fold(config, |config, host| {
         config.with_host(host, "mcrConfig", settings.clone())
