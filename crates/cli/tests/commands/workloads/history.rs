@@ -58,3 +58,22 @@ async fn a_new_crash_loop_is_reported_with_its_error() {
         "0 of 1 replicas ready: task: non-zero exit (78)",
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_crash_loop_without_a_restart_delay_is_not_taken_for_a_return() {
+    let flags = "--restart-delay 1ms --mount type=bind,src=/tmp,dst=/host";
+    let site = with_service(
+        flags,
+        "until test -e /host/broken; do sleep 1; done; sleep 3; exit 1",
+    )
+    .await;
+
+    let ran = site
+        .expect(
+            "roll --yes --only m1 --drain-timeout 3m -- touch /tmp/broken",
+            1,
+        )
+        .await;
+
+    assert_has(&ran.stderr, "the service `app` has");
+}

@@ -387,7 +387,10 @@ async fn interlock_and_add_ons_in_kube_system_are_awaited() {
     run_pods(&site, ingress, &["w1", "w2"]).await;
 
     let ran = site
-        .expect("apply --fail-on-warning --drain-timeout 30s", 1)
+        .expect(
+            "apply --fail-on-warning --skip-check LP-C0084 --drain-timeout 30s",
+            1,
+        )
         .await;
 
     assert_has(&ran.stderr, "`ucp-interlock-proxy` has 1 of 2");
@@ -411,7 +414,7 @@ async fn ignoring_a_workload_keeps_the_others_protected() {
 
     let ran = site
         .expect(
-            "apply --fail-on-warning --drain-timeout 30s --ignore-workload web",
+            "apply --fail-on-warning --skip-check LP-C0084 --drain-timeout 30s --ignore-workload web",
             1,
         )
         .await;

@@ -1,6 +1,6 @@
 //! Waits until what a host was running before its downtime is available again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use config::DrainPolicy;
@@ -23,6 +23,8 @@ use crate::run::{Hosts, MkeDomain};
 /// that only their host can check.
 #[derive(Default)]
 struct Deferred(Mutex<Option<Failure>>);
+
+type Tasks = BTreeMap<String, BTreeSet<String>>;
 
 /// What one host waits for.
 struct Wait<'a> {
@@ -156,27 +158,20 @@ impl Wait<'_> {
 
     async fn wait(&mut self, watch: &Watch<'_>) -> Result<Ending, Failure> {
         let (cx, timeout) = (self.cx, self.cx.run.drain_timeout());
-        let (last, start) = (
-            Mutex::new((Stability::default(), Vec::new())),
-            Instant::now(),
-        );
+        let (stability, start) = (Mutex::new(Stability::new(timeout)), Instant::now());
+        let tasks = Mutex::default();
         let poll = || async {
-            let found = self.poll(watch).await;
+            let found = self.poll(watch, &tasks).await;
             let progress = match &found {
                 Ok(all) if all.is_empty() => Progress::Returned,
                 Ok(all) if all.iter().any(|one| one.is_final) => Progress::GivenUp,
-                Ok(_) => Progress::Waiting,
-                Err(_) => Progress::Unknown,
+                Ok(_) | Err(_) => Progress::Waiting,
             };
-            let (stability, late) = &mut *lock(&last);
-            let is_stable = stability.observe(start.elapsed(), progress);
-            if progress != Progress::Returned {
-                *late = found.clone().unwrap_or_default();
-            }
+            let is_final = lock(&stability).observe(start.elapsed(), progress);
             Ok(match found {
-                _ if is_stable => Polled::Done(true),
+                _ if is_final => Polled::Done(Some((progress, found?))),
                 Ok(all) if all.is_empty() => Polled::NotYet("all are ready".to_owned()),
-                _ if cx.stop.is_stopping() => Polled::Done(false),
+                _ if cx.stop.is_stopping() => Polled::Done(None),
                 Ok(all) => Polled::NotYet(summarise(&Vec::from_iter(
                     all.into_iter().map(|one| one.text),
                 ))),
@@ -187,24 +182,22 @@ impl Wait<'_> {
             format!("workloads that an earlier run has stopped on {name}")
         });
         let what = format!("the {subject} to return");
-        let waited = cx
-            .wait_until(self.host, &what, Polling::until(timeout), poll)
-            .await;
-        let (stability, mut late) = lock(&last).clone();
-        match waited {
-            _ if stability.has_returned() => {}
-            Ok(true) => {
+        // `Stability` applies the timeout. This deadline only ends a query that hangs.
+        let polling = Polling::until(timeout.saturating_add(READ_TIMEOUT));
+        match cx.wait_until(self.host, &what, polling, poll).await {
+            Ok(Some((Progress::Returned, _))) => {}
+            Ok(Some((Progress::GivenUp, mut late))) => {
                 late.retain(|one| one.is_final);
                 let title = format!("{subject} will not return by themselves");
                 self.give_up(shortfall::failure(&title, &late), &late)?;
                 // The others must still return before the next host goes down.
                 return Box::pin(self.wait(watch)).await;
             }
-            Ok(false) => {
+            Ok(None) => {
                 self.report_at_end(|_| true);
                 return Ok(Ending::CutShort);
             }
-            Err(failure) if late.is_empty() => {
+            Err(failure) => {
                 match self.resumed {
                     Some(_) => warn_unknown(cx, Some(self.host), "workloads", &failure),
                     None => self.give_up(
@@ -214,7 +207,7 @@ impl Wait<'_> {
                 }
                 return Ok(self.end_all(EntryOutcome::Kept));
             }
-            Err(_) => {
+            Ok(Some((Progress::Waiting, late))) => {
                 let title = format!("{subject} have not returned after {} s", timeout.as_secs());
                 self.give_up(shortfall::failure(&title, &late), &late)?;
             }
@@ -223,7 +216,12 @@ impl Wait<'_> {
     }
 
     /// Starts the containers that the engine has left stopped, and returns what is still missing.
-    async fn poll(&self, watch: &Watch<'_>) -> Result<Vec<Shortfall>, Failure> {
+    /// `tasks` has the ready tasks of each service at the previous poll.
+    async fn poll(
+        &self,
+        watch: &Watch<'_>,
+        tasks: &Mutex<Tasks>,
+    ) -> Result<Vec<Shortfall>, Failure> {
         let (cx, place) = (self.cx, &self.place);
         let mut down = Vec::new();
         if !self.record.is_empty() {
@@ -263,10 +261,18 @@ impl Wait<'_> {
                 Some(before) => tracker.required_by_record(&place.swarm_id, id, before, now),
                 None => tracker.required(id, now),
             };
-            let mut shortfall = match now.is_per_node() {
+            // With a short restart delay, each poll can see another task of a crash loop as ready.
+            let ready = BTreeSet::from_iter(now.ready.values().flatten().cloned());
+            let previous = lock(tasks)
+                .insert(id.clone(), ready.clone())
+                .unwrap_or_default();
+            let has_lost_task = now.is_service() && !previous.is_subset(&ready);
+            let shortfall = match now.is_per_node() {
                 true => Shortfall::of_node(&tracker, id, now, place, &survey.services),
                 false => Shortfall::of_total(&tracker, id, now, required),
-            }?;
+            };
+            let mut shortfall = shortfall
+                .or_else(|| has_lost_task.then(|| Shortfall::of_unstable(&tracker, id, now)))?;
             // What an earlier run has stopped was not "already down".
             shortfall.is_as_planned &= inherited.is_none();
             Some(shortfall)

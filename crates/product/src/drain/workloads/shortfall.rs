@@ -69,6 +69,16 @@ impl Shortfall {
             .then(|| Self::new(tracker, id, now, text, lacks_task))
     }
 
+    pub(super) fn of_unstable(tracker: &Tracker, id: &str, now: &Workload) -> Self {
+        Self::new(
+            tracker,
+            id,
+            now,
+            format!("{now} has just lost another task"),
+            false,
+        )
+    }
+
     /// `refusal` is the result of an attempt to start it.
     pub(super) fn of_container(
         run: &Run,
