@@ -33,6 +33,9 @@ pub enum Reads {
 /// Host settings that are used only during installation.
 const HOST_INSTALL: &[&str] = &["environment", "imageDir", "mcrConfig", "mcrupgradeskip"];
 
+/// Host settings that select the address of the node.
+const HOST_ADDRESS: &[&str] = &["privateInterface", "swarmAddress"];
+
 impl Reads {
     /// Returns whether a problem is in a section that the command uses. `root` is the document
     /// tree, and `secrets` holds the spans of its secrets.
@@ -79,6 +82,11 @@ impl Reads {
         match (code, keys) {
             (Code::NoManager, _) => matches!(self, Self::Login | Self::Removal),
             (Code::MsrWithoutSpec, _) => false,
+            // A backup of the swarm records the address of its manager.
+            (_, [key, ..]) if self == Self::Backups && nearest(key, HOST_ADDRESS).is_some() => {
+                let role = host.and_then(|host| node::value(host, "role")?.scalar());
+                role.is_some_and(|role| role.text == "manager")
+            }
             // An unknown key may be a misspelling of `hooks`, which `reset` uses. A missing
             // connection or role is reported separately.
             (Code::UnknownKey | Code::OlderKey, [_]) => self == Self::Removal,
@@ -88,9 +96,8 @@ impl Reads {
             (_, ["environment", ..]) if self == Self::Removal => {
                 host.is_some_and(|host| node::value(host, "hooks.reset").is_some())
             }
-            // A backup of the swarm records the address of its manager.
-            (_, ["privateInterface" | "swarmAddress", ..]) => self == Self::Backups,
-            (_, [key, ..]) => !HOST_INSTALL.contains(key),
+
+            (_, [key, ..]) => !HOST_INSTALL.contains(key) && !HOST_ADDRESS.contains(key),
             (_, []) => true,
         }
     }
@@ -121,13 +128,18 @@ impl Reads {
         match (self, block, keys) {
             // The key may be a misspelling of `cluster.protect`.
             (Self::Removal, "cluster", keys) => keys != ["prune"],
-            // `protect` in another block is misplaced, and the user relies on it.
-            (Self::Removal, _, [.., "protect"]) => true,
+            // In another block, these are misplaced, and the user relies on them.
+            (Self::Removal, _, [.., "protect" | "cluster" | "prune" | "mcr"]) => true,
             // The key may be a misspelt or misplaced `mcr.prune` or `cluster`.
             (Self::Removal, ..) if is_unknown && !matches!(block, "mke" | "msr") => true,
             // The key may be a misspelt or misplaced `spec.backup`.
             (Self::Backups, _, [] | ["backup"]) if is_unknown => true,
             (Self::Backups, "backup", _) | (Self::Supplies, "mcr", _) => true,
+            // The key may be a misspelt `mke`, or one of its keys without indentation.
+            (.., []) if is_unknown => {
+                let used = self.used_keys("mke");
+                used.contains(&block) || !used.is_empty() && nearest(block, &["mke"]).is_some()
+            }
             (.., [key]) if is_unknown => nearest(key, used).is_some(),
             (.., [key, ..]) => used.contains(key),
             (.., []) => match code {

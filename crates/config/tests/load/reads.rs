@@ -103,10 +103,12 @@ fn a_duplicate_password_stops_a_login() {
 
 #[test]
 fn a_backup_does_not_record_a_doubtful_address() {
-    let text = document("swarmAddress: $UNSET", "", "", "");
     let commands = [('c', Reads::Cluster), ('b', Reads::Backups)];
+    for key in ["swarmAddress: $UNSET", "swarmAdress: 10.0.0.1"] {
+        let text = document(key, "", "", "");
 
-    assert_eq!(stopped(text.as_bytes(), &commands), "b");
+        assert_eq!(stopped(text.as_bytes(), &commands), "b", "{key}");
+    }
 }
 
 #[test]
@@ -143,6 +145,9 @@ fn every_kind_of_error_in_a_used_key_stops_the_command() {
         (spec("update: {maxFailures: 9, maxFailures: 0}"), "r"),
         (spec("cluster: {protect: false, protect: true}"), "r"),
         (spec("cluster: {}\ncluster: {protect: true}"), "r"),
+        (mke("cluster: {protect: true}"), "r"),
+        (spec("installFlags: [--debug]"), "cbr"),
+        (spec("mek: {}"), "cbr"),
         (host(variable), ""),
         (document(&format!("{hook}\n{variable}"), "", "", ""), "r"),
         (document(hook, "", "", &defaults), "r"),
