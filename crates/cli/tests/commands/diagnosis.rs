@@ -270,6 +270,7 @@ async fn status_names_a_manager_in_a_second_swarm() {
         let status = unhealthy(&site).await;
 
         assert_eq!(ids(&status)[0], "other-swarm", "{status:#}");
+        assert_eq!(status["nodes"]["total"], 3, "{status:#}");
         site.expect_refusal("apply", "2 different swarms").await;
     }
 }

@@ -122,6 +122,13 @@ impl Facts {
         self.msr.as_ref()?.replica.as_ref()?.get()
     }
 
+    /// Returns how many of `hosts` are managers of the swarm that this host leads, or `None` if it is no
+    /// leader. Of two swarms, the one with more managers is the cluster.
+    pub(crate) fn followers<'f>(&self, hosts: impl Iterator<Item = &'f Self>) -> Option<usize> {
+        let same = hosts.filter(|other| other.swarm.cluster_id == self.swarm.cluster_id);
+        self.swarm.is_leader.then(|| same.count())
+    }
+
     /// Returns whether the host has any container or service of MKE.
     pub(crate) fn has_mke(&self) -> bool {
         !self.mke.containers.is_empty() || !self.mke.services.is_empty()

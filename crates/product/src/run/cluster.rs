@@ -170,7 +170,10 @@ where
     // If leadership has moved to a manager with stale facts, use the most recent node list.
     let rank = |facts: &Facts| {
         let refreshed_at = facts.refreshed_at.filter(|_| !facts.nodes.is_empty());
-        (facts.swarm.is_leader, refreshed_at)
+        (
+            facts.followers(in_swarm().map(|(_, host)| &host.facts)),
+            refreshed_at,
+        )
     };
     let leader = in_swarm()
         .reduce(

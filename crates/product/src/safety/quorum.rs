@@ -76,7 +76,8 @@ impl Quorum {
         let views = now
             .facts()
             .filter(|(id, facts)| !facts.nodes.is_empty() && !former.contains(id));
-        let view = views.max_by_key(|(_, facts)| facts.swarm.is_leader);
+        let view =
+            views.max_by_key(|(_, facts)| facts.followers(now.facts().map(|(_, other)| other)));
         let nodes = view.into_iter().flat_map(|(_, facts)| &facts.nodes);
         let managers = nodes.filter(|(_, node)| node.is_manager() && !node.is_expelled());
         let hanging = start.facts().filter(|(_, facts)| facts.is_hanging());
