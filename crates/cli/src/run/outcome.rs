@@ -138,6 +138,12 @@ pub(crate) fn print_plan(
         plan.to_mut().warnings.clear();
     }
     output::print_steps(world, &plan, finished.titles(), print)?;
+    // A plan with steps has this among its notices.
+    if plan.steps.is_empty()
+        && let Some(notice) = product::drain::unfinished_notice(&finished.report.hosts)
+    {
+        world.inform(&notice);
+    }
     let missing = finished.report.excluded.len();
     if missing > 0 {
         let hosts = match missing {

@@ -26,6 +26,7 @@ use config::DrainPolicy;
 use phase::{Cleanup, Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
+pub use self::workloads::unfinished::unfinished_notice;
 use crate::check_id::CheckId;
 use crate::drain::eviction::Eviction;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};

@@ -77,3 +77,19 @@ async fn a_crash_loop_without_a_restart_delay_is_not_taken_for_a_return() {
 
     assert_has(&ran.stderr, "the service `app` has");
 }
+
+#[tokio::test(start_paused = true)]
+async fn tasks_that_are_recycled_in_turn_are_not_a_crash_loop() {
+    let site = with_service("--restart-delay 1ms", "sleep 32").await;
+    site.on(
+        "m1",
+        "for n in 2 3 4 5 6 7 8; do docker service scale --detach app=$n; sleep 4; done",
+    )
+    .await;
+
+    let ran = site
+        .expect("roll --yes --only m1 --drain-timeout 3m -- true", 0)
+        .await;
+
+    assert!(!ran.stderr.contains("workload-down"), "{}", ran.stderr);
+}

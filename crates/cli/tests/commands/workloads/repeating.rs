@@ -81,8 +81,10 @@ async fn a_record_closes_after_a_repair_a_scale_down_or_an_override() {
         let site = broken("w2").await;
         site.on(host, script).await;
 
-        site.expect("plan --fail-on-warning --skip-check LP-C0084", 0)
+        let plan = site
+            .expect("plan --fail-on-warning --skip-check LP-C0084", 0)
             .await;
+        assert_has(&plan.stderr, "has not seen the workloads of w2 return");
         assert!(has_record(&site).await);
         site.expect(line, 0).await;
 
@@ -173,4 +175,31 @@ async fn after_ctrl_c_the_hook_stays_pending_until_the_workloads_are_back() {
 
     site.on("w1", "test -e /tmp/joined").await;
     assert_replicas(&site, "proxy", "2/2").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_delay_does_not_excuse_a_task_that_has_failed() {
+    let site = broken("w2").await;
+
+    for _ in 0..4 {
+        site.expect("apply --drain-timeout 3s", 1).await;
+    }
+
+    assert!(has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_node_goes_down_if_the_recorded_workloads_become_unreadable() {
+    let site = broken("w2").await;
+    let line = roll("w1", BREAK);
+    let fail = async {
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        crate::failed_queries::fail_program(&site.fleet, site.id("m1"), "docker", "'service ls'*")
+            .await;
+    };
+
+    let (ran, ()) = tokio::join!(site.expect(&line, 1), fail);
+
+    assert_has(&ran.stderr, "[workload-down]");
+    assert_untouched(&site, "w1").await;
 }

@@ -22,8 +22,8 @@ pub(super) struct Workload {
     pub(super) ready: BTreeMap<String, Vec<String>>,
     /// The node of each task that the swarm wants to run, ready or not. Empty if it has none yet.
     pub(super) scheduled: Vec<String>,
-    /// The node of each task that waits for its restart delay.
-    pub(super) delayed: Vec<String>,
+    /// The node of each task that waits for its restart delay, by its slot, unless its predecessor has failed.
+    pub(super) delayed: BTreeMap<String, String>,
     /// The node of each task that has exited with 0 and has no successor, by the id of the task.
     pub(super) completed: BTreeMap<String, String>,
     /// Whether a replica has a node, is not ready yet, and is not known to fail.
@@ -79,7 +79,7 @@ impl Workload {
             desired: 0,
             ready: BTreeMap::new(),
             scheduled: Vec::new(),
-            delayed: Vec::new(),
+            delayed: BTreeMap::new(),
             completed: BTreeMap::new(),
             is_starting: false,
             problem: None,

@@ -305,7 +305,7 @@ impl Downtime {
             let admitted = admitted.await;
             let obstacle = lock(&last).take();
             if let Some(Obstacle::Unfinished(node, ids)) = &obstacle {
-                unfinished::resume(cx, self.host, hosts, node, Some(ids)).await?;
+                unfinished::resume(cx, self.host, hosts, node, Some((ids, &self.sources))).await?;
                 // The drain policy `skip` has continued without them.
                 if !self.workloads.tracker().failed.is_disjoint(ids) {
                     wait_for = WaitFor::All;

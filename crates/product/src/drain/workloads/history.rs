@@ -36,6 +36,12 @@ impl History {
         }
     }
 
+    pub(super) fn has_just_crashed(&self) -> bool {
+        self.0
+            .first()
+            .is_some_and(|task| task.has_crashed() && task.age.is_some_and(|age| age <= RECENT))
+    }
+
     /// Returns the newest task, if it has exited with 0.
     pub(super) fn completed(&self) -> Option<&EndedTask> {
         self.0.first().filter(|task| task.state == "Complete")

@@ -11,12 +11,12 @@ use super::census::{Census, Kind, Place, Workload};
 use super::containers::{self, Container, Record};
 use super::observer::{Sources, Watch};
 use super::shortfall::{self, Shortfall};
-use super::stability::{Progress, Stability};
+use super::stability::{Progress, SETTLE_TIME, Stability};
 use super::tracker::EntryOutcome;
 use super::{DIAGNOSE, READ_TIMEOUT, Workloads, list, lock, pods, warn_unknown};
 use crate::check_id::CheckId;
 use crate::drain::kubernetes::Kubernetes;
-use crate::drain::{Node, summarise};
+use crate::drain::summarise;
 use crate::run::{Hosts, MkeDomain};
 
 /// The failures that the drain policy `skip` has put off until the end of the run, for workloads
@@ -24,7 +24,8 @@ use crate::run::{Hosts, MkeDomain};
 #[derive(Default)]
 struct Deferred(Mutex<Option<Failure>>);
 
-type Tasks = BTreeMap<String, BTreeSet<String>>;
+/// When each ready task was first seen, by the ids of its service and of the task.
+type Tasks = BTreeMap<String, BTreeMap<String, Instant>>;
 
 /// What one host waits for.
 struct Wait<'a> {
@@ -36,10 +37,19 @@ struct Wait<'a> {
     stopped: Census,
     /// What earlier runs have stopped there.
     inherited: Census,
-    /// The name of the node, if this run has not taken it down.
-    resumed: Option<&'a str>,
+    /// `None` if this run has taken the node down.
+    resumed: Option<&'a Resumed>,
     record: Record,
     sources: &'a Sources,
+}
+
+/// The downtime of an earlier run.
+pub(super) struct Resumed {
+    pub(super) node: String,
+    /// The name of the node, with its state if it cannot run workloads.
+    pub(super) name: String,
+    /// Whether another node goes down after the wait. An unknown state is then a failure.
+    pub(super) holds_node_back: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -81,12 +91,12 @@ pub(super) async fn enforce(
 pub(super) async fn resume(
     cx: &Context<MkeDomain>,
     host: HostId,
-    node: &Node,
+    resumed: &Resumed,
     sources: &Sources,
     inherited: Census,
 ) -> Result<(), Failure> {
     let workloads = &*cx.run.cache::<Workloads>();
-    let place = workloads.tracker().place(&node.id);
+    let place = workloads.tracker().place(&resumed.node);
     let wait = Wait {
         cx,
         workloads,
@@ -94,7 +104,7 @@ pub(super) async fn resume(
         place,
         stopped: Census::new(),
         inherited,
-        resumed: Some(&node.hostname),
+        resumed: Some(resumed),
         record: Record::default(),
         sources,
     };
@@ -178,8 +188,11 @@ impl Wait<'_> {
                 Err(failure) => Polled::failed(failure),
             })
         };
-        let subject = self.resumed.map_or("workloads".to_owned(), |name| {
-            format!("workloads that an earlier run has stopped on {name}")
+        let subject = self.resumed.map_or("workloads".to_owned(), |resumed| {
+            format!(
+                "workloads that an earlier run has stopped on {}",
+                resumed.name
+            )
         });
         let what = format!("the {subject} to return");
         // `Stability` applies the timeout. This deadline only ends a query that hangs.
@@ -199,8 +212,10 @@ impl Wait<'_> {
             }
             Err(failure) => {
                 match self.resumed {
-                    Some(_) => warn_unknown(cx, Some(self.host), "workloads", &failure),
-                    None => self.give_up(
+                    Some(resumed) if !resumed.holds_node_back => {
+                        warn_unknown(cx, Some(self.host), "workloads", &failure)
+                    }
+                    _ => self.give_up(
                         CheckId::WorkloadDown.failure(failure.or_hint(DIAGNOSE)),
                         &[],
                     )?,
@@ -262,11 +277,8 @@ impl Wait<'_> {
                 None => tracker.required(id, now),
             };
             // With a short restart delay, each poll can see another task of a crash loop as ready.
-            let ready = BTreeSet::from_iter(now.ready.values().flatten().cloned());
-            let previous = lock(tasks)
-                .insert(id.clone(), ready.clone())
-                .unwrap_or_default();
-            let has_lost_task = now.is_service() && !previous.is_subset(&ready);
+            let has_lost_task =
+                now.is_service() && lost_new_task(lock(tasks).entry(id.clone()).or_default(), now);
             let shortfall = match now.is_per_node() {
                 true => Shortfall::of_node(&tracker, id, now, place, &survey.services),
                 false => Shortfall::of_total(&tracker, id, now, required),
@@ -363,6 +375,15 @@ impl Wait<'_> {
         );
         Ok(())
     }
+}
+
+/// Updates the ready tasks of a service. Returns whether one has ended soon after it was first seen.
+fn lost_new_task(seen: &mut BTreeMap<String, Instant>, now: &Workload) -> bool {
+    let mut lost = std::mem::take(seen);
+    for task in now.ready.values().flatten() {
+        seen.insert(task.clone(), lost.remove(task).unwrap_or_else(Instant::now));
+    }
+    lost.values().any(|since| since.elapsed() < SETTLE_TIME * 2)
 }
 
 /// Names the workloads that the run has not waited for, if they are still down.

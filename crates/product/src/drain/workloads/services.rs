@@ -124,10 +124,14 @@ impl Services {
         history.map_or(0, |history| history.0.len())
     }
 
-    /// Returns the slots that are in a crash loop, each with the id of its service.
-    pub(super) fn crash_loops(&self) -> impl Iterator<Item = (&str, &String)> {
-        let looping = self.history.iter().filter(|(_, one)| one.is_crash_loop());
-        looping.filter_map(|(slot, _)| Some((slot.get(..SHORT_ID)?, slot)))
+    /// Returns the slots that are in a crash loop, each with the id of its service. If the restart delay
+    /// exceeds `timeout`, one crash counts: the run could not wait for the next attempt.
+    pub(super) fn crash_loops(&self, timeout: Duration) -> impl Iterator<Item = (&str, &String)> {
+        self.history.iter().filter_map(move |(slot, history)| {
+            let id = slot.get(..SHORT_ID)?;
+            let is_slow = self.rules.get(id)?.restart_delay() > timeout;
+            (history.is_crash_loop() || is_slow && history.has_just_crashed()).then_some((id, slot))
+        })
     }
 
     /// Counts the tasks in these slots as not ready, although they run at times.
@@ -157,8 +161,9 @@ impl Services {
             {
                 service.completed.insert(task.id.clone(), task.node.clone());
             }
-            if service.problem.is_none() {
-                service.problem = history.error().cloned();
+            if let Some(error) = history.error() {
+                service.delayed.remove(slot);
+                service.problem.get_or_insert_with(|| error.clone());
             }
         }
     }
@@ -251,7 +256,7 @@ impl Services {
                 service.scheduled.push(node.to_owned());
                 service
                     .delayed
-                    .extend((desired == "Ready").then(|| node.to_owned()));
+                    .extend((desired == "Ready").then(|| (slot.to_owned(), node.to_owned())));
                 self.occupied.insert(slot.to_owned());
                 if state == "Running" {
                     service
@@ -361,7 +366,7 @@ mod tests {
             desired: 4,
             ready: BTreeMap::from([("n1".to_owned(), vec!["t1".to_owned(), "t2".to_owned()])]),
             scheduled: ["n1", "n1", "n2", ""].map(str::to_owned).into(),
-            delayed: vec![String::new()],
+            delayed: [("aaaaaaaaaaaa0123.4".to_owned(), String::new())].into(),
             is_starting: true,
             problem: Some("no suitable node".to_owned()),
             ..Workload::new("web".to_owned(), Kind::Replicated, false)

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// How long a result must hold. A task that crashes runs for a moment, and the swarm takes a moment
 /// to create one. The swarm's own updates monitor a task for as long.
-const SETTLE_TIME: Duration = Duration::from_secs(5);
+pub(super) const SETTLE_TIME: Duration = Duration::from_secs(5);
 
 /// The result of one poll.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -91,7 +91,7 @@ impl Tracker {
         let finished = completed.filter(|(task, _)| !self.stopped_tasks.contains(*task));
         let delayed = now
             .delayed
-            .iter()
+            .values()
             .filter(|_| self.slow_restarts.contains(id));
         finished.map(|(_, node)| node).chain(delayed).collect()
     }

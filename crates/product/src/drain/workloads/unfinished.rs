@@ -12,15 +12,16 @@ use phase::{Context, Failure, HostId};
 
 use super::census::{Census, Workload};
 use super::observer::Sources;
+use super::postcondition::Resumed;
 use super::record::{DowntimeRecord, Entry};
 use super::services::{self, Detail};
-use super::{Workloads, pods, postcondition, warn_unknown};
+use super::{Workloads, list, pods, postcondition, warn_unknown};
 use crate::drain::Node;
 use crate::drain::connect::responding_manager;
 use crate::drain::kubernetes::Kubernetes;
-use crate::facts::{LABEL_DOWNTIME, LABEL_DRAINED, NodeState};
+use crate::facts::{Availability, LABEL_DOWNTIME, LABEL_DRAINED, NodeState};
 use crate::run::{Hosts, MkeDomain};
-use crate::swarm::node_changes::Change;
+use crate::swarm::node_changes::{Change, chosen_availability};
 
 /// Reads the records from fresh facts. Sends no query unless there is one.
 pub(super) async fn load(cx: &Context<MkeDomain>, hosts: &Hosts) {
@@ -132,13 +133,14 @@ pub(super) async fn save_or_warn(cx: &Context<MkeDomain>, host: HostId, node: &N
     }
 }
 
-/// Lets `host` wait for the workloads in the record of `node`, or `only` for some of them.
+/// Lets `host` wait for the workloads in the record of `node`. A host that is about to go down passes
+/// those that hold it back, and its connection to Kubernetes.
 pub(super) async fn resume(
     cx: &Context<MkeDomain>,
     host: HostId,
     hosts: &Hosts,
     node: &str,
-    only: Option<&BTreeSet<String>>,
+    next: Option<(&BTreeSet<String>, &Sources)>,
 ) -> Result<(), Failure> {
     let workloads = cx.run.cache::<Workloads>();
     let _turn = workloads.resuming.lock().await;
@@ -148,15 +150,25 @@ pub(super) async fn resume(
     };
     let node = Node::listed(leader, node, &listed.hostname, hosts);
     let mut inherited = workloads.tracker().inherited(&node.id);
-    inherited.retain(|id, _| only.is_none_or(|only| only.contains(id)));
+    inherited.retain(|id, _| next.is_none_or(|(only, _)| only.contains(id)));
     let mut sources = Sources {
         swarm: Some(leader),
-        kubernetes: None,
+        kubernetes: next.and_then(|(_, sources)| sources.kubernetes.clone()),
     };
     if let Err(failure) = connect(cx, hosts, &inherited, &mut sources).await {
         warn_unknown(cx, Some(host), "pods", &failure);
     }
-    let result = postcondition::resume(cx, host, &node, &sources, inherited).await;
+    let state = match (&listed.state, chosen_availability(listed)) {
+        (NodeState::Down, _) => " (down)",
+        (_, Availability::Active) => "",
+        _ => " (drained or paused)",
+    };
+    let resumed = Resumed {
+        node: node.id.clone(),
+        name: format!("{}{state}", node.hostname),
+        holds_node_back: next.is_some(),
+    };
+    let result = postcondition::resume(cx, host, &resumed, &sources, inherited).await;
     save_or_warn(cx, host, &node).await;
     result
 }
@@ -169,6 +181,7 @@ async fn connect(
     sources: &mut Sources,
 ) -> Result<(), Failure> {
     if let Some(manager) = responding_manager(hosts).or(sources.swarm)
+        && sources.kubernetes.is_none()
         && !census.values().all(Workload::is_service)
     {
         let kubernetes = Kubernetes::connect(cx, manager, hosts).await?;
@@ -213,4 +226,14 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
         }
     }
     Ok(())
+}
+
+/// Says what a run without steps waits for, if anything.
+pub fn unfinished_notice(hosts: &Hosts) -> Option<String> {
+    let nodes = hosts.cluster.nodes.iter();
+    let open = nodes.filter(|(id, node)| {
+        node.labels.contains_key(LABEL_DOWNTIME) && hosts.cluster.is_selected(id)
+    });
+    let names = Vec::from_iter(open.map(|(_, node)| &node.hostname));
+    (hosts.run.protects_workloads() && !names.is_empty()).then(|| format!("An earlier run has not seen the workloads of {} return, so the next one waits for them.", list(names.iter(), ", ")))
 }

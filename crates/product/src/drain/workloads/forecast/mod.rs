@@ -65,7 +65,7 @@ pub(crate) async fn announce(
         Ok(mut found) => {
             // A recorded workload may crash because of an earlier run.
             let looping = found
-                .crash_loops()
+                .crash_loops(cx.run.drain_timeout())
                 .filter(|(id, _)| !workloads.tracker().is_recorded(id))
                 .map(|(_, slot)| slot.clone())
                 .collect();
