@@ -124,12 +124,11 @@ async fn old_backup_opens_with_a_passphrase_file_that_has_a_byte_order_mark() {
     let file = home.path().join("passphrase");
     std::fs::write(&file, "\u{feff}old passphrase\r\n").unwrap();
     let directory = Path::new(OLD).parent().unwrap().display();
-    let line = format!(
-        "backup verify --backup-dir {directory} --passphrase-file {}",
-        file.display()
-    );
+    let directory = format!("--backup-dir={directory}");
+    let passphrase = format!("--passphrase-file={}", file.display());
+    let words = ["backup", "verify", &directory, &passphrase];
 
-    let ran = run_in(home, &bare(), CONFIG, &line).await;
+    let ran = run_words(&bare(), CONFIG, &words, Given::default()).await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let row = "-oldswarm.tar.gpg\n    created: 2026-12-01T12:00:00Z  MKE: 3.8.8  parts: MKE\n";
