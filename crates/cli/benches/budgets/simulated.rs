@@ -92,7 +92,8 @@ pub(crate) fn thousand_hosts() -> ExitCode {
     figures.push(figure(
         "no-op",
         again_took / reference,
-        reference::UNIT, 500.0,
+        reference::UNIT,
+        500.0,
         "`apply` that changes nothing; median of five runs",
     ));
     figures.push(figure(
