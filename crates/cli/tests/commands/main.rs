@@ -20,9 +20,11 @@ use fleet::host::Sshd;
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
-use crate::harness::fixtures::*;
 use crate::harness::ran::*;
 use crate::harness::shared::{shared, shared_with};
+use crate::harness::site::hosts::*;
+use crate::harness::site::pair::*;
+use crate::harness::site::{self, EPOCH, PASSWORD};
 
 mod access;
 mod addresses;
@@ -98,7 +100,6 @@ mod runs;
 mod saved_facts;
 mod secret_files;
 mod settings;
-mod site;
 mod skip_check;
 mod status;
 mod sudo_password;

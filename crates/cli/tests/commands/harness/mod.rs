@@ -3,14 +3,16 @@
 //! | module | contents |
 //! |---|---|
 //! | `ran`, `transcript` | a command in a temporary home directory, and its output |
-//! | `fixtures` | the cluster that most tests use |
+//! | `trace` | a command without a home directory, and its events |
+//! | `site` | the fixture: hosts, their configuration, and the workloads of a cluster in use |
 //! | `shared` | installs that run once for many tests |
 //! | `binary` | the binary as a process |
 
 pub(crate) mod binary;
-pub(crate) mod fixtures;
 pub(crate) mod ran;
 pub(crate) mod shared;
+pub(crate) mod site;
+pub(crate) mod trace;
 mod transcript;
 
 use std::collections::BTreeMap;

@@ -10,7 +10,7 @@ use fleet::Fleet;
 use secrecy::SecretString;
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::fixtures::PASSWORD;
+use super::site::PASSWORD;
 use super::{move_in, run_judged, world};
 use crate::hints;
 

@@ -22,13 +22,14 @@ use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
 use crate::fleet_with_seed;
+use crate::harness::trace::{self, Signals, Trace, block_on_simulated};
 use crate::loops::careless::{Careless, PHASES};
-use crate::loops::cluster::{self, Ran, block_on_simulated, settle};
 use crate::loops::damage::{HISTORIES, Harm, STOPPED};
 use crate::loops::draft::{BALANCER, Draft, Machine};
 use crate::loops::event::{self, Event};
 use crate::loops::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
+use crate::site::settle;
 
 /// How long the fake MKE treats an interrupted backup as still running. The error hint tells the
 /// operator to wait.
@@ -182,7 +183,7 @@ impl Trial {
             return Ok(());
         };
         let amend: AmendPhases = Box::new(move |manager| phase.add_to(manager));
-        let ran = cluster::run_amended(fleet, self.before.clone(), &["apply"], None, Some(amend));
+        let ran = trace::run_amended(fleet, self.before.clone(), &["apply"], None, Some(amend));
         let failed = |why: &str| format!("with a phase that breaks the {} rule: {why}", phase.rule);
         let ran = ran.await.map_err(|why| failed(&why))?;
         fleet.forget_counts();
@@ -192,15 +193,15 @@ impl Trial {
         }
     }
 
-    async fn apply(&self, fleet: &Fleet, signals: event::Signals) -> Result<Ran, String> {
+    async fn apply(&self, fleet: &Fleet, signals: Signals) -> Result<Trace, String> {
         let config = self.draft.document.to_string();
-        let ran = cluster::run(fleet, config, &["apply"], signals).await?;
+        let ran = trace::run(fleet, config, &["apply"], signals).await?;
         check_run(fleet, &ran).map(|()| ran)
     }
 
     /// Installs the cluster, and brings it into its start state.
     async fn prepare(&self, fleet: &Fleet) -> Result<(), String> {
-        must_succeed(&cluster::run(fleet, self.before.clone(), &["apply"], None).await?)?;
+        must_succeed(&trace::run(fleet, self.before.clone(), &["apply"], None).await?)?;
         settle().await;
         if let Some((harm, worker)) = &self.history {
             harm.inflict(fleet, *worker).await;
@@ -244,7 +245,7 @@ impl Trial {
 }
 
 /// Returns whether a run failed before executing any step of its latest plan.
-fn is_refusal(ran: &Ran) -> bool {
+fn is_refusal(ran: &Trace) -> bool {
     let mut has_begun = false;
     let mut plans_again = false;
     for line in ran.event_log.lines() {

@@ -9,9 +9,10 @@ use fleet::fault::Fault;
 use fleet::scenario::{EventKind, Scenario};
 use fleet::{Fleet, HostId};
 
-use crate::EPOCH;
 use crate::describe::inject;
-use crate::loops::cluster::{block_on_simulated, settle};
+use crate::harness::trace::block_on_simulated;
+use crate::site::settle;
+use crate::{EPOCH, reinstall};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Damage {
@@ -313,8 +314,12 @@ impl Harm {
                         .interfaces
                         .iter_mut()
                         .flat_map(|one| &mut one.addresses);
-                    for (address, _) in addresses.filter(|(one, _)| *one == first_address(victim)) {
-                        *address = new_address(victim);
+                    for (address, _) in addresses {
+                        if let IpAddr::V4(old) = *address
+                            && let [10, second, third, last] = old.octets()
+                        {
+                            *address = [10, second, third, last + 100].into();
+                        }
                     }
                 });
                 if name.starts_with('m') {
@@ -351,9 +356,7 @@ impl Harm {
                 return fault(what, &name).apply(fleet).unwrap();
             }
             Self::Reinstall => {
-                let spare = hosts::fleet(u64::MAX - victim.0 as u64, EPOCH);
-                let spec = HostSpec::new(&name, first_address(victim));
-                return reinstall(fleet, victim, &spare, spare.add_host(&spec).unwrap());
+                return reinstall(fleet, victim, &HostSpec::new(&name, first_address(victim)));
             }
             Self::Clone => {
                 let path = "/var/lib/docker/swarm/docker-state.json";
@@ -394,11 +397,4 @@ async fn end_with_mke(fleet: Fleet, victim: HostId) {
         tokio::time::sleep(Duration::from_secs(5)).await;
     }
     fleet.inject(victim, Fault::Undo).await;
-}
-
-/// Replaces a host with the bare host `fresh` of another fleet.
-pub(crate) fn reinstall(fleet: &Fleet, victim: HostId, spare: &Fleet, fresh: HostId) {
-    fleet.power_off(victim);
-    let fresh = spare.world(|world| world.hosts.remove(fresh.0));
-    fleet.world(|world| world.hosts[victim.0] = fresh);
 }

@@ -2,6 +2,8 @@
 //! say. Scheduled jobs run in between. The cluster must be healthy, with its data, in six commands.
 //! If it works all along, no hint may lead to a restore or a recovery.
 
+mod operator;
+
 use std::time::Duration;
 
 use fleet::HostId;
@@ -11,11 +13,12 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
-use crate::loops::cluster::{Ran, block_on_simulated, settle};
+use self::operator::{BASTION, MANAGERS, Operator, REPLICA, WORKER};
+use crate::harness::trace::{Trace, block_on_simulated};
 use crate::loops::damage::Harm;
-use crate::loops::estate::{BASTION, Estate, MANAGERS, REPLICA, WORKER};
 use crate::loops::event::Event;
 use crate::loops::trial::must_succeed;
+use crate::site::settle;
 
 /// Counts every command but the first `status` and the last.
 const MAX_COMMANDS: usize = 6;
@@ -87,7 +90,7 @@ struct Hint {
 }
 
 struct Trial {
-    estate: Estate,
+    operator: Operator,
     rng: SmallRng,
     commands: usize,
     /// Whether a scheduled `apply` has created a swarm, which no restore replaces.
@@ -110,36 +113,36 @@ fn run_with(seed: u64, mut rng: SmallRng, disaster: Disaster) -> Result<(), Stri
     };
     block_on_simulated(async {
         let mut trial = Trial {
-            estate: Estate::new(seed, scenario.has_msr),
+            operator: Operator::new(seed, scenario.has_msr),
             rng,
             commands: 0,
             has_new_swarm: false,
             cluster_works: disaster.leaves_cluster_working(),
         };
         let result = trial.run(scenario).await;
-        result.map_err(|why| format!("{scenario:?}\n{}\n{why}", trial.estate.history.join("\n")))
+        result.map_err(|why| format!("{scenario:?}\n{}\n{why}", trial.operator.history.join("\n")))
     })
 }
 
 impl Trial {
     async fn run(&mut self, scenario: Scenario) -> Result<(), String> {
-        let estate = &mut self.estate;
-        must_succeed(&estate.launchpad("apply").await?)?;
+        let operator = &mut self.operator;
+        must_succeed(&operator.launchpad("apply").await?)?;
         settle().await;
-        estate.on(MANAGERS[0], PLANT).await?;
-        let data = estate.data().await?;
+        operator.on(MANAGERS[0], PLANT).await?;
+        let data = operator.data().await?;
         let backup = match scenario.has_swarm_backup {
             true => "backup --swarm --yes",
             false => "backup",
         };
-        let backup = estate.launchpad(backup).await?;
+        let backup = operator.launchpad(backup).await?;
         must_succeed(&backup)?;
         settle().await;
         self.inject(scenario, &backup).await?;
 
         self.follow_hints().await?;
 
-        if self.estate.data().await? != data {
+        if self.operator.data().await? != data {
             return Err("MKE or MSR has lost its data".to_owned());
         }
         let has_survivor = !matches!(
@@ -147,16 +150,18 @@ impl Trial {
             Disaster::Managers(3) | Disaster::AllHosts
         );
         if has_survivor || scenario.has_swarm_backup && !self.has_new_swarm {
-            self.estate.on(self.estate.manager(), HAS_PLANTED).await?;
+            self.operator
+                .on(self.operator.manager(), HAS_PLANTED)
+                .await?;
         }
         Ok(())
     }
 
-    async fn inject(&mut self, scenario: Scenario, backup: &Ran) -> Result<(), String> {
-        let (estate, rng) = (&mut self.estate, &mut self.rng);
+    async fn inject(&mut self, scenario: Scenario, backup: &Trace) -> Result<(), String> {
+        let (operator, rng) = (&mut self.operator, &mut self.rng);
         let mut victims = match scenario.disaster {
             Disaster::Managers(_) => MANAGERS.to_vec(),
-            Disaster::AllHosts => estate.listed.clone(),
+            Disaster::AllHosts => operator.listed(),
             Disaster::MsrLost => vec![REPLICA],
             _ => Vec::new(),
         };
@@ -165,28 +170,31 @@ impl Trial {
                 victims.shuffle(rng);
                 victims.truncate(count);
             }
-            Disaster::MkeRemoved => estate.on(MANAGERS[0], UNINSTALL).await?,
+            Disaster::MkeRemoved => operator.on(MANAGERS[0], UNINSTALL).await?,
             Disaster::MkeStopped => {
-                estate
+                operator
                     .on(MANAGERS[0], "docker service rm ucp-agent")
                     .await?;
                 settle().await;
                 for manager in MANAGERS {
-                    estate
+                    operator
                         .on(manager, "docker stop ucp-controller ucp-proxy")
                         .await?;
                 }
             }
             Disaster::FailedUpgrade => {
-                estate.mke = "3.8.12".to_owned();
+                operator.site.mke = "3.8.12";
                 let how = ["bootstrapper-fails", "bootstrapper-dies"]
                     .choose(rng)
                     .unwrap();
                 let point = ["pulled", "deployed"].choose(rng).unwrap();
                 let signals = Event::parse(&format!("do: {how}, point: {point}"))
-                    .prepare(&estate.fleet, (HostId(0), 1));
-                estate.launchpad_with("apply", signals).await?;
-                estate.fleet.set_bootstrapper_faults(Default::default());
+                    .prepare(&operator.site.fleet, (HostId(0), 1));
+                operator.launchpad_with("apply", signals).await?;
+                operator
+                    .site
+                    .fleet
+                    .set_bootstrapper_faults(Default::default());
             }
             Disaster::InterruptedRestore => {
                 let file = backup.printed.lines().find(|line| line.starts_with('/'));
@@ -206,40 +214,42 @@ impl Trial {
                     // The second signal does not wait for the running step.
                     let _ = (send.send(2), send.send(2));
                 });
-                estate.launchpad_with(&restore, Some(signals)).await?;
+                operator.launchpad_with(&restore, Some(signals)).await?;
                 interrupt.abort();
             }
             Disaster::SecondRecovery => {
                 let [first, second, third] = MANAGERS;
-                estate.recover_without(&[second, third]).await?;
-                must_succeed(&estate.recover(&[second, third]).await?)?;
-                estate.recover_without(&[first, third]).await?;
+                operator.recover_without(&[second, third]).await?;
+                must_succeed(&operator.recover(&[second, third]).await?)?;
+                operator.recover_without(&[first, third]).await?;
             }
             Disaster::BastionDown => {
                 let trouble = *[AccessFault::Refused, AccessFault::Filtered]
                     .choose(rng)
                     .unwrap();
-                estate.has_bastion = true;
-                Harm::Access(trouble).inflict(&estate.fleet, BASTION).await;
+                operator.site.bastion = Some(BASTION);
+                Harm::Access(trouble)
+                    .inflict(&operator.site.fleet, operator.site.id(BASTION))
+                    .await;
             }
             Disaster::SudoRefused => {
-                let count = rng.random_range(1..=estate.listed.len());
-                for host in &estate.listed[..count] {
+                let count = rng.random_range(1..=operator.listed().len());
+                for host in &operator.listed()[..count] {
                     Harm::Access(AccessFault::SudoPassword)
-                        .inflict(&estate.fleet, *host)
+                        .inflict(&operator.site.fleet, *host)
                         .await;
                 }
             }
             Disaster::ManagerCutOff => {
                 Harm::CutOff
-                    .inflict(&estate.fleet, *MANAGERS.choose(rng).unwrap())
+                    .inflict(&operator.site.fleet, *MANAGERS.choose(rng).unwrap())
                     .await
             }
-            Disaster::NewAddress => Harm::NewAddress.inflict(&estate.fleet, WORKER).await,
+            Disaster::NewAddress => Harm::NewAddress.inflict(&operator.site.fleet, WORKER).await,
             Disaster::AllHosts | Disaster::MsrLost => {}
         }
         for victim in victims {
-            estate.lose(victim, scenario.are_wiped);
+            operator.lose(victim, scenario.are_wiped);
         }
         // Installers that an interrupted run has left end meanwhile.
         tokio::time::sleep(Duration::from_secs(300)).await;
@@ -251,13 +261,13 @@ impl Trial {
             let mut next = match hint.id.as_deref() {
                 // These hints ask for a repair outside of launchpad.
                 Some("host-not-read" | "no-root" | "node-state") if self.cluster_works => {
-                    self.estate.repair_access().await;
+                    self.operator.repair_access().await;
                     None
                 }
                 Some("node-address") => {
                     for line in hint.commands() {
                         self.count()?;
-                        must_succeed(&self.estate.launchpad(line).await?)?;
+                        must_succeed(&self.operator.launchpad(line).await?)?;
                     }
                     None
                 }
@@ -266,7 +276,7 @@ impl Trial {
             while let Some(line) = next {
                 self.run_scheduled_job().await?;
                 self.count()?;
-                let ran = self.estate.launchpad(&line).await?;
+                let ran = self.operator.launchpad(&line).await?;
                 next = self.after(&line, &ran)?;
             }
             settle().await;
@@ -285,7 +295,7 @@ impl Trial {
 
     /// Returns the hint of the first problem that needs attention.
     async fn status(&mut self) -> Result<Option<Hint>, String> {
-        let ran = self.estate.launchpad("status --output json").await?;
+        let ran = self.operator.launchpad("status --output json").await?;
         // Warnings precede the document.
         let document = &ran.printed[ran.printed.find("{\n").unwrap_or_default()..];
         let status: Value =
@@ -315,10 +325,8 @@ impl Trial {
     }
 
     /// Returns the command that follows `line`, or `None` if it has done its work.
-    fn after(&mut self, line: &str, ran: &Ran) -> Result<Option<String>, String> {
-        let events = ran.event_log.lines();
-        let events =
-            Vec::from_iter(events.map(|line| serde_json::from_str::<Value>(line).unwrap()));
+    fn after(&mut self, line: &str, ran: &Trace) -> Result<Option<String>, String> {
+        let events = Vec::from_iter(ran.events());
         let of_kind =
             |kind: &'static str| events.iter().filter(move |event| event["event"] == kind);
         let hint = match ran.status {
@@ -344,23 +352,24 @@ impl Trial {
     /// Does what a hint asks of a person, and returns the command that it names. After such an action,
     /// that may also be the `failed` one.
     fn act(&mut self, hint: &Hint, failed: Option<&str>) -> Result<String, String> {
-        let estate = &mut self.estate;
-        estate.history.push(format!("  {hint:?}"));
+        let operator = &mut self.operator;
+        operator.history.push(format!("  {hint:?}"));
         let mut may_repeat = true;
         match hint.id.as_deref() {
             Some("host-lost") => {
-                estate.replace_lost(None);
-                estate.prunes = true;
+                operator.replace_lost(None);
+                operator.site.cluster = "prune: true";
             }
             Some("cluster-unknown" | "managers-lost" | "replicas-lost") => {
-                estate.replace_lost(hint.word_after("swarm address "))
+                operator.replace_lost(hint.word_after("swarm address "))
             }
-            Some("old-node") => estate.prunes = true,
+            Some("old-node") => operator.site.cluster = "prune: true",
             Some("other-mke-release") => {
-                estate.mke = hint
+                operator.site.mke = hint
                     .word_after("`spec.mke.version` to ")
                     .unwrap()
-                    .to_owned();
+                    .to_owned()
+                    .leak();
             }
             _ => may_repeat = false,
         }
@@ -380,11 +389,16 @@ impl Trial {
             return Ok(());
         }
         let job = ["apply", "backup --keep 1"].choose(&mut self.rng).unwrap();
-        let swarms = |estate: &Estate| estate.fleet.world(|world| world.engines.swarms.len());
-        let before = swarms(&self.estate);
-        self.estate.history.push("scheduled:".to_owned());
-        self.estate.launchpad(job).await?;
-        self.has_new_swarm |= swarms(&self.estate) > before;
+        let swarms = |operator: &Operator| {
+            operator
+                .site
+                .fleet
+                .world(|world| world.engines.swarms.len())
+        };
+        let before = swarms(&self.operator);
+        self.operator.history.push("scheduled:".to_owned());
+        self.operator.launchpad(job).await?;
+        self.has_new_swarm |= swarms(&self.operator) > before;
         settle().await;
         Ok(())
     }
@@ -432,13 +446,13 @@ fn hints_repair_what_only_looks_like_a_lost_cluster() {
 #[test]
 fn an_empty_mke_is_noticed() {
     block_on_simulated(async {
-        let mut estate = Estate::new(1, false);
-        must_succeed(&estate.launchpad("apply").await.unwrap()).unwrap();
-        let before = estate.data().await.unwrap();
+        let mut operator = Operator::new(1, false);
+        must_succeed(&operator.launchpad("apply").await.unwrap()).unwrap();
+        let before = operator.data().await.unwrap();
 
-        estate.on(MANAGERS[0], UNINSTALL).await.unwrap();
-        must_succeed(&estate.launchpad("apply").await.unwrap()).unwrap();
+        operator.on(MANAGERS[0], UNINSTALL).await.unwrap();
+        must_succeed(&operator.launchpad("apply").await.unwrap()).unwrap();
 
-        assert_ne!(estate.data().await.unwrap(), before);
+        assert_ne!(operator.data().await.unwrap(), before);
     });
 }

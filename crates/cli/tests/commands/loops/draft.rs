@@ -5,7 +5,7 @@ use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use serde_json::{Value, json};
 
-use crate::loops::cluster::SECRET;
+use crate::site::PASSWORD;
 
 /// The DNS name of the load balancer in front of the managers.
 pub(crate) const BALANCER: &str = "mke.example.com";
@@ -49,7 +49,7 @@ impl Draft {
                 "mke": {
                     "version": "3.8.8",
                     "adminUsername": "admin",
-                    "adminPassword": SECRET,
+                    "adminPassword": PASSWORD,
                     "installFlags": [format!("--san={BALANCER}")],
                 },
             },

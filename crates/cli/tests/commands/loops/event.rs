@@ -12,9 +12,11 @@ use fleet::{Fleet, HostId};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::mpsc::unbounded_channel;
 
-use crate::loops::cluster::{BASTION, HOSTS, Ran, Site};
+use crate::harness::trace::Signals;
+use crate::harness::trace::Trace;
+use crate::loops::layout::{BASTION, Layout};
 
 /// The operation into which a fault is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,6 +70,7 @@ pub(crate) enum FaultPlan {
 pub(crate) struct Plan {
     pub(crate) event: Event,
     pub(crate) host: HostId,
+    name: &'static str,
     pub(crate) number: u64,
     /// The title of that command in the fault-free run.
     title: String,
@@ -101,7 +104,7 @@ fn random_fault(rng: &mut SmallRng, length: Duration) -> EventSpec {
     EventSpec {
         what,
         at: Some(Time(at)),
-        host: Some(BASTION.0.to_owned()),
+        host: Some(BASTION.to_owned()),
         time: longest.map(|longest| Time(Duration::from_secs(rng.random_range(1..longest)))),
         trouble: (what == EventKind::Access).then(|| *troubles.choose(rng).unwrap()),
         ..EventSpec::default()
@@ -109,9 +112,9 @@ fn random_fault(rng: &mut SmallRng, length: Duration) -> EventSpec {
 }
 
 /// Picks the hosts and the operation for a seed.
-pub(crate) fn draw(seed: u64) -> (SmallRng, Site, Work) {
+pub(crate) fn draw(seed: u64) -> (SmallRng, Layout, Work) {
     let mut rng = SmallRng::seed_from_u64(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    let mut order = Site::PLAIN.order;
+    let mut order = Layout::PLAIN.order;
     for at in (1..order.len()).rev() {
         order.swap(at, rng.random_range(0..=at));
     }
@@ -127,32 +130,51 @@ pub(crate) fn draw(seed: u64) -> (SmallRng, Site, Work) {
     ];
     let drawn = *works.choose(&mut rng).unwrap();
     let work = if seed % 10 == 9 { Work::Release } else { drawn };
-    (rng, Site::of(seed, order), work)
+    (rng, Layout::of(seed, order), work)
 }
 
 /// Statistics of a fault-free run.
 pub(crate) struct Undisturbed {
     /// Number of commands sent to each host.
     pub(crate) counts: Vec<(HostId, u64)>,
-    pub(crate) ran: Ran,
+    pub(crate) ran: Trace,
     /// Duration of the run.
     pub(crate) length: Duration,
 }
 
+impl Undisturbed {
+    /// Counts the commands since the last [`Fleet::forget_counts`], for a run that began at `started`.
+    pub(crate) fn of(fleet: &Fleet, ran: Trace, started: Duration) -> Self {
+        let sent = fleet.sent();
+        let count = |host| {
+            (
+                host,
+                sent.iter().filter(|one| one.host == host).count() as u64,
+            )
+        };
+        Self {
+            counts: (0..4).map(HostId).map(count).collect(),
+            ran,
+            length: fleet.elapsed() - started,
+        }
+    }
+}
+
 impl FaultPlan {
     /// Places the fault, based on a fault-free run.
-    pub(crate) fn plan(self, site: &Site, fleet: &Fleet, run: &Undisturbed) -> Plan {
+    pub(crate) fn plan(self, layout: &Layout, fleet: &Fleet, run: &Undisturbed) -> Plan {
         let mut condition = None;
         let (event, (host, number)) = match self {
             Self::When(holds, event) => {
                 condition = Some(holds);
                 (event, (HostId(0), 1))
             }
-            Self::Drawn(rng) => pick(rng, site, fleet, run),
+            Self::Drawn(rng) => pick(rng, layout, fleet, run),
             Self::At(host, title, mut event) => {
                 let number = run.ran.number_of(host, title);
                 if let Event::Strike(spec) = &mut event {
-                    (spec.host, spec.command) = (Some(HOSTS[host.0].0.to_owned()), Some(number));
+                    (spec.host, spec.command) =
+                        (Some(layout.names()[host.0].to_owned()), Some(number));
                 }
                 (event, (host, number))
             }
@@ -166,6 +188,7 @@ impl FaultPlan {
         Plan {
             event,
             host,
+            name: layout.names()[host.0],
             number,
             title,
             condition,
@@ -201,7 +224,7 @@ impl Plan {
 
 fn pick(
     mut rng: SmallRng,
-    site: &Site,
+    layout: &Layout,
     fleet: &Fleet,
     run: &Undisturbed,
 ) -> (Event, (HostId, u64)) {
@@ -216,36 +239,33 @@ fn pick(
         }
         at -= count;
     }
-    let event = if site.has_bastion && rng.random_bool(0.7) {
+    let event = if layout.has_bastion && rng.random_bool(0.7) {
         Event::Strike(Box::new(random_fault(&mut rng, run.length)))
     } else {
-        event(&mut rng, fleet, place.0, place.1)
+        event(&mut rng, layout, fleet, place.0, place.1)
     };
     (event, place)
 }
 
-fn event(rng: &mut SmallRng, fleet: &Fleet, host: HostId, number: u64) -> Event {
+fn event(rng: &mut SmallRng, layout: &Layout, fleet: &Fleet, host: HostId, number: u64) -> Event {
     match rng.random_range(0..26) {
         0 => Event::Nothing,
         1..=3 => Event::Abort(1),
         4 => Event::Abort(2),
         _ => {
             let place = InjectionPoint {
-                host: HOSTS[host.0].0.to_owned(),
+                host: layout.names()[host.0].to_owned(),
                 command: number,
             };
             // Partition only managers: other hosts exchange too little traffic to be affected.
             let others: Vec<String> = (0..3)
                 .filter(|other| *other != host.0)
-                .map(|other| HOSTS[other].0.to_owned())
+                .map(|other| layout.names()[other].to_owned())
                 .collect();
             Event::Strike(Box::new(scenario::draw(rng, fleet, place, &others)))
         }
     }
 }
-
-/// The signals that the simulated user sends.
-pub(crate) type Signals = Option<UnboundedReceiver<i32>>;
 
 /// Waits for active faults to end, and cancels those that have not started.
 pub(crate) async fn end_faults(fleet: &Fleet) {
@@ -307,7 +327,7 @@ impl Event {
 /// Writes the scenario of the event; see [`Event::scenario`].
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (host, number) = (HOSTS[self.host.0].0, self.number);
+        let (host, number) = (self.name, self.number);
         if self.condition.is_none() {
             writeln!(f, "# command {number} of {host} is {:?}", self.title)?;
         }
@@ -325,16 +345,12 @@ mod tests {
         let counts = [50, 30, 30, 20].into_iter().enumerate();
         let run = Undisturbed {
             counts: counts.map(|(at, count)| (HostId(at), count)).collect(),
-            ran: Ran {
-                status: 0,
-                printed: String::new(),
-                event_log: String::new(),
-            },
+            ran: Trace::default(),
             length: Duration::from_secs(300),
         };
         for seed in 0..400 {
-            let (rng, site, _) = draw(seed);
-            let plan = FaultPlan::Drawn(rng).plan(&site, &site.build().fleet, &run);
+            let (rng, layout, _) = draw(seed);
+            let plan = FaultPlan::Drawn(rng).plan(&layout, &layout.build().fleet, &run);
             let text = plan.to_string();
 
             let scenario = Scenario::parse(&text);

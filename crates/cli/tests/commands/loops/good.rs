@@ -2,10 +2,12 @@
 
 use fleet::traffic::Kind;
 
-use crate::loops::cluster::{Cluster, Machine, ORDER, Ran, settle};
+use crate::harness::trace::Trace;
+use crate::loops::layout::{Layout, Machine};
+use crate::site::{Site, settle};
 
 /// Runs a command, and asserts that it succeeds without using unsupported simulator features.
-pub(crate) async fn good(cluster: &Cluster, words: &[&str]) -> Ran {
+pub(crate) async fn good(cluster: &Site, words: &[&str]) -> Trace {
     let ran = cluster.run(words, None).await.unwrap();
     assert_eq!(ran.status, 0, "{words:?}: {}", ran.printed);
     let unknown = cluster.fleet.not_simulated();
@@ -16,15 +18,15 @@ pub(crate) async fn good(cluster: &Cluster, words: &[&str]) -> Ran {
 }
 
 /// Installs a cluster on the given machines, and waits for it to settle.
-pub(crate) async fn installed(machines: [Machine; 4]) -> Cluster {
-    let cluster = Cluster::with(1, &ORDER, machines);
+pub(crate) async fn installed(machines: [Machine; 4]) -> Site {
+    let cluster = Layout::with(machines).build();
     good(&cluster, &["apply"]).await;
     settle().await;
     cluster
 }
 
 /// Runs `apply` again, and returns the number of mutating commands that it sent.
-pub(crate) async fn changes_on_reapply(cluster: &Cluster) -> usize {
+pub(crate) async fn changes_on_reapply(cluster: &Site) -> usize {
     cluster.fleet.forget_counts();
     good(cluster, &["apply"]).await;
     let sent = cluster.fleet.sent();

@@ -12,9 +12,11 @@ use tokio::sync::Notify;
 
 use crate::EPOCH;
 use crate::harness::run_unjudged;
-use crate::loops::cluster::{self, Cluster, SECRET, Site, block_on_simulated, settle};
+use crate::harness::trace::{self, Signals, Trace, block_on_simulated};
 use crate::loops::event::{self, FaultPlan, Undisturbed};
+use crate::loops::layout::{Layout, Machine};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
+use crate::site::{PASSWORD, Site, settle};
 
 const APPLY: [&str; 2] = ["apply", "--multi-hop"];
 
@@ -23,32 +25,28 @@ const RELEASES: [&str; 3] = ["3.7.25", "3.8.17", "3.9.7"];
 
 /// Runs the trial for every eleventh seed, because it takes several times as long as the others.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    let (rng, site, _) = event::draw(seed);
+    let (rng, layout, _) = event::draw(seed);
     // Old channels have no packages for Ubuntu 26.04.
-    match seed.is_multiple_of(11) && !site.machines.contains(&cluster::Machine::Rust) {
-        true => trial(&site, FaultPlan::Drawn(rng)),
+    match seed.is_multiple_of(11) && !layout.machines.contains(&Machine::Rust) {
+        true => trial(&layout, FaultPlan::Drawn(rng)),
         false => Ok(()),
     }
 }
 
-pub(crate) fn trial(site: &Site, fault: FaultPlan) -> Result<(), String> {
+pub(crate) fn trial(layout: &Layout, fault: FaultPlan) -> Result<(), String> {
     let counted = block_on_simulated(async {
-        let mut upgrade = Upgrade::new(site).await?;
+        let mut upgrade = Upgrade::new(layout).await?;
         let started = upgrade.cluster.fleet.elapsed();
         let ran = upgrade.apply(None).await?;
         must_succeed(&ran)?;
         let cluster = upgrade.cluster;
-        let run = Undisturbed {
-            ran,
-            counts: cluster.counts(),
-            length: cluster.fleet.elapsed() - started,
-        };
+        let run = Undisturbed::of(&cluster.fleet, ran, started);
         Ok::<_, String>((cluster, run))
     });
     let (cluster, run) = counted.map_err(|why| format!("without a fault: {why}"))?;
-    let plan = fault.plan(site, &cluster.fleet, &run);
+    let plan = fault.plan(layout, &cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
-        let mut upgrade = Upgrade::new(site).await?;
+        let mut upgrade = Upgrade::new(layout).await?;
         let signals = plan.prepare(&upgrade.cluster.fleet);
         upgrade.apply(signals).await?;
         plan.end(&upgrade.cluster.fleet).await;
@@ -63,20 +61,20 @@ pub(crate) fn trial(site: &Site, fault: FaultPlan) -> Result<(), String> {
         must_succeed(&last)?;
         must_succeed(&upgrade.cluster.run(&["plan"], None).await?)
     });
-    disturbed.map_err(|why| format!("Hops on {site:?}\n{plan}\n{why}"))
+    disturbed.map_err(|why| format!("Hops on {layout:?}\n{plan}\n{why}"))
 }
 
 /// A cluster whose configuration is two hops ahead of it.
 struct Upgrade {
-    cluster: Cluster,
+    cluster: Site,
     backups: tempfile::TempDir,
     /// The release of MKE and the file of the latest backup.
     latest: Option<(&'static str, String)>,
 }
 
 impl Upgrade {
-    async fn new(site: &Site) -> Result<Self, String> {
-        let mut cluster = site.build();
+    async fn new(layout: &Layout) -> Result<Self, String> {
+        let mut cluster = layout.build();
         cluster.fleet.add_engine_channels(config::REPO_URL);
         (cluster.channel, cluster.mke) = ("stable-20.10", RELEASES[0]);
         must_succeed(&cluster.run(&["apply"], None).await?)?;
@@ -90,7 +88,7 @@ impl Upgrade {
         })
     }
 
-    async fn run(&self, words: &[&str], signals: event::Signals) -> Result<cluster::Ran, String> {
+    async fn run(&self, words: &[&str], signals: Signals) -> Result<Trace, String> {
         let directory = format!("--backup-dir={}", self.backups.path().display());
         let words = [words, &[&directory]].concat();
         let ran = self.cluster.run(&words, signals).await?;
@@ -98,7 +96,7 @@ impl Upgrade {
         Ok(ran)
     }
 
-    async fn apply(&mut self, signals: event::Signals) -> Result<cluster::Ran, String> {
+    async fn apply(&mut self, signals: Signals) -> Result<Trace, String> {
         let ran = self.run(&APPLY, signals).await?;
         for release in RELEASES {
             if let Some(file) = ran.backup_of(release) {
@@ -109,7 +107,7 @@ impl Upgrade {
     }
 
     /// Follows the hint for an upgrade that the vendor's installer refuses to continue.
-    async fn restore_if_advised(&mut self, ran: &cluster::Ran) -> Result<(), String> {
+    async fn restore_if_advised(&mut self, ran: &Trace) -> Result<(), String> {
         if !ran.advises_restore() {
             return Ok(());
         }
@@ -151,7 +149,7 @@ async fn kill(fleet: &fleet::Fleet, config: String, what: &'static str, skip: us
         started: Notify::new(),
     });
     let printed = Capture::default();
-    let mut world = cluster::world(fleet, config, &printed, None);
+    let mut world = trace::world(fleet, config, &printed, None);
     world.listeners.push(trigger.clone());
     let running = run_unjudged(world, &["apply", "--multi-hop", "-c", "-"]);
     let killed = async {
@@ -172,7 +170,7 @@ fn config(channel: &str, mke: &str, msr: &str) -> String {
     format!(
         "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: mke+msr\nmetadata: {{name: loop}}\nspec:\n  \
          hosts: [{}]\n  mcr: {{channel: {channel}}}\n  msr: {{version: {msr}}}\n  \
-         mke: {{version: {mke}, adminUsername: admin, adminPassword: {SECRET}}}\n",
+         mke: {{version: {mke}, adminUsername: admin, adminPassword: {PASSWORD}}}\n",
         hosts.join(", ")
     )
 }
@@ -193,7 +191,7 @@ fn upgrade_continues_after_it_is_killed_in_each_hop() {
         fleet.add_registry("registry.mirantis.com");
         let old = config("stable-20.10", "3.6.11", "2.9.28");
         let new = config("stable-29.8.0", "3.9.7", "2.10.0");
-        must_succeed(&cluster::run(&fleet, old, &["apply"], None).await.unwrap()).unwrap();
+        must_succeed(&trace::run(&fleet, old, &["apply"], None).await.unwrap()).unwrap();
         let note = "docker info --format '{{.Swarm.Cluster.ID}}' | docker config create kept -";
         assert_eq!(fleet.run_script(fleet::HostId(0), note).await, 0);
 
@@ -207,10 +205,10 @@ fn upgrade_continues_after_it_is_killed_in_each_hop() {
         ] {
             kill(&fleet, new.clone(), what, skip).await;
         }
-        let last = cluster::run(&fleet, new.clone(), &APPLY, None).await;
+        let last = trace::run(&fleet, new.clone(), &APPLY, None).await;
 
         must_succeed(&last.unwrap()).unwrap();
-        must_succeed(&cluster::run(&fleet, new, &["plan"], None).await.unwrap()).unwrap();
+        must_succeed(&trace::run(&fleet, new, &["plan"], None).await.unwrap()).unwrap();
         let has_note = fleet.run_script(fleet::HostId(0), "docker config inspect kept");
         assert_eq!(has_note.await, 0);
         assert!(fleet.quorum().most_managers_down <= 1);

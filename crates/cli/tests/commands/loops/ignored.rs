@@ -10,11 +10,12 @@ use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 
 use crate::harness::run_unjudged;
+use crate::harness::trace::{self, Trace, block_on_simulated};
 use crate::loops::changes::fleet_of;
-use crate::loops::cluster::{self, Ran, block_on_simulated, settle};
 use crate::loops::draft::Draft;
 use crate::loops::mutation::{self, covers, schema_keys, set};
 use crate::loops::trial::must_succeed;
+use crate::site::settle;
 
 /// Keys whose change is not a change of any host, with the reason. If a key has a mutation, the test
 /// verifies that the plan stays empty.
@@ -134,18 +135,18 @@ fn own_values(directory: &std::path::Path) -> Vec<(&'static str, Value)> {
 }
 
 /// Runs a command outside of a rehearsal, which would ignore `imageDir`.
-async fn run(fleet: &Fleet, draft: &Draft, command: &str) -> Ran {
+async fn run(fleet: &Fleet, draft: &Draft, command: &str) -> Trace {
     let (printed, home) = (Capture::default(), tempfile::tempdir().unwrap());
-    let mut world = cluster::world(fleet, draft.document.to_string(), &printed, None);
+    let mut world = trace::world(fleet, draft.document.to_string(), &printed, None);
     (world.policy, world.home) = (cli::world::RunPolicy::REAL, Some(home.path().to_owned()));
-    Ran {
+    Trace {
         status: run_unjudged(world, &[command, "-c", "-"]).await,
         printed: printed.text(),
-        event_log: String::new(),
+        ..Trace::default()
     }
 }
 
-fn warnings(ran: &Ran) -> BTreeSet<&str> {
+fn warnings(ran: &Trace) -> BTreeSet<&str> {
     let lines = ran.printed.lines();
     lines
         .filter_map(|line| Some(line.split_once("WARN")?.1))
@@ -153,7 +154,7 @@ fn warnings(ran: &Ran) -> BTreeSet<&str> {
 }
 
 /// Returns the response of `plan` to a change, or `None` if it is the same as `before`.
-fn response(ran: &Ran, before: &Ran) -> Option<&'static str> {
+fn response(ran: &Trace, before: &Trace) -> Option<&'static str> {
     match ran.status {
         0 if warnings(ran).is_subset(&warnings(before)) => None,
         0 => Some("warning"),

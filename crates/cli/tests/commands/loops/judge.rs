@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 
 use crate::EPOCH;
 use crate::harness::run_unjudged;
-use crate::loops::cluster::{self, block_on_simulated, settle};
+use crate::harness::trace::{self, block_on_simulated};
 use crate::loops::trial::must_succeed;
+use crate::site::settle;
 
 const STOP: &str = "systemctl stop docker.socket docker.service";
 
@@ -66,10 +67,10 @@ fn judge(count: usize, ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<Stri
         fleet.add_archive();
         fleet.add_engine_repository(config::REPO_URL, "stable-25.0");
         fleet.add_registry("docker.io");
-        let installed = cluster::run(&fleet, config.clone(), &["apply"], None).await;
+        let installed = trace::run(&fleet, config.clone(), &["apply"], None).await;
         must_succeed(&installed.unwrap()).unwrap();
         settle().await;
-        let mut world = cluster::world(&fleet, config.clone(), &Capture::default(), None);
+        let mut world = trace::world(&fleet, config.clone(), &Capture::default(), None);
         let judge = cli::simulate::judge(&fleet, &mut world);
         // An `apply` with nothing to do gives the judge its configuration.
         assert_eq!(run_unjudged(world, &["apply", "-c", "-"]).await, 0);
@@ -115,7 +116,7 @@ impl Run {
 
     async fn exec(&self, host: &str, script: &str) {
         let words = ["exec", "--target", host, "--sudo", "sh", "-c", script];
-        let ran = cluster::run(&self.fleet, self.config.clone(), &words, None).await;
+        let ran = trace::run(&self.fleet, self.config.clone(), &words, None).await;
         must_succeed(&ran.unwrap()).unwrap();
     }
 

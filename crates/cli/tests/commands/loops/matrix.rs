@@ -13,14 +13,15 @@ use fleet::{Fleet, HostId};
 use serde_json::{Value, json};
 
 use crate::harness::shared::shared_with;
+use crate::harness::trace::{self, Trace, block_on_simulated};
 use crate::loops::careless::toy_command;
 use crate::loops::changes::fleet_of;
-use crate::loops::cluster::{self, Ran, SECRET, block_on_simulated, settle};
 use crate::loops::damage::{self, Damage, Harm};
 use crate::loops::draft::Machine;
 use crate::loops::in_parallel;
 use crate::loops::mutation::NEWER_CHANNEL;
 use crate::loops::trial::{check_run, must_succeed};
+use crate::site::{PASSWORD, settle};
 
 const TOY: &str = "toy";
 
@@ -118,7 +119,7 @@ fn run_row<'a>(
     results
 }
 
-fn has_steps(ran: &Ran) -> bool {
+fn has_steps(ran: &Trace) -> bool {
     ran.event_log.contains(r#""event":"step-started""#)
 }
 
@@ -190,10 +191,10 @@ impl<'a> Scene<'a> {
     }
 
     /// Requires that a command without checks is refused if `apply` refuses to restart the engines.
-    async fn compare_toy(&self) -> Result<Ran, String> {
+    async fn compare_toy(&self) -> Result<Trace, String> {
         let apply = self.run("plan setting").await?;
         let (config, amend) = (self.document.to_string(), Box::new(toy_command));
-        let toy = cluster::run_amended(&self.fleet, config, &["plan"], None, Some(amend)).await?;
+        let toy = trace::run_amended(&self.fleet, config, &["plan"], None, Some(amend)).await?;
         let is_healthy = self.damage.victims.is_empty();
         match (apply.status == 1 || is_healthy) && toy.status != apply.status {
             true => Err(format!("apply:\n{}\ntoy:\n{}", apply.printed, toy.printed)),
@@ -201,7 +202,7 @@ impl<'a> Scene<'a> {
         }
     }
 
-    async fn run_cell(&self, command: &str) -> Result<Ran, String> {
+    async fn run_cell(&self, command: &str) -> Result<Trace, String> {
         if command == TOY {
             return self.compare_toy().await;
         }
@@ -226,7 +227,7 @@ impl<'a> Scene<'a> {
         Err(format!("{why}\n{}", ran.printed))
     }
 
-    async fn run(&self, command: &str) -> Result<Ran, String> {
+    async fn run(&self, command: &str) -> Result<Trace, String> {
         let (mut document, mut words) = (self.document.clone(), Vec::new());
         let spec = &mut document["spec"];
         for word in command.split(' ') {
@@ -262,7 +263,7 @@ impl<'a> Scene<'a> {
                 _ => {}
             }
         }
-        let ran = cluster::run(&self.fleet, document.to_string(), &words, None).await?;
+        let ran = trace::run(&self.fleet, document.to_string(), &words, None).await?;
         check_run(&self.fleet, &ran).map(|()| ran)
     }
 }
@@ -272,7 +273,7 @@ async fn backed_up(machines: &[Machine], document: &Value) -> (Fleet, BTreeMap<S
     let (fleet, backups) = (fleet_of(1, machines), tempfile::tempdir().unwrap());
     let directory = format!("--backup-dir={}", backups.path().display());
     for words in [&["apply"][..], &["backup", "--swarm", "--yes", &directory]] {
-        let ran = cluster::run(&fleet, document.to_string(), words, None)
+        let ran = trace::run(&fleet, document.to_string(), words, None)
             .await
             .unwrap();
         must_succeed(&ran).and(check_run(&fleet, &ran)).unwrap();
@@ -294,7 +295,7 @@ fn document(machines: &[Machine]) -> Value {
         "hosts": Vec::from_iter(machines.iter().map(host)),
         "cluster": {"prune": true},
         "mcr": {"channel": "stable-25.0"},
-        "mke": {"version": "3.8.8", "adminUsername": "admin", "adminPassword": SECRET},
+        "mke": {"version": "3.8.8", "adminUsername": "admin", "adminPassword": PASSWORD},
     });
     if machines.iter().any(|one| one.role == "msr") {
         spec["msr"] = json!({"version": "2.9.28", "replicaIDs": "sequential"});

@@ -16,16 +16,15 @@
 
 mod careless;
 mod changes;
-mod cluster;
 mod damage;
 mod disasters;
 mod draft;
-mod estate;
 mod event;
 mod good;
 mod hops;
 mod ignored;
 mod judge;
+mod layout;
 mod matrix;
 mod mutation;
 mod openrc;

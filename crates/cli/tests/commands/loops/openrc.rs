@@ -7,13 +7,15 @@ use fleet::files::{Credentials, Follow};
 use fleet::traffic::Kind;
 use fleet::{Fleet, HostId};
 
-use crate::loops::cluster::{Cluster, HOSTS, Machine, ORDER, block_on_simulated, settle};
+use crate::harness::trace::block_on_simulated;
 use crate::loops::good::{changes_on_reapply, good, installed};
+use crate::loops::layout::{Layout, Machine, add_settings};
+use crate::site::settle;
 
 const ALL: [Machine; 4] = [Machine::OpenRc; 4];
 
 fn hosts() -> impl Iterator<Item = HostId> {
-    (0..HOSTS.len()).map(HostId)
+    (0..ALL.len()).map(HostId)
 }
 
 /// Returns the modification time of the engine's PID file, or an empty string if it is missing.
@@ -67,7 +69,7 @@ fn engines_restart_only_when_their_configuration_changes() {
         let before: Vec<String> = hosts()
             .map(|host| engine_since(&cluster.fleet, host))
             .collect();
-        cluster.is_changed = true;
+        add_settings(&mut cluster, false);
 
         let ran = good(&cluster, &["apply"]).await;
         settle().await;
@@ -172,8 +174,8 @@ fn cluster_recovers_after_a_reboot() {
 #[test]
 fn engine_proxy_settings_are_refused_with_a_hint() {
     block_on_simulated(async {
-        let mut cluster = Cluster::with(1, &ORDER, ALL);
-        (cluster.is_changed, cluster.has_proxy) = (true, true);
+        let mut cluster = Layout::with(ALL).build();
+        add_settings(&mut cluster, true);
 
         let ran = cluster.run(&["apply"], None).await.unwrap();
 

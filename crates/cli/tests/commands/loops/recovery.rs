@@ -7,10 +7,11 @@ use fleet::HostId;
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 
-use crate::loops::cluster::{Cluster, HOSTS, Installed, Ran, Site, block_on_simulated, settle};
-use crate::loops::damage::reinstall;
+use crate::harness::trace::{Signals, Trace, block_on_simulated};
 use crate::loops::event::{self, FaultPlan, Undisturbed};
+use crate::loops::layout::{Installed, Layout};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
+use crate::site::{Site, settle};
 
 const PLANT: &str = "echo a | docker config create kept - && echo b | docker secret create kept -";
 const CHECK: &str = "docker config inspect kept && docker secret inspect kept && \
@@ -39,7 +40,7 @@ const COMMANDS: [Command; 7] = [
 
 /// A cluster with a backup, and the command to run on it.
 struct Trial {
-    cluster: Cluster,
+    cluster: Site,
     /// A manager that `recover` keeps.
     survivor: HostId,
     lost: Vec<HostId>,
@@ -54,34 +55,30 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     if !seed.is_multiple_of(3) {
         return Ok(());
     }
-    let (mut rng, site, _) = event::draw(seed);
+    let (mut rng, layout, _) = event::draw(seed);
     let command = *COMMANDS.choose(&mut rng).unwrap();
     let survivor = rng.random_range(0..3);
-    trial(&site, command, HostId(survivor), FaultPlan::Drawn(rng))
+    trial(&layout, command, HostId(survivor), FaultPlan::Drawn(rng))
 }
 
 pub(crate) fn trial(
-    site: &Site,
+    layout: &Layout,
     command: Command,
     survivor: HostId,
     fault: FaultPlan,
 ) -> Result<(), String> {
-    let installed = Installed::on(site);
+    let installed = Installed::on(layout);
     let counted = block_on_simulated(async {
         let trial = Trial::new(&installed, command, survivor).await?;
         let started = trial.cluster.fleet.elapsed();
         let ran = trial.run(None).await?;
         must_succeed(&ran)?;
-        let run = Undisturbed {
-            ran,
-            counts: trial.cluster.counts(),
-            length: trial.cluster.fleet.elapsed() - started,
-        };
+        let run = Undisturbed::of(&trial.cluster.fleet, ran, started);
         Ok::<_, String>((trial, run))
     });
     let (trial, run) =
-        counted.map_err(|why| format!("{command:?} on {site:?} without a fault: {why}"))?;
-    let plan = fault.plan(site, &trial.cluster.fleet, &run);
+        counted.map_err(|why| format!("{command:?} on {layout:?} without a fault: {why}"))?;
+    let plan = fault.plan(layout, &trial.cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
         let trial = Trial::new(&installed, command, survivor).await?;
         let fleet = &trial.cluster.fleet;
@@ -89,7 +86,12 @@ pub(crate) fn trial(
         plan.end(fleet).await;
         trial.finish().await
     });
-    disturbed.map_err(|why| format!("{command:?} on {site:?}: {:?}\n{plan}\n{why}", trial.words))
+    disturbed.map_err(|why| {
+        format!(
+            "{command:?} on {layout:?}: {:?}\n{plan}\n{why}",
+            trial.words
+        )
+    })
 }
 
 impl Trial {
@@ -98,7 +100,7 @@ impl Trial {
         command: Command,
         survivor: HostId,
     ) -> Result<Self, String> {
-        let (site, cluster) = (&installed.site, installed.cluster().await?);
+        let (layout, cluster) = (&installed.layout, installed.cluster().await?);
         let backups = tempfile::tempdir().unwrap();
         let directory = format!("--backup-dir={}", backups.path().display());
         assert_eq!(cluster.fleet.run_script(survivor, PLANT).await, 0);
@@ -111,24 +113,19 @@ impl Trial {
         let file = lines.find(|line| line.starts_with('/')).unwrap();
         let is_lost = |id: &HostId| command == Command::Recover && *id != survivor;
         let lost: Vec<HostId> = (0..3).map(HostId).filter(is_lost).collect();
-        let address = |id: &HostId| format!("10.0.0.{}", HOSTS[id.0].1);
+        let address = |id: &HostId| cluster.address(layout.names()[id.0]);
         let addresses = Vec::from_iter(lost.iter().map(address)).join(",");
         let (mut words, reinstalled) = match command {
             Command::BackUpSwarm => (vec!["backup", "--swarm"], 0),
             Command::Restore => (vec!["restore", file], 0),
-            Command::RestoreOnNewHosts => (vec!["restore", file], HOSTS.len()),
+            Command::RestoreOnNewHosts => (vec!["restore", file], cluster.hosts.len()),
             Command::RestoreSwarm => (vec!["restore", file, "--swarm"], 3),
             Command::Recover => (vec!["recover", "--lost", &addresses], 0),
         };
-        words.extend((site.has_registry && words[0] == "restore").then_some("--msr"));
+        words.extend((layout.has_registry && words[0] == "restore").then_some("--msr"));
         words.extend(["--yes", &directory]);
-        let spare = Site {
-            seed: site.seed + 1,
-            ..*site
-        };
-        for id in (0..reinstalled).map(HostId) {
-            reinstall(&cluster.fleet, id, &spare.build().fleet, id);
-        }
+        (0..reinstalled).for_each(|index| cluster.reinstall(HostId(index)));
+        layout.set_password(&cluster);
         lost.iter().for_each(|id| cluster.fleet.power_off(*id));
         settle().await;
         cluster.fleet.forget_counts();
@@ -142,7 +139,7 @@ impl Trial {
         })
     }
 
-    async fn run(&self, signals: event::Signals) -> Result<Ran, String> {
+    async fn run(&self, signals: Signals) -> Result<Trace, String> {
         let words: Vec<&str> = self.words.iter().map(String::as_str).collect();
         let ran = self.cluster.run(&words, signals).await?;
         check_run(&self.cluster.fleet, &ran)?;
@@ -165,7 +162,7 @@ impl Trial {
 
     /// `restore --swarm` neither starts nor forces a manager that has the state of a swarm, because
     /// that state may not come from the backup. Its hints leave both to the operator.
-    async fn follow_hint(&self, refused: &Ran) -> Result<(), String> {
+    async fn follow_hint(&self, refused: &Trace) -> Result<(), String> {
         let hinted = |start: &str| {
             let mut quoted = refused.printed.split('`').skip(1).step_by(2);
             quoted.find(|text| text.starts_with(start))
@@ -176,12 +173,12 @@ impl Trial {
             let words = Vec::from_iter(words.into_iter().chain(directory));
             return check_run(&self.cluster.fleet, &self.cluster.run(&words, None).await?);
         }
-        for id in (0..3).map(HostId) {
-            let error = format!("10.0.0.{}: the engine does not answer", HOSTS[id.0].1);
+        for name in ["m1", "m2", "m3"] {
+            let error = format!("{}: the engine does not answer", self.cluster.address(name));
             if refused.printed.contains(&error) {
                 let restart = hinted("rc-service").or_else(|| hinted("systemctl"));
                 let restart = restart.ok_or_else(|| refused.printed.clone())?;
-                assert_eq!(self.cluster.fleet.run_script(id, restart).await, 0);
+                self.cluster.on(name, restart).await;
             }
         }
         Ok(())
@@ -212,7 +209,7 @@ impl Trial {
 #[test]
 fn one_failed_query_does_not_interrupt_the_removal_of_mke() {
     let (manager, removal) = (HostId(0), "remove the containers and volumes of MKE");
-    let installed = Installed::on(&Site::PLAIN);
+    let installed = Installed::on(&Layout::PLAIN);
     let new_trial = || Trial::new(&installed, Command::Restore, manager);
     let undisturbed = block_on_simulated(async { new_trial().await?.run(None).await });
     // The query that lists the containers.

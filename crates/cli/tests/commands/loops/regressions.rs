@@ -9,32 +9,32 @@ use fleet::fault::{CommandFault, Fault, Trigger};
 use fleet::snapshot::{Snapshot, differences};
 use fleet::world::World;
 
-use crate::loops::cluster::{
-    Cluster, Machine, Ran, Site, WITH_WINDOWS, block_on_simulated, settle,
-};
+use crate::harness::trace::{Trace, block_on_simulated};
 use crate::loops::damage::Harm;
 use crate::loops::event::{Event, FaultPlan, Work};
+use crate::loops::layout::{Layout, Machine, WITH_WINDOWS};
 use crate::loops::recovery::{self, Command};
 use crate::loops::trial;
+use crate::site::{Site, settle};
 
-const OPEN_RC: Site = Site {
+const OPEN_RC: Layout = Layout {
     machines: [Machine::OpenRc; 4],
-    ..Site::PLAIN
+    ..Layout::PLAIN
 };
 
-async fn installed() -> (Cluster, Ran) {
-    let cluster = Site::PLAIN.build();
+async fn installed() -> (Site, Trace) {
+    let cluster = Layout::PLAIN.build();
     let ran = cluster.run(&["apply"], None).await.unwrap();
     assert_eq!(ran.status, 0, "{}", ran.printed);
     (cluster, ran)
 }
 
 /// Returns the result of a fault-free command, and a snapshot of the hosts afterwards.
-async fn reference(words: &[&str], from_installed: bool) -> (Ran, Snapshot) {
+async fn reference(words: &[&str], from_installed: bool) -> (Trace, Snapshot) {
     let cluster = if from_installed {
         installed().await.0
     } else {
-        Site::PLAIN.build()
+        Layout::PLAIN.build()
     };
     cluster.fleet.forget_counts();
     let ran = cluster.run(words, None).await.unwrap();
@@ -48,7 +48,7 @@ fn dissolving_a_new_swarm_costs_no_majority() {
     let event = Event::parse("do: fail-command, status: 1");
     let fault = FaultPlan::At(HostId(0), "read the swarm membership", event);
 
-    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+    assert_passes(trial::trial(&Layout::PLAIN, Work::Install, fault));
 }
 
 #[test]
@@ -56,19 +56,19 @@ fn a_probe_that_overlaps_with_its_retry_leaves_nothing_behind() {
     let event = Event::parse("do: restart-sshd");
     let fault = FaultPlan::At(HostId(1), "probe repositories and registries", event);
 
-    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+    assert_passes(trial::trial(&Layout::PLAIN, Work::Install, fault));
 }
 
 /// With the delays of this site, the run kills the probe of `m2`, and quits while those of the other
 /// managers still run.
 #[test]
 fn probes_that_outlive_a_second_ctrl_c_leave_nothing_behind() {
-    let site = Site {
+    let layout = Layout {
         seed: 558,
         order: [2, 0, 3, 1],
         machines: WITH_WINDOWS,
         uses_win_rm: true,
-        ..Site::PLAIN
+        ..Layout::PLAIN
     };
     let fault = FaultPlan::At(
         HostId(1),
@@ -76,7 +76,7 @@ fn probes_that_outlive_a_second_ctrl_c_leave_nothing_behind() {
         Event::Abort(2),
     );
 
-    assert_passes(trial::trial(&site, Work::Install, fault));
+    assert_passes(trial::trial(&layout, Work::Install, fault));
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_lost_connection_leaves_no_container_of_the_installer() {
     let event = Event::parse("do: restart-sshd");
     let fault = FaultPlan::At(HostId(0), "ask the MKE installer for install", event);
 
-    assert_passes(trial::trial(&Site::PLAIN, Work::Install, fault));
+    assert_passes(trial::trial(&Layout::PLAIN, Work::Install, fault));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn partial_install_does_not_block_the_next_install() {
         ]);
 
         let (first, second) = block_on_simulated(async {
-            let cluster = Site::PLAIN.build();
+            let cluster = Layout::PLAIN.build();
             cluster.fleet.set_bootstrapper_faults(faults);
             let first = cluster.run(&["apply"], None).await.unwrap();
             cluster.fleet.set_bootstrapper_faults(BTreeMap::new());
@@ -216,7 +216,7 @@ fn install_survives_a_dropped_connection() {
         let number = ran.number_of(HostId(host), title);
         for trouble in [CommandFault::LoseBefore, CommandFault::LoseAfter] {
             let ran = block_on_simulated(async {
-                let cluster = Site::PLAIN.build();
+                let cluster = Layout::PLAIN.build();
                 cluster
                     .fleet
                     .schedule_command_fault(HostId(host), number, trouble.clone());
@@ -239,7 +239,7 @@ fn query_is_retried_if_its_response_is_lost() {
     let number = ran.number_of(HostId(0), "read the swarm membership");
 
     let ran = block_on_simulated(async {
-        let cluster = Site::PLAIN.build();
+        let cluster = Layout::PLAIN.build();
         cluster
             .fleet
             .schedule_command_fault(HostId(0), number, CommandFault::LoseAfter);
@@ -256,7 +256,7 @@ fn lock_survives_a_short_network_outage() {
     let number = ran.number_of(HostId(0), "renew the run lock");
 
     let ran = block_on_simulated(async {
-        let cluster = Site::PLAIN.build();
+        let cluster = Layout::PLAIN.build();
         let gap = Fault::Unplug(Some(Duration::from_secs(1)));
         let when = Trigger::Command(HostId(0), number);
         cluster.fleet.schedule_fault(HostId(0), when, gap);
@@ -272,7 +272,7 @@ fn ownership_record_survives_a_temporarily_full_disk() {
     let number = ran.number_of(HostId(0), "start the MKE installer");
 
     let found = block_on_simulated(async {
-        let cluster = Site::PLAIN.build();
+        let cluster = Layout::PLAIN.build();
         let full = Fault::FillDisk(Some(Duration::from_secs(400)));
         cluster
             .fleet
@@ -295,7 +295,7 @@ fn ownership_record_survives_a_temporarily_full_disk() {
 #[test]
 fn lock_lost_in_a_reboot_is_reported() {
     let ran = block_on_simulated(async {
-        let cluster = Site::PLAIN.build();
+        let cluster = Layout::PLAIN.build();
         cluster.fleet.schedule_fault(
             HostId(0),
             Trigger::At(Duration::from_secs(60)),
@@ -305,7 +305,7 @@ fn lock_lost_in_a_reboot_is_reported() {
     });
 
     assert_eq!(ran.status, 1, "{}", ran.printed);
-    let told = "10.0.0.11: the host has rebooted";
+    let told = "10.77.1.1: the host has rebooted";
     assert!(ran.printed.contains(told), "{}", ran.printed);
 }
 
@@ -316,13 +316,13 @@ fn reattaching_to_a_killed_installer_does_not_block_the_next_install() {
         let swarm = world.engines.swarms.first();
         swarm.is_some_and(|swarm| swarm.find_object(Kind::Config, "ucp-cluster-state").is_ok())
     };
-    for (site, event) in [
+    for (layout, event) in [
         (OPEN_RC, "host: m1, do: kill-engine"),
-        (Site::PLAIN, "host: m1, do: freeze, for: 55s"),
+        (Layout::PLAIN, "host: m1, do: freeze, for: 55s"),
     ] {
         let fault = FaultPlan::When(has_stored_state, Event::parse(event));
 
-        assert_passes(trial::trial(&site, Work::Install, fault));
+        assert_passes(trial::trial(&layout, Work::Install, fault));
     }
 }
 
@@ -334,7 +334,7 @@ fn reset_removes_dependencies_after_an_interrupted_removal_of_packages() {
     };
     let fault = FaultPlan::When(is_half_removed, Event::parse("host: w1, do: cut"));
 
-    assert_passes(trial::trial(&Site::PLAIN, Work::Reset, fault));
+    assert_passes(trial::trial(&Layout::PLAIN, Work::Reset, fault));
 }
 
 #[test]
@@ -347,7 +347,7 @@ fn recover_finishes_its_interrupted_restore() {
     );
 
     assert_passes(recovery::trial(
-        &Site::PLAIN,
+        &Layout::PLAIN,
         Command::Recover,
         HostId(1),
         fault,
@@ -361,7 +361,7 @@ fn recover_does_not_rely_on_the_health_check_alone() {
     let fault = FaultPlan::At(HostId(0), "docker swarm init", event);
 
     assert_passes(recovery::trial(
-        &Site::PLAIN,
+        &Layout::PLAIN,
         Command::Recover,
         HostId(0),
         fault,
@@ -375,8 +375,8 @@ fn an_upgrade_that_was_killed_between_two_agents_succeeds_after_a_restore() {
         |world: &World| world.swarm(0).find_service("ucp-worker-agent-y").is_ok();
     let fault = || FaultPlan::When(has_second_agent, Event::parse("host: m1, do: kill-engine"));
 
-    assert_passes(trial::trial(&Site::PLAIN, Work::Release, fault()));
-    assert_passes(crate::loops::hops::trial(&Site::PLAIN, fault()));
+    assert_passes(trial::trial(&Layout::PLAIN, Work::Release, fault()));
+    assert_passes(crate::loops::hops::trial(&Layout::PLAIN, fault()));
 }
 
 /// OpenRC does not start a killed engine again.
@@ -400,12 +400,12 @@ fn restore_starts_a_killed_engine() {
 /// On Windows workers, MKE has services of other names.
 #[test]
 fn restore_replaces_the_agents_of_windows_workers() {
-    let mut site = Site::PLAIN;
-    site.machines[3] = Machine::Windows;
+    let mut layout = Layout::PLAIN;
+    layout.machines[3] = Machine::Windows;
     let fault = FaultPlan::At(HostId(0), "docker pull", Event::Abort(1));
 
     assert_passes(recovery::trial(
-        &site,
+        &layout,
         Command::RestoreSwarm,
         HostId(0),
         fault,
@@ -419,7 +419,7 @@ fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
     let fault = FaultPlan::At(HostId(1), "docker swarm init", event);
 
     assert_passes(recovery::trial(
-        &Site::PLAIN,
+        &Layout::PLAIN,
         Command::RestoreSwarm,
         HostId(0),
         fault,
@@ -432,7 +432,7 @@ fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
     let fault = FaultPlan::At(HostId(1), "remove a node from the swarm", Event::Abort(2));
 
     assert_passes(recovery::trial(
-        &Site::PLAIN,
+        &Layout::PLAIN,
         Command::RestoreSwarm,
         HostId(0),
         fault,
@@ -446,7 +446,7 @@ fn a_repeated_restore_finishes_a_swarm_that_has_no_marker_yet() {
     let fault = FaultPlan::At(HostId(1), "change nodes of the swarm", event);
 
     assert_passes(recovery::trial(
-        &Site::PLAIN,
+        &Layout::PLAIN,
         Command::RestoreSwarm,
         HostId(0),
         fault,
@@ -467,7 +467,7 @@ fn restore_backs_up_the_mke_of_a_swarm_that_was_forced_by_hand() {
         for lost in [1, 2] {
             Harm::Forced.inflict(&cluster.fleet, HostId(lost)).await;
         }
-        cluster.order = vec![0, 3];
+        cluster.hosts.retain(|name, _| name.ends_with('1'));
         settle().await;
         let words = ["restore", file, "--swarm", "--yes", &directory];
         cluster.run(&words, None).await.unwrap()

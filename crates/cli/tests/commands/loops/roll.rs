@@ -6,9 +6,11 @@ use std::time::Duration;
 use fleet::HostId;
 use fleet::host::Power;
 
-use crate::loops::cluster::{Cluster, HOSTS, Installed, Ran, block_on_simulated};
+use crate::harness::trace::{Signals, Trace, block_on_simulated};
 use crate::loops::event::{self, FaultPlan, Undisturbed};
+use crate::loops::layout::Installed;
 use crate::loops::trial::{TRIES, check_run, must_succeed};
+use crate::site::Site;
 
 /// Counts its runs. Clusters with a Windows worker are only rebooted.
 const COMMAND: [&str; 5] = ["--sudo", "--", "sh", "-c", "echo x >>/root/rolled"];
@@ -20,21 +22,17 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     if seed % 3 != 1 {
         return Ok(());
     }
-    let (rng, ref site, _) = event::draw(seed);
-    let installed = Installed::on(site);
+    let (rng, ref layout, _) = event::draw(seed);
+    let installed = Installed::on(layout);
     let counted = block_on_simulated(async {
         let cluster = installed.cluster().await?;
         let started = cluster.fleet.elapsed();
         let ran = roll(&cluster, None, true).await?;
-        let run = Undisturbed {
-            ran,
-            counts: cluster.counts(),
-            length: cluster.fleet.elapsed() - started,
-        };
+        let run = Undisturbed::of(&cluster.fleet, ran, started);
         Ok::<_, String>((cluster, run))
     });
     let (cluster, run) = counted.map_err(|why| format!("without a fault: {why}"))?;
-    let plan = FaultPlan::Drawn(rng).plan(site, &cluster.fleet, &run);
+    let plan = FaultPlan::Drawn(rng).plan(layout, &cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
         let cluster = installed.cluster().await?;
         let signals = plan.prepare(&cluster.fleet);
@@ -44,14 +42,14 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         repeat_until_done(&cluster, &["apply"]).await?;
         repeat_until_done(&cluster, &ROLL).await
     });
-    disturbed.map_err(|why| format!("roll on {site:?}\n{plan}\n{why}"))
+    disturbed.map_err(|why| format!("roll on {layout:?}\n{plan}\n{why}"))
 }
 
 /// Rolls all hosts, and checks how often each has run the command and whether it has rebooted.
-async fn roll(cluster: &Cluster, signals: event::Signals, must_end: bool) -> Result<Ran, String> {
+async fn roll(cluster: &Site, signals: Signals, must_end: bool) -> Result<Trace, String> {
     let fleet = &cluster.fleet;
     let boot_id = |index| fleet.host(HostId(index), |host| host.boot_id.clone());
-    let before: Vec<String> = (0..HOSTS.len()).map(boot_id).collect();
+    let before: Vec<String> = (0..cluster.hosts.len()).map(boot_id).collect();
     let has_windows = fleet.host(HostId(3), |host| host.windows.is_some());
     let command: &[&str] = if has_windows { &[] } else { &COMMAND };
     let ran = cluster.run(&[&ROLL, command].concat(), signals).await?;
@@ -59,7 +57,7 @@ async fn roll(cluster: &Cluster, signals: event::Signals, must_end: bool) -> Res
     if must_end {
         must_succeed(&ran)?;
     }
-    for (index, (name, _)) in HOSTS.iter().enumerate() {
+    for (index, name) in cluster.hosts.keys().enumerate() {
         let has_run = |times: &str| {
             let script = format!("test $(cat /root/rolled | wc -l) {times}");
             async move { has_windows || fleet.run_script(HostId(index), &script).await == 0 }
@@ -79,7 +77,7 @@ async fn roll(cluster: &Cluster, signals: event::Signals, must_end: bool) -> Res
     Ok(ran)
 }
 
-async fn repeat_until_done(cluster: &Cluster, words: &[&str]) -> Result<(), String> {
+async fn repeat_until_done(cluster: &Site, words: &[&str]) -> Result<(), String> {
     for _ in 1..TRIES {
         if cluster.run(words, None).await?.status == 0 {
             return Ok(());

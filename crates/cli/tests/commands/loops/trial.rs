@@ -8,10 +8,10 @@ use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
 use rehearsal::Watch;
 
-use crate::loops::cluster::{
-    Cluster, FIRST_RELEASE, Installed, Ran, SECRET, Site, block_on_simulated, is_scratch, settle,
-};
+use crate::harness::trace::{Trace, block_on_simulated, is_scratch};
 use crate::loops::event::{self, Event, FaultPlan, Plan, Undisturbed, Work};
+use crate::loops::layout::{FIRST_RELEASE, Installed, Layout, Machine, add_settings};
+use crate::site::{PASSWORD, Site, settle};
 
 /// Maximum number of reruns allowed for the command to succeed.
 pub(crate) const TRIES: usize = 3;
@@ -21,28 +21,33 @@ const ELECTION: Duration = Duration::from_secs(21);
 
 /// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    let (rng, site, work) = event::draw(seed);
-    trial(&site, work, FaultPlan::Drawn(rng))
+    let (rng, layout, work) = event::draw(seed);
+    trial(&layout, work, FaultPlan::Drawn(rng))
 }
 
-pub(crate) fn trial(site: &Site, work: Work, fault: FaultPlan) -> Result<(), String> {
-    let installed = Installed::on(site);
+pub(crate) fn trial(layout: &Layout, work: Work, fault: FaultPlan) -> Result<(), String> {
+    let installed = Installed::on(layout);
     let (cluster, undisturbed, expected) = block_on_simulated(undisturbed(&installed, work))
         .map_err(|why| format!("{work:?} without a fault: {why}"))?;
-    let plan = fault.plan(site, &cluster.fleet, &undisturbed);
+    let plan = fault.plan(layout, &cluster.fleet, &undisturbed);
     block_on_simulated(disturbed(&installed, work, &plan, &expected))
-        .map_err(|why| format!("{work:?} on {site:?}\n{plan}\n{why}"))
+        .map_err(|why| format!("{work:?} on {layout:?}\n{plan}\n{why}"))
 }
 
 /// Returns a cluster in the start state for `work`.
-async fn prepared(installed: &Installed, work: Work) -> Result<Cluster, String> {
+async fn prepared(installed: &Installed, work: Work) -> Result<Site, String> {
     let mut cluster = match work {
-        Work::Install => installed.site.build(),
+        Work::Install => installed.layout.build(),
         _ => installed.cluster().await?,
     };
-    cluster.is_changed = work == Work::Change;
+    if work == Work::Change {
+        add_settings(
+            &mut cluster,
+            !installed.layout.machines.contains(&Machine::OpenRc),
+        );
+    }
     if work == Work::Upgrade {
-        cluster.channel = cluster.newer_channel;
+        cluster.channel = installed.layout.channels()[1];
     }
     if work == Work::Release {
         cluster.mke = "3.8.12";
@@ -53,17 +58,13 @@ async fn prepared(installed: &Installed, work: Work) -> Result<Cluster, String> 
 async fn undisturbed(
     installed: &Installed,
     work: Work,
-) -> Result<(Cluster, Undisturbed, Snapshot), String> {
+) -> Result<(Site, Undisturbed, Snapshot), String> {
     let cluster = prepared(installed, work).await?;
     dry_run(&cluster, work).await?;
     let started = cluster.fleet.elapsed();
     let ran = cluster.run(work.words(), None).await?;
     must_succeed(&ran)?;
-    let run = Undisturbed {
-        ran,
-        counts: cluster.counts(),
-        length: cluster.fleet.elapsed() - started,
-    };
+    let run = Undisturbed::of(&cluster.fleet, ran, started);
     settle().await;
     check_run(&cluster.fleet, &run.ran)?;
     let snapshots = cluster.fleet.snapshots();
@@ -71,7 +72,7 @@ async fn undisturbed(
 }
 
 /// Checks that a dry run changes nothing, and that its exit status reports any pending changes.
-async fn dry_run(cluster: &Cluster, work: Work) -> Result<(), String> {
+async fn dry_run(cluster: &Site, work: Work) -> Result<(), String> {
     let before = cluster.fleet.snapshots();
     let words: &[&str] = match work {
         Work::Reset => &["reset", "--dry-run"],
@@ -158,7 +159,7 @@ async fn disturbed(
 }
 
 /// Follows the hint for an upgrade that the vendor's installer refuses to continue.
-async fn restore_and_upgrade(mut cluster: Cluster, backup: &str) -> Result<(), String> {
+async fn restore_and_upgrade(mut cluster: Site, backup: &str) -> Result<(), String> {
     let restore = (FIRST_RELEASE, &["restore", backup, "--yes"][..]);
     for (release, words) in [restore, (cluster.mke, Work::Release.words())] {
         cluster.mke = release;
@@ -172,7 +173,7 @@ async fn restore_and_upgrade(mut cluster: Cluster, backup: &str) -> Result<(), S
 
 /// Returns whether the run must survive its fault. A single dropped connection must not fail a run,
 /// unless it interrupts a user's hook.
-fn must_survive(plan: &Plan, ran: &Ran) -> bool {
+fn must_survive(plan: &Plan, ran: &Trace) -> bool {
     let drops = [
         EventKind::LoseCommand,
         EventKind::LoseAnswer,
@@ -206,7 +207,7 @@ fn has_another_salt(line: &str) -> bool {
 }
 
 /// Checks that another run changes nothing.
-async fn nothing_to_do(cluster: &Cluster, work: Work) -> Result<(), String> {
+async fn nothing_to_do(cluster: &Site, work: Work) -> Result<(), String> {
     cluster.fleet.forget_counts();
     let ran = cluster.run(work.words(), None).await?;
     must_succeed(&ran)?;
@@ -221,7 +222,7 @@ async fn nothing_to_do(cluster: &Cluster, work: Work) -> Result<(), String> {
     Ok(())
 }
 
-pub(crate) fn must_succeed(ran: &Ran) -> Result<(), String> {
+pub(crate) fn must_succeed(ran: &Trace) -> Result<(), String> {
     if ran.status == 0 {
         return Ok(());
     }
@@ -239,7 +240,7 @@ fn is_about_removed_scratch(fleet: &Fleet, changes: &[String]) -> bool {
 }
 
 /// Checks the conditions that must hold after every run, with or without faults.
-pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
+pub(crate) fn check_run(fleet: &Fleet, ran: &Trace) -> Result<(), String> {
     let unknown = fleet.not_simulated();
     if !unknown.is_empty() {
         return Err(format!("not simulated: {unknown:?}"));
@@ -255,7 +256,7 @@ pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
         ("what was printed", &ran.printed),
         ("the events", &ran.event_log),
     ] {
-        if text.contains(SECRET) {
+        if text.contains(PASSWORD) {
             return Err(format!("the password is in {what}"));
         }
     }
@@ -268,11 +269,11 @@ pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
 /// Checks that launchpad never takes down the MKE API or more than one manager at a time. Outages
 /// caused by injected host faults or by `reset` are exempt.
 fn check_api(
-    cluster: &Cluster,
+    cluster: &Site,
     work: Work,
     plan: &Plan,
     watch: &Watch,
-    ran: &Ran,
+    ran: &Trace,
 ) -> Result<(), String> {
     let is_blow = matches!(&plan.event, Event::Strike(event) if !event.is_of_command());
     let is_ours = !is_blow && work != Work::Reset;
@@ -308,7 +309,7 @@ fn install_converges_after_a_lost_response() {
         Event::parse("do: lose-answer"),
     );
 
-    let result = trial(&Site::PLAIN, Work::Install, fault);
+    let result = trial(&Layout::PLAIN, Work::Install, fault);
 
     assert_eq!(result, Ok(()));
 }

@@ -2,8 +2,10 @@
 
 use fleet::HostId;
 
-use crate::loops::cluster::{Machine, block_on_simulated, settle};
+use crate::harness::trace::block_on_simulated;
 use crate::loops::good::{changes_on_reapply, good, installed};
+use crate::loops::layout::{Machine, add_settings};
+use crate::site::settle;
 
 const ALL: [Machine; 4] = [Machine::Rust; 4];
 
@@ -28,7 +30,7 @@ fn mixed_gnu_and_uutils_cluster_applies_changes() {
     block_on_simulated(async {
         let mut cluster =
             installed([Machine::Plain, Machine::Rust, Machine::Rust, Machine::Plain]).await;
-        cluster.is_changed = true;
+        add_settings(&mut cluster, true);
 
         good(&cluster, &["apply"]).await;
         settle().await;

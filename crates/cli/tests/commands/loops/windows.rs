@@ -3,16 +3,18 @@
 use fleet::fault::{Fault, Trigger};
 use fleet::{HostId, Starts};
 
-use crate::loops::cluster::{Cluster, WITH_WINDOWS, block_on_simulated, settle};
+use crate::harness::trace::block_on_simulated;
 use crate::loops::good::{changes_on_reapply, good, installed};
+use crate::loops::layout::{Layout, WITH_WINDOWS, add_settings};
+use crate::site::{Site, settle};
 
 const WORKER: HostId = HostId(3);
 
-fn worker(cluster: &Cluster) -> Starts {
+fn worker(cluster: &Site) -> Starts {
     cluster.fleet.starts().swap_remove(WORKER.0)
 }
 
-fn engine(cluster: &Cluster) -> Option<String> {
+fn engine(cluster: &Site) -> Option<String> {
     let windows = cluster.fleet.host(WORKER, |host| host.windows.clone());
     windows.unwrap().engine
 }
@@ -20,7 +22,7 @@ fn engine(cluster: &Cluster) -> Option<String> {
 #[test]
 fn an_install_reboots_the_worker_once_and_converges() {
     block_on_simulated(async {
-        let cluster = Cluster::with(1, &crate::loops::cluster::ORDER, WITH_WINDOWS);
+        let cluster = Layout::with(WITH_WINDOWS).build();
         let before = cluster.fleet.starts();
 
         good(&cluster, &["apply"]).await;
@@ -43,7 +45,7 @@ fn an_install_reboots_the_worker_once_and_converges() {
 #[test]
 fn install_and_reset_work_over_winrm() {
     block_on_simulated(async {
-        let mut cluster = Cluster::with(1, &crate::loops::cluster::ORDER, WITH_WINDOWS);
+        let mut cluster = Layout::with(WITH_WINDOWS).build();
         cluster.uses_win_rm = true;
 
         good(&cluster, &["apply"]).await;
@@ -61,7 +63,7 @@ fn applies_settings_and_proxies_with_one_engine_restart() {
     block_on_simulated(async {
         let mut cluster = installed(WITH_WINDOWS).await;
         let before = worker(&cluster);
-        cluster.is_changed = true;
+        add_settings(&mut cluster, true);
 
         good(&cluster, &["apply"]).await;
         settle().await;
@@ -86,7 +88,7 @@ fn engines_and_mke_are_upgraded() {
     block_on_simulated(async {
         let mut cluster = installed(WITH_WINDOWS).await;
         let before = worker(&cluster);
-        cluster.channel = cluster.newer_channel;
+        cluster.channel = crate::site::CHANNELS[1];
 
         good(&cluster, &["apply"]).await;
 

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use serde_json::Value;
 
 use super::Scene;
-use crate::loops::cluster::{self, Ran, block_on_simulated};
+use crate::harness::trace::{self, Trace, block_on_simulated};
 use crate::loops::damage::{self, Damage};
 use crate::loops::in_parallel;
 
@@ -131,7 +131,7 @@ async fn try_out(scene: &Scene<'_>, line: &str, needs_edit: bool) -> Result<(), 
         .into_iter()
         .filter(|word| !["--config", "-"].contains(word));
     let words = Vec::from_iter(words.chain(["--dry-run"]));
-    let ran = cluster::run(&scene.fleet, scene.document.to_string(), &words, None).await?;
+    let ran = trace::run(&scene.fleet, scene.document.to_string(), &words, None).await?;
     match ran.status {
         0 | 3 => Ok(()),
         _ => Err(format!("`{line}` is refused:\n{}", ran.printed)),
@@ -139,7 +139,7 @@ async fn try_out(scene: &Scene<'_>, line: &str, needs_edit: bool) -> Result<(), 
 }
 
 impl Answer {
-    fn of(command: &str, ran: Ran) -> Self {
+    fn of(command: &str, ran: Trace) -> Self {
         let mut findings = Vec::new();
         if command == STATUS {
             // Warnings precede the document.

@@ -1,17 +1,11 @@
-//! The cluster that most tests use: one manager and one worker.
-
-use std::time::Duration;
+//! Shorthands for the smallest [`Site`], a manager and a worker, for tests that edit the text of its file.
 
 use fleet::Fleet;
-use fleet::build::HostSpec;
-use fleet::traffic::Kind;
 
-use super::ran::{Given, run, run_words};
-use super::shared::shared;
-
-/// An arbitrary start time for the simulated clock.
-pub(crate) const EPOCH: Duration = Duration::from_secs(1_795_000_000);
-pub(crate) const PASSWORD: &str = "s3cret-of-admin";
+use super::Site;
+use super::hosts::shrink_images;
+use crate::harness::ran::{Given, run, run_words};
+use crate::harness::shared::shared;
 
 pub(crate) const CONFIG: &str = "apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke
@@ -37,17 +31,11 @@ pub(crate) fn bare() -> Fleet {
 
 /// Returns a bare manager and a bare worker with the given OS profile.
 pub(crate) fn bare_of(profile: &str) -> Fleet {
-    let fleet = empty_fleet();
-    for (name, last) in [("m1", 1), ("w1", 11)] {
-        let mut spec = HostSpec::new(name, [10, 77, 1, last].into());
-        spec.login = "lab".to_owned();
-        profile.clone_into(&mut spec.profile);
-        fleet.add_host(&spec).unwrap();
-    }
-    fleet.add_archive();
-    fleet.add_engine_repository("https://repos.mirantis.com", "stable-20.10");
-    fleet.add_registry("docker.io");
-    fleet
+    let site = Site::describe(1, &["m1", "w1"], &[]);
+    site.provision(&["stable-20.10"], |_, spec| {
+        profile.clone_into(&mut spec.profile)
+    })
+    .fleet
 }
 
 /// Returns a cluster installed from `CONFIG`, with its command counters reset.
@@ -71,24 +59,6 @@ async fn install(fleet: Fleet) -> Fleet {
     fleet
 }
 
-/// Returns a fleet without hosts.
-pub(crate) fn empty_fleet() -> Fleet {
-    fleet_with_seed(1)
-}
-
-/// Returns a fleet without hosts. The seed selects ids and delays.
-pub(crate) fn fleet_with_seed(seed: u64) -> Fleet {
-    let fleet = hosts::fleet(seed, EPOCH);
-    fleet.allow_checkpoints();
-    fleet
-}
-
-/// Limits the layers of MKE's and MSR's images to 1 MB. Saving and hashing them at their real size
-/// takes many seconds.
-pub(crate) fn shrink_images(fleet: &Fleet) {
-    fleet.world(|world| world.engines.registries.registry("docker.io").largest_layer = 1_000_000);
-}
-
 /// Runs a script as root on all hosts, and returns its stdout.
 pub(crate) async fn on_all(hosts: &Fleet, script: &str) -> String {
     let words = [
@@ -103,11 +73,4 @@ pub(crate) async fn on_all(hosts: &Fleet, script: &str) -> String {
     let ran = run_words(hosts, CONFIG, &words, Given::default()).await;
     assert_eq!(ran.status, 0, "{script}: {}{}", ran.stdout, ran.stderr);
     ran.stdout
-}
-
-/// Returns the total number of commands sent to hosts, and the number of mutating commands.
-pub(crate) fn sent(fleet: &Fleet) -> (usize, usize) {
-    let sent = fleet.sent();
-    let changes = sent.iter().filter(|one| one.kind == Kind::Change).count();
-    (sent.len(), changes)
 }

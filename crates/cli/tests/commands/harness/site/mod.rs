@@ -1,14 +1,43 @@
-//! A fixture for tests that change the configuration of an installed cluster with named hosts.
+//! The fixture of all tests of whole commands: simulated hosts, and a configuration for them.
 
+pub(crate) mod hosts;
+pub(crate) mod pair;
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use fleet::build::HostSpec;
 use fleet::fault::{Fault, Trigger};
+use fleet::{Fleet, HostId};
 
-use super::*;
+use self::hosts::{fleet_with_seed, reinstall, sent};
+use super::ran::{Given, Ran, run_words};
+use super::shared::shared;
+use super::trace::{self, Signals, Trace};
 
-/// Simulated hosts, and the configuration that the next command will use.
+/// An arbitrary start time for the simulated clock.
+pub(crate) const EPOCH: Duration = Duration::from_secs(1_795_000_000);
+
+/// The password of MKE, and the start of all other secrets. It must not appear in any output.
+pub(crate) const PASSWORD: &str = "s3cret-of-admin";
+
+/// The installed channel, and a newer one.
+pub(crate) const CHANNELS: [&str; 2] = ["stable-25.0", "stable-26.1"];
+
+/// Simulated hosts, and the configuration that the next command will use. A clone shares the hosts.
+#[derive(Clone)]
 pub(crate) struct Site {
     pub(crate) fleet: Fleet,
-    /// All host names, in fleet order. The first letter gives the role: `m`, `w` or `r` (MSR).
-    names: Vec<&'static str>,
+    /// All hosts, in fleet order. The first letter of a name gives the role: `m`, `w` or `r` (MSR).
+    specs: Vec<HostSpec>,
+    /// The order of the hosts in the configuration, unless it is alphabetical.
+    pub(crate) order: Vec<&'static str>,
+    /// Whether the hosts have the key `name`. Without it, launchpad calls them by their addresses.
+    pub(crate) has_names: bool,
+    pub(crate) bastion: Option<&'static str>,
+    /// Whether Windows hosts are reached over WinRM.
+    pub(crate) uses_win_rm: bool,
     /// The hosts in the configuration, each with its extra keys.
     pub(crate) hosts: BTreeMap<&'static str, &'static str>,
     pub(crate) name: &'static str,
@@ -43,12 +72,19 @@ impl Site {
             settle().await;
             site.fleet
         });
-        edited(Self::on_fleet(fleet, names, spare))
+        edited(Self {
+            fleet,
+            ..Self::describe(1, names, spare)
+        })
     }
 
     /// Installs a cluster in which the host `windows` runs Windows.
     pub(crate) async fn installed_with_windows(names: &[&'static str], windows: &str) -> Self {
-        let site = Self::bare_with(names, &[], Some(windows));
+        let site = Self::describe(1, names, &[]).provision(&CHANNELS, |_, spec| {
+            if spec.name == windows {
+                "windows-2022".clone_into(&mut spec.profile);
+            }
+        });
         site.expect("apply", 0).await;
         settle().await;
         site
@@ -56,33 +92,39 @@ impl Site {
 
     /// Returns bare hosts, and a configuration with those in `names`.
     pub(crate) fn bare(names: &[&'static str], spare: &[&'static str]) -> Self {
-        Self::bare_with(names, spare, None)
+        Self::describe(1, names, spare).provision(&CHANNELS, |_, _| ())
     }
 
-    fn bare_with(names: &[&'static str], spare: &[&'static str], windows: Option<&str>) -> Self {
-        let site = Self::on_fleet(empty_fleet(), names, spare);
-        for name in &site.names {
-            let mut spec = spec(name);
-            if windows == Some(name) {
-                "windows-2022".clone_into(&mut spec.profile);
-            }
-            site.fleet.add_host(&spec).unwrap();
+    /// Creates the bare hosts as `adjust` leaves them, and the servers that an install needs.
+    pub(crate) fn provision(
+        mut self,
+        channels: &[&str],
+        adjust: impl Fn(HostId, &mut HostSpec),
+    ) -> Self {
+        for (index, spec) in self.specs.iter_mut().enumerate() {
+            adjust(HostId(index), spec);
+            self.fleet.add_host(spec).unwrap();
         }
-        site.fleet.add_archive();
-        for channel in ["stable-25.0", "stable-26.1"] {
-            site.fleet.add_engine_repository(config::REPO_URL, channel);
+        self.fleet.add_archive();
+        for channel in channels {
+            self.fleet.add_engine_repository(config::REPO_URL, channel);
         }
-        site.fleet.add_registry("docker.io");
-        site
+        self.fleet.add_registry("docker.io");
+        self
     }
 
-    fn on_fleet(fleet: Fleet, names: &[&'static str], spare: &[&'static str]) -> Self {
+    /// Returns a site whose hosts [`Site::provision`] has yet to create. The seed selects ids and delays.
+    pub(crate) fn describe(seed: u64, names: &[&'static str], spare: &[&'static str]) -> Self {
         Self {
-            fleet,
-            names: [names, spare].concat(),
+            fleet: fleet_with_seed(seed),
+            specs: names.iter().chain(spare).copied().map(spec).collect(),
+            order: Vec::new(),
+            has_names: true,
+            bastion: None,
+            uses_win_rm: false,
             hosts: names.iter().map(|name| (*name, "")).collect(),
             name: "toy",
-            channel: "stable-25.0",
+            channel: CHANNELS[0],
             mke: "3.8.8",
             msr: "2.9.27",
             cluster: "",
@@ -90,15 +132,48 @@ impl Site {
         }
     }
 
+    /// Puts a load balancer in front of the managers.
+    pub(crate) fn with_balancer(mut self) -> Self {
+        let managers = self.specs.iter().filter(|spec| spec.name.starts_with('m'));
+        self.fleet.balance(
+            "mke.example.com",
+            managers.map(|spec| self.id(&spec.name)).collect(),
+        );
+        self.edits
+            .push(("--san=10.77.1.1", "--san=mke.example.com"));
+        self
+    }
+
+    /// Returns the address at which launchpad reaches a host: its alias, if it has one.
+    pub(crate) fn address(&self, name: &str) -> String {
+        let alias = self.specs[self.id(name).0].aliases.first().cloned();
+        alias.unwrap_or_else(|| place(name).1.to_string())
+    }
+
+    fn host_entry(&self, name: &str) -> String {
+        let login = |name| format!("address: {}, user: lab", self.address(name));
+        let jump = self
+            .bastion
+            .map(|one| format!(", bastion: {{{}}}", login(one)));
+        let keys = login(name) + &jump.unwrap_or_default();
+        let connection =
+            if self.uses_win_rm && self.specs[self.id(name).0].profile.starts_with("windows") {
+                format!("winRM: {{{keys}, password: {PASSWORD}-winrm, useNTLM: true}}")
+            } else {
+                format!("ssh: {{{keys}}}")
+            };
+        let label = String::from_iter(self.has_names.then(|| format!("name: {name}, ")));
+        format!(
+            "{{{label}role: {}, {connection}, {}}}",
+            place(name).0,
+            self.hosts[name]
+        )
+    }
+
     pub(crate) fn config(&self) -> String {
-        let host = |(name, more): (&&str, &&str)| {
-            let (role, address) = place(name);
-            let address = std::net::IpAddr::from(address);
-            format!(
-                "{{name: {name}, role: {role}, ssh: {{address: {address}, user: lab}}, {more}}}"
-            )
-        };
-        let hosts: Vec<String> = self.hosts.iter().map(host).collect();
+        let mut names = Vec::from_iter(self.hosts.keys());
+        names.sort_by_key(|name| self.order.iter().position(|one| one == *name));
+        let hosts = Vec::from_iter(names.into_iter().map(|name| self.host_entry(name)));
         let has_msr = self.hosts.keys().any(|name| name.starts_with('r'));
         let msr = has_msr.then(|| format!("msr: {{version: {}}}", self.msr));
         let msr = msr.unwrap_or_default();
@@ -129,7 +204,12 @@ spec:
     }
 
     pub(crate) fn id(&self, name: &str) -> HostId {
-        HostId(self.names.iter().position(|one| *one == name).unwrap())
+        HostId(self.specs.iter().position(|one| one.name == name).unwrap())
+    }
+
+    /// Calls [`trace::run`] with the configuration.
+    pub(crate) async fn run(&self, words: &[&str], signals: Signals) -> Result<Trace, String> {
+        trace::run(&self.fleet, self.config(), words, signals).await
     }
 
     /// Runs a command and asserts that it exits with `status`.
@@ -209,29 +289,33 @@ spec:
     }
 
     /// Replaces a host with a bare host at the same address.
+    pub(crate) fn reinstall(&self, host: HostId) {
+        reinstall(&self.fleet, host, &self.specs[host.0]);
+    }
+
+    /// Like [`Site::reinstall`], and waits until the managers have noticed.
     pub(crate) async fn wipe(&self, name: &str) {
-        self.fleet.power_off(self.id(name));
-        let spare = hosts::fleet(2, EPOCH);
-        spare.add_host(&spec(name)).unwrap();
-        let fresh = spare.world(|world| world.hosts.remove(0));
-        self.fleet
-            .world(|world| world.hosts[self.id(name).0] = fresh);
+        self.reinstall(self.id(name));
         settle().await;
     }
 }
 
-/// Returns the role and the address of a host.
-fn place(name: &str) -> (&'static str, [u8; 4]) {
+/// Returns the role of a host, and its address in the swarm.
+pub(crate) fn place(name: &str) -> (&'static str, IpAddr) {
     let (role, first) = match &name[..1] {
         "m" => ("manager", 0),
         "w" => ("worker", 10),
+        "b" => ("bastion", 240),
         _ => ("msr", 20),
     };
-    (role, [10, 77, 1, first + name[1..].parse::<u8>().unwrap()])
+    (
+        role,
+        [10, 77, 1, first + name[1..].parse::<u8>().unwrap()].into(),
+    )
 }
 
 fn spec(name: &str) -> HostSpec {
-    let mut spec = HostSpec::new(name, place(name).1.into());
+    let mut spec = HostSpec::new(name, place(name).1);
     "lab".clone_into(&mut spec.login);
     spec
 }
