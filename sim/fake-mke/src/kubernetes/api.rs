@@ -237,7 +237,11 @@ impl Kubernetes {
 
     pub(super) fn pod_document(&self, pod: &Pod) -> Option<Value> {
         let workload = self.workloads.get(&pod.workload)?;
-        Some(pod.document(workload, self.is_ready(pod)))
+        let mut document = pod.document(workload, self.is_ready(pod));
+        if let Some(cycle) = self.cycle(pod) {
+            document["status"]["containerStatuses"] = vec![cycle.status(&workload.name)].into();
+        }
+        Some(document)
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::node::SILENCE;
 use super::pod::{Phase, Pod, Termination, suffix};
 use super::workload::{Kind, Workload};
-use super::{Kubernetes, key};
+use super::{Cycle, Kubernetes, key};
 
 /// How long pods tolerate an unreachable node (`DefaultTolerationSeconds`).
 const TOLERATION: Duration = Duration::from_secs(300);
@@ -337,6 +337,16 @@ impl Kubernetes {
     pub(super) fn is_ready(&self, pod: &Pod) -> bool {
         let node = pod.node.as_ref().and_then(|name| self.nodes.get(name));
         let has_started = pod.ready_at.is_some_and(|at| at <= self.now);
-        pod.phase == Phase::Running && has_started && node.is_some_and(|node| node.is_ready)
+        pod.phase == Phase::Running
+            && has_started
+            && node.is_some_and(|node| node.is_ready)
+            && self.cycle(pod).is_none_or(|cycle| cycle.is_up())
+    }
+
+    pub(super) fn cycle(&self, pod: &Pod) -> Option<Cycle> {
+        self.workloads
+            .get(&pod.workload)?
+            .crashes?
+            .cycle(pod.ready_at?, self.now)
     }
 }

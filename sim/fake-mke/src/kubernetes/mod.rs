@@ -46,6 +46,7 @@
 mod api;
 mod budget;
 mod controllers;
+mod crash;
 mod eviction;
 mod kubelet;
 mod list;
@@ -65,6 +66,7 @@ use serde::{Deserialize, Serialize};
 
 pub use api::{Call, is_path};
 pub use budget::{Budget, Limit};
+pub use crash::{Crashes, Cycle};
 pub use kubelet::Kubelet;
 pub use node::Member;
 pub use store::{Exchange, exchange};
@@ -166,12 +168,12 @@ impl Kubernetes {
             .then(|| pod.workload.clone())
     }
 
-    /// Returns the ready and the desired number of pods of each workload that keeps its pods running,
-    /// except those of MKE, by `NAMESPACE/NAME`.
-    pub fn replicas(&self) -> BTreeMap<String, (usize, usize)> {
+    /// Returns the nodes of the ready pods, and the desired number of pods, of each workload that keeps its
+    /// pods running, by `NAMESPACE/NAME`. A pod that is going to crash is not ready.
+    pub fn replicas(&self) -> BTreeMap<String, (Vec<String>, usize)> {
         let size = |(key, one): (&String, &Workload)| {
             let desired = match one.kind {
-                _ if one.namespace == SYSTEM || self.upstream.is_some() => return None,
+                _ if self.upstream.is_some() => return None,
                 Kind::ReplicaSet | Kind::StatefulSet => one.replicas,
                 Kind::DaemonSet => self
                     .nodes
@@ -180,7 +182,7 @@ impl Kubernetes {
                     .count(),
                 Kind::Job | Kind::RunningJob | Kind::Nothing | Kind::File => return None,
             };
-            Some((key.clone(), (0, desired)))
+            Some((key.clone(), (Vec::new(), desired)))
         };
         let mut all = BTreeMap::from_iter(self.workloads.iter().filter_map(size));
         for pod in self
@@ -189,7 +191,7 @@ impl Kubernetes {
             .filter(|pod| pod.end.is_none() && self.is_ready(pod))
         {
             if let Some((ready, _)) = all.get_mut(&pod.workload) {
-                *ready += 1;
+                ready.extend(pod.node.clone().filter(|_| self.cycle(pod).is_none()));
             }
         }
         all

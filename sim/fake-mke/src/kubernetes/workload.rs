@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{SYSTEM, key};
+use super::{Crashes, SYSTEM, key};
 
 /// The kind of a pod's owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +56,9 @@ pub struct Workload {
     pub ends_in: Duration,
     /// How long a pod takes to become ready after it is scheduled.
     pub starts_in: Duration,
+    /// Set if its containers crash.
+    #[serde(default)]
+    pub crashes: Option<Crashes>,
     /// Which nodes its pods may run on.
     pub place: Place,
 }
@@ -88,6 +91,7 @@ impl Workload {
             grace: Duration::from_secs(30),
             ends_in: Duration::from_secs(2),
             starts_in: Duration::from_secs(3),
+            crashes: None,
             place: Place::Workers,
         }
     }

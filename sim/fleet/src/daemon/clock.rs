@@ -41,7 +41,15 @@ fn close(fleet: &Fleet, mut world: MutexGuard<'_, World>, now: Duration) {
         "a change was not told to the swarms"
     );
     let pending_processes = std::mem::take(&mut world.engines.pending_processes);
+    let alarms = std::mem::take(&mut world.engines.alarms);
     drop(world);
+    for at in alarms.into_iter().filter(|at| *at > now) {
+        let fleet = fleet.clone();
+        tokio::spawn(async move {
+            tokio::time::sleep(at - now).await;
+            enter(&fleet, |_, _| ());
+        });
+    }
     for birth in pending_processes {
         begin(fleet, birth);
     }

@@ -55,6 +55,7 @@ pub fn create(
                 labels: BTreeMap::new(),
                 created: now,
                 is_anonymous: mount.source.len() == 64,
+                options: Default::default(),
             };
             volume::create(world, host, volume, now)?;
         }
@@ -146,7 +147,8 @@ pub fn start(
         Status::Created | Status::Restarting | Status::Exited => {}
     }
     let image = container.image_id.clone();
-    let planned = attach(world, host, container).and_then(|()| free_ports(world, host, &id, now));
+    let planned =
+        attach(world, host, container, now).and_then(|()| free_ports(world, host, &id, now));
     let planned = planned.and_then(|()| process::plan(world, host, &id, now));
     let program = planned.inspect_err(|refusal| {
         change(world, host, &id, |container| {
@@ -187,8 +189,13 @@ pub fn refusal_status(message: &str) -> u8 {
 }
 
 /// Fails for a container on an overlay network of a drained node: the attachment is a task, which
-/// such a node does not get (seen with Docker 26.1).
-fn attach(world: &World, host: HostId, container: &Container) -> Result<(), EngineError> {
+/// such a node does not get. It also fails shortly after the drain (both seen with Docker 26.1).
+fn attach(
+    world: &World,
+    host: HostId,
+    container: &Container,
+    now: Duration,
+) -> Result<(), EngineError> {
     let Some(own) = &world.engine(host).membership else {
         return Ok(());
     };
@@ -197,12 +204,19 @@ fn attach(world: &World, host: HostId, container: &Container) -> Result<(), Engi
     let mut networks = swarm
         .managers()
         .filter_map(|one| world.engine(one.host).networks.get(&container.spec.network));
-    if node.is_some_and(|node| node.availability == Availability::Drain)
-        && networks.any(|network| network.driver == "overlay")
-    {
+    let Some(node) = node.filter(|_| networks.any(|network| network.driver == "overlay")) else {
+        return Ok(());
+    };
+    if node.availability == Availability::Drain {
         let text = "attaching to network failed, make sure your network options are correct and \
                     check manager logs: context deadline exceeded";
         return Err(EngineError::new(500, text));
+    }
+    if now < node.attaches_at {
+        return Err(EngineError::new(
+            404,
+            format!("network {} not found", container.spec.network),
+        ));
     }
     Ok(())
 }

@@ -143,6 +143,7 @@ fn forget_what_is_gone(world: &mut World, host: HostId, has_new_store: bool, now
             labels: std::collections::BTreeMap::new(),
             created: now,
             is_anonymous: false,
+            options: Default::default(),
         });
     }
     if !has_swarm && let Some(membership) = engine.membership.take() {

@@ -176,7 +176,7 @@ pub struct State {
     /// Whether it was stopped explicitly.
     pub was_stopped: bool,
     /// The number of restarts by the restart policy.
-    pub(crate) restarts: u32,
+    pub restarts: u32,
     /// A counter that identifies the current run, so that events of earlier runs can be ignored.
     pub(crate) run: u32,
 }

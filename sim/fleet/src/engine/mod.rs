@@ -78,6 +78,8 @@ pub struct Engines {
     pub(crate) trees: BTreeMap<String, crate::files::Files>,
     /// Container processes that are waiting to be spawned.
     pub(crate) pending_processes: Vec<process::PendingProcess>,
+    /// The times at which events must be processed even if no command arrives, because they start a process.
+    pub(crate) alarms: Vec<Duration>,
     /// The client streams to attach to a container's next process.
     pub attached: BTreeMap<(HostId, String), process::Attached>,
     /// Wakes tasks that wait for a container to change.
@@ -138,6 +140,8 @@ pub struct Volume {
     pub created: Duration,
     /// Whether it is an anonymous volume.
     pub is_anonymous: bool,
+    /// The options of its driver, which have no effect.
+    pub options: BTreeMap<String, String>,
 }
 
 impl Engine {

@@ -117,6 +117,7 @@ fn copy_engines(engines: &Engines) -> Option<Engines> {
         down_in_mke: engines.down_in_mke.clone(),
         trees: engines.trees.clone(),
         pending_processes: Vec::new(),
+        alarms: Vec::new(),
         attached: BTreeMap::new(),
         changes: Arc::default(),
         touched: engines.touched.clone(),

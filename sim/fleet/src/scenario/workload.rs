@@ -96,6 +96,7 @@ impl WorkloadSpec {
             replicas: self.replicas.unwrap_or(plain.replicas),
             nodes,
             has_empty_dir: self.empty_dir,
+            crashes: None,
             shares_volume: self.shared_volume,
             has_finalizer: self.finalizer,
             grace: self.grace.map_or(plain.grace, |time| time.0),

@@ -389,6 +389,7 @@ fn plant(world: &mut World, host: HostId, now: Duration) {
         labels: BTreeMap::new(),
         created: now,
         is_anonymous: false,
+        options: Default::default(),
     };
     let _ = volume::create(world, host, canary, now);
     let image = world.engine(host).images.iter().next();

@@ -8,7 +8,9 @@ mod availability;
 mod convergence;
 mod inventory;
 mod layout;
+mod replicas;
 mod restart;
+mod series;
 mod steps;
 mod workloads;
 
@@ -25,6 +27,7 @@ use self::availability::Availability;
 use self::convergence::NextPlan;
 use self::inventory::Inventory;
 use self::layout::Layout;
+use self::series::Series;
 use self::steps::Steps;
 use self::workloads::Workloads;
 
@@ -63,6 +66,7 @@ pub struct Judge {
     fleet: Fleet,
     /// `None` until the command starts a run.
     state: Arc<Mutex<Option<State>>>,
+    series: Option<Arc<Mutex<Series>>>,
 }
 
 struct State {
@@ -85,6 +89,15 @@ impl Judge {
         Self {
             fleet: fleet.clone(),
             state: Arc::default(),
+            series: None,
+        }
+    }
+
+    /// Returns a judge whose clones observe a run and then its repetitions, and also judge them together.
+    pub fn of_series(fleet: &Fleet) -> Self {
+        Self {
+            series: Some(Arc::default()),
+            ..Self::new(fleet)
         }
     }
 
@@ -109,7 +122,7 @@ impl Judge {
             return Vec::new();
         };
         let Some((inventory, mut availability)) = state.cluster else {
-            return Vec::new();
+            return state.violations.0.into_iter().collect();
         };
         let (layout, steps, violations) = (&state.layout, &state.steps, &mut state.violations);
         let is_done = state.ending == Some(Ending::Done);
@@ -162,6 +175,12 @@ impl Sink for Judge {
             return;
         };
         state.workloads.receive(&envelope.event);
+        if let Some(series) = &self.series {
+            let mut series = series.lock().unwrap_or_else(PoisonError::into_inner);
+            enter(&self.fleet, |world, now| {
+                series.receive(&envelope.event, state, world, now)
+            });
+        }
         match &envelope.event {
             Event::Planned { plan } => {
                 if plan

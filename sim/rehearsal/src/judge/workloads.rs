@@ -1,23 +1,16 @@
 //! Checks that a run causes only the outages that its plan names, and that a successful one leaves
 //! every workload as available as it found it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use fleet::HostId;
-use fleet::daemon::mke::kubernetes;
-use fleet::engine::container::{Container, Restart};
-use fleet::engine::swarm::Swarm;
-use fleet::engine::swarm::service::Task;
 use fleet::world::World;
 use phase::{Effect, Event};
 use product::check_id::CheckId;
 use product::run::{Job, Run};
 
+use super::replicas::{self, Replicas};
 use super::{Invariant, Violations};
-
-/// The ready and the desired number of replicas, by the name of the workload.
-type Replicas = BTreeMap<String, (usize, usize)>;
 
 #[derive(Default)]
 pub(super) struct Workloads {
@@ -109,12 +102,8 @@ impl Workloads {
         if self.allows_losses || !self.has_interrupted {
             return;
         }
-        for (name, (ready, desired)) in self.replicas(world, now) {
-            let wanted = self
-                .before
-                .get(&name)
-                .map_or(0, |before| before.0.min(desired));
-            if ready < wanted && !self.not_returning.contains(&name) {
+        for (name, ready, wanted) in replicas::shortages(&self.before, &self.replicas(world, now)) {
+            if self.must_return(name) {
                 let what =
                     format!("the run has succeeded, but `{name}` has {ready} of {wanted} replicas");
                 violations.add(Invariant::Workloads, what);
@@ -122,54 +111,12 @@ impl Workloads {
         }
     }
 
-    fn replicas(&self, world: &mut World, now: Duration) -> Replicas {
-        let mut all = Replicas::new();
-        for swarm in 0..world.engines.swarms.len() {
-            all.extend(kubernetes::replicas(world, swarm, now));
-            all.extend(services(world.swarm(swarm), now));
-        }
-        for (index, host) in world.hosts.iter().enumerate() {
-            let is_covered = |one: &&Container| {
-                matches!(one.spec.restart, Restart::Always | Restart::UnlessStopped)
-                    && !is_of_vendor(&one.name)
-            };
-            for one in world
-                .engine(HostId(index))
-                .containers
-                .values()
-                .filter(is_covered)
-            {
-                let is_wanted = !(self.runs_commands && one.state.was_stopped);
-                let counts = (one.state.status.is_alive().into(), is_wanted.into());
-                all.insert(format!("{} on {}", one.name, host.name), counts);
-            }
-        }
-        all
+    /// Returns whether neither a plan nor an override excuses the loss of replicas of a workload.
+    pub(super) fn must_return(&self, name: &str) -> bool {
+        !self.allows_losses && !self.not_returning.contains(name)
     }
-}
 
-/// Counts each service's tasks whose containers are running, regardless of the state known to the managers.
-fn services(swarm: &Swarm, now: Duration) -> Replicas {
-    let mut all = Replicas::new();
-    for (id, tasks) in swarm.tasks_by_service() {
-        if let Some(service) = swarm
-            .services
-            .get(id)
-            .filter(|one| !one.spec.is_job && !is_of_vendor(&one.spec.name))
-        {
-            let runs = |task: &&Task| swarm.is_running(task, now) && task.unreported.is_none();
-            let ready = tasks.into_iter().filter(runs).count();
-            all.insert(
-                service.spec.name.clone(),
-                (ready, swarm.replicas(service, now).1),
-            );
-        }
+    pub(super) fn replicas(&self, world: &mut World, now: Duration) -> Replicas {
+        replicas::count(world, now, self.runs_commands)
     }
-    all
-}
-
-fn is_of_vendor(name: &str) -> bool {
-    ["ucp-", "dtr-", "k8s_"]
-        .iter()
-        .any(|prefix| name.starts_with(prefix))
 }

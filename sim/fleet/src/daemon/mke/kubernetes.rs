@@ -15,7 +15,7 @@ use crate::engine::mke::Cluster;
 use crate::engine::swarm::history::SwarmEvent;
 use crate::ids::HostId;
 use crate::world::World;
-pub use fake_mke::kubernetes::{Budget, Kind, Kubernetes, Limit, Place, Workload};
+pub use fake_mke::kubernetes::{Budget, Crashes, Kind, Kubernetes, Limit, Place, Workload};
 
 /// Runs `work` on the Kubernetes of the cluster that `host` manages. Its state is created on first use.
 ///
@@ -62,7 +62,7 @@ pub fn replicas(
     world: &mut World,
     swarm: usize,
     now: Duration,
-) -> BTreeMap<String, (usize, usize)> {
+) -> BTreeMap<String, (Vec<String>, usize)> {
     members_changed(world, swarm, now);
     let cluster = world.engines.clusters.all.get(&swarm);
     cluster.map_or_else(BTreeMap::new, |cluster| cluster.kubernetes.replicas())

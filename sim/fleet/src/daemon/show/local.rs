@@ -99,7 +99,7 @@ pub fn volume(world: &World, host: HostId, one: &Volume) -> Value {
         "Labels": shown,
         "Mountpoint": volume::mount_point(world, host, &one.name),
         "Name": &one.name,
-        "Options": Value::Null,
+        "Options": if one.options.is_empty() { Value::Null } else { Value::from(&one.options) },
         "Scope": "local",
     }
 }

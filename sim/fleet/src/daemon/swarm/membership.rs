@@ -126,6 +126,7 @@ fn new_node(
         silent_since: None,
         ready_at: now,
         reports_at: Duration::ZERO,
+        attaches_at: Duration::ZERO,
         search: None,
         has_left: false,
         is_windows: world.hosts[host.0].windows.is_some(),

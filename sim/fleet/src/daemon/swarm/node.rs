@@ -92,6 +92,9 @@ pub fn update(
             node.labels.remove(label);
         }
         if let Some(availability) = update.availability {
+            if node.availability == Availability::Drain {
+                node.attaches_at = now + Duration::from_secs(15);
+            }
             node.availability = availability;
         }
         node.version = version;

@@ -234,7 +234,7 @@ fn set_update(world: &mut World, swarm: usize, service: &Service, update: Update
     }
 }
 
-/// Prunes finished tasks beyond the history limit of each slot. Returns their containers.
+/// Prunes finished tasks beyond the history limit of each slot, which counts its current task. Returns their containers.
 fn forget_old(world: &mut World, swarm: usize) -> Vec<(HostId, String)> {
     let mut containers = Vec::new();
     let state = world.swarm_mut(swarm);
@@ -249,7 +249,7 @@ fn forget_old(world: &mut World, swarm: usize) -> Vec<(HostId, String)> {
     }
     for ((service, ..), mut tasks) in over {
         let keeps = if state.services.contains_key(&service) {
-            limit
+            limit.saturating_sub(1).max(1)
         } else {
             0
         };

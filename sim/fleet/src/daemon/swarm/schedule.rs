@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use rand::Rng as _;
 
-use super::at;
+use super::{at, tasks};
 use crate::engine::names;
-use crate::engine::queue::Event;
 use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::{Availability, Node};
 use crate::engine::swarm::service::{Restart, Service, Task, TaskState};
@@ -90,6 +89,7 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
             container: None,
             exit_code: 0,
             unreported: None,
+            ended_with_engine: false,
             restarts,
             starts_at,
         })
@@ -140,18 +140,13 @@ fn assign(world: &mut World, swarm: usize, mut task: Task, now: Duration) {
         (task.state, task.since) = (TaskState::Assigned, now);
         task.error.clear();
         let delay = Duration::from_millis(world.rng.random_range(100..900));
-        let event = Event::Task {
-            swarm,
-            task: task.id.clone(),
-        };
-        world
-            .engines
-            .queue
-            .put(now.max(task.starts_at) + delay, event);
+        let (id, due) = (task.id.clone(), now.max(task.starts_at) + delay);
+        world.swarm_mut(swarm).tasks.insert(id.clone(), task);
+        tasks::later(world, swarm, &id, due);
     } else {
         "no suitable node".clone_into(&mut task.error);
+        world.swarm_mut(swarm).tasks.insert(task.id.clone(), task);
     }
-    world.swarm_mut(swarm).tasks.insert(task.id.clone(), task);
 }
 
 /// Returns the nodes that have room for a task: first those with the fewest tasks of its service,

@@ -25,6 +25,7 @@ pub(crate) fn engine_stopped(world: &mut World, host: HostId, id: &str, status: 
         container_ended(world, host, id, status.max(1), now);
     } else if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) {
         task.unreported = Some(status);
+        task.ended_with_engine = true;
         swarm::soon(world, swarm, now);
     }
 }
@@ -57,6 +58,8 @@ pub(crate) fn container_ended(
     if task.state == TaskState::Failed {
         task.error = format!("task: non-zero exit ({status})");
     }
+    let service = task.service.clone();
+    swarm::tasks::wake_at(world, swarm, &service, now + swarm::SOON);
     swarm::soon(world, swarm, now);
 }
 
@@ -93,6 +96,7 @@ pub fn create(
         update: None,
     };
     state.services.insert(id.clone(), service);
+    swarm::tasks::wake_at(world, swarm, &id, now + swarm::SOON);
     swarm::soon(world, swarm, now);
     Ok(id)
 }

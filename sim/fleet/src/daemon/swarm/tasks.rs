@@ -72,9 +72,29 @@ pub(crate) fn go_on(world: &mut World, swarm: usize, id: &str, now: Duration) {
     }
 }
 
-fn later(world: &mut World, swarm: usize, id: &str, at: Duration) {
+pub(super) fn later(world: &mut World, swarm: usize, id: &str, at: Duration) {
     let task = id.to_owned();
     world.engines.queue.put(at, Event::Task { swarm, task });
+    if let Some(service) = world
+        .swarm(swarm)
+        .tasks
+        .get(id)
+        .map(|task| task.service.clone())
+    {
+        wake_at(world, swarm, &service, at);
+    }
+}
+
+/// Has the events up to `at` processed on time, if the tasks of a service run a program of the user.
+pub(super) fn wake_at(world: &mut World, swarm: usize, service: &str, at: Duration) {
+    let spec = world
+        .swarm(swarm)
+        .services
+        .get(service)
+        .map(|one| &one.spec);
+    if spec.is_some_and(|spec| !spec.arguments.is_empty() && !spec.image.contains("/ucp")) {
+        world.engines.alarms.push(at);
+    }
 }
 
 /// Moves a task to `preparing` for the duration of the pull. A local image is not pulled again.

@@ -44,6 +44,8 @@ pub struct Node {
     pub ready_at: Duration,
     /// When a newly elected leader learns its state, which is `unknown` until then.
     pub reports_at: Duration,
+    /// When it can attach containers to overlay networks again after a drain.
+    pub attaches_at: Duration,
     /// Its search for a manager, if it was a worker when the swarm was forced.
     pub search: Option<Search>,
     /// Whether it has left the swarm.

@@ -170,6 +170,8 @@ pub struct Task {
     pub(crate) exit_code: u8,
     /// The exit status of its container, until the node has reported it to the managers.
     pub unreported: Option<u8>,
+    /// Whether it has ended because its engine stopped.
+    pub ended_with_engine: bool,
     /// The number of replacements in its slot since the last update.
     pub(crate) restarts: u64,
     /// The end of its restart delay. Until then, its desired state is `ready`.

@@ -555,7 +555,14 @@ pub(super) fn task_row(swarm: &Swarm, task: &Task, now: Duration, flags: &Flags)
     let service = service.map_or(task.service.as_str(), |service| service.spec.name.as_str());
     let node = task.node.as_ref().and_then(|id| swarm.nodes.get(id));
     let age = names::span(now.saturating_sub(task.since));
-    let state = format!("{} {} ago", capital(task.state.name()), age.to_lowercase());
+    // A task is prepared during its restart delay.
+    let is_prepared = task.state == TaskState::Assigned && now < task.starts_at;
+    let name = if is_prepared {
+        "ready"
+    } else {
+        task.state.name()
+    };
+    let state = format!("{} {} ago", capital(name), age.to_lowercase());
     let error = match task.error.as_str() {
         "" => String::new(),
         error if is_whole || error.len() <= 27 => format!("\"{error}\""),

@@ -28,6 +28,7 @@ impl Docker<'_> {
             Flag::value("label"),
             Flag::value("driver").short('d'),
             Flag::value("name"),
+            Flag::value("opt").short('o'),
         ];
         let flags = Flags::parse(&known, words)?;
         if flags
@@ -54,6 +55,7 @@ impl Docker<'_> {
                 labels,
                 created: now,
                 is_anonymous: false,
+                options: flags.pairs("opt").into_iter().collect(),
             };
             volume::create(world, host, volume, now)
         })

@@ -26,6 +26,7 @@ fn example(id: &str, host: usize, is_manager: bool) -> Node {
         silent_since: None,
         ready_at: Duration::ZERO,
         reports_at: Duration::ZERO,
+        attaches_at: Duration::ZERO,
         search: None,
         has_left: false,
         is_windows: false,
