@@ -222,7 +222,9 @@ impl Sink for DisplaySink {
             return self.queue.changed.notify_one();
         }
         let lines = self.shared.read(|fold| {
-            let mut lines = plain::lines(fold, envelope, settings.verbosity);
+            let shows_hosts = !settings.live && settings.verbosity == Verbosity::Normal;
+            let mut lines = Vec::from_iter(plain::transition(fold, event).filter(|_| shows_hosts));
+            lines.extend(plain::lines(fold, envelope, settings.verbosity));
             if matches!(event, Event::RunFinished { .. }) {
                 let (again, log) = (settings.repeat_with.as_deref(), settings.log.as_deref());
                 lines.extend(summary::pointers(

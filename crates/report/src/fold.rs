@@ -49,6 +49,10 @@ pub struct Fold {
     pub excluded: Vec<(String, Failure)>,
     /// The hosts that this run has begun to drain and has not returned to service, with the phase.
     drained: BTreeMap<String, String>,
+    /// When each host that is out of service began its first disruptive step.
+    down_since_ms: BTreeMap<String, u64>,
+    /// The change of a host's availability that the latest event caused, if any.
+    pub(crate) transition: Option<Transition>,
     pub counts: Counts,
     /// The slowest finished steps, slowest first.
     pub slowest_steps: Vec<EndedStep>,
@@ -125,6 +129,12 @@ pub enum PhaseStatus {
         /// Whether all planned steps completed.
         ok: bool,
     },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Transition {
+    Down,
+    Back { after_ms: u64 },
 }
 
 /// The steps of one host in one phase.
@@ -231,6 +241,7 @@ impl Fold {
         self.at_ms = envelope.at_ms;
         self.ended_step = None;
         self.ended_command = None;
+        self.transition = None;
         match &envelope.event {
             Event::RunStarted { .. } => self.begin(envelope),
             Event::StageStarted { phases } => self.titles.0.extend(Titles::new(phases).0),
@@ -545,6 +556,17 @@ impl Fold {
 
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
         self.held.remove(&step.host);
+        let interrupts = [Effect::Drains, Effect::StopsEngine, Effect::RunsCommand]
+            .into_iter()
+            .any(|effect| step.has(effect));
+        if interrupts
+            && step.changes_host()
+            && step.losses.is_empty()
+            && !self.down_since_ms.contains_key(&step.host)
+        {
+            self.down_since_ms.insert(step.host.clone(), at_ms);
+            self.transition = Some(Transition::Down);
+        }
         if step.changes_host() && recorded_effects(step).contains(&Effect::Drains) {
             self.drained.insert(step.host.clone(), step.phase.clone());
         }
@@ -573,7 +595,13 @@ impl Fold {
         let steps = state.hosts.entry(subject.clone()).or_default();
         steps.done += usize::from(ok);
         steps.failed |= !ok;
+        let is_last = steps.is_complete() && subject == host;
         state.is_complete = is_planned && state.hosts.values().all(|steps| steps.is_complete());
+        if is_last && let Some(since) = self.down_since_ms.remove(host) {
+            self.transition = Some(Transition::Back {
+                after_ms: end.saturating_sub(since),
+            });
+        }
         self.counts.steps_done += u64::from(ok);
         self.counts.steps_failed += u64::from(!ok);
         self.retries.remove(host);

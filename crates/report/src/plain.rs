@@ -8,7 +8,7 @@ use phase::{Disruption, Envelope, Event, PlanReport};
 
 use crate::elapsed::Elapsed;
 use crate::errors::{Group, block};
-use crate::fold::Fold;
+use crate::fold::{Fold, Transition};
 use crate::line::{Level, Line, Verbosity};
 use crate::phrases::{count, with_id};
 use crate::plan;
@@ -37,6 +37,20 @@ pub fn lines(fold: &Fold, envelope: &Envelope, verbosity: Verbosity) -> Vec<Line
     }
     lines.retain(|line| line.level <= shown);
     lines
+}
+
+/// Says that a host goes down or is back. Live lines and verbose output show its steps instead.
+pub(crate) fn transition(fold: &Fold, event: &Event) -> Option<Line> {
+    let text = match (fold.transition?, event) {
+        (Transition::Down, Event::StepStarted { step }) => {
+            format!("{}: going out of service", step.host)
+        }
+        (Transition::Back { after_ms }, Event::StepFinished { host, .. }) => {
+            format!("{host}: back in service after {}", Elapsed(after_ms))
+        }
+        _ => return None,
+    };
+    Some(Line::info(printable(&text)))
 }
 
 /// Returns status lines for activities that have been running for at least `long_ms`.
