@@ -1,8 +1,10 @@
 //! Tests that rollouts keep services and pods available. The judge fails any run that causes an
 //! outage which its plan does not name, or that succeeds while a workload is down.
 
+mod containers;
 mod forecast;
 mod history;
+mod relapses;
 mod repeating;
 mod returning;
 
@@ -279,4 +281,23 @@ async fn a_single_replica_that_becomes_ready_during_the_run_is_named() {
 
     assert_eq!(outages(&site), ["web"]);
     assert_has(&ran.stderr, " web.");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_untidy_cluster_gives_no_warning_and_no_advice_about_mke() {
+    let site = Site::in_use(THREE, &[]).await;
+
+    let ran = site
+        .expect(
+            "roll --yes --reboot --fail-on-warning --skip-check LP-C0084",
+            0,
+        )
+        .await;
+    let status = site.expect("status", 0).await.stdout;
+
+    assert_snapshot!(ran.transcript());
+    assert!(
+        !status.contains("migration") && !status.contains("cleanup"),
+        "{status}"
+    );
 }

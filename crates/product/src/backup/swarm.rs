@@ -62,7 +62,11 @@ impl Phase<MkeDomain> for BackUpSwarm {
             let may_not_return = engine.has_edited_settings || engine.unit == UnitState::Masked;
             (
                 may_not_return || facts.is_unwritable(),
+                // A majority may depend on the healthy managers.
+                facts.mke_health(),
+                facts.probed.fragile_services,
                 facts.restart_order(),
+                facts.probed.sole_services,
             )
         });
         let steps = chosen.map(|(id, _)| {

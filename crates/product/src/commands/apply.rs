@@ -10,6 +10,7 @@ use crate::commands::lists::{self, List};
 use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
 use crate::drain::return_nodes::ReturnNodes;
+use crate::facts::LABEL_DOWNTIME;
 use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::maintenance::demote_nodes::DemoteNodes;
 use crate::maintenance::promote_nodes::PromoteNodes;
@@ -84,7 +85,13 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
     let changes_roles = hosts
         .facts()
         .any(|(id, facts)| hosts.run.changes_role(id, facts));
-    (has_lost_node || has_lost_replica || changes_roles).then(|| Repair {
+    // Restarts and pending hooks wait for workloads, which may need a new node or label.
+    let awaits_cure = hosts.cluster.is_marked(LABEL_DOWNTIME)
+        && (!hosts.cluster.pending_hooks.is_empty()
+            || hosts
+                .facts()
+                .any(|(id, facts)| hosts.run.adds_node(id, facts)));
+    (has_lost_node || has_lost_replica || changes_roles || awaits_cure).then(|| Repair {
         list: list(
             back_up,
             Damage {

@@ -8,6 +8,7 @@ use crate::backup::store::Backups;
 use crate::backup::swarm::BackUpSwarm;
 use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
+use crate::drain::workloads::inspect_tasks::InspectTasks;
 use crate::msr::back_up_msr::BackUpMsr;
 use crate::run::connect::Connecting;
 use crate::run::situation::Data;
@@ -24,13 +25,15 @@ pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Man
         Box::new(back_up.clone()),
         Box::new(BackUpMsr(back_up.clone())),
     ];
+    let mut base = command(connecting, Use::Run);
     if with_swarm {
+        base.observe.push(Box::new(InspectTasks));
         list.push(Box::new(swarm));
     }
     Manager {
         checks: vec![Box::new(back_up)],
         list,
-        ..command(connecting, Use::Run)
+        ..base
     }
 }
 

@@ -151,7 +151,7 @@ impl Domain for MkeDomain {
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
-        workloads::postcondition::conclude(cx, hosts).await
+        workloads::conclusion::conclude(cx, hosts).await
     }
 
     fn runs_alone(step: &AnyStep, start: &Hosts) -> bool {

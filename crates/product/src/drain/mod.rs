@@ -1,7 +1,8 @@
 //! Drains nodes in the swarm and in Kubernetes, and returns them to service.
 //!
 //! This file coordinates both orchestrators. `eviction` evicts the pods of a node, `kubernetes` is
-//! the API client, `connect` and `client` authenticate it, and `objects` has its nodes and pods. The [`return_nodes`] phase recovers nodes
+//! the API client, `connect` and `client` authenticate it, and `objects` and `container_status` have its
+//! nodes and pods. The [`return_nodes`] phase recovers nodes
 //! that an interrupted run left drained. `checks` and `preflight` find problems before any change.
 //! `workloads` keeps services, pods and containers available across any downtime of a host.
 //! `swarm/node_changes.rs` updates the swarm node and its drain label.
@@ -10,6 +11,7 @@
 pub(crate) mod checks;
 mod client;
 pub(crate) mod connect;
+mod container_status;
 mod eviction;
 pub(crate) mod kubernetes;
 mod objects;

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::drain::container_status::ContainerStatus;
 use crate::drain::placement::{LabelSelector, Placement, Taint};
 
 /// The annotation on nodes that launchpad has cordoned, and must uncordon later.
@@ -93,22 +94,6 @@ struct Status {
     conditions: Vec<Condition>,
     container_statuses: Vec<ContainerStatus>,
     disruptions_allowed: usize,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct ContainerStatus {
-    /// `RUNTIME://ID`.
-    #[serde(rename = "containerID")]
-    container_id: String,
-    /// Has one key: `waiting`, `running` or `terminated`.
-    state: BTreeMap<String, ContainerState>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct ContainerState {
-    reason: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -223,9 +208,10 @@ impl Pod {
 
     /// Returns whether the pod has a node and is not ready, unless a container crashes or has no image.
     pub(super) fn is_starting(&self) -> bool {
-        let containers = self.status.container_statuses.iter();
-        let mut states = containers.flat_map(|one| one.state.values());
-        let is_failing = states.any(|one| one.reason.ends_with("BackOff"));
+        let is_failing = self
+            .containers()
+            .iter()
+            .any(ContainerStatus::is_backing_off);
         let is_waiting = self.spec.node_name.is_some() && !self.status.is_ready();
         is_waiting && !is_failing && !self.is_terminating()
     }
@@ -252,6 +238,10 @@ impl Pod {
             .filter(|_| !self.is_terminating())
     }
 
+    pub(super) fn containers(&self) -> &[ContainerStatus] {
+        &self.status.container_statuses
+    }
+
     /// Returns the id of its first container, or an empty string.
     pub(super) fn container(&self) -> &str {
         let first = self.status.container_statuses.first();
@@ -260,14 +250,15 @@ impl Pod {
             .unwrap_or_default()
     }
 
-    /// Returns why the pod has no node, or why one of its containers waits.
-    pub(super) fn problem(&self) -> Option<&String> {
+    /// Returns why the pod has no node, or why one of its containers does not run.
+    pub(super) fn problem(&self) -> Option<String> {
         let mut conditions = self.status.conditions.iter();
         let unscheduled =
             conditions.find(|one| one.kind == "PodScheduled" && one.status == "False");
-        let mut containers = self.status.container_statuses.iter();
-        let waiting = containers.find_map(|one| Some(&one.state.get("waiting")?.reason));
-        unscheduled.and_then(|one| one.message.as_ref()).or(waiting)
+        let failure = || self.containers().iter().find_map(ContainerStatus::problem);
+        unscheduled
+            .and_then(|one| one.message.clone())
+            .or_else(failure)
     }
 
     pub(super) fn unknown_rule(&self) -> Option<&'static str> {

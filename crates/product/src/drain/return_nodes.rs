@@ -9,7 +9,6 @@ use phase::{Context, Disruption, Failure, Need, Phase, Plan, Scope, Step, StepKi
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::check_id::CheckId;
 use crate::drain;
 use crate::drain::workloads::containers;
 use crate::facts::{LABEL_DRAINED, NodeState};
@@ -108,13 +107,7 @@ impl Phase<MkeDomain> for ReturnNodes {
             node.return_to_service(cx, step.host, hosts).await?;
             let own = hosts.facts().find(|(_, facts)| facts.node_id() == Some(id));
             if let Some(host) = own.map(|(host, _)| host) {
-                let started = containers::start_stranded(cx, host).await;
-                started.or_else(|failure| {
-                    cx.enforce(
-                        host,
-                        CheckId::WorkloadDown.failure(failure.on_host(cx.run.name(host))),
-                    )
-                })?;
+                containers::start_stranded(cx, host).await;
                 msr::gate_after_restart(cx, host, hosts).await?;
             }
         }

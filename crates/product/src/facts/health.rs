@@ -54,13 +54,21 @@ impl Facts {
     }
 
     /// Returns the sort key for restarts. Members that do not serve come first, because a majority
-    /// may depend on them. The raft leader comes last, so that only one election is needed.
+    /// may depend on them, and then managers with an unfinished downtime. The raft leader comes last,
+    /// so that only one election is needed.
     pub(crate) fn restart_order(&self) -> impl Ord + use<> {
         let health = match self.has_replica() {
             true => self.msr_health(),
             false if self.swarm.is_manager && !self.mke.services.is_empty() => self.mke_health(),
             false => Health::Healthy,
         };
-        (!self.is_unresponsive(), health, self.swarm.is_leader)
+        let node = self.node_id().and_then(|id| self.nodes.get(id));
+        let awaits_cure = node.is_some_and(|node| node.labels.contains_key(super::LABEL_DOWNTIME));
+        (
+            !self.is_unresponsive(),
+            health,
+            !awaits_cure,
+            self.swarm.is_leader,
+        )
     }
 }

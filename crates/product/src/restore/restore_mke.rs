@@ -23,7 +23,7 @@ use crate::run::marker::Marker;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::observed;
 use crate::swarm::lineage_label;
-use crate::swarm::markers::{clear, mark};
+use crate::swarm::markers::{clear, close_downtimes, mark};
 use crate::tool::MKE;
 
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -175,6 +175,7 @@ impl Phase<MkeDomain> for RestoreMke {
         })?;
         facts.update(settle(cx, id, &step.change.version).await?);
         lineage_label::record(cx, id, facts, &lineage).await?;
+        close_downtimes(cx, id, facts).await?;
         clear(cx, id, facts, &[Marker::RestoringMke, Marker::Recovering]).await
     }
 }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::login::{self, Login};
 use crate::diagnosis::hint::{TOO_LATE, run_hint};
 use crate::discovery::gather_with;
-use crate::drain::workloads::services::{self, Shortages};
+use crate::drain::workloads::shortages::{self, Shortages};
 use crate::engine::inspect_engine_storage;
 use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::mke::api::handshake;
@@ -200,7 +200,7 @@ impl Asking<'_> {
     async fn list_services(&self, host: &Host, facts: &Facts) {
         let mut found = self.services.lock().await;
         if found.is_none() && !facts.nodes.is_empty() {
-            *found = Some(self.in_time(services::shortages(host, &facts.nodes)).await);
+            *found = Some(self.in_time(shortages::read(host, &facts.nodes)).await);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use phase::{Context, Failure, HostId};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, LABEL_DOWNTIME};
 use crate::run::MkeDomain;
 use crate::run::marker::Marker;
 use crate::swarm::node_changes::Change;
@@ -37,6 +37,21 @@ pub(crate) async fn clear(
         let cleared = Vec::from_iter(cleared.map(|marker| marker.with("")));
         if !cleared.is_empty() {
             set(cx, manager, id, cleared).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Closes the records of all downtimes, whose workloads a restore has replaced.
+pub(crate) async fn close_downtimes(
+    cx: &Context<MkeDomain>,
+    manager: HostId,
+    facts: &Facts,
+) -> Result<(), Failure> {
+    let change = Change::Label([(LABEL_DOWNTIME.to_owned(), None)].into());
+    for (id, node) in &facts.nodes {
+        if node.labels.contains_key(LABEL_DOWNTIME) {
+            nodes::change(cx, manager, id, &cx.run.manager(manager)?, &change).await?;
         }
     }
     Ok(())

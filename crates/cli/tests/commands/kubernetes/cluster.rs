@@ -4,11 +4,14 @@
 //! in step, each request first copies the state of the simulated kubelets to the API server, and
 //! waits until the controllers have caught up. Results therefore do not depend on the load.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use fake_mke::http::{Answer, Request};
-use fake_mke::kubernetes::{Budget, Kind, Kubelet, Limit, Workload};
+use fake_mke::kubernetes::{Budget, Cycle, Kind, Kubelet, Limit, Workload};
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::control_plane::{Client, wait_until};
 use super::kubelet::{self, Probes};
@@ -27,11 +30,20 @@ pub(super) struct Cluster {
     is_settled: bool,
     /// Set if [`kubelet::NODE`] has a real kubelet.
     real: Option<Probes>,
+    /// One moment in virtual time, and as Unix time.
+    clock: (Instant, Duration),
+    /// When each crashing pod was first seen, by its uid.
+    created: RefCell<BTreeMap<String, Duration>>,
 }
 
 impl Cluster {
     /// Replaces the nodes of the previous scenario with `first`, and starts the workloads there.
-    pub(super) fn new(client: &Client, scenario: &Scenario, first: &Kubelet) -> Self {
+    pub(super) fn new(
+        client: &Client,
+        scenario: &Scenario,
+        first: &Kubelet,
+        now: Duration,
+    ) -> Self {
         let mut cluster = Self {
             client: client.clone(),
             scenario: scenario.name,
@@ -39,6 +51,8 @@ impl Cluster {
             kubelets: BTreeMap::new(),
             is_settled: false,
             real: None,
+            clock: (Instant::now(), now),
+            created: RefCell::default(),
         };
         client.expect("DELETE", "/api/v1/nodes", &Value::Null);
         client.expect("DELETE", LEASES, &Value::Null);
@@ -91,7 +105,7 @@ impl Cluster {
         if lease.and_then(|node| self.probes_of(node)).is_some() {
             kubelet::wait_for_renewal(&self.client, &request.path);
         }
-        if !self.is_settled || self.real.is_some() {
+        if !self.is_settled || self.real.is_some() || !self.created.borrow().is_empty() {
             self.settle();
         }
         let answer = self.client.exchange(&self.scoped(request)).unwrap();
@@ -209,7 +223,24 @@ impl Cluster {
         let text = |key: &str| pod["metadata"][key].as_str().unwrap();
         let (namespace, name) = (text("namespace"), text("name"));
         let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
-        if pod["status"]["phase"] == "Running" && kubelet::is_ready(pod) != kubelet.is_ready {
+        if let Some(cycle) = self
+            .cycle(pod)
+            .filter(|_| pod["metadata"]["deletionTimestamp"].is_null())
+        {
+            let container = cycle.status(pod["spec"]["containers"][0]["name"].as_str().unwrap());
+            if pod["status"]["containerStatuses"][0]["state"] == container["state"] {
+                return false;
+            }
+            let ready =
+                json!({ "type": "Ready", "status": if cycle.is_up() { "True" } else { "False" } });
+            let status = json!({ "phase": "Running", "conditions": [ready], "containerStatuses": [container] });
+            self.try_send(
+                "PATCH",
+                &format!("{path}/status"),
+                &json!({ "status": status }),
+            );
+        } else if pod["status"]["phase"] == "Running" && kubelet::is_ready(pod) != kubelet.is_ready
+        {
             // The node lifecycle controller does this, also for a dead kubelet.
             let ready = json!({ "type": "Ready", "status": if kubelet.is_ready { "True" } else { "False" } });
             let status = json!({ "status": { "conditions": [ready] } });
@@ -230,6 +261,21 @@ impl Cluster {
             return false;
         }
         true
+    }
+
+    /// Returns the state of a pod whose container crashes.
+    fn cycle(&self, pod: &Value) -> Option<Cycle> {
+        let workload = self
+            .workloads
+            .iter()
+            .find(|one| pod["metadata"]["labels"]["app"] == *one.name)?;
+        let (crashes, now) = (workload.crashes?, self.clock.1 + self.clock.0.elapsed());
+        let created = *self
+            .created
+            .borrow_mut()
+            .entry(pod["metadata"]["uid"].to_string())
+            .or_insert(now);
+        crashes.cycle(created + workload.starts_in, now)
     }
 
     fn create_workload(&self, workload: &Workload, first: &str) {

@@ -72,7 +72,12 @@ async fn real_kubelet_makes_a_rollout_wait_for_a_readiness_probe() {
     let site = Site::installed(&["m1", "w1", NODE], &[]).await;
     let mut kubelets = with(&site, |kubernetes| kubernetes.kubelets());
     kubelets.retain(|kubelet| kubelet.node == "w1");
-    let mut cluster = Cluster::new(&client, &Scenario::new(NAME, Vec::new()), &kubelets[0]);
+    let mut cluster = Cluster::new(
+        &client,
+        &Scenario::new(NAME, Vec::new()),
+        &kubelets[0],
+        crate::EPOCH,
+    );
     let probes = Probes {
         directory: tempfile::tempdir().unwrap(),
         started: Mutex::default(),

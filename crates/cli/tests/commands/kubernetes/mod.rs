@@ -108,6 +108,7 @@ async fn outcome(index: usize, scenario: &Scenario, real: Option<&Client>) -> St
 
 /// Starts the workloads of a scenario on the first worker.
 fn populate(site: &Site, scenario: &Scenario, first: &str, real: Option<&Client>) {
+    let now = crate::EPOCH + site.fleet.elapsed();
     let is_stalled = scenario.trouble == Trouble::NamespaceIsStalled;
     with(site, |kubernetes| {
         let Some(client) = real else {
@@ -126,7 +127,7 @@ fn populate(site: &Site, scenario: &Scenario, first: &str, real: Option<&Client>
         };
         let mut kubelets = kubernetes.kubelets();
         kubelets.retain(|kubelet| kubelet.node == first);
-        let cluster = Cluster::new(client, scenario, &kubelets[0]);
+        let cluster = Cluster::new(client, scenario, &kubelets[0], now);
         if is_stalled {
             cluster.stall_namespace(scenarios::STALLED);
         }

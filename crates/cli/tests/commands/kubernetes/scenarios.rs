@@ -1,6 +1,8 @@
 //! The drain scenarios. All workloads start on the first of two workers.
 
-use fake_mke::kubernetes::{Budget, Kind, Limit, Workload};
+use std::time::Duration;
+
+use fake_mke::kubernetes::{Budget, Crashes, Kind, Limit, Workload};
 
 /// The namespace of [`Trouble::NamespaceIsStalled`]. Its pods are listed first.
 pub(super) const STALLED: &str = "a";
@@ -64,6 +66,14 @@ pub(super) fn all() -> Vec<Scenario> {
         namespace: STALLED.to_owned(),
         ..of(Kind::ReplicaSet, "stuck")
     };
+    // The run starts a minute later, during the fourth run of its container.
+    let looping = Workload {
+        crashes: Some(Crashes {
+            after: Duration::from_secs(8),
+            since: Duration::ZERO,
+        }),
+        ..of(Kind::ReplicaSet, "looping")
+    };
     let every_kind = vec![web(), bare.clone(), agent.clone()];
     let one = Limit::MinAvailable(1);
     vec![
@@ -101,6 +111,7 @@ pub(super) fn all() -> Vec<Scenario> {
         Scenario::new("missing-windows-node", Vec::new())
             .with(Trouble::WindowsNodeIsMissing)
             .roll(),
+        Scenario::new("crash-loop", vec![looping]).roll(),
     ]
 }
 

@@ -182,3 +182,32 @@ async fn pods_that_share_a_volume_are_evicted_together() {
 
     assert_has(&ran.stderr, "move together: default/wiki.");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_volume_is_local_unless_each_eligible_node_has_it_on_shared_storage() {
+    let site = Site::installed(TWO, &[]).await;
+    let volume = "docker volume create --opt type=nfs --opt o=addr=nas --opt device=:/data data";
+    site.on("w1", volume).await;
+    site.on("m1", "docker node update --availability pause w2")
+        .await;
+    create(
+        &site,
+        "db",
+        "--constraint node.role==worker --mount type=volume,src=data,dst=/data",
+    )
+    .await;
+    site.on("m1", "docker node update --availability active w2")
+        .await;
+    let plan = format!("{ROLL} --dry-run");
+    assert_has(&site.expect(&plan, 3).await.stdout, "[local-volume]");
+
+    site.on("w2", volume).await;
+
+    assert!(
+        !site
+            .expect(&plan, 3)
+            .await
+            .stdout
+            .contains("[local-volume]")
+    );
+}

@@ -9,12 +9,7 @@ async fn with_service(flags: &str, script: &str) -> Site {
     let create = "docker service create --detach --name app --constraint node.hostname==m1";
     site.on("m1", &format!("{create} {flags} busybox sh -c '{script}'"))
         .await;
-    // The simulated swarm advances when it is queried.
-    site.on(
-        "m1",
-        "for _ in $(seq 60); do sleep 1; docker service ls; done",
-    )
-    .await;
+    settle().await;
     site
 }
 
@@ -90,6 +85,16 @@ async fn tasks_that_are_recycled_in_turn_are_not_a_crash_loop() {
     let ran = site
         .expect("roll --yes --only m1 --drain-timeout 3m -- true", 0)
         .await;
+
+    assert!(!ran.stderr.contains("workload-down"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_task_that_completes_every_few_seconds_is_not_down() {
+    let site = with_service("--restart-delay 8s", "sleep 4").await;
+    site.on("m1", "for n in 0 1; do until docker service ls | grep \" app .* $n/1\"; do sleep 0.1; done; done").await;
+
+    let ran = site.expect(&format!("{ROLL_MANAGER} true"), 0).await;
 
     assert!(!ran.stderr.contains("workload-down"), "{}", ran.stderr);
 }

@@ -23,7 +23,7 @@ async fn broken(only: &str) -> Site {
     site
 }
 
-async fn has_record(site: &Site) -> bool {
+pub(super) async fn has_record(site: &Site) -> bool {
     let script = format!("docker node inspect $(docker node ls -q) | grep -F {LABEL}");
     site.fleet.run_script(site.id("m1"), &script).await == 0
 }
@@ -202,4 +202,55 @@ async fn no_node_goes_down_if_the_recorded_workloads_become_unreadable() {
 
     assert_has(&ran.stderr, "[workload-down]");
     assert_untouched(&site, "w1").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_node_cures_a_workload_before_the_pending_hooks_run() {
+    let mut site = Site::installed(TWO, &["w3"]).await;
+    site.edits
+        .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
+    site.hosts
+        .insert("m1", "hooks: {maintenance: {after: [touch /tmp/joined]}}");
+    site.on("m1", "docker node update --label-add serves=yes m1")
+        .await;
+    create(&site, "web", "--constraint node.labels.serves==yes").await;
+    site.expect(&roll("m1", "docker node update --label-rm serves m1"), 1)
+        .await;
+    site.on("m1", "test ! -e /tmp/joined").await;
+    site.hosts.insert("w3", "labels: {serves: 'yes'}");
+
+    site.expect("apply", 0).await;
+
+    site.on("m1", "test -e /tmp/joined").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_closes_the_records() {
+    let site = broken("w2").await;
+    let backup = site.expect("backup", 0).await;
+    let line = format!("restore {} --yes", backup.stdout.trim());
+
+    site.expect_after(backup, &line, 0).await;
+
+    assert!(!has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_a_record_the_plan_warns_of_the_last_ready_replica() {
+    let site = broken("w2,w3 --concurrency 2").await;
+    let plan = "roll --reboot --only w1 --dry-run";
+    assert!(
+        !site
+            .expect(plan, 3)
+            .await
+            .stdout
+            .contains("[may-not-return]")
+    );
+
+    site.expect("apply --ignore-workload web", 0).await;
+
+    assert_has(
+        &site.expect(plan, 3).await.stdout,
+        "may fail, too: web [may-not-return]",
+    );
 }

@@ -54,11 +54,9 @@ async fn repeating_a_stopped_run_does_not_take_the_last_replica() {
     create(&site, "web", FRAGILE).await;
     site.expect("apply", 1).await;
 
-    site.expect_refusal("apply", "have lost tasks for good")
-        .await;
+    site.expect("apply", 1).await;
 
-    site.expect("plan --force-drain", 3).await;
-    site.expect("plan --skip-check workload-down", 3).await;
+    assert_replicas(&site, "web", "1/2").await;
     site.on("m1", "docker service update --restart-condition any web")
         .await;
     site.expect("apply", 0).await;
@@ -134,8 +132,8 @@ async fn the_next_manager_stays_up_if_a_global_task_is_lost() {
     assert_has(&ran.stderr, "`agent` has no ready replica on this node");
     assert_replicas(&site, "agent", "2/2").await;
     assert_has(&site.expect("status", 0).await.stdout, "agent (2/3)");
-    site.expect_refusal("roll --yes --reboot", "have lost tasks for good")
-        .await;
+    site.expect("roll --yes --reboot", 1).await;
+    assert_replicas(&site, "agent", "2/2").await;
     paste_cure(&site, &ran).await;
     assert_replicas(&site, "agent", "3/3").await;
     site.on(
@@ -214,88 +212,6 @@ async fn losing_the_last_good_task_of_a_paused_update_stops_the_run() {
 
     assert_has(&ran.stderr, "web [paused-update]");
     assert_has(&ran.stderr, "`docker service rollback web`");
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_stranded_container_is_started_unless_the_operator_has_stopped_it() {
-    let site = Site::installed(TWO, &[]).await;
-    site.on(
-        "m1",
-        "docker network create --driver overlay --attachable mesh",
-    )
-    .await;
-    let run = "for name in kept earlier later; do \
-               docker run --detach --name $name --restart unless-stopped --network mesh nginx; done";
-    site.on("w1", &format!("{run}; docker stop earlier")).await;
-
-    for work in [
-        "--reboot --sudo -- docker stop later",
-        "--sudo -- systemctl restart docker",
-    ] {
-        let ran = site
-            .expect(&format!("roll --yes --only w1 {work}"), 0)
-            .await;
-
-        assert_has(
-            &ran.log(),
-            "started the containers that had not returned: kept\n",
-        );
-        site.on(
-            "w1",
-            "test $(docker ps --filter network=mesh --format '{{.Names}}') = kept",
-        )
-        .await;
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_next_run_starts_the_containers_of_a_node_that_was_left_drained() {
-    let site = Site::installed(&["m1", "r1"], &[]).await;
-    site.on(
-        "m1",
-        "docker network create --driver overlay --attachable mesh",
-    )
-    .await;
-    site.on(
-        "r1",
-        "docker run --detach --name db --restart always --network mesh nginx",
-    )
-    .await;
-    site.on("m1", "docker node update --availability drain --label-add com.mirantis.launchpad.drained=true r1").await;
-    site.on(
-        "r1",
-        "systemctl restart docker && sleep 60 && ! docker ps | grep -w db",
-    )
-    .await;
-
-    site.expect("apply", 0).await;
-
-    site.on("r1", "docker ps | grep -w db").await;
-    site.expect("status", 0).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_container_that_cannot_start_stops_the_run() {
-    let site = Site::installed(TWO, &[]).await;
-    site.on(
-        "m1",
-        "docker network create --driver overlay --attachable mesh",
-    )
-    .await;
-    site.on(
-        "w1",
-        "docker run --detach --name db --restart always --network mesh nginx",
-    )
-    .await;
-    site.on("m1", "docker node update --availability drain w1")
-        .await;
-
-    let ran = site
-        .expect("roll --yes --reboot --only w1 --drain-timeout 1m", 1)
-        .await;
-
-    assert_has(&ran.stderr, "the container `db` is not ready");
-    assert_has(&ran.stderr, "attaching to network failed");
 }
 
 #[tokio::test(start_paused = true)]
@@ -424,4 +340,28 @@ async fn ignoring_a_workload_keeps_the_others_protected() {
         "may lose all replicas: default/shop-5d9c, web.",
     );
     assert_has(&ran.stderr, "pass `--ignore-workload slow`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_of_the_swarm_stops_the_manager_with_the_least_to_lose() {
+    let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.make_leader("m1");
+
+    for (node, condition, chosen) in [
+        ("m2", "any", "m3"),
+        ("m3", "on-failure", "m2"),
+        ("m2", "none", "m1"),
+    ] {
+        create(
+            &site,
+            condition,
+            &format!("--restart-condition {condition} --constraint node.hostname=={node}"),
+        )
+        .await;
+
+        assert_eq!(
+            site.executor("backup --swarm", "stop the engine").await,
+            chosen
+        );
+    }
 }

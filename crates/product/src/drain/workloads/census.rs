@@ -1,16 +1,16 @@
 //! The replicas of workloads, in the same form for both orchestrators.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::run::Run;
 
-/// Workloads by the id of their service or controller.
+/// Workloads by the id of their service, controller or container.
 pub(super) type Census = BTreeMap<String, Workload>;
 
-/// A service, or the pods of one controller.
+/// A service, the pods of one controller, or a container with a restart policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Workload {
     pub(super) name: String,
@@ -22,14 +22,72 @@ pub(super) struct Workload {
     pub(super) ready: BTreeMap<String, Vec<String>>,
     /// The node of each task that the swarm wants to run, ready or not. Empty if it has none yet.
     pub(super) scheduled: Vec<String>,
-    /// The node of each task that waits for its restart delay, by its slot, unless its predecessor has failed.
-    pub(super) delayed: BTreeMap<String, String>,
-    /// The node of each task that has exited with 0 and has no successor, by the id of the task.
-    pub(super) completed: BTreeMap<String, String>,
+    /// By the name of the task, the uid of the pod, or the id of the container.
+    pub(super) slots: BTreeMap<String, Slot>,
     /// Whether a replica has a node, is not ready yet, and is not known to fail.
     pub(super) is_starting: bool,
     /// The orchestrator's reason why a replica is not ready.
     pub(super) problem: Option<String>,
+}
+
+/// The place of one replica, which outlasts its restarts.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Slot {
+    /// The node, by the name that its orchestrator uses.
+    pub(super) node: String,
+    /// The id of the task or container, if it is ready.
+    pub(super) ready: Option<String>,
+    /// How often the pod or container was restarted. Tasks are replaced instead.
+    pub(super) restarts: usize,
+    /// Whether the latest attempt to run it has failed. A later one may be ready.
+    pub(super) has_failed: bool,
+    /// The id of the latest ended task, if it has exited with 0.
+    pub(super) completed: Option<String>,
+    pub(super) task: NextTask,
+}
+
+/// The task of a slot that has not ended.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum NextTask {
+    #[default]
+    None,
+    /// It waits for its restart delay, and its predecessor has not crashed.
+    Delayed,
+    Scheduled,
+}
+
+impl Slot {
+    /// Returns whether the replica of `before` has been ready ever since.
+    pub(super) fn continues(&self, before: &Self) -> bool {
+        (&self.ready, self.restarts) == (&before.ready, before.restarts)
+    }
+}
+
+/// The slots that were in a crash loop before the run, by the id of their workload.
+pub(super) type CrashLoops = BTreeMap<String, BTreeSet<String>>;
+
+/// Counts the replicas in a crash loop as not ready, although they run at times.
+pub(super) fn discount(census: &mut Census, loops: &CrashLoops) {
+    for (id, looping) in loops {
+        let Some(workload) = census.get_mut(id) else {
+            continue;
+        };
+        // An evicted pod is replaced in a new slot.
+        let all_crash = matches!(workload.kind, Kind::Pods(_)) && looping.len() >= workload.desired;
+        for (_, slot) in workload
+            .slots
+            .iter_mut()
+            .filter(|(key, _)| all_crash || looping.contains(*key))
+        {
+            if let Some((replica, ready)) =
+                slot.ready.take().zip(workload.ready.get_mut(&slot.node))
+                && let Some(index) = ready.iter().position(|one| *one == replica)
+            {
+                ready.remove(index);
+            }
+        }
+        workload.ready.retain(|_, replicas| !replicas.is_empty());
+    }
 }
 
 /// Records of downtimes store this, so its serialised form must stay readable.
@@ -41,6 +99,10 @@ pub(super) enum Kind {
     Job,
     DaemonSet,
     Pods(Controller),
+    /// One whose health check was failing before the downtime only has to run again.
+    Container {
+        was_healthy: bool,
+    },
 }
 
 /// A controller whose pods can move.
@@ -79,8 +141,7 @@ impl Workload {
             desired: 0,
             ready: BTreeMap::new(),
             scheduled: Vec::new(),
-            delayed: BTreeMap::new(),
-            completed: BTreeMap::new(),
+            slots: BTreeMap::new(),
             is_starting: false,
             problem: None,
         }
@@ -119,9 +180,36 @@ impl Workload {
         matches!(self.kind, Kind::Replicated | Kind::Global | Kind::Job)
     }
 
+    pub(super) fn has_pods(&self) -> bool {
+        matches!(self.kind, Kind::DaemonSet | Kind::Pods(_))
+    }
+
+    pub(super) fn is_container(&self) -> bool {
+        matches!(self.kind, Kind::Container { .. })
+    }
+
+    /// Returns the slots that have no ready replica because of a failure.
+    pub(super) fn failing(&self) -> impl Iterator<Item = &Slot> {
+        self.slots
+            .values()
+            .filter(|slot| slot.has_failed && slot.ready.is_none())
+    }
+
+    /// Returns the name of a node in [`Self::ready`] and [`Self::slots`]. That of a container is empty.
+    pub(super) fn node_name<'p>(&self, place: &'p Place) -> Option<&'p str> {
+        match self.kind {
+            Kind::Container { .. } => Some(""),
+            Kind::DaemonSet | Kind::Pods(_) => place.kubernetes_name.as_deref(),
+            Kind::Replicated | Kind::Global | Kind::Job => Some(&place.swarm_id),
+        }
+    }
+
     /// Returns whether each replica belongs to its node, and can return only there.
     pub(super) fn is_per_node(&self) -> bool {
-        matches!(self.kind, Kind::Global | Kind::DaemonSet)
+        matches!(
+            self.kind,
+            Kind::Global | Kind::DaemonSet | Kind::Container { .. }
+        )
     }
 
     /// Returns whether it can stay up while a replica moves.
@@ -134,11 +222,8 @@ impl Workload {
     }
 
     pub(super) fn replicas_on(&self, place: &Place) -> &[String] {
-        let node = match self.is_service() {
-            true => Some(&place.swarm_id),
-            false => place.kubernetes_name.as_ref(),
-        };
-        node.and_then(|node| self.ready.get(node))
+        self.node_name(place)
+            .and_then(|node| self.ready.get(node))
             .map_or(&[], Vec::as_slice)
     }
 
@@ -155,9 +240,11 @@ impl Workload {
 
 impl fmt::Display for Workload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.is_service() {
-            true => write!(f, "the service `{}`", self.name),
-            false => write!(f, "the workload `{}`", self.name),
-        }
+        let noun = match self.kind {
+            Kind::Container { .. } => "container",
+            Kind::DaemonSet | Kind::Pods(_) => "workload",
+            Kind::Replicated | Kind::Global | Kind::Job => "service",
+        };
+        write!(f, "the {noun} `{}`", self.name)
     }
 }

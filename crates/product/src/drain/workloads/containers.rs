@@ -8,9 +8,11 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use config::Role;
-use phase::{Context, Failure, HostId};
+use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::Command;
 
+use super::census::{Census, Kind, Slot, Workload};
+use super::history::CRASHES;
 use super::lock;
 use crate::drain::Node;
 use crate::run::failure::explain;
@@ -20,6 +22,9 @@ use crate::swarm::node_changes::Change;
 
 /// The length of the id of a task, with which the name of its container ends.
 const TASK_ID: usize = 25;
+
+/// How long a node may take to get its overlay networks after a drain.
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The containers of the hosts that are down.
 #[derive(Default)]
@@ -33,7 +38,7 @@ pub(super) struct Record {
     /// The tasks that ran before the first step.
     tasks: BTreeSet<String>,
     /// The containers with the restart policy `always` or `unless-stopped`.
-    covered: BTreeMap<String, State>,
+    pub(super) covered: Census,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +46,9 @@ pub(super) struct Container {
     pub(super) id: String,
     pub(super) name: String,
     /// As `docker ps` shows it.
-    pub(super) status: String,
+    status: String,
+    /// Known only after [`meant_to_run`].
+    restarts: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,13 +60,11 @@ enum State {
     Ready,
 }
 
-/// Records the containers that run now. One that has stopped since the last call is forgotten,
-/// because a command of the operator has stopped it, unless the engine has failed to start it.
+/// Adds the containers that run now to the record of a host.
 pub(super) async fn record(cx: &Context<MkeDomain>, host: HostId) -> Result<(), Failure> {
     let mut record = Record::of(&cx.run, host);
-    let earlier = std::mem::take(&mut record.covered);
     let mut all = list(cx, host).await?;
-    all.retain(|one| one.runs() || earlier.contains_key(&one.id));
+    all.retain(Container::runs);
     if record.is_empty() {
         record
             .tasks
@@ -68,12 +73,41 @@ pub(super) async fn record(cx: &Context<MkeDomain>, host: HostId) -> Result<(), 
     record
         .replicas
         .extend(all.iter().map(|one| one.replica().to_owned()));
+    // The waits for MSR cover its containers.
+    all.retain(|one| !one.is_of_msr() && !record.covered.contains_key(&one.id));
     for one in meant_to_run(cx, host, all).await? {
-        let state = earlier.get(&one.id).copied().unwrap_or(one.state());
-        record.covered.insert(one.id, state);
+        if one.is_crash_loop() {
+            cx.progress(
+                host,
+                format!(
+                    "the container `{}` is in a crash loop, and is not awaited",
+                    one.name
+                ),
+            );
+        } else {
+            let kind = Kind::Container {
+                was_healthy: one.state() == State::Ready,
+            };
+            record.covered.insert(one.id.clone(), one.workload(kind));
+        }
     }
     lock(&cx.run.cache::<Records>().0).insert(host, record);
     Ok(())
+}
+
+/// Returns the state of the `known` containers, without those that their owner has stopped or removed.
+pub(super) async fn census(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    listed: &[Container],
+    known: &Census,
+) -> Result<Census, Failure> {
+    let own = listed.iter().filter(|one| known.contains_key(&one.id));
+    let wanted = meant_to_run(cx, host, own.cloned().collect()).await?;
+    Ok(wanted
+        .iter()
+        .map(|one| (one.id.clone(), one.workload(known[&one.id].kind.clone())))
+        .collect())
 }
 
 /// Returns those of `all` that have the restart policy `always` or `unless-stopped`, and that run,
@@ -87,7 +121,7 @@ async fn meant_to_run(
     if all.is_empty() {
         return Ok(all);
     }
-    let format = "{{.HostConfig.RestartPolicy.Name}} {{json .State.Error}}";
+    let format = "{{.HostConfig.RestartPolicy.Name}} {{.RestartCount}} {{json .State.Error}}";
     let inspect =
         Command::read("docker").args(["inspect", "--type", "container", "--format", format]);
     let inspect = inspect.args(all.iter().map(|one| &one.name));
@@ -95,36 +129,74 @@ async fn meant_to_run(
     if details.lines().count() != all.len() {
         return Err(Failure::new("the engine has not described every container"));
     }
-    let is_covered = |(one, line): &(Container, &str)| match line.split_once(' ') {
-        Some(("always" | "unless-stopped", error)) => {
-            one.state() > State::Stopped || error != r#""""#
+    let covered = |(one, line): (Container, &str)| match *Vec::from_iter(line.splitn(3, ' ')) {
+        ["always" | "unless-stopped", restarts, error]
+            if one.state() > State::Stopped || error != r#""""# =>
+        {
+            Some(Container {
+                restarts: restarts.parse().unwrap_or_default(),
+                ..one
+            })
         }
-        _ => false,
+        _ => None,
     };
-    let covered = all.into_iter().zip(details.lines()).filter(is_covered);
-    Ok(covered.map(|(one, _)| one).collect())
+    Ok(all
+        .into_iter()
+        .zip(details.lines())
+        .filter_map(covered)
+        .collect())
 }
 
-/// Returns the containers that the engine has tried to start, and has given up on. This needs no
-/// record, so it also works after an interrupted run.
+/// Returns the containers that the engine has failed to start again. This needs no record.
 async fn stranded(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container>, Failure> {
     let find = || async {
         let mut all = list(cx, host).await?;
-        all.retain(|one| one.state() == State::Stopped);
+        all.retain(|one| one.status.starts_with("Exited"));
         meant_to_run(cx, host, all).await
     };
     retry(cx, host, "list the containers", find).await
 }
 
-/// Starts the containers of a node that an interrupted run had left drained.
-pub(crate) async fn start_stranded(cx: &Context<MkeDomain>, host: HostId) -> Result<(), Failure> {
-    let down = stranded(cx, host).await?;
-    let (ignored, down): (Vec<_>, Vec<_>) = down
-        .into_iter()
-        .partition(|one| cx.run.ignores_workload(&one.name));
-    // These get one attempt, whose failure must not stop the run.
-    let _ = start(cx, host, &ignored).await;
-    retry(cx, host, "start the containers", || start(cx, host, &down)).await
+/// Starts the containers of a node that an interrupted run had left drained. One that does not start
+/// may have been broken for long, so only the record of the downtime makes that a failure.
+pub(crate) async fn start_stranded(cx: &Context<MkeDomain>, host: HostId) {
+    let started = async { start_when_attached(cx, host, &stranded(cx, host).await?).await };
+    if let Err(failure) = started.await {
+        cx.warn(
+            Some(host),
+            failure.to_string(),
+            Some("see `docker ps --all` on the host"),
+        );
+    }
+}
+
+/// Repeats [`start`], because the engine does not find an overlay network right after a drain.
+async fn start_when_attached(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    down: &[Container],
+) -> Result<(), Failure> {
+    let poll = || async {
+        Ok(match start(cx, host, down).await {
+            Ok(()) => Polled::Done(()),
+            Err(failure) => Polled::NotYet(refusal(&failure)),
+        })
+    };
+    let what = format!(
+        "stopped containers to start ({})",
+        super::list(down.iter().map(|one| &one.name), ", ")
+    );
+    cx.wait_until(host, &what, Polling::until(ATTACH_TIMEOUT), poll)
+        .await
+}
+
+/// Returns the engine's reason for a failure of [`start`].
+pub(super) fn refusal(failure: &Failure) -> String {
+    let said = failure
+        .command
+        .as_ref()
+        .and_then(|command| command.stderr_tail.first());
+    said.cloned().unwrap_or_else(|| failure.to_string())
 }
 
 /// Starts the containers of an MSR replica that could not attach to their overlay network. The node
@@ -143,7 +215,7 @@ pub(crate) async fn start_replica(
         Node::of(host, hosts)?
             .change(cx, host, &Change::Restore)
             .await?;
-        retry(cx, host, "start the replica", || start(cx, host, &down)).await?;
+        start_when_attached(cx, host, &down).await?;
     }
     Ok(())
 }
@@ -168,13 +240,11 @@ pub(super) async fn list(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Co
         .collect()
 }
 
-/// Starts those of `down` that the engine has given up on.
 pub(super) async fn start(
     cx: &Context<MkeDomain>,
     host: HostId,
-    down: &[Container],
+    stopped: &[Container],
 ) -> Result<(), Failure> {
-    let stopped = Vec::from_iter(down.iter().filter(|one| one.state() == State::Stopped));
     if stopped.is_empty() {
         return Ok(());
     }
@@ -190,7 +260,7 @@ pub(super) async fn start(
     Ok(())
 }
 
-async fn docker(
+pub(super) async fn docker(
     cx: &Context<MkeDomain>,
     host: HostId,
     title: &str,
@@ -221,15 +291,11 @@ impl Record {
         self.replicas.is_empty()
     }
 
-    pub(super) fn covers_any(&self) -> bool {
-        !self.covered.is_empty()
-    }
-
-    /// Returns whether a covered container is less available than it was.
-    pub(super) fn misses(&self, now: &Container) -> bool {
-        self.covered
-            .get(&now.id)
-            .is_some_and(|before| now.state() < *before)
+    /// Returns the covered containers that must return. Ignored ones are only started.
+    pub(super) fn awaited(&self, run: &Run) -> Census {
+        let mut census = self.covered.clone();
+        census.retain(|_, one| !one.is_ignored(run));
+        census
     }
 
     /// Returns the recorded tasks if the engine has kept running. No task survives its restart.
@@ -257,7 +323,12 @@ impl Container {
         // The other names are aliases of links.
         let name = names.split(',').find(|name| !name.contains('/'))?;
         let [id, name, status] = [id, name, status].map(str::to_owned);
-        Some(Self { id, name, status })
+        Some(Self {
+            id,
+            name,
+            status,
+            restarts: 0,
+        })
     }
 
     fn state(&self) -> State {
@@ -269,6 +340,36 @@ impl Container {
             Some(("Restarting", _)) => State::Restarting,
             _ => State::Stopped,
         }
+    }
+
+    fn workload(&self, kind: Kind) -> Workload {
+        let is_ready = self.state() == State::Ready
+            || self.runs() && kind == Kind::Container { was_healthy: false };
+        let slot = Slot {
+            ready: is_ready.then(|| self.id.clone()),
+            restarts: self.restarts,
+            ..Slot::default()
+        };
+        Workload {
+            desired: 1,
+            ready: slot
+                .ready
+                .iter()
+                .map(|id| (String::new(), vec![id.clone()]))
+                .collect(),
+            slots: [(self.id.clone(), slot)].into(),
+            problem: (!is_ready).then(|| self.status.clone()),
+            ..Workload::new(self.name.clone(), kind, false)
+        }
+    }
+
+    /// Returns whether it was restarted repeatedly, and last within a minute.
+    fn is_crash_loop(&self) -> bool {
+        self.restarts >= CRASHES && self.status.contains(" second")
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.state() == State::Stopped
     }
 
     fn runs(&self) -> bool {
@@ -290,7 +391,7 @@ impl Container {
         self.task().is_none() && !self.name.starts_with("k8s_") && !self.name.starts_with("ucp-")
     }
 
-    pub(super) fn is_of_msr(&self) -> bool {
+    fn is_of_msr(&self) -> bool {
         self.name.starts_with("dtr-")
     }
 }

@@ -7,13 +7,13 @@ use async_trait::async_trait;
 use config::DrainPolicy;
 use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, Polled, Polling, Target};
 
-use super::census::{Census, Kind, Workload};
+use super::census::{Census, Kind, Workload, discount};
 use super::containers::{self, Record};
 use super::observer::Sources;
 use super::tracker::{NodeDown, Obstacle};
 use super::{
-    DIAGNOSE, Interruption, READ_TIMEOUT, Workloads, lock, pods, postcondition, unfinished,
-    warn_unknown,
+    DIAGNOSE, Interruption, READ_TIMEOUT, Workloads, lock, pods, postcondition, relapses,
+    unfinished, warn_unknown,
 };
 use crate::check_id::CheckId;
 use crate::drain::Node;
@@ -21,6 +21,9 @@ use crate::drain::connect::responding_manager;
 use crate::drain::kubernetes::Kubernetes;
 use crate::run::retry::retry;
 use crate::run::{Hosts, MkeDomain, Run};
+
+/// The number of earlier downtimes whose pods and containers are checked again before each node.
+const RECHECKED: usize = 4;
 
 struct Downtime {
     workloads: Arc<Workloads>,
@@ -60,6 +63,17 @@ pub(crate) async fn admit(
     };
     Record::forget(&cx.run, downtime.host);
     downtime.sources = downtime.connect(cx, hosts).await?;
+    downtime.sources.engine = Some(downtime.host);
+    if let Err(failure) = Box::pin(relapses::check(
+        cx,
+        hosts,
+        downtime.sources.clone(),
+        RECHECKED,
+    ))
+    .await
+    {
+        warn_unknown(cx, Some(downtime.host), "workloads", &failure);
+    }
     let has_failed = !downtime.workloads.tracker().failed.is_empty();
     let has_inherited = downtime.workloads.tracker().has_inherited();
     // The plan has no outages for a command, and a removal cannot avoid any.
@@ -89,8 +103,11 @@ impl Admission<MkeDomain> for Downtime {
         hosts: &Hosts,
     ) -> Result<(), Failure> {
         // The hooks would send traffic to replicas that are not ready.
-        if self.is_cut_short && step.has(Effect::RunsHooks) {
-            return Err(postcondition::cut_short());
+        if self.steps_left == 0 && step.has(Effect::RunsHooks) {
+            if self.is_cut_short {
+                return Err(postcondition::cut_short());
+            }
+            postcondition::allow_hooks(&self.workloads, self.node_id())?;
         }
         // What the operator's hooks have stopped is theirs to start again.
         if interrupts(step) && std::mem::take(&mut self.is_outdated) {
@@ -99,7 +116,7 @@ impl Admission<MkeDomain> for Downtime {
         if step.has(Effect::StopsEngine) || step.has(Effect::RunsCommand) {
             self.record_containers(cx).await;
         }
-        if interrupts(step) && !std::mem::replace(&mut self.is_saved, true) {
+        if interrupts(step) && !step.has(Effect::ReturnsToService) {
             self.save(cx).await?;
         }
         Ok(())
@@ -190,11 +207,12 @@ impl Downtime {
             return Ok(Sources {
                 swarm: (self.interruption != Interruption::Eviction).then_some(node.leader),
                 kubernetes: kubernetes.map(Arc::new),
+                engine: None,
             });
         }
         let mut sources = Sources {
             swarm: Some(node.leader),
-            kubernetes: None,
+            ..Sources::default()
         };
         let list_services = || async {
             self.workloads
@@ -249,11 +267,17 @@ impl Downtime {
     }
 
     /// Stores on the node what must return, before anything is stopped.
-    async fn save(&self, cx: &Context<MkeDomain>) -> Result<(), Failure> {
+    async fn save(&mut self, cx: &Context<MkeDomain>) -> Result<(), Failure> {
         let Some(node) = self.node.as_ref().filter(|_| cx.run.protects_workloads()) else {
             return Ok(());
         };
-        self.workloads.tracker().open_record(&node.id);
+        if !std::mem::replace(&mut self.is_saved, true) {
+            self.workloads.tracker().open_record(&node.id);
+        }
+        let containers = Record::of(&cx.run, self.host).awaited(&cx.run);
+        self.workloads
+            .tracker()
+            .record_containers(&node.id, containers);
         unfinished::save(cx, self.host, node)
             .await
             .or_else(|mut failure| {
@@ -361,6 +385,7 @@ impl Downtime {
         // Only a drain can keep the agents of MKE available.
         let matters = |one: &Workload| !one.is_agent() || self.interruption.evicts_pods();
         own.retain(|_, one| matters(one));
+        discount(&mut own, &self.workloads.tracker().crash_loops);
         for (id, workload) in &mut own {
             if let Some(before) = self.workloads.tracker().awaited.get(id) {
                 workload.desired = before.desired;
@@ -377,7 +402,15 @@ impl Downtime {
             census().partition(|(_, one)| one.kind == Kind::Job);
         stopped.extend(own.iter().filter(|(_, one)| one.is_per_node()));
         stopped.retain(|(_, one)| one.ready_on(&place) > 0 && !one.is_ignored(&cx.run));
+        let fails_here = |one: &Workload| {
+            one.failing()
+                .any(|slot| Some(slot.node.as_str()) == one.node_name(&place))
+        };
         let down = NodeDown {
+            failing: census()
+                .filter(|(_, one)| fails_here(one))
+                .map(|(id, _)| id.clone())
+                .collect(),
             name: cx.run.name(self.host).to_owned(),
             place,
             interruption: self.interruption,

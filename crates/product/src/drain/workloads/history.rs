@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// How many crashes in a row make a loop. By default, the swarm keeps five tasks of each slot.
-const CRASHES: usize = 3;
+pub(super) const CRASHES: usize = 3;
 
 /// How long ago the first of these crashes may have been.
 const RECENT: Duration = Duration::from_mins(15);
@@ -42,9 +42,12 @@ impl History {
             .is_some_and(|task| task.has_crashed() && task.age.is_some_and(|age| age <= RECENT))
     }
 
-    /// Returns the newest task, if it has exited with 0.
-    pub(super) fn completed(&self) -> Option<&EndedTask> {
-        self.0.first().filter(|task| task.state == "Complete")
+    /// Returns whether the latest tasks have all exited with 0, and recently.
+    pub(super) fn is_periodic(&self) -> bool {
+        let is_recent_success = |task: &EndedTask| task.state == "Complete" && task.age.is_some();
+        self.0
+            .get(..CRASHES)
+            .is_some_and(|tasks| tasks.iter().all(is_recent_success))
     }
 
     /// Returns why the newest task has failed, unless it was killed.
@@ -62,7 +65,9 @@ impl EndedTask {
     }
 
     fn was_killed(&self) -> bool {
-        KILLED.iter().any(|status| self.error.ends_with(status))
+        // Docker 20.10 can remove the container of a task while it stops.
+        self.error.starts_with("No such container")
+            || KILLED.iter().any(|status| self.error.ends_with(status))
     }
 }
 
@@ -81,6 +86,19 @@ pub(super) fn parse_age(words: &[&str]) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_task_that_was_lost_in_a_restart_of_its_engine_has_no_error_of_its_own() {
+        let task = EndedTask {
+            id: String::new(),
+            node: String::new(),
+            state: "Failed".to_owned(),
+            age: None,
+            error: "No such container: web.1.f9t8z9xmsorzs9zfl8hi3qrmd".to_owned(),
+        };
+
+        assert_eq!(History(vec![task]).error(), None);
+    }
 
     #[test]
     fn only_recent_and_continuing_crashes_are_a_loop() {

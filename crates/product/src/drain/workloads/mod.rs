@@ -12,20 +12,29 @@
 //! | `tracker` | what the hosts that are down have stopped, and whether another may go down |
 //! | [`forecast`] | the outages and risks in the plan |
 //! | [`downtime`] | accompanies the steps of one host |
-//! | `record`, [`unfinished`] | store what must return on the node, and wait for it in a later run |
-//! | [`postcondition`], `stability`, `shortfall` | wait for the workloads, and report those that stay down |
+//! | `record`, `open_records`, [`unfinished`] | store what must return on the node, and wait for it in a later run |
+//! | `postcondition`, `stability` | wait for the workloads |
+//! | `probation`, `relapses` | notice replicas that fail again |
+//! | `shortfall`, [`conclusion`] | report what stays down |
+//! | [`shortages`], [`inspect_tasks`] | read the services for `status` and `backup --swarm` |
 
 mod census;
+pub(crate) mod conclusion;
 pub(crate) mod containers;
 pub(crate) mod downtime;
 pub(crate) mod forecast;
 mod history;
+pub(crate) mod inspect_tasks;
 mod observer;
+mod open_records;
 mod pods;
-pub(crate) mod postcondition;
+mod postcondition;
+mod probation;
 mod record;
+mod relapses;
 mod rules;
-pub(crate) mod services;
+mod services;
+pub(crate) mod shortages;
 mod shortfall;
 mod stability;
 mod tracker;
@@ -48,6 +57,9 @@ use crate::run::MkeDomain;
 
 /// Timeout for reading workloads if the run can continue without them.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Maximum number of nodes that are read at the same time.
+const PARALLEL_READS: usize = 32;
 
 /// Maximum number of workloads that a message names.
 const MAX_NAMED: usize = 10;

@@ -1,18 +1,19 @@
 //! Shares one census between all hosts that wait, so that the load on the managers does not grow
 //! with `--concurrency`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use phase::{Context, Failure, HostId};
 use tokio::sync::MutexGuard;
 
-use super::census::{Census, Workload};
+use super::census::{Census, Kind, Place, Workload, discount};
 use super::services::{self, Detail, Services};
-use super::{lock, pods};
+use super::{Workloads, lock, pods};
+use crate::drain::connect::responding_manager;
 use crate::drain::kubernetes::Kubernetes;
-use crate::run::MkeDomain;
+use crate::run::{Hosts, MkeDomain};
 
 #[derive(Default)]
 pub(super) struct Observer {
@@ -21,16 +22,16 @@ pub(super) struct Observer {
     /// What each watch needs, by its start.
     watches: Mutex<BTreeMap<u64, (Sources, Census)>>,
     latest: tokio::sync::Mutex<Survey>,
-    /// The slots of services that were in a crash loop before the run.
-    pub(super) crash_loops: Mutex<BTreeSet<String>>,
 }
 
-/// The orchestrators to ask.
+/// Where workloads are read.
 #[derive(Clone, Default)]
 pub(super) struct Sources {
     /// The manager that lists the services.
     pub(super) swarm: Option<HostId>,
     pub(super) kubernetes: Option<Arc<Kubernetes>>,
+    /// The host of the node, which lists its containers.
+    pub(super) engine: Option<HostId>,
 }
 
 /// All services, and the pods of the watched controllers.
@@ -78,10 +79,7 @@ impl Observer {
         let (sources, known) = self.wanted();
         if let Some(manager) = sources.swarm {
             match services::read(cx, manager, Detail::Tasks).await {
-                Ok(mut services) => {
-                    services.discount(&lock(&self.crash_loops));
-                    survey.services = services;
-                }
+                Ok(services) => survey.services = services,
                 Err(failure) => survey.swarm_failure = Some(failure),
             }
         }
@@ -90,6 +88,10 @@ impl Observer {
                 Ok(pods) => survey.pods = pods,
                 Err(error) => survey.kubernetes_failure = Some(pods::unreadable(error)),
             }
+        }
+        let workloads = cx.run.cache::<Workloads>();
+        for census in [&mut survey.services.census, &mut survey.pods] {
+            discount(census, &workloads.tracker().crash_loops);
         }
         survey
     }
@@ -100,7 +102,7 @@ impl Observer {
         for (sources, known) in lock(&self.watches).values() {
             all.swarm = sources.swarm.or(all.swarm);
             all.kubernetes = sources.kubernetes.clone().or(all.kubernetes);
-            for (id, one) in known.iter().filter(|(_, one)| !one.is_service()) {
+            for (id, one) in known.iter().filter(|(_, one)| one.has_pods()) {
                 let merged = controllers.entry(id.clone()).or_insert_with(|| one.clone());
                 merged.desired = merged.desired.max(one.desired);
             }
@@ -143,19 +145,63 @@ impl Drop for Watch<'_> {
 impl Sources {
     /// Returns whether `workload` comes from one of these sources.
     pub(super) fn cover(&self, workload: &Workload) -> bool {
-        match workload.is_service() {
-            true => self.swarm.is_some(),
-            false => self.kubernetes.is_some(),
+        match workload.kind {
+            Kind::Container { .. } => self.engine.is_some(),
+            Kind::DaemonSet | Kind::Pods(_) => self.kubernetes.is_some(),
+            Kind::Replicated | Kind::Global | Kind::Job => self.swarm.is_some(),
         }
     }
 
     /// Returns only those sources that these workloads come from.
     pub(super) fn of(&self, census: &Census) -> Self {
-        let has = |is_service| census.values().any(|one| one.is_service() == is_service);
         Self {
-            swarm: self.swarm.filter(|_| has(true)),
-            kubernetes: self.kubernetes.clone().filter(|_| has(false)),
+            swarm: self
+                .swarm
+                .filter(|_| census.values().any(Workload::is_service)),
+            kubernetes: self
+                .kubernetes
+                .clone()
+                .filter(|_| census.values().any(Workload::has_pods)),
+            engine: self
+                .engine
+                .filter(|_| census.values().any(Workload::is_container)),
         }
+    }
+
+    /// Adds Kubernetes, if `census` has pods.
+    pub(super) async fn connect(
+        &mut self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        census: &Census,
+    ) -> Result<(), Failure> {
+        if let Some(manager) = responding_manager(hosts).or(self.swarm)
+            && self.kubernetes.is_none()
+            && census.values().any(Workload::has_pods)
+        {
+            let kubernetes = Kubernetes::connect(cx, manager, hosts).await?;
+            let kubernetes =
+                kubernetes.ok_or_else(|| Failure::new("this run has no access to Kubernetes"))?;
+            self.kubernetes = Some(Arc::new(kubernetes));
+        }
+        Ok(())
+    }
+
+    /// Returns the DaemonSets on a node, if `known` has one. A survey omits them.
+    pub(super) async fn daemon_sets(
+        &self,
+        place: &Place,
+        known: &Census,
+    ) -> Result<Census, Failure> {
+        let is_needed = known.values().any(|one| one.kind == Kind::DaemonSet);
+        let (Some(kubernetes), Some(name), true) =
+            (&self.kubernetes, &place.kubernetes_name, is_needed)
+        else {
+            return Ok(Census::new());
+        };
+        let mut census = pods::on_node(kubernetes, name).await?;
+        census.retain(|_, one| one.kind == Kind::DaemonSet);
+        Ok(census)
     }
 }
 

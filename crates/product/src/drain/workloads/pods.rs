@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use phase::Failure;
 
-use super::census::{Census, Controller, Kind, Label, Place, Workload};
+use super::census::{Census, Controller, CrashLoops, Kind, Label, Place, Slot, Workload};
 use crate::drain::Node;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::{Owner, Pod};
@@ -27,6 +27,9 @@ pub(super) fn group(pods: &[Pod]) -> Census {
         let workload = census.entry(owner.uid.clone()).or_insert_with(new);
         workload.is_starting |= pod.is_starting();
         workload.desired += usize::from(!pod.is_terminating());
+        workload
+            .slots
+            .extend(slot(pod).map(|slot| (pod.metadata.uid.clone(), slot)));
         if let Some(node) = pod.serves_on() {
             workload
                 .ready
@@ -34,10 +37,35 @@ pub(super) fn group(pods: &[Pod]) -> Census {
                 .or_default()
                 .push(pod.container().to_owned());
         } else if workload.problem.is_none() {
-            workload.problem = pod.problem().cloned();
+            workload.problem = pod.problem();
         }
     }
     census
+}
+
+fn slot(pod: &Pod) -> Option<Slot> {
+    let mut containers = pod.containers().iter();
+    Some(Slot {
+        node: pod.node()?.to_owned(),
+        ready: pod.serves_on().map(|_| pod.container().to_owned()),
+        restarts: containers.clone().map(|one| one.restart_count).sum(),
+        has_failed: containers.any(|one| one.restart_count > 0 || one.is_backing_off()),
+        ..Slot::default()
+    })
+}
+
+/// `now` is in Unix seconds.
+pub(super) fn crash_loops(pods: &[Pod], now: u64) -> CrashLoops {
+    let mut loops = CrashLoops::new();
+    for (pod, owner) in pods.iter().filter_map(|pod| Some((pod, pod.replicator()?))) {
+        if !pod.is_terminating() && pod.containers().iter().any(|one| one.is_crash_loop(now)) {
+            loops
+                .entry(owner.uid.clone())
+                .or_default()
+                .insert(pod.metadata.uid.clone());
+        }
+    }
+    loops
 }
 
 /// Returns the workloads of a node, with only the pods that are on it.

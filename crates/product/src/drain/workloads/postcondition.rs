@@ -1,31 +1,35 @@
 //! Waits until what a host was running before its downtime is available again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
+use std::time::Duration;
 
 use config::DrainPolicy;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
 
 use super::census::{Census, Kind, Place, Workload};
-use super::containers::{self, Container, Record};
+use super::conclusion::Deferred;
+use super::containers::{self, Record};
 use super::observer::{Sources, Watch};
+use super::probation::{Proof, Relapse};
+use super::services::Services;
 use super::shortfall::{self, Shortfall};
 use super::stability::{Progress, SETTLE_TIME, Stability};
-use super::tracker::EntryOutcome;
-use super::{DIAGNOSE, READ_TIMEOUT, Workloads, list, lock, pods, warn_unknown};
+use super::tracker::{EntryOutcome, Tracker};
+use super::{DIAGNOSE, READ_TIMEOUT, Workloads, lock, warn_unknown};
 use crate::check_id::CheckId;
-use crate::drain::kubernetes::Kubernetes;
 use crate::drain::summarise;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::MkeDomain;
 
-/// The failures that the drain policy `skip` has put off until the end of the run, for workloads
-/// that only their host can check.
+/// What the polls of a wait have shown so far, by the id of the workload.
 #[derive(Default)]
-struct Deferred(Mutex<Option<Failure>>);
-
-/// When each ready task was first seen, by the ids of its service and of the task.
-type Tasks = BTreeMap<String, BTreeMap<String, Instant>>;
+struct Seen {
+    /// When each ready task or container was first seen, by its id and its number of restarts.
+    tasks: BTreeMap<String, BTreeMap<(String, usize), Duration>>,
+    proofs: BTreeMap<String, Proof>,
+    latest: Census,
+}
 
 /// What one host waits for.
 struct Wait<'a> {
@@ -68,6 +72,7 @@ pub(super) async fn enforce(
     sources: &Sources,
 ) -> Result<Ending, Failure> {
     let workloads = &*cx.run.cache::<Workloads>();
+    let record = Record::of(&cx.run, host);
     let wait = {
         let tracker = workloads.tracker();
         Wait {
@@ -75,10 +80,14 @@ pub(super) async fn enforce(
             workloads,
             host,
             place: tracker.place(node),
-            stopped: tracker.awaited_by(node),
+            stopped: tracker
+                .awaited_by(node)
+                .into_iter()
+                .chain(record.awaited(&cx.run))
+                .collect(),
             inherited: tracker.inherited(node),
             resumed: None,
-            record: Record::of(&cx.run, host),
+            record,
             sources,
         }
     };
@@ -114,6 +123,18 @@ pub(super) async fn resume(
     }
 }
 
+/// Fails if the run has continued without a workload of the node, so that its hooks stay pending.
+pub(super) fn allow_hooks(workloads: &Workloads, node: &str) -> Result<(), Failure> {
+    if !workloads.tracker().has_failed_entry(node) {
+        return Ok(());
+    }
+    Err(
+        Failure::new("the hooks stay pending, because the workloads are not back")
+            .hint("repair them; the next `apply` runs the hooks")
+            .excluding_host(),
+    )
+}
+
 pub(super) fn cut_short() -> Failure {
     Failure::new("the run is stopping, and the workloads are not back yet")
         .hint("the next `apply` or `roll` waits for them")
@@ -129,7 +150,7 @@ impl Wait<'_> {
             }
         }
         let all = self.all();
-        if all.is_empty() && !self.record.covers_any() {
+        if all.is_empty() && self.record.covered.is_empty() {
             return Ok(Ending::Finished);
         }
         let watch = self.workloads.observer.watch(&self.sources.of(&all), &all);
@@ -167,11 +188,21 @@ impl Wait<'_> {
     }
 
     async fn wait(&mut self, watch: &Watch<'_>) -> Result<Ending, Failure> {
-        let (cx, timeout) = (self.cx, self.cx.run.drain_timeout());
+        let proof_time = |id: &String| {
+            self.workloads
+                .tracker()
+                .relapse(&self.place.swarm_id, id)
+                .map(Relapse::duration)
+        };
+        let (cx, proof_time) = (self.cx, self.inherited.keys().filter_map(proof_time).max());
+        let timeout = cx
+            .run
+            .drain_timeout()
+            .saturating_add(proof_time.unwrap_or_default());
         let (stability, start) = (Mutex::new(Stability::new(timeout)), Instant::now());
-        let tasks = Mutex::default();
+        let seen = Mutex::<Seen>::default();
         let poll = || async {
-            let found = self.poll(watch, &tasks).await;
+            let found = self.poll(watch, &seen, start.elapsed()).await;
             let progress = match &found {
                 Ok(all) if all.is_empty() => Progress::Returned,
                 Ok(all) if all.iter().any(|one| one.is_final) => Progress::GivenUp,
@@ -188,12 +219,16 @@ impl Wait<'_> {
                 Err(failure) => Polled::failed(failure),
             })
         };
-        let subject = self.resumed.map_or("workloads".to_owned(), |resumed| {
-            format!(
-                "workloads that an earlier run has stopped on {}",
-                resumed.name
-            )
-        });
+        let subject = match (self.resumed, proof_time) {
+            (None, _) => "workloads".to_owned(),
+            (Some(node), None) => {
+                format!("workloads that an earlier run has stopped on {}", node.name)
+            }
+            (Some(node), Some(_)) => format!(
+                "workloads that have failed after the downtime of {}",
+                node.name
+            ),
+        };
         let what = format!("the {subject} to return");
         // `Stability` applies the timeout. This deadline only ends a query that hangs.
         let polling = Polling::until(timeout.saturating_add(READ_TIMEOUT));
@@ -227,42 +262,72 @@ impl Wait<'_> {
                 self.give_up(shortfall::failure(&title, &late), &late)?;
             }
         }
+        for (id, before) in self.all() {
+            if let Some(now) = lock(&seen).latest.get(&id) {
+                self.workloads
+                    .tracker()
+                    .watch_returned(&self.place, &id, &before, now);
+            }
+        }
         Ok(self.end_all(EntryOutcome::Closed))
     }
 
-    /// Starts the containers that the engine has left stopped, and returns what is still missing.
-    /// `tasks` has the ready tasks of each service at the previous poll.
+    /// Starts the containers that the engine has left stopped. Returns their state, and the replicas that
+    /// have ended on the host.
+    async fn poll_engine(&self, all: &Census) -> Result<(Census, BTreeSet<String>), Failure> {
+        let is_needed = !self.record.is_empty() || all.values().any(Workload::is_container);
+        let Some(host) = self.sources.engine.filter(|_| is_needed) else {
+            return Ok(Default::default());
+        };
+        let mut listed = containers::list(self.cx, host).await?;
+        let ended = self.record.ended(&listed);
+        for task in self.record.undisturbed_tasks(&listed) {
+            self.workloads.tracker().stopped_tasks.remove(task);
+        }
+        let mut known = self.record.covered.clone();
+        known.extend(
+            all.iter()
+                .filter(|(_, one)| one.is_container())
+                .map(|(id, one)| (id.clone(), one.clone())),
+        );
+        let mut census = containers::census(self.cx, host, &listed, &known).await?;
+        listed.retain(|one| one.is_stopped() && census.contains_key(&one.id));
+        if !self.workloads.tracker().is_read_only
+            && let Err(failure) = containers::start(self.cx, host, &listed).await
+        {
+            for one in listed {
+                census
+                    .entry(one.id)
+                    .and_modify(|stopped| stopped.problem = Some(containers::refusal(&failure)));
+            }
+        }
+        Ok((census, ended))
+    }
+
+    /// Returns what is still missing at `time` since the start of the wait.
     async fn poll(
         &self,
         watch: &Watch<'_>,
-        tasks: &Mutex<Tasks>,
+        seen: &Mutex<Seen>,
+        time: Duration,
     ) -> Result<Vec<Shortfall>, Failure> {
-        let (cx, place) = (self.cx, &self.place);
-        let mut down = Vec::new();
-        if !self.record.is_empty() {
-            down = containers::list(cx, self.host).await?;
-        }
-        let ended = self.record.ended(&down);
-        for task in self.record.undisturbed_tasks(&down) {
-            self.workloads.tracker().stopped_tasks.remove(task);
-        }
-        down.retain(|one| self.record.misses(one) && !one.is_of_msr());
-        let refusal = containers::start(cx, self.host, &down).await.err();
-        down.retain(|one| !cx.run.ignores_workload(&one.name));
-        let daemons = self.daemons().await?;
-        let survey = watch.next(cx).await?;
-        let mut tracker = self.workloads.tracker();
-        let stopped = self
-            .stopped
-            .keys()
-            .filter(|id| tracker.awaited.contains_key(*id));
-        let awaited = BTreeSet::from_iter(stopped.chain(self.inherited.keys())).into_iter();
+        let (place, all) = (&self.place, self.all());
+        let (mut local, ended) = self.poll_engine(&all).await?;
+        local.extend(self.sources.daemon_sets(place, &all).await?);
+        let survey = watch.next(self.cx).await?;
+        let (mut tracker, mut seen) = (self.workloads.tracker(), lock(seen));
+        let awaited = all.iter().filter(|(id, one)| {
+            one.is_container()
+                || tracker.awaited.contains_key(*id)
+                || self.inherited.contains_key(*id)
+        });
         // A workload that is not listed was removed.
-        let awaited = Vec::from_iter(
-            awaited.filter_map(|id| Some((id, survey.get(id).or(daemons.get(id))?))),
-        );
-        let is_stale = |one: &Workload| one.replicas_on(place).iter().any(|id| ended.contains(id));
-        if let Some((_, stale)) = awaited.iter().find(|(_, one)| is_stale(one)) {
+        let current =
+            Census::from_iter(awaited.filter_map(|(id, _)| {
+                Some((id.clone(), survey.get(id).or(local.get(id))?.clone()))
+            }));
+        let is_stale = |one: &&Workload| one.replicas_on(place).iter().any(|id| ended.contains(id));
+        if let Some(stale) = current.values().find(is_stale) {
             return Err(Failure::new(format!(
                 "the node has not reported that it has stopped {stale}"
             )));
@@ -270,45 +335,41 @@ impl Wait<'_> {
         if self.resumed.is_none() {
             tracker.mark_back(&place.swarm_id);
         }
-        let of_workload = |(id, now): (&String, &Workload)| {
-            let inherited = self.inherited.get(id);
-            let required = match inherited {
-                Some(before) => tracker.required_by_record(&place.swarm_id, id, before, now),
-                None => tracker.required(id, now),
+        let mut late = Vec::new();
+        for (id, now) in &current {
+            let unstable = seen.instability(&tracker, place, id, now, time);
+            let Some(mut shortfall) = self
+                .shortfall(&tracker, id, now, &survey.services)
+                .or(unstable)
+            else {
+                continue;
             };
-            // With a short restart delay, each poll can see another task of a crash loop as ready.
-            let has_lost_task =
-                now.is_service() && lost_new_task(lock(tasks).entry(id.clone()).or_default(), now);
-            let shortfall = match now.is_per_node() {
-                true => Shortfall::of_node(&tracker, id, now, place, &survey.services),
-                false => Shortfall::of_total(&tracker, id, now, required),
-            };
-            let mut shortfall = shortfall
-                .or_else(|| has_lost_task.then(|| Shortfall::of_unstable(&tracker, id, now)))?;
             // What an earlier run has stopped was not "already down".
-            shortfall.is_as_planned &= inherited.is_none();
-            Some(shortfall)
-        };
-        let of_container =
-            |one: &Container| Shortfall::of_container(&cx.run, self.host, one, refusal.as_ref());
-        Ok(awaited
-            .into_iter()
-            .filter_map(of_workload)
-            .chain(down.iter().map(of_container))
-            .collect())
+            shortfall.is_as_planned &= !self.inherited.contains_key(id);
+            if let Some(host) = self.sources.engine.filter(|_| now.is_container()) {
+                shortfall.refer_to_host(&self.cx.run, host);
+            }
+            late.push(shortfall);
+        }
+        seen.latest = current;
+        Ok(late)
     }
 
-    /// Returns the workloads on the node, if it had the pod of a DaemonSet.
-    async fn daemons(&self) -> Result<Census, Failure> {
-        let is_needed = self
-            .stopped
-            .values()
-            .chain(self.inherited.values())
-            .any(|one| one.kind == Kind::DaemonSet);
-        match (&self.sources.kubernetes, &self.place.kubernetes_name) {
-            (Some(kubernetes), Some(name)) if is_needed => pods::on_node(kubernetes, name).await,
-            _ => Ok(Census::new()),
+    fn shortfall(
+        &self,
+        tracker: &Tracker,
+        id: &str,
+        now: &Workload,
+        services: &Services,
+    ) -> Option<Shortfall> {
+        if now.is_per_node() {
+            return Shortfall::of_node(tracker, id, now, &self.place, services);
         }
+        let required = match self.inherited.get(id) {
+            Some(before) => tracker.required_by_record(&self.place.swarm_id, id, before, now),
+            None => tracker.required(id, now),
+        };
+        Shortfall::of_total(tracker, id, now, required)
     }
 
     /// Stops the run for workloads that are `late`, unless it may continue without them. `late` is
@@ -336,8 +397,9 @@ impl Wait<'_> {
             }
             DrainPolicy::Skip => {
                 let is_surveyed = |one: &Shortfall| {
-                    all.get(&one.id)
-                        .is_some_and(|awaited| awaited.kind != Kind::DaemonSet)
+                    all.get(&one.id).is_some_and(|awaited| {
+                        !matches!(awaited.kind, Kind::DaemonSet | Kind::Container { .. })
+                    })
                 };
                 if late.is_empty() || !late.iter().all(is_surveyed) {
                     *lock(&cx.run.cache::<Deferred>().0) =
@@ -377,80 +439,50 @@ impl Wait<'_> {
     }
 }
 
-/// Updates the ready tasks of a service. Returns whether one has ended soon after it was first seen.
-fn lost_new_task(seen: &mut BTreeMap<String, Instant>, now: &Workload) -> bool {
-    let mut lost = std::mem::take(seen);
-    for task in now.ready.values().flatten() {
-        seen.insert(task.clone(), lost.remove(task).unwrap_or_else(Instant::now));
-    }
-    lost.values().any(|since| since.elapsed() < SETTLE_TIME * 2)
-}
-
-/// Names the workloads that the run has not waited for, if they are still down.
-///
-/// # Errors
-///
-/// Fails if neither the plan nor an override excuses one of them.
-pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
-    let workloads = cx.run.cache::<Workloads>();
-    let before = workloads.tracker().reported_at_end.clone();
-    let found = tokio::time::timeout(READ_TIMEOUT, still_down(cx, hosts, &before)).await;
-    let tracker = workloads.tracker();
-    let (failure, ids) = match found.unwrap_or_else(|elapsed| Err(Failure::of(&elapsed))) {
-        Ok(down) => (
-            shortfall::failure("still down after the run", &down),
-            Vec::from_iter(down.into_iter().map(|one| one.id)),
-        ),
-        Err(cause) => {
-            let message = format!("{} may still be down: {cause}", list(before.values(), ", "));
-            (
-                CheckId::WorkloadDown.failure(Failure::new(message).hint(DIAGNOSE)),
-                before.into_keys().collect(),
-            )
+impl Seen {
+    /// Adds a poll, and returns why the ready replicas of a workload cannot be trusted yet.
+    fn instability(
+        &mut self,
+        tracker: &Tracker,
+        place: &Place,
+        id: &str,
+        now: &Workload,
+        time: Duration,
+    ) -> Option<Shortfall> {
+        if let Some(relapse) = tracker.relapse(&place.swarm_id, id) {
+            let proof = self.proofs.entry(id.to_owned()).or_default();
+            if proof.observe(time, relapse, now) {
+                return None;
+            }
+            let now = Workload {
+                problem: proof.problem.clone(),
+                ..now.clone()
+            };
+            let text = format!(
+                "{now} has not stayed ready for {} s",
+                relapse.duration().as_secs()
+            );
+            return Some(Shortfall::new(tracker, id, &now, text, false));
         }
-    };
-    if ids.iter().any(|id| tracker.failed.contains(id)) {
-        return Err(failure);
+        // With a short restart delay, each poll can see another replica of a crash loop as ready.
+        let seen = self.tasks.entry(id.to_owned()).or_default();
+        let mut lost = std::mem::take(seen);
+        for task in now
+            .slots
+            .values()
+            .filter_map(|slot| Some((slot.ready.clone()?, slot.restarts)))
+        {
+            seen.insert(task.clone(), lost.remove(&task).unwrap_or(time));
+        }
+        let has_lost_new = lost.values().any(|since| time < *since + SETTLE_TIME * 2);
+        (has_lost_new && !now.has_pods() && !tracker.periodic.contains(id)).then(|| {
+            Shortfall::new(
+                tracker,
+                id,
+                now,
+                format!("{now} has just failed again"),
+                false,
+            )
+        })
     }
-    if !ids.is_empty() {
-        let check = match ids.iter().all(|id| tracker.limits.contains_key(id)) {
-            true => CheckId::WillNotReturn,
-            false => CheckId::WorkloadDown,
-        };
-        cx.warn_of(
-            check.as_str(),
-            None,
-            failure.message,
-            failure.hint.as_deref(),
-        );
-    }
-    lock(&cx.run.cache::<Deferred>().0)
-        .take()
-        .map_or(Ok(()), Err)
-}
-
-async fn still_down(
-    cx: &Context<MkeDomain>,
-    hosts: &Hosts,
-    before: &Census,
-) -> Result<Vec<Shortfall>, Failure> {
-    let Some(leader) = hosts.cluster.leader.filter(|_| !before.is_empty()) else {
-        return Ok(Vec::new());
-    };
-    let mut sources = Sources {
-        swarm: Some(leader),
-        kubernetes: None,
-    };
-    if !before.values().all(Workload::is_service) {
-        sources.kubernetes = Kubernetes::connect(cx, leader, hosts).await?.map(Arc::new);
-    }
-    let workloads = cx.run.cache::<Workloads>();
-    let watch = workloads.observer.watch(&sources.of(before), before);
-    let survey = watch.next(cx).await?;
-    let tracker = workloads.tracker();
-    let shortfall = |(id, before): (&String, _)| {
-        let now = survey.get(id)?;
-        Shortfall::of_total(&tracker, id, now, tracker.recovered_at(id, before, now))
-    };
-    Ok(before.iter().filter_map(shortfall).collect())
 }

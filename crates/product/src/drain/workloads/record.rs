@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::census::{Kind, Place, Workload};
+use super::probation::Relapse;
 use crate::facts::{LABEL_DOWNTIME, Node};
 
 /// Maximum size of the label in bytes. Every discovery reads it.
@@ -13,7 +14,7 @@ const MAX_SIZE: usize = 32 << 10;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct DowntimeRecord {
     pub(super) kubernetes_name: Option<String>,
-    /// By the id of the service or controller.
+    /// By the id of the service, controller or container.
     pub(super) workloads: BTreeMap<String, Entry>,
     /// Whether entries are missing. Every incomplete workload may then be one of them.
     pub(super) is_partial: bool,
@@ -23,11 +24,13 @@ pub(super) struct DowntimeRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Entry {
     pub(super) name: String,
-    kind: Kind,
+    pub(super) kind: Kind,
     /// The number of ready replicas on all nodes.
     pub(super) ready: u16,
-    /// The ids of those on this node. They are empty for pods, of which only the number matters.
+    /// The ids of those on this node. They are empty unless they are tasks.
     pub(super) replicas: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) relapse: Option<Relapse>,
     /// Whether an earlier downtime has left the entry, and this run has yet to wait for it.
     #[serde(skip)]
     pub(super) is_inherited: bool,
@@ -70,6 +73,7 @@ impl DowntimeRecord {
         entry.replicas.truncate(lost);
         entry.replicas.extend(new.replicas);
         entry.ready = entry.ready.max(new.ready);
+        entry.relapse = new.relapse.or(entry.relapse.take());
         entry.is_inherited = true;
     }
 
@@ -96,6 +100,7 @@ impl Entry {
             kind: workload.kind.clone(),
             ready: ready.try_into().unwrap_or(u16::MAX),
             replicas,
+            relapse: None,
             is_inherited: false,
         }
     }
@@ -126,7 +131,9 @@ mod tests {
         "e":{"name":"shop/db","ready":3,"replicas":[""],
              "kind":{"pods":{"namespace":"shop","label":"stateful_pod","has_size":true}}},
         "f":{"name":"shop/queue","ready":3,"replicas":[""],
-             "kind":{"pods":{"namespace":"shop","label":"neither","has_size":false}}}}}"#;
+             "kind":{"pods":{"namespace":"shop","label":"neither","has_size":false}}},
+        "g":{"name":"cache","kind":{"container":{"was_healthy":true}},"ready":1,"replicas":[""],
+             "relapse":{"nodes":[""],"seconds":40}}}}"#;
 
     #[test]
     fn a_stored_record_opens_whole() {

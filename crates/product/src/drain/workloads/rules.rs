@@ -24,6 +24,9 @@ pub(super) struct Rules {
     previous_spec: Option<IgnoredAny>,
     #[serde(default)]
     update_status: Value,
+    /// The volumes that all eligible nodes have on shared storage, although the service does not say so.
+    #[serde(skip)]
+    pub(super) shared_volumes: Vec<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -134,19 +137,15 @@ impl Rules {
     pub(super) fn local_volumes(&self) -> Vec<&str> {
         let is_local = |mount: &&Value| {
             let driver = &mount["VolumeOptions"]["DriverConfig"];
-            let system = driver["Options"]["type"].as_str().unwrap_or_default();
-            let is_remote = ["nfs", "cifs", "smb", "ceph"]
-                .iter()
-                .any(|name| system.starts_with(name));
-            mount["Type"] == "volume"
-                && matches!(driver["Name"].as_str(), None | Some("local"))
-                && !is_remote
+            mount["Type"] == "volume" && is_local_driver(&driver["Name"], &driver["Options"])
         };
         let mounts = self.spec.task_template.container_spec.mounts.iter();
         let names = mounts
             .filter(is_local)
             .filter_map(|mount| mount["Source"].as_str());
-        names.filter(|name| !name.is_empty()).collect()
+        names
+            .filter(|name| !name.is_empty() && !self.shared_volumes.iter().any(|one| one == name))
+            .collect()
     }
 
     /// Returns the ids of the nodes that can run the service while launchpad does not drain them. A
@@ -182,6 +181,15 @@ impl Rules {
             .find(|one| satisfies("", node, one).is_none())
             .or(reserves.then_some("reservations"))
     }
+}
+
+/// Returns whether a volume with this driver keeps its data on its node.
+pub(super) fn is_local_driver(name: &Value, options: &Value) -> bool {
+    let system = options["type"].as_str().unwrap_or_default();
+    let is_remote = ["nfs", "cifs", "smb", "ceph"]
+        .iter()
+        .any(|name| system.starts_with(name));
+    matches!(name.as_str(), None | Some("local")) && !is_remote
 }
 
 /// Evaluates a placement constraint. Returns `None` if the facts cannot decide it.

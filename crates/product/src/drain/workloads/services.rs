@@ -6,12 +6,10 @@ use std::time::Duration;
 use phase::{Context, Failure, HostId};
 use rig::{Command, Effect, Host};
 
-use super::census::{Census, Kind, Place, Workload};
+use super::census::{Census, CrashLoops, Kind, NextTask, Place, Slot, Workload};
 use super::history::{EndedTask, History, parse_age};
-use super::record::DowntimeRecord;
-use super::rules::{Nodes, Rules};
+use super::rules::Rules;
 use super::tracker::Obstacle;
-use crate::facts::{Availability, Node};
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
 use crate::run::retry::retry;
@@ -29,7 +27,8 @@ const SHORT_ID: usize = 12;
 pub(super) enum Detail {
     Tasks,
     Rules,
-    GlobalRules,
+    /// Like `Rules`, only for the services that may lack replicas.
+    Incomplete,
 }
 
 #[derive(Debug, Default)]
@@ -45,11 +44,7 @@ pub(super) struct Services {
     /// them, and a node that stays silent is down after about 30 seconds.
     unreported: Vec<String>,
     /// The number of running tasks of each service, as the swarm counts them.
-    running: BTreeMap<String, usize>,
-    /// The slot of each ready task, by its id.
-    slots: BTreeMap<String, String>,
-    /// The slots with a task that should run.
-    occupied: BTreeSet<String>,
+    pub(super) running: BTreeMap<String, usize>,
     /// The ended tasks in each slot, as far as the swarm keeps them.
     history: BTreeMap<String, History>,
 }
@@ -63,26 +58,7 @@ pub(super) async fn read(
     retry(cx, manager, TITLE, || query(host, detail)).await
 }
 
-/// What `status` reports about workloads.
-pub(crate) struct Shortages {
-    /// The services that run fewer tasks than they should, as `web (1/2)`.
-    pub(crate) lacking: Vec<String>,
-    /// The name of each node with an unfinished downtime, and its workloads that may still be down.
-    pub(crate) unfinished: Vec<(String, Vec<String>)>,
-}
-
-pub(crate) async fn shortages(manager: &Host, nodes: &Nodes) -> Result<Shortages, Failure> {
-    let services = query(manager, Detail::GlobalRules).await?;
-    Ok(Shortages {
-        lacking: services.lacking(nodes),
-        unfinished: nodes
-            .values()
-            .filter_map(|node| services.unfinished(node, nodes))
-            .collect(),
-    })
-}
-
-async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
+pub(super) async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
     let command = Command::script(SCRIPT, Effect::Read)
         .title(TITLE)
         .timeout(Duration::from_secs(120))
@@ -90,7 +66,7 @@ async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
     let command = match detail {
         Detail::Tasks => command.arg("tasks"),
         Detail::Rules => command.arg("rules").sensitive_output(),
-        Detail::GlobalRules => command.arg("global-rules").sensitive_output(),
+        Detail::Incomplete => command.arg("incomplete").sensitive_output(),
     };
     let output = manager.run(command).await;
     let output = output.map_err(|error| explain(FAILED, &error))?;
@@ -118,117 +94,60 @@ impl Services {
         moves_tasks.then_some(Obstacle::Recovering(reason))
     }
 
-    /// Returns how many tasks are known to have preceded a ready one in its slot.
-    pub(super) fn predecessors(&self, task: &str) -> usize {
-        let history = self.slots.get(task).and_then(|slot| self.history.get(slot));
-        history.map_or(0, |history| history.0.len())
+    /// Returns how many ended tasks the swarm keeps of a slot.
+    pub(super) fn predecessors(&self, slot: &str) -> usize {
+        self.history.get(slot).map_or(0, |history| history.0.len())
     }
 
-    /// Returns the slots that are in a crash loop, each with the id of its service. If the restart delay
-    /// exceeds `timeout`, one crash counts: the run could not wait for the next attempt.
-    pub(super) fn crash_loops(&self, timeout: Duration) -> impl Iterator<Item = (&str, &String)> {
-        self.history.iter().filter_map(move |(slot, history)| {
-            let id = slot.get(..SHORT_ID)?;
-            let is_slow = self.rules.get(id)?.restart_delay() > timeout;
-            (history.is_crash_loop() || is_slow && history.has_just_crashed()).then_some((id, slot))
-        })
-    }
-
-    /// Counts the tasks in these slots as not ready, although they run at times.
-    pub(super) fn discount(&mut self, slots: &BTreeSet<String>) {
-        for service in self.census.values_mut() {
-            service.ready.retain(|_, tasks| {
-                tasks.retain(|task| !slots.contains(&self.slots[task]));
-                !tasks.is_empty()
-            });
+    /// If the restart delay exceeds `timeout`, one crash counts as a loop: the run could not wait for
+    /// the next attempt.
+    pub(super) fn crash_loops(&self, timeout: Duration) -> CrashLoops {
+        let mut loops = CrashLoops::new();
+        for (slot, history) in &self.history {
+            let id = slot.get(..SHORT_ID).unwrap_or_default();
+            let is_slow = self
+                .rules
+                .get(id)
+                .is_some_and(|one| one.restart_delay() > timeout);
+            if history.is_crash_loop() || is_slow && history.has_just_crashed() {
+                loops.entry(id.to_owned()).or_default().insert(slot.clone());
+            }
         }
+        loops
     }
 
-    /// Adds to each service why its slots have no ready task.
-    fn interpret_history(&mut self) {
-        let ready = BTreeSet::from_iter(self.slots.values());
-        for (slot, history) in self
+    /// Returns the services whose tasks keep completing, and are started again.
+    pub(super) fn periodic(&self) -> BTreeSet<String> {
+        let slots = self
             .history
             .iter()
-            .filter(|(slot, _)| !ready.contains(slot))
-        {
-            let Some(service) = slot.get(..SHORT_ID).and_then(|id| self.census.get_mut(id)) else {
+            .filter(|(_, history)| history.is_periodic());
+        slots
+            .filter_map(|(slot, _)| Some(slot.get(..SHORT_ID)?.to_owned()))
+            .collect()
+    }
+
+    /// Adds to each slot how its latest task has ended.
+    fn interpret_history(&mut self) {
+        for (name, history) in &self.history {
+            let service = name.get(..SHORT_ID).and_then(|id| self.census.get_mut(id));
+            let Some((service, latest)) = service.zip(history.0.first()) else {
                 continue;
             };
-            if let Some(task) = history
-                .completed()
-                .filter(|_| !self.occupied.contains(slot))
-            {
-                service.completed.insert(task.id.clone(), task.node.clone());
-            }
-            if let Some(error) = history.error() {
-                service.delayed.remove(slot);
+            let vacant = || Slot {
+                node: latest.node.clone(),
+                ..Slot::default()
+            };
+            let slot = service.slots.entry(name.clone()).or_insert_with(vacant);
+            slot.has_failed = matches!(latest.state.as_str(), "Failed" | "Rejected");
+            slot.completed = (latest.state == "Complete").then(|| latest.id.clone());
+            if let Some(error) = history.error().filter(|_| slot.ready.is_none()) {
                 service.problem.get_or_insert_with(|| error.clone());
+                if slot.task == NextTask::Delayed {
+                    slot.task = NextTask::Scheduled;
+                }
             }
         }
-    }
-
-    /// Returns how many tasks of a service have ended, and are not replaced because of its restart
-    /// policy. This requires its rules.
-    pub(super) fn given_up(&self, id: &str, nodes: &Nodes) -> usize {
-        let rules = self
-            .rules
-            .get(id)
-            .filter(|one| one.restart_limits().is_some());
-        let Some((service, rules)) = self.census.get(id).zip(rules) else {
-            return 0;
-        };
-        let has_lost_task = |node: &&String| {
-            nodes[*node].availability == Availability::Active
-                && !service.scheduled.contains(node)
-                && self.history.contains_key(&format!("{}.{node}", rules.id))
-        };
-        match service.kind {
-            Kind::Replicated => service.desired.saturating_sub(service.scheduled.len()),
-            Kind::Global => rules.eligible(nodes).filter(has_lost_task).count(),
-            Kind::Job | Kind::DaemonSet | Kind::Pods(_) => 0,
-        }
-    }
-
-    /// Returns how many tasks of a service should run.
-    fn wanted(&self, id: &str, service: &Workload, nodes: &Nodes) -> usize {
-        match service.kind {
-            Kind::Job => 0,
-            // The swarm does not count the tasks of a global service that it has given up on.
-            Kind::Global => service.desired + self.given_up(id, nodes),
-            _ => service.desired,
-        }
-    }
-
-    /// Returns the workloads in the record of a node, without the services that are back. Pods are not read.
-    fn unfinished(&self, node: &Node, nodes: &Nodes) -> Option<(String, Vec<String>)> {
-        let mut record = DowntimeRecord::of(node)?;
-        record
-            .workloads
-            .retain(|id, entry| match self.census.get(id) {
-                Some(service) => {
-                    self.running[id] < self.wanted(id, service, nodes).min(entry.ready.into())
-                }
-                None => !entry.workload().is_service(),
-            });
-        let mut names = Vec::from_iter(record.workloads.into_values().map(|entry| entry.name));
-        names.sort();
-        names.extend(
-            record
-                .is_partial
-                .then(|| "any that lack replicas".to_owned()),
-        );
-        (!names.is_empty()).then(|| (node.hostname.clone(), names))
-    }
-
-    fn lacking(&self, nodes: &Nodes) -> Vec<String> {
-        let lack = |(id, service): (&String, &Workload)| {
-            let (running, wanted) = (self.running[id], self.wanted(id, service, nodes));
-            (running < wanted).then(|| format!("{} ({running}/{wanted})", service.name))
-        };
-        let mut lacking = Vec::from_iter(self.census.iter().filter_map(lack));
-        lacking.sort();
-        lacking
     }
 
     /// Parses a line, which has words and may end with a JSON value.
@@ -254,17 +173,24 @@ impl Services {
             ] => {
                 let service = self.census.get_mut(slot.get(..SHORT_ID)?)?;
                 service.scheduled.push(node.to_owned());
-                service
-                    .delayed
-                    .extend((desired == "Ready").then(|| (slot.to_owned(), node.to_owned())));
-                self.occupied.insert(slot.to_owned());
+                let slot = service.slots.entry(slot.to_owned()).or_default();
+                // During an update, a slot can have two tasks.
+                if slot.ready.is_none() {
+                    node.clone_into(&mut slot.node);
+                    slot.ready = (state == "Running").then(|| id.to_owned());
+                    slot.task = if desired == "Ready" {
+                        NextTask::Delayed
+                    } else {
+                        NextTask::Scheduled
+                    };
+                }
                 if state == "Running" {
                     service
                         .ready
                         .entry(node.to_owned())
                         .or_default()
                         .push(id.to_owned());
-                    self.slots.insert(id.to_owned(), slot.to_owned());
+
                     return Some(());
                 }
                 service.is_starting |=
@@ -366,14 +292,29 @@ mod tests {
             desired: 4,
             ready: BTreeMap::from([("n1".to_owned(), vec!["t1".to_owned(), "t2".to_owned()])]),
             scheduled: ["n1", "n1", "n2", ""].map(str::to_owned).into(),
-            delayed: [("aaaaaaaaaaaa0123.4".to_owned(), String::new())].into(),
+            slots: services.census["aaaaaaaaaaaa"].slots.clone(),
             is_starting: true,
             problem: Some("no suitable node".to_owned()),
             ..Workload::new("web".to_owned(), Kind::Replicated, false)
         };
         assert_eq!(services.census["aaaaaaaaaaaa"], expected);
-        assert_eq!(services.lacking(&Nodes::new()), ["web (2/4)"]);
-        assert_eq!(["t1", "t2"].map(|task| services.predecessors(task)), [1, 0]);
+        let slots = expected.slots.iter().map(|(name, slot)| {
+            (
+                slot.ready.as_deref(),
+                slot.task,
+                services.predecessors(name),
+            )
+        });
+        let (now, later) = (NextTask::Scheduled, NextTask::Delayed);
+        assert_eq!(
+            Vec::from_iter(slots),
+            [
+                (Some("t1"), now, 1),
+                (Some("t2"), now, 0),
+                (None, now, 0),
+                (None, later, 0)
+            ]
+        );
         assert_eq!(services.add("Error response from daemon", ""), None);
     }
 }

@@ -6,7 +6,6 @@ use config::Suggest;
 use phase::{Failure, HostId};
 
 use super::census::{Kind, Place, Workload};
-use super::containers::Container;
 use super::rules::Rules;
 use super::services::Services;
 use super::tracker::Tracker;
@@ -49,7 +48,7 @@ impl Shortfall {
         Some(Self::new(tracker, id, now, now.shortage(wanted)?, is_final))
     }
 
-    /// Checks that a global service or a DaemonSet has its replica on a node, if it still wants one.
+    /// Checks that a global service, a DaemonSet or a container has its replica on a node, if it still wants one.
     pub(super) fn of_node(
         tracker: &Tracker,
         id: &str,
@@ -64,53 +63,33 @@ impl Shortfall {
             && (services.inactive.contains(node)
                 || !may_give_up(tracker, id)
                 || tracker.limits.get(id) == Some(&0));
-        let text = format!("{now} has no ready replica on this node");
+        let text = if now.is_container() {
+            format!("{now} is not ready")
+        } else {
+            format!("{now} has no ready replica on this node")
+        };
         (now.ready_on(place) == 0 && !is_unwanted && !tracker.idle(id, now).contains(&node))
             .then(|| Self::new(tracker, id, now, text, lacks_task))
     }
 
-    pub(super) fn of_unstable(tracker: &Tracker, id: &str, now: &Workload) -> Self {
-        Self::new(
-            tracker,
-            id,
-            now,
-            format!("{now} has just lost another task"),
-            false,
-        )
+    /// Replaces the cure with one for a container on `host`.
+    pub(super) fn refer_to_host(&mut self, run: &Run, host: HostId) {
+        let logs = run.config.command_line(Suggest::Exec {
+            host: run.name(host),
+            command: &["docker", "logs", &self.name],
+        });
+        self.cure = Cure::Advice(format!(
+            "see `{logs}`, and correct the cause; the next run starts the container"
+        ));
     }
 
-    /// `refusal` is the result of an attempt to start it.
-    pub(super) fn of_container(
-        run: &Run,
-        host: HostId,
-        now: &Container,
-        refusal: Option<&Failure>,
+    pub(super) fn new(
+        tracker: &Tracker,
+        id: &str,
+        now: &Workload,
+        text: String,
+        is_final: bool,
     ) -> Self {
-        let said = refusal.and_then(|failure| failure.command.as_ref()?.stderr_tail.first());
-        let exec = |verb| {
-            run.config.command_line(Suggest::Exec {
-                host: run.name(host),
-                command: &["docker", verb, &now.name],
-            })
-        };
-        Self {
-            id: now.id.clone(),
-            name: now.name.clone(),
-            text: format!(
-                "the container `{}` is not ready ({})",
-                now.name,
-                said.unwrap_or(&now.status)
-            ),
-            cure: Cure::Advice(match refusal {
-                Some(_) => format!("correct the cause, then run `{}`", exec("start")),
-                None => format!("see `{}`", exec("logs")),
-            }),
-            is_final: false,
-            is_as_planned: false,
-        }
-    }
-
-    fn new(tracker: &Tracker, id: &str, now: &Workload, text: String, is_final: bool) -> Self {
         let (rules, name) = (tracker.rules.get(id), rig::shell::show([now.name.as_str()]));
         let (cause, cure) = if rules.is_some_and(Rules::has_paused_update) {
             let cause = "new tasks get the specification of its failed update".to_owned();

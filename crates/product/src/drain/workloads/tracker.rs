@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use phase::HostId;
+
 use super::Interruption;
-use super::census::{Census, Kind, Place, Workload};
-use super::record::{DowntimeRecord, Entry};
+use super::census::{Census, CrashLoops, Kind, NextTask, Place, Slot, Workload, discount};
+use super::probation::Probation;
+use super::record::DowntimeRecord;
 use super::rules::{Nodes, Rules};
 
 #[derive(Default)]
@@ -19,6 +22,12 @@ pub(super) struct Tracker {
     pub(super) rules: BTreeMap<String, Rules>,
     /// The services whose restart delay exceeds the drain timeout.
     slow_restarts: BTreeSet<String>,
+    /// The services whose tasks kept completing before the run.
+    pub(super) periodic: BTreeSet<String>,
+    pub(super) crash_loops: CrashLoops,
+    pub(super) probation: Probation,
+    /// The host of each node whose engine has answered, by the id of the node.
+    pub(super) hosts: BTreeMap<String, HostId>,
     /// The tasks that a downtime has stopped. If they exit with 0, they have not finished their work.
     pub(super) stopped_tasks: BTreeSet<String>,
     /// Whether the plan could read the pods. If not, it has warned of that.
@@ -48,6 +57,8 @@ pub(super) struct NodeDown {
     pub(super) interruption: Interruption,
     /// The workloads that had ready replicas on the node, as they were before its downtime.
     pub(super) stopped: Census,
+    /// The ids of the workloads that had a failing replica on the node.
+    pub(super) failing: Vec<String>,
     /// Whether the node is in service again, and has reported which replicas it has lost.
     pub(super) is_back: bool,
 }
@@ -67,6 +78,13 @@ pub(super) enum Obstacle {
     Final(String),
 }
 
+#[derive(Clone, Copy)]
+pub(super) enum EntryOutcome {
+    /// The workload is back, or an override covers it.
+    Closed,
+    Kept,
+}
+
 impl NodeDown {
     /// Returns the workloads with several replicas, of which the node held all ready ones.
     fn concentrated(&self) -> impl Iterator<Item = (&String, &Workload)> {
@@ -84,27 +102,37 @@ impl Tracker {
         self.rules = rules;
     }
 
+    /// Treats the replicas in `loops` as already down, in `census` and from now on. A recorded workload is
+    /// not excused, because an earlier run may have caused its crashes.
+    pub(super) fn excuse(&mut self, mut loops: CrashLoops, census: &mut Census) {
+        loops.retain(|id, _| !self.is_recorded(id));
+        discount(census, &loops);
+        self.crash_loops.extend(loops);
+    }
+
     /// Returns the node of each replica that is not expected to run: it has completed by itself, or it
     /// waits for a restart delay that exceeds the timeout.
     pub(super) fn idle<'w>(&self, id: &str, now: &'w Workload) -> Vec<&'w String> {
-        let completed = now.completed.iter();
-        let finished = completed.filter(|(task, _)| !self.stopped_tasks.contains(*task));
-        let delayed = now
-            .delayed
-            .values()
-            .filter(|_| self.slow_restarts.contains(id));
-        finished.map(|(_, node)| node).chain(delayed).collect()
+        let is_idle = |slot: &&Slot| {
+            let has_finished = slot
+                .completed
+                .as_ref()
+                .is_some_and(|task| !self.stopped_tasks.contains(task));
+            has_finished && (slot.task == NextTask::None || self.periodic.contains(id))
+                || slot.task == NextTask::Delayed && self.slow_restarts.contains(id)
+        };
+        let unready = now.slots.values().filter(|slot| slot.ready.is_none());
+        unready.filter(is_idle).map(|slot| &slot.node).collect()
     }
 
     /// Returns the number of ready replicas with which a workload is as available as `before`, unless it
     /// was scaled down. The desired number of a global service omits the tasks that were given up.
     pub(super) fn recovered_at(&self, id: &str, before: &Workload, now: &Workload) -> usize {
-        match now.is_per_node() {
-            true => before.total(),
-            false => before
-                .total()
-                .min(now.desired.saturating_sub(self.idle(id, now).len())),
+        if now.is_per_node() {
+            return before.total();
         }
+        let excused = self.idle(id, now).len() + self.crash_loops.get(id).map_or(0, BTreeSet::len);
+        before.total().min(now.desired.saturating_sub(excused))
     }
 
     /// Returns the first obstacle to taking a node down. `census` includes all workloads on its node.
@@ -197,6 +225,7 @@ impl Tracker {
     /// Records that a node goes down. This replaces an earlier entry of that node.
     pub(super) fn admit(&mut self, down: NodeDown) {
         self.end_wait(&down.place.swarm_id);
+        self.probation.forget(&down.place);
         for (id, workload) in down.stopped.iter().filter(|(_, one)| !one.is_agent()) {
             if workload.is_service() {
                 self.stopped_tasks
@@ -270,7 +299,7 @@ impl Tracker {
     }
 
     /// Returns the number of ready replicas with which a workload has recovered as far as it can.
-    fn target(&self, id: &str, before: &Workload, now: &Workload) -> usize {
+    pub(super) fn target(&self, id: &str, before: &Workload, now: &Workload) -> usize {
         let limit = self.limits.get(id).copied();
         self.recovered_at(id, before, now)
             .min(limit.unwrap_or(usize::MAX))
@@ -297,133 +326,4 @@ impl Tracker {
         let mut nodes_down = self.nodes_down.values();
         nodes_down.any(|down| down.stopped.contains_key(id))
     }
-}
-
-/// The records of downtimes.
-impl Tracker {
-    pub(super) fn inherit(
-        &mut self,
-        records: BTreeMap<String, DowntimeRecord>,
-        labels: BTreeMap<String, String>,
-    ) {
-        let entries = records.values().flat_map(|one| one.workloads.values());
-        self.stopped_tasks
-            .extend(entries.flat_map(|one| one.replicas.clone()));
-        (self.records, self.labels, self.has_records_loaded) = (records, labels, true);
-    }
-
-    /// Returns the workloads in the record of a node that this run has yet to wait for.
-    pub(super) fn inherited(&self, node: &str) -> Census {
-        let entries = self
-            .records
-            .get(node)
-            .into_iter()
-            .flat_map(DowntimeRecord::inherited);
-        entries
-            .map(|(id, one)| (id.clone(), one.workload()))
-            .collect()
-    }
-
-    pub(super) fn has_inherited(&self) -> bool {
-        self.records
-            .values()
-            .any(|one| one.inherited().next().is_some())
-    }
-
-    pub(super) fn is_recorded(&self, id: &str) -> bool {
-        self.records
-            .values()
-            .any(|one| one.workloads.contains_key(id))
-    }
-
-    /// Objects if another node's record lists a workload that `down` would stop, or if that node takes the
-    /// last of the `slots` for managers or workers. Nothing holds back the cure of a node's own record.
-    pub(super) fn unfinished(
-        &self,
-        down: &NodeDown,
-        slots: usize,
-        nodes: &Nodes,
-    ) -> Option<Obstacle> {
-        let node = &down.place.swarm_id;
-        let own = self.inherited(node);
-        let role = |id: &String| nodes.get(id).map(|one| one.is_manager());
-        let is_peer = |id: &&String| *id != node && role(id) == role(node);
-        let open = self
-            .records
-            .iter()
-            .filter(|(id, one)| *id != node && one.inherited().next().is_some());
-        let busy = open.clone().map(|(id, _)| id).chain(self.nodes_down.keys());
-        let needs_slot = own.is_empty()
-            && down.interruption != Interruption::Removal
-            && BTreeSet::from_iter(busy.filter(is_peer)).len() >= slots;
-        open.into_iter().find_map(|(other, record)| {
-            let mut ids = BTreeSet::from_iter(record.inherited().map(|(id, _)| id.clone()));
-            if !(needs_slot && is_peer(&other)) {
-                ids.retain(|id| down.stopped.contains_key(id) && !own.contains_key(id));
-            }
-            (!ids.is_empty()).then(|| match self.nodes_down.get(other) {
-                Some(other) => Obstacle::Queued(format!("{} is changed first", other.name)),
-                None => Obstacle::Unfinished(other.clone(), ids),
-            })
-        })
-    }
-
-    /// Adds what an admitted node is about to stop to its record. A removal closes the record.
-    pub(super) fn open_record(&mut self, node: &str) {
-        let Some(down) = self.nodes_down.get(node) else {
-            return;
-        };
-        let mut record = self.records.remove(node).unwrap_or_default();
-        if down.interruption == Interruption::Removal {
-            return;
-        }
-        for (id, before) in self.awaited_by(node) {
-            let now = &down.stopped[&id];
-            if let ready @ 1.. = self.target(&id, &before, now) {
-                record.add(&id, Entry::new(now, &down.place, ready));
-            }
-        }
-        record.kubernetes_name = down
-            .place
-            .kubernetes_name
-            .clone()
-            .or(record.kubernetes_name);
-        self.records.insert(node.to_owned(), record);
-    }
-
-    /// Ends this run's wait for an entry of a record. Unless it is closed, the next run waits again.
-    pub(super) fn end_entry(&mut self, node: &str, id: &str, outcome: EntryOutcome) {
-        let Some(record) = self.records.get_mut(node) else {
-            return;
-        };
-        match (outcome, record.workloads.get_mut(id)) {
-            (EntryOutcome::Kept, Some(entry)) => entry.is_inherited = false,
-            _ => drop(record.workloads.remove(id)),
-        }
-    }
-
-    /// Returns how many replicas must be ready to close an inherited entry of `node`. Those that other
-    /// records still miss do not count, so that the nodes can be cured one after the other.
-    pub(super) fn required_by_record(
-        &self,
-        node: &str,
-        id: &str,
-        before: &Workload,
-        now: &Workload,
-    ) -> usize {
-        let others = self.records.iter().filter(|(other, _)| *other != node);
-        let missing = others.filter_map(|(other, record)| {
-            let stopped = record.workloads.get(id)?.replicas.len();
-            Some(stopped.saturating_sub(now.ready_on(&record.place(other))))
-        });
-        self.recovered_at(id, before, now)
-            .saturating_sub(missing.sum())
-    }
-}
-
-#[derive(Clone, Copy)]
-pub(super) enum EntryOutcome {
-    /// The workload is back, or an override covers it.
-    Closed,
-    Kept,
 }

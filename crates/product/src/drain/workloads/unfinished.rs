@@ -5,27 +5,30 @@
 //! it stops w2, and fails again. It may change w1 without waiting, because that can be the cure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use phase::lock::STALE_AFTER;
 use phase::{Context, Failure, HostId};
 
-use super::census::{Census, Workload};
+use super::census::Workload;
 use super::observer::Sources;
 use super::postcondition::Resumed;
+use super::probation::Probation;
 use super::record::{DowntimeRecord, Entry};
 use super::services::{self, Detail};
-use super::{Workloads, list, pods, postcondition, warn_unknown};
+use super::{Workloads, list, pods, postcondition, relapses, warn_unknown};
 use crate::drain::Node;
-use crate::drain::connect::responding_manager;
 use crate::drain::kubernetes::Kubernetes;
 use crate::facts::{Availability, LABEL_DOWNTIME, LABEL_DRAINED, NodeState};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::{Change, chosen_availability};
 
-/// Reads the records from fresh facts. Sends no query unless there is one.
+/// Reads the records from fresh facts. Sends no query unless one is damaged.
 pub(super) async fn load(cx: &Context<MkeDomain>, hosts: &Hosts) {
     let (run, cluster, workloads) = (&cx.run, &hosts.cluster, cx.run.cache::<Workloads>());
+    let running = hosts.facts().filter(|(_, facts)| facts.engine_runs());
+    workloads.tracker().hosts = running
+        .filter_map(|(host, facts)| Some((facts.node_id()?.to_owned(), host)))
+        .collect();
     let Some(leader) = cluster.leader.filter(|_| run.protects_workloads()) else {
         return;
     };
@@ -50,14 +53,6 @@ pub(super) async fn load(cx: &Context<MkeDomain>, hosts: &Hosts) {
         });
         labels.insert(id.clone(), node.labels[LABEL_DOWNTIME].clone());
         records.insert(id.clone(), record);
-    }
-    // Without the rules, the wait only lacks some causes and exemptions.
-    if !records.is_empty()
-        && let Ok(found) = services::read(cx, leader, Detail::Rules).await
-    {
-        workloads
-            .tracker()
-            .set_rules(found.rules, run.drain_timeout());
     }
     workloads.tracker().inherit(records, labels);
 }
@@ -154,9 +149,24 @@ pub(super) async fn resume(
     let mut sources = Sources {
         swarm: Some(leader),
         kubernetes: next.and_then(|(_, sources)| sources.kubernetes.clone()),
+        engine: workloads.tracker().hosts.get(&node.id).copied(),
     };
-    if let Err(failure) = connect(cx, hosts, &inherited, &mut sources).await {
+    if sources.engine.is_none() && inherited.values().any(Workload::is_container) {
+        let failure = Failure::new(format!("the engine of {} was not read", node.hostname));
+        warn_unknown(cx, Some(host), "containers", &failure);
+    }
+    if let Err(failure) = sources.connect(cx, hosts, &inherited).await {
         warn_unknown(cx, Some(host), "pods", &failure);
+    }
+    // Without the rules, the wait only lacks some causes and exemptions.
+    if inherited.values().any(Workload::is_service)
+        && workloads.tracker().rules.is_empty()
+        && let Ok(found) = services::read(cx, leader, Detail::Rules).await
+    {
+        workloads.tracker().periodic = found.periodic();
+        workloads
+            .tracker()
+            .set_rules(found.rules, cx.run.drain_timeout());
     }
     let state = match (&listed.state, chosen_availability(listed)) {
         (NodeState::Down, _) => " (down)",
@@ -173,35 +183,17 @@ pub(super) async fn resume(
     result
 }
 
-/// Adds Kubernetes to `sources`, if `census` has pods.
-async fn connect(
-    cx: &Context<MkeDomain>,
-    hosts: &Hosts,
-    census: &Census,
-    sources: &mut Sources,
-) -> Result<(), Failure> {
-    if let Some(manager) = responding_manager(hosts).or(sources.swarm)
-        && sources.kubernetes.is_none()
-        && !census.values().all(Workload::is_service)
-    {
-        let kubernetes = Kubernetes::connect(cx, manager, hosts).await?;
-        let kubernetes =
-            kubernetes.ok_or_else(|| Failure::new("this run has no access to Kubernetes"))?;
-        sources.kubernetes = Some(Arc::new(kubernetes));
-    }
-    Ok(())
-}
-
-/// Waits for the workloads that an earlier run has stopped on a host.
+/// Waits for the workloads that an earlier run has stopped on a host, before its hooks.
 pub(crate) async fn finish_host(
     cx: &Context<MkeDomain>,
     host: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
-    match hosts[host].facts.node_id() {
-        Some(node) => resume(cx, host, hosts, node, None).await,
-        None => Ok(()),
-    }
+    let Some(node) = hosts[host].facts.node_id() else {
+        return Ok(());
+    };
+    resume(cx, host, hosts, node, None).await?;
+    postcondition::allow_hooks(&cx.run.cache(), node)
 }
 
 /// Waits for the records of all selected nodes that no step of the run has waited for.
@@ -216,15 +208,17 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
         load(cx, hosts).await;
         workloads.tracker().is_read_only = is_foreign;
     }
-    let nodes = Vec::from_iter(workloads.tracker().labels.keys().cloned());
+    if let Err(failure) = relapses::check(cx, hosts, Sources::default(), usize::MAX).await {
+        warn_unknown(cx, None, "workloads", &failure);
+    }
+    let nodes = Vec::from_iter(workloads.tracker().records.keys().cloned());
     for node in nodes.iter().filter(|node| hosts.cluster.is_selected(node)) {
-        let own = hosts
-            .facts()
-            .find(|(_, facts)| facts.node_id() == Some(node));
-        if let Some(host) = own.map(|(host, _)| host).or(hosts.cluster.leader) {
+        let own = workloads.tracker().hosts.get(node).copied();
+        if let Some(host) = own.or(hosts.cluster.leader) {
             resume(cx, host, hosts, node, None).await?;
         }
     }
+    workloads.tracker().probation = Probation::default();
     Ok(())
 }
 

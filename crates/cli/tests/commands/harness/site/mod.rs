@@ -1,6 +1,7 @@
 //! The fixture of all tests of whole commands: simulated hosts, and a configuration for them.
 
 pub(crate) mod hosts;
+pub(crate) mod in_use;
 pub(crate) mod pair;
 
 use std::collections::BTreeMap;

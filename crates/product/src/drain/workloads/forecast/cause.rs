@@ -19,7 +19,7 @@ pub(super) struct Text {
     pub(super) class: Class,
     /// A clause that the names of the workloads follow.
     pub(super) problem: &'static str,
-    /// An imperative phrase.
+    /// An imperative phrase. Empty if the user cannot avoid the problem.
     pub(super) remedy: &'static str,
 }
 
@@ -41,7 +41,7 @@ macro_rules! causes {
     };
 }
 
-const RESTART_ALWAYS: &str = "run `docker service update --restart-condition any NAME` first";
+const RESTART_ALWAYS: &str = "let one-time tasks complete; for others, run `docker service update --restart-condition any NAME` first";
 const LIFT_LIMIT: &str = "run `docker service update --restart-max-attempts 0 NAME` first";
 
 causes! {
@@ -56,10 +56,10 @@ causes! {
         MAKE_ROOM;
     OnFailure "restart-on-failure" Warning(CheckId::MayNotReturn),
         "without a drain, tasks with the restart condition `on-failure` do not return if they exit with 0"
-        "run `docker service update --restart-condition any NAME` first; for workers, `spec.update.drain: always` also avoids this";
-    GivenUp "tasks-given-up" Warning(CheckId::MayNotReturn),
-        "services with the restart condition `on-failure` have lost tasks for good, and may lose more without a drain"
-        "run `docker service update --restart-condition any NAME` first, which also replaces the lost tasks";
+        "let one-time tasks complete; for others, run `docker service update --restart-condition any NAME` first. For workers, `spec.update.drain: always` also avoids this";
+    LastReplica "last-replica" Warning(CheckId::MayNotReturn),
+        "the last ready replicas of workloads whose other replicas fail are stopped, and may fail, too"
+        "repair them first; see `docker service ps --no-trunc NAME` or `kubectl get pods -A -o wide`";
     MaxAttempts "max-attempts" Warning(CheckId::MayNotReturn),
         "each downtime uses up a restart attempt, so tasks with `max_attempts` may not return"
         LIFT_LIMIT;
@@ -105,6 +105,9 @@ causes! {
     Incomplete "incomplete" Outage,
         "workloads that already lack replicas are down if no other replica becomes ready"
         "repair them first";
+    Vendor "part-of-mke" Outage,
+        "parts of MKE may be down for a time"
+        "";
     RestartDelay "restart-delay" Outage,
         "tasks whose restart delay exceeds the drain timeout are not awaited"
         "shorten the delay, or raise `--drain-timeout`";

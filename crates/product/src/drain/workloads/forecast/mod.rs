@@ -3,17 +3,18 @@
 mod cause;
 mod pods;
 mod services;
+mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::DrainPolicy;
 use phase::plan::Risk;
 use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
 
 use self::cause::{Cause, Class};
-use super::census::Census;
+use super::census::{Census, Workload};
 use super::services::Detail;
-use super::{Interruption, Workloads, list, lock, unfinished, warn_unknown};
+use super::tracker::Tracker;
+use super::{Interruption, Workloads, list, unfinished, warn_unknown};
 use crate::check_id::CheckId;
 use crate::drain::Node;
 use crate::drain::kubernetes::Kubernetes;
@@ -38,8 +39,7 @@ struct Forecast {
 ///
 /// # Errors
 ///
-/// Fails if a task of a protected cluster would leave its local volume, or if a service that has lost
-/// tasks for good may lose more.
+/// Fails if a task of a protected cluster would leave its local volume.
 pub(crate) async fn announce(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
@@ -61,21 +61,16 @@ pub(crate) async fn announce(
         return Ok(());
     };
     let (mut forecast, workloads) = (Forecast::default(), cx.run.cache::<Workloads>());
+    workloads.tracker().crash_loops.clear();
     match super::services::read(cx, leader, Detail::Rules).await {
         Ok(mut found) => {
-            // A recorded workload may crash because of an earlier run.
-            let looping = found
-                .crash_loops(cx.run.drain_timeout())
-                .filter(|(id, _)| !workloads.tracker().is_recorded(id))
-                .map(|(_, slot)| slot.clone())
-                .collect();
-            found.discount(&looping);
-            *lock(&workloads.observer.crash_loops) = looping;
-            services::add(&mut forecast, &found, hosts, plan, &nodes);
+            volumes::mark_shared(cx, &hosts.cluster.nodes, &mut found).await;
+            let (mut tracker, timeout) = (workloads.tracker(), cx.run.drain_timeout());
+            tracker.excuse(found.crash_loops(timeout), &mut found.census);
+            tracker.periodic = found.periodic();
+            tracker.set_rules(std::mem::take(&mut found.rules), timeout);
+            services::add(&mut forecast, &tracker, &found, hosts, plan, &nodes);
             forecast.note_ignored(&cx.run, &found.census);
-            workloads
-                .tracker()
-                .set_rules(found.rules, cx.run.drain_timeout());
         }
         Err(failure) => warn_unknown(cx, None, "services", &failure),
     }
@@ -155,7 +150,7 @@ async fn add_pods(
     let gains_nodes = hosts
         .facts()
         .any(|(id, facts)| hosts.run.adds_node(id, facts) || hosts.run.changes_role(id, facts));
-    let added = pods::add(forecast, &kubernetes, nodes, gains_nodes).await;
+    let added = pods::add(forecast, &hosts.run, &kubernetes, nodes, gains_nodes).await;
     forecast.note_ignored(&cx.run, &added.map_err(super::pods::unreadable)?);
     Ok(true)
 }
@@ -188,16 +183,13 @@ fn present(
     plan.risks.extend(risks);
     let may_refuse = run.protects_workloads() && !run.inputs.plan_predates_risks;
     if let Some(title) = title {
+        let advice = (!remedy.is_empty()).then(|| format!(" To avoid this, {remedy}."));
         plan.steps[first]
             .notices
-            .push(format!("{title}: {message}. To avoid this, {remedy}."));
+            .push(format!("{title}: {message}.{}", advice.unwrap_or_default()));
     } else if cause == Cause::LocalVolume && may_refuse && run.config.cluster.protect {
         let failure = Failure::new(format!("`spec.cluster.protect` is set, and {message}"));
         return cx.enforce(None, CheckId::LocalVolume.failure(failure.hint(remedy)));
-    } else if cause == Cause::GivenUp && may_refuse && run.drain_policy() != DrainPolicy::Force {
-        // Otherwise, each repetition of a run that has stopped for a service would take another replica.
-        let failure = Failure::new(message).hint(remedy);
-        return cx.enforce(None, CheckId::WorkloadDown.failure(failure));
     } else {
         cx.warn_of(id, None, message, Some(remedy));
     }
@@ -213,12 +205,41 @@ impl Forecast {
     }
 
     /// Adds the first of `outages` that applies, and permits it if a drain cannot avoid it.
-    fn add_outage(&mut self, id: &str, name: &str, outages: &[(bool, Cause)]) {
+    fn add_outage(&mut self, id: &str, workload: &Workload, outages: &[(bool, Cause)]) {
         if let Some(&(_, cause)) = outages.iter().find(|(applies, _)| *applies) {
-            self.add(cause, name, None);
+            self.add(
+                if workload.is_vendor {
+                    Cause::Vendor
+                } else {
+                    cause
+                },
+                &workload.name,
+                None,
+            );
             if !matches!(cause, Cause::Undrained | Cause::Incomplete) {
                 self.announced.insert(id.to_owned());
             }
+        }
+    }
+
+    /// Warns if the plan stops the only node with ready replicas of a workload whose others fail. A
+    /// record already protects its workloads.
+    fn add_last_replica(
+        &mut self,
+        tracker: &Tracker,
+        id: &str,
+        workload: &Workload,
+        is_stopped: bool,
+    ) {
+        let others_fail =
+            workload.total() < workload.desired && workload.failing().next().is_some();
+        if is_stopped
+            && workload.ready.len() == 1
+            && others_fail
+            && !workload.is_vendor
+            && !tracker.is_recorded(id)
+        {
+            self.add(Cause::LastReplica, &workload.name, None);
         }
     }
 

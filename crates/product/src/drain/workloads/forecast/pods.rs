@@ -7,7 +7,8 @@ use super::{Forecast, Interruptions};
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::drain::objects::{Budget, KubeNode, Pod};
 use crate::drain::workloads::census::{Census, Workload};
-use crate::drain::workloads::{Interruption, pods};
+use crate::drain::workloads::{Interruption, Workloads, pods};
+use crate::run::Run;
 
 /// The nodes of Kubernetes, and the names of those that a plan takes down.
 #[derive(Default)]
@@ -24,6 +25,7 @@ struct Cluster<'a> {
 /// Returns the workloads that it has read.
 pub(super) async fn add(
     forecast: &mut Forecast,
+    run: &Run,
     kubernetes: &Kubernetes,
     interruptions: &Interruptions,
     gains_nodes: bool,
@@ -55,7 +57,9 @@ pub(super) async fn add(
     if !cluster.evicted.is_empty() {
         cluster.budgets = kubernetes.budgets().await?;
     }
-    let census = pods::group(&all);
+    let (mut census, workloads) = (pods::group(&all), run.cache::<Workloads>());
+    let mut tracker = workloads.tracker();
+    tracker.excuse(pods::crash_loops(&all, run.clock.now() as u64), &mut census);
     forecast.note_incomplete(&census);
     let mut controllers: BTreeMap<_, Vec<&Pod>> = BTreeMap::new();
     for (pod, owner) in all.iter().filter_map(|pod| Some((pod, pod.owner()?))) {
@@ -68,6 +72,10 @@ pub(super) async fn add(
         cluster.add_risks(forecast, name, own);
         if let Some(workload) = census.get(*id) {
             cluster.add_outage(forecast, id, workload, own);
+            let goes_down = |node: &String| {
+                cluster.evicted.contains(node.as_str()) || cluster.restarted.contains(node.as_str())
+            };
+            forecast.add_last_replica(&tracker, id, workload, workload.ready.keys().any(goes_down));
         }
     }
     Ok(census)
@@ -108,8 +116,9 @@ impl Cluster<'_> {
 
     fn add_outage(&self, forecast: &mut Forecast, id: &str, workload: &Workload, own: &[&Pod]) {
         let evicted = Vec::from_iter(own.iter().filter(|pod| {
-            pod.serves_on()
-                .is_some_and(|node| self.evicted.contains(node))
+            workload.slots.get(&pod.metadata.uid).is_some_and(|slot| {
+                slot.ready.is_some() && self.evicted.contains(slot.node.as_str())
+            })
         }));
         let mut accepting = self
             .remaining
@@ -129,6 +138,10 @@ impl Cluster<'_> {
                 .ready
                 .keys()
                 .any(|node| self.restarted.contains(node.as_str()));
+        let fails_there = !workload.is_vendor
+            && workload
+                .failing()
+                .any(|slot| self.restarted.contains(slot.node.as_str()));
         let outages = [
             (moves && workload.desired == 1, Cause::OneReplica),
             (
@@ -144,11 +157,12 @@ impl Cluster<'_> {
             ),
             // A missing pod can become ready on any node that is drained later.
             (
-                (is_restarted || !self.evicted.is_empty()) && workload.total() < workload.desired,
+                (is_restarted || fails_there || !self.evicted.is_empty())
+                    && workload.total() < workload.desired,
                 Cause::Incomplete,
             ),
             (is_restarted && is_gathered, Cause::Undrained),
         ];
-        forecast.add_outage(id, &workload.name, &outages);
+        forecast.add_outage(id, workload, &outages);
     }
 }

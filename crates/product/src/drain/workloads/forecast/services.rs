@@ -10,6 +10,7 @@ use crate::drain::workloads::Interruption;
 use crate::drain::workloads::census::{Kind, Workload};
 use crate::drain::workloads::rules::{Condition, Nodes, Rules};
 use crate::drain::workloads::services::Services;
+use crate::drain::workloads::tracker::Tracker;
 use crate::facts::{Availability, Facts, Node, NodePlatform, NodeRole, NodeState};
 use crate::run::Hosts;
 
@@ -42,6 +43,7 @@ struct Prospect<'a> {
 
 pub(super) fn add(
     forecast: &mut Forecast,
+    tracker: &Tracker,
     found: &Services,
     hosts: &Hosts,
     plan: &PlanReport,
@@ -63,7 +65,7 @@ pub(super) fn add(
     };
     forecast.note_incomplete(&found.census);
     for (id, service) in &found.census {
-        let Some(rules) = found.rules.get(id) else {
+        let Some(rules) = tracker.rules.get(id) else {
             continue;
         };
         let prospect = Prospect::of(id, service, rules, &swarm);
@@ -71,7 +73,17 @@ pub(super) fn add(
             prospect.add_job(forecast);
             continue;
         }
-        prospect.add_outage(forecast);
+        let idle = tracker.idle(id, service).len();
+        if service.total() == 0 && idle >= service.desired {
+            // A task that a scheduler starts during the run must not stop it.
+            forecast.announced.insert(id.clone());
+            forecast.limits.extend(
+                (rules.restart_policy().condition == Condition::None).then(|| (id.clone(), 0)),
+            );
+            continue;
+        }
+        prospect.add_outage(forecast, idle);
+        forecast.add_last_replica(tracker, id, service, !prospect.stopped.is_empty());
         if !service.is_vendor && !prospect.stopped.is_empty() {
             prospect.add_risks(forecast, found);
             if rules.restart_delay() > hosts.run.drain_timeout() {
@@ -83,11 +95,7 @@ pub(super) fn add(
             forecast.limits.insert(id.clone(), room);
         }
         if !service.is_vendor && prospect.can_end_cleanly() {
-            let cause = match found.given_up(id, swarm.present) {
-                0 => Cause::OnFailure,
-                _ => Cause::GivenUp,
-            };
-            forecast.add(cause, &service.name, None);
+            forecast.add(Cause::OnFailure, &service.name, None);
         }
     }
 }
@@ -183,7 +191,8 @@ impl<'a> Prospect<'a> {
         }
     }
 
-    fn add_outage(&self, forecast: &mut Forecast) {
+    /// `idle` is the number of replicas that are not expected to run.
+    fn add_outage(&self, forecast: &mut Forecast, idle: usize) {
         let Self { service, swarm, .. } = self;
         // Hosts usually join after the others were drained.
         let is_present = |node: &&String| swarm.present.contains_key(*node);
@@ -204,9 +213,15 @@ impl<'a> Prospect<'a> {
             && !self.eligible.is_empty();
         let is_restarted = !service.is_vendor && !self.stopped.is_disjoint(&swarm.restarted);
         let is_displaced = |node: &String| swarm.changes_role(node) && !eligible.contains(node);
-        let (is_gathered, is_complete) =
-            (service.ready.len() == 1, service.total() >= service.desired);
+        let (is_gathered, is_complete) = (
+            service.ready.len() == 1,
+            service.total() + idle >= service.desired,
+        );
         let can_gather = self.rules.per_node() >= service.desired;
+        let fails_there = !service.is_vendor
+            && service
+                .failing()
+                .any(|slot| swarm.restarted.contains(&slot.node));
         let outages = [
             (
                 !service.ready.is_empty() && service.ready.keys().all(is_displaced),
@@ -226,12 +241,12 @@ impl<'a> Prospect<'a> {
                 Cause::TwoNodes,
             ),
             (
-                (is_drained || is_restarted) && !is_complete,
+                (is_drained || is_restarted || fails_there) && !is_complete,
                 Cause::Incomplete,
             ),
             (is_restarted && is_gathered, Cause::Undrained),
         ];
-        forecast.add_outage(self.id, &service.name, &outages);
+        forecast.add_outage(self.id, service, &outages);
     }
 
     fn add_risks(&self, forecast: &mut Forecast, found: &Services) {
@@ -250,11 +265,14 @@ impl<'a> Prospect<'a> {
         if !is_replicated && self.stopped.is_disjoint(&self.eligible) {
             return;
         }
-        let mut tasks = self.stopped.iter().flat_map(|node| &service.ready[*node]);
+        let mut slots = service
+            .slots
+            .iter()
+            .filter(|(_, slot)| slot.ready.is_some() && self.stopped.contains(&slot.node));
         if policy.condition == Condition::None {
             return forecast.limit(self.id, name, Cause::NoRestart, 0);
         } else if is_replicated
-            && tasks.all(|task| rules.has_used_attempts(found.predecessors(task)))
+            && slots.all(|(slot, _)| rules.has_used_attempts(found.predecessors(slot)))
         {
             return forecast.limit(self.id, name, Cause::NoAttempts, 0);
         }

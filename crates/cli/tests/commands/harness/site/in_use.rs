@@ -1,0 +1,102 @@
+//! A cluster in use: the parts that a real MKE has beyond the fake, and ordinary and untidy workloads.
+
+use std::time::Duration;
+
+use fleet::daemon::mke::kubernetes::{Crashes, Kind, Place, Workload};
+use fleet::{Fleet, HostId};
+
+use super::{Site, settle};
+
+/// How long the slow workloads take to become ready. The script below has the same value.
+const STARTS_IN: Duration = Duration::from_secs(20);
+
+/// A replica of the service `fragile` cannot start on a host whose engine has these settings.
+pub(crate) const BREAKING_SETTINGS: &str = r#"{"labels": ["broken=yes"]}"#;
+
+/// The same for a host on which this command has run.
+pub(crate) const BREAKING_COMMAND: &str = "touch /etc/broken";
+
+const SITE_KEYS: &str = "hostDefaults: {all: {labels: {site: east}, files: [{dst: /etc/site/motd, data: Welcome to the site}], \
+    hooks: {maintenance: {before: [hostname], after: [hostname]}}}}\n  cluster:";
+
+const SERVICES: &str = r#"set -e
+on() { role=$1; shift; docker service create --detach --constraint "node.role==$role" --name "$@"; }
+slow='--health-cmd true --health-interval 20s'
+on manager ucp-auth-api --mode global nginx
+on manager ucp-auth-worker --mode global nginx
+on manager ucp-cluster-agent nginx
+on worker ucp-pod-cleaner-win --mode global --constraint node.platform.os==windows nginx
+on manager ucp-interlock nginx
+on worker ucp-interlock-extension nginx
+on worker ucp-interlock-proxy --replicas 2 $slow nginx
+on worker shop --replicas 2 $slow nginx
+on worker fragile --mode global --mount type=bind,src=/etc,dst=/host busybox \
+  sh -c 'test ! -e /host/broken && ! grep -q broken=yes /host/docker/daemon.json && sleep 10000000'
+on worker migration --restart-condition on-failure busybox true
+on manager cleanup --restart-delay 24h busybox true
+on worker looping --restart-delay 10s busybox sh -c 'sleep 4; exit 1'
+"#;
+
+impl Site {
+    /// Like [`Site::installed`], with files, hooks, labels and workloads.
+    pub(crate) async fn in_use(names: &[&'static str], spare: &[&'static str]) -> Self {
+        let site = Self::installed_with(names, spare, &[("cluster:", SITE_KEYS)]).await;
+        start_workloads(&site.fleet, site.id("m1")).await;
+        site
+    }
+}
+
+/// Starts the workloads, and waits until they have a history. Some are processes, so the fleet can no
+/// longer be shared.
+pub(crate) async fn start_workloads(fleet: &Fleet, manager: HostId) {
+    fleet.kubernetes(manager, |kubernetes| {
+        pods().into_iter().for_each(|one| kubernetes.run(one))
+    });
+    assert_eq!(fleet.run_script(manager, SERVICES).await, 0);
+    settle().await;
+}
+
+fn pods() -> [Workload; 6] {
+    let of = |kind, namespace: &str, name, place| Workload {
+        namespace: namespace.to_owned(),
+        place,
+        ..Workload::new(kind, name)
+    };
+    let discovery = "node-feature-discovery";
+    [
+        of(
+            Kind::DaemonSet,
+            "kube-system",
+            "ucp-metrics",
+            Place::Managers,
+        ),
+        of(
+            Kind::DaemonSet,
+            discovery,
+            "ucp-node-feature-discovery",
+            Place::All,
+        ),
+        of(
+            Kind::ReplicaSet,
+            discovery,
+            "ucp-node-feature-discovery-gc",
+            Place::Workers,
+        ),
+        Workload {
+            starts_in: STARTS_IN,
+            ..of(Kind::DaemonSet, "kube-system", "ingress", Place::Workers)
+        },
+        Workload {
+            replicas: 3,
+            starts_in: STARTS_IN,
+            ..Workload::new(Kind::StatefulSet, "db")
+        },
+        Workload {
+            crashes: Some(Crashes {
+                after: Duration::from_secs(4),
+                since: Duration::ZERO,
+            }),
+            ..Workload::new(Kind::ReplicaSet, "looping")
+        },
+    ]
+}
