@@ -22,6 +22,7 @@ use cli::World;
 use cli::simulate::{self, Setting};
 use cli::world::{Capture, RunPolicy, Stream};
 use fleet::Fleet;
+use rehearsal::judge::Judge;
 
 /// Returns the world of a rehearsal on `fleet`, without variables, input or a home directory.
 /// `seed` selects the id of the run.
@@ -48,12 +49,14 @@ pub(crate) fn move_in(world: &mut World, home: &Path, current_dir: impl Into<Pat
 
 /// Runs launchpad with these arguments, and returns its exit status. Fails with one line for each
 /// invariant that the run has broken.
-pub(crate) async fn run_judged(
-    fleet: &Fleet,
-    mut world: World,
-    words: &[&str],
-) -> Result<u8, String> {
-    let judge = simulate::judge(fleet, &mut world);
+pub(crate) async fn run_judged(fleet: &Fleet, world: World, words: &[&str]) -> Result<u8, String> {
+    run_with_judge(Judge::new(fleet), world, words).await
+}
+
+/// Like [`run_judged`], with a judge that may have seen earlier runs.
+async fn run_with_judge(judge: Judge, mut world: World, words: &[&str]) -> Result<u8, String> {
+    let observer = judge.clone();
+    world.observer = Some(Box::new(move |run| observer.observe(run)));
     let status = run_unjudged(world, words).await;
     let violations = judge.verdict().await;
     let line = |violation| format!("broken invariant: {violation}\n");

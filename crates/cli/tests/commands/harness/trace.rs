@@ -9,9 +9,10 @@ use std::time::Duration;
 use cli::world::Capture;
 use fleet::{Fleet, HostId};
 use phase::{Envelope, Sink};
+use rehearsal::judge::Judge;
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::harness::{self, run_judged};
+use crate::harness::{self, run_with_judge};
 
 /// The signals that the simulated user sends.
 pub(crate) type Signals = Option<UnboundedReceiver<i32>>;
@@ -41,6 +42,21 @@ impl Trace {
         self.event_log
             .lines()
             .map(|line| serde_json::from_str(line).unwrap())
+    }
+
+    /// Returns the command lines with which the output says to repeat or continue the run.
+    fn printed_commands(&self) -> Vec<String> {
+        let end = self.events().next_back().unwrap_or_default();
+        let next = end["next"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|one| one["command"].as_str());
+        let again = self
+            .printed
+            .lines()
+            .filter_map(|line| Some(line.split_once("repeat with: ")?.1));
+        next.chain(again).map(str::to_owned).collect()
     }
 
     /// Returns the titles of the commands that a host without `name` has received.
@@ -118,6 +134,72 @@ pub(crate) async fn run_amended(
     signals: Signals,
     amend_phases: Option<cli::world::AmendPhases>,
 ) -> Result<Trace, String> {
+    execute(
+        fleet,
+        Judge::new(fleet),
+        config,
+        words,
+        signals,
+        amend_phases,
+    )
+    .await
+}
+
+/// A run and its repetitions, which are judged together.
+pub(crate) struct Series {
+    fleet: Fleet,
+    judge: Judge,
+    config: String,
+}
+
+impl Series {
+    pub(crate) fn new(fleet: &Fleet, config: String) -> Self {
+        Self {
+            fleet: fleet.clone(),
+            judge: Judge::of_series(fleet),
+            config,
+        }
+    }
+
+    pub(crate) async fn run(&self, words: &[&str], signals: Signals) -> Result<Trace, String> {
+        execute(
+            &self.fleet,
+            self.judge.clone(),
+            self.config.clone(),
+            words,
+            signals,
+            None,
+        )
+        .await
+    }
+
+    /// Runs all commands that `last` has printed, or else `words` again. Returns the last result that
+    /// is a failure, if there is one.
+    pub(crate) async fn repeat(&self, last: &Trace, words: &[&str]) -> Result<Trace, String> {
+        let mut results = Vec::new();
+        for line in last.printed_commands() {
+            let line = line.replace(" --config -", "").replace(" -c -", "");
+            let words = shlex::split(&line).unwrap();
+            results.push(
+                self.run(&Vec::from_iter(words[1..].iter().map(String::as_str)), None)
+                    .await?,
+            );
+        }
+        match results.into_iter().max_by_key(|ran| ran.status != 0) {
+            Some(ran) => Ok(ran),
+            None => self.run(words, None).await,
+        }
+    }
+}
+
+async fn execute(
+    fleet: &Fleet,
+    judge: Judge,
+    config: String,
+    words: &[&str],
+    signals: Signals,
+    amend_phases: Option<cli::world::AmendPhases>,
+) -> Result<Trace, String> {
     let printed = Capture::default();
     let event_log = EventRecorder::default();
     let mut world = world(fleet, config, &printed, signals);
@@ -125,7 +207,7 @@ pub(crate) async fn run_amended(
     world.listeners.push(Arc::new(event_log.clone()));
     let line = [&[words[0], "-c", "-"], &words[1..]].concat();
     let limit = Duration::from_secs(6 * 3600);
-    let status = tokio::time::timeout(limit, run_judged(fleet, world, &line)).await;
+    let status = tokio::time::timeout(limit, run_with_judge(judge, world, &line)).await;
     let printed = printed.text();
     let Ok(status) = status else {
         return Err(format!(

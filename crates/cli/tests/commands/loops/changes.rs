@@ -1,4 +1,4 @@
-//! A trial on a running cluster. Its seed selects three things independently: a start state, one to
+//! A trial on a cluster in use. Its seed selects three things independently: a start state, one to
 //! three configuration changes, and a fault.
 //!
 //! Every run must satisfy the invariants. Without a fault, `apply` must either succeed on the first
@@ -22,13 +22,14 @@ use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
 use crate::fleet_with_seed;
-use crate::harness::trace::{self, Signals, Trace, block_on_simulated};
+use crate::harness::trace::{self, Series, Trace, block_on_simulated};
 use crate::loops::careless::{Careless, PHASES};
 use crate::loops::damage::{HISTORIES, Harm, STOPPED};
 use crate::loops::draft::{BALANCER, Draft, Machine};
 use crate::loops::event::{self, Event};
 use crate::loops::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
+use crate::site::in_use;
 use crate::site::settle;
 
 /// How long the fake MKE treats an interrupted backup as still running. The error hint tells the
@@ -64,10 +65,6 @@ struct Trial {
     place: (HostId, u64),
     careless: Option<Careless>,
 }
-
-/// Creates a service whose replicas take 20 s to become healthy.
-const SERVICE: &str = "docker service create --detach --name shop --replicas 2 \
-    --constraint node.role==worker --health-cmd true --health-interval 20s nginx";
 
 /// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
@@ -148,7 +145,9 @@ impl Trial {
         self.prepare(fleet).await?;
         self.try_careless_phase(fleet).await?;
         let signals = self.event.prepare(fleet, self.place);
-        let mut ran = self.apply(fleet, signals).await?;
+        let series = Series::new(fleet, self.draft.document.to_string());
+        let mut ran = series.run(&["apply"], signals).await?;
+        check_run(fleet, &ran)?;
         let may_be_refused = self.start != Start::Healthy || self.draft.may_be_refused;
         if self.event == Event::Nothing {
             return match may_be_refused && is_refusal(&ran) {
@@ -158,7 +157,8 @@ impl Trial {
         }
         event::end_faults(fleet).await;
         for _ in 0..TRIES {
-            ran = self.apply(fleet, None).await?;
+            ran = series.repeat(&ran, &["apply"]).await?;
+            check_run(fleet, &ran)?;
             if ran.status == 0 || may_be_refused && is_refusal(&ran) {
                 return Ok(());
             }
@@ -193,12 +193,6 @@ impl Trial {
         }
     }
 
-    async fn apply(&self, fleet: &Fleet, signals: Signals) -> Result<Trace, String> {
-        let config = self.draft.document.to_string();
-        let ran = trace::run(fleet, config, &["apply"], signals).await?;
-        check_run(fleet, &ran).map(|()| ran)
-    }
-
     /// Installs the cluster, and brings it into its start state.
     async fn prepare(&self, fleet: &Fleet) -> Result<(), String> {
         must_succeed(&trace::run(fleet, self.before.clone(), &["apply"], None).await?)?;
@@ -217,8 +211,7 @@ impl Trial {
             &workload,
             Some(&Budget::new("web", Limit::MaxUnavailable(1))),
         );
-        fleet.kubernetes(self.leader, |_| ());
-        assert_eq!(fleet.run_script(self.leader, SERVICE).await, 0);
+        in_use::start_workloads(fleet, self.leader).await;
         fleet.world(|world| {
             let node = world.engine(self.leader).membership.clone().unwrap().node;
             world.swarm_mut(0).leader = Some(node);

@@ -6,6 +6,7 @@
 //! - `trial`: runs a command on three managers and a worker, and injects one fault. Rerunning the
 //!   command must converge to the result of a fault-free run.
 //! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
+//! - `repeats`: breaks a workload or interrupts a rollout, and repeats the printed commands at once.
 //! - `disasters`: damages a cluster, and then does only what the hints of `status` say.
 //! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.
@@ -30,6 +31,7 @@ mod mutation;
 mod openrc;
 mod recovery;
 mod regressions;
+mod repeats;
 mod roll;
 mod trial;
 mod uutils;
@@ -82,6 +84,12 @@ fn whatever_interrupts_a_roll_no_command_runs_twice() {
 #[ignore = "slow"]
 fn whatever_interrupts_a_multi_hop_upgrade_it_continues() {
     run_trials(hops::run);
+}
+
+#[test]
+#[ignore = "slow"]
+fn whatever_is_repeated_no_further_replica_is_lost() {
+    run_trials(repeats::run);
 }
 
 fn run_trials(trial: fn(u64) -> Result<(), String>) {

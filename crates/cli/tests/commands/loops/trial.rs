@@ -8,6 +8,7 @@ use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
 use rehearsal::Watch;
 
+use crate::harness::trace::Series;
 use crate::harness::trace::{Trace, block_on_simulated, is_scratch};
 use crate::loops::event::{self, Event, FaultPlan, Plan, Undisturbed, Work};
 use crate::loops::layout::{FIRST_RELEASE, Installed, Layout, Machine, add_settings};
@@ -113,7 +114,8 @@ async fn disturbed(
     let directory = format!("--backup-dir={}", backups.path().display());
     let mut words = work.words().to_vec();
     words.extend((work == Work::Release).then_some(directory.as_str()));
-    let first = cluster.run(&words, signals).await?;
+    let series = Series::new(&cluster.fleet, cluster.config());
+    let first = series.run(&words, signals).await?;
     let backup = first.backup_of(FIRST_RELEASE).map(str::to_owned);
     check_run(&cluster.fleet, &first)?;
     if plan.event == Event::Nothing || must_survive(plan, &first) {
@@ -123,7 +125,7 @@ async fn disturbed(
     plan.end(&cluster.fleet).await;
     let mut last = first;
     for _ in 0..TRIES {
-        last = cluster.run(work.words(), None).await?;
+        last = series.repeat(&last, work.words()).await?;
         check_run(&cluster.fleet, &last)?;
         if last.status == 0 {
             break;
