@@ -165,6 +165,7 @@ fn add_facts(host: &mut AdoptedHost, facts: &Facts, channel: &str) {
     host.keeps_engine = releases::keeps_engine(facts, channel, &mut host.notes);
     host.mcr_config = settings::engine(facts, channel, &mut host.notes);
     host.environment = settings::environment(facts, &mut host.notes);
+    host.notes.extend(settings::created_files(facts));
     host.notes.extend(settings::pending_restart(facts));
     if facts.engine.has_edited_settings {
         let note = "daemon.json was edited after the engine started, so `mcrConfig` may have \

@@ -48,8 +48,9 @@ fn header(lines: &mut Lines, adopted: &Adopted, variables: &[Variable]) {
     lines.comment(
         0,
         &format!(
-            "Written by `{}` from a running cluster. Licenses, certificates, hooks, image \
-         repositories and most flags of the installers cannot be read from it.",
+            "Written by `{}` from a running cluster. Licenses, certificates, files, hooks, image \
+         repositories, `imageDir`, `cloud`, `configData`, the settings of the swarm and most flags of the \
+         installers cannot be read from it.",
             Suggest::Init
         ),
     );
