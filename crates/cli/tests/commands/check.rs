@@ -135,11 +135,11 @@ async fn unreachable_subnet_is_reported_as_one_error() {
         ));
     }
     fleet.add_archive();
-    fleet.add_engine_repository("https://repos.mirantis.com", "stable-20.10");
+    fleet.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
     fleet.add_registry("docker.io");
     let (head, _) = CONFIG.split_once("  - role").unwrap();
     let (_, tail) = CONFIG.split_once("  mcr:").unwrap();
-    let config = format!("{head}{rows}  mcr:{tail}");
+    let config = format!("{head}{rows}  mcr:{tail}").replace("stable-20.10", "stable-25.0");
 
     let check = run(&fleet, &config, "check ssh").await;
     let plan = run(&fleet, &config, "plan").await;

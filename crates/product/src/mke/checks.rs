@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
-use config::{Hop, Version};
+use config::{Flags, Hop, Version};
+use phase::phases::Severity;
 use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
 use crate::engine::versions;
 use crate::installer::operation::{Found, Operation};
 use crate::mke::{hops, install_mke, upgrade_mke};
-use crate::run::Hosts;
 use crate::run::cluster::Mke;
+use crate::run::{Hosts, Run};
+use crate::swarm::LABEL_SANS;
 use crate::swarm::unlisted_nodes::unfit_engine;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
@@ -61,40 +63,9 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
 
 /// Checks the upgrade requirements early, because the installer runs only after hosts have changed.
 fn upgrade(hosts: &Hosts) -> Vec<Finding> {
-    let run = &hosts.run;
-    let mke = &run.config.mke;
-    let mut found = Vec::new();
-    if !mke.upgrade_flags.has("--force-minimums") {
-        // Engines are upgraded first.
-        let is_upgraded = |id| {
-            let facts = hosts.facts_of(id);
-            facts.is_some_and(|facts| versions::outdated(run, id, facts).is_some())
-        };
-        let old: Vec<_> = hops::outdated(hosts, &mke.version).collect();
-        let (upgraded, stay): (Vec<_>, Vec<_>) =
-            old.into_iter().partition(|one| is_upgraded(one.0));
-        let incompatibility = run.config.incompatibility(&run.inputs.compatibility);
-        let incompatibility = incompatibility
-            .filter(|incompatibility| incompatibility.is_refused && !upgraded.is_empty());
-        found.extend(incompatibility.map(|incompatibility| {
-            CheckId::MkeEngineVersion.error(None, incompatibility.message, incompatibility.hint)
-        }));
-        found.extend(stay.into_iter().map(|(id, engine, least)| {
-            CheckId::MkeEngineVersion.error(
-                id,
-                format!("the engine {engine} is too old for MKE {}", mke.version),
-                newer_engine(hosts, id, &least),
-            )
-        }));
-        found.extend(
-            hops::outdated_nodes(hosts, &mke.version).map(|(node, engine)| {
-                unfit_engine(
-                    node,
-                    &format!("its engine {engine} is too old for MKE {}", mke.version),
-                )
-            }),
-        );
-    }
+    let flags = &hosts.run.config.mke.upgrade_flags;
+    let old = old_engines(hosts).into_iter();
+    let mut found = Vec::from_iter(old.map(|finding| unless_forced(finding, flags)));
     if let Some((message, hint)) = upgrade_mke::held_back(hosts) {
         let message = format!("an earlier upgrade of MKE is not finished: {message}");
         found.push(CheckId::MkeWorkers.error(None, message, hint));
@@ -102,6 +73,43 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
         found.push(hops::unfinished(hosts, held));
     }
     found
+}
+
+/// Reports the engines that are too old for the configured release, even after their own upgrade.
+fn old_engines(hosts: &Hosts) -> Vec<Finding> {
+    let (run, version) = (&hosts.run, &hosts.run.config.mke.version);
+    let (upgraded, stay): (Vec<_>, Vec<_>) = hops::outdated(hosts, version)
+        .partition(|(id, ..)| versions::outdated(run, *id, &hosts[*id].facts).is_some());
+    let mut found = Vec::from_iter(upgraded.first().and_then(|_| old_channel(run)));
+    found.extend(stay.into_iter().map(|(id, engine, least)| {
+        let message = format!("the engine {engine} is too old for MKE {version}");
+        CheckId::MkeEngineVersion.error(id, message, newer_engine(hosts, id, &least))
+    }));
+    found.extend(hops::outdated_nodes(hosts, version).map(|(node, engine)| {
+        unfit_engine(
+            node,
+            &format!("its engine {engine} is too old for MKE {version}"),
+        )
+    }));
+    found
+}
+
+/// Reports a channel whose engines are too old for MKE, whatever the flags of the installer are.
+fn old_channel(run: &Run) -> Option<Finding> {
+    let mut config = run.config.clone();
+    config.mke.install_flags = Flags::default();
+    let found = config.incompatibility(&run.inputs.compatibility)?;
+    found
+        .is_refused
+        .then(|| CheckId::MkeEngineVersion.error(None, found.message, found.hint))
+}
+
+/// With `--force-minimums`, the installer accepts an old engine, but MKE may still not work on it.
+fn unless_forced(mut finding: Finding, flags: &Flags) -> Finding {
+    if flags.has("--force-minimums") {
+        finding.severity = Severity::Warning;
+    }
+    finding
 }
 
 /// Returns a hint for upgrading a host's engine to version `least` or newer.
@@ -181,11 +189,13 @@ pub(crate) fn credentials(hosts: &Hosts) -> Vec<Finding> {
 /// engine only after every host had been changed.
 pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
-    let incompatibility = run.config.incompatibility(&run.inputs.compatibility)?;
-    let is_installed = hosts.cluster.mke != Mke::Absent;
-    (incompatibility.is_refused && !is_installed).then(|| {
-        CheckId::MkeEngineVersion.error(None, incompatibility.message, incompatibility.hint)
-    })
+    if hosts.cluster.mke != Mke::Absent {
+        return None;
+    }
+    Some(unless_forced(
+        old_channel(run)?,
+        &run.config.mke.install_flags,
+    ))
 }
 
 /// Warns about configured releases that the vendor no longer supports.
@@ -198,14 +208,21 @@ pub(crate) fn end_of_life(hosts: &Hosts) -> Vec<Finding> {
     ended.into_iter().map(warning).collect()
 }
 
-/// Warns that the managers' addresses are used if no `--san` is given, as in the Go Launchpad.
+/// Warns of managers that get their address as a name, because no `--san` is given.
 pub(crate) fn default_sans(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     if run.config.mke.install_flags.has("--san") {
         return Vec::new();
     }
+    let labels = hosts
+        .cluster
+        .nodes
+        .values()
+        .filter_map(|node| node.labels.get(LABEL_SANS));
+    let names = Vec::from_iter(labels.flat_map(|names| names.split(',')));
     run.managers()
         .into_iter()
+        .filter(|id| !names.contains(&run.host_config(*id).address()))
         .map(|id| {
             let address = run.host_config(id).address();
             CheckId::MkeNames.warning(
