@@ -93,7 +93,7 @@ async fn unfinished_hooks_run_before_the_next_host_is_changed() {
     on_workers(&site, "rm /tmp/after").await;
     site.expect("apply", 0).await;
 
-    assert_has(&plan.stderr, PENDING);
+    assert_has(&plan.stdout, "Run pending hooks");
     assert_has(&roll.stderr, PENDING);
     assert_has(&status.stdout, "`maintenance.after`");
     assert_eq!(logs(&site), ["before after", "before after after after"]);

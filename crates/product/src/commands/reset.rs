@@ -70,12 +70,12 @@ impl Check<MkeDomain> for ValidateReset {
             found.extend(package_database(id, facts));
             found.extend(held_packages(&hosts.run, id, facts));
             found.extend(unresponsive_engine(hosts, id, facts));
-            // A full file system is acceptable, because the reset frees space.
+            // A full file system is acceptable, because the reset frees space. Without root, none is writable.
             let closed = facts
                 .system
                 .places
                 .iter()
-                .filter(|place| place.is_read_only());
+                .filter(|place| facts.has_root() && place.is_read_only());
             found.extend(file_systems(id, closed));
         }
         found.extend(unlisted_managers(hosts));

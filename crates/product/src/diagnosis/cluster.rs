@@ -103,7 +103,10 @@ pub(crate) fn no_leader(hosts: &Hosts) -> Option<Finding> {
         return None;
     }
     let managers = hosts.run.managers();
-    let known = managers.iter().filter_map(|id| hosts.facts_of(*id));
+    let own = managers
+        .iter()
+        .filter(|id| !hosts.cluster.situation.strays.contains(id));
+    let known = own.filter_map(|id| hosts.facts_of(*id));
     let answering = known.filter(|facts| facts.engine_runs()).count();
     if let Some((message, hint)) = majority::loss(hosts) {
         return Some(CheckId::NoLeader.error(None, message, hint));
@@ -123,16 +126,14 @@ pub(crate) fn no_leader(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::NoLeader.error(None, message, hint))
 }
 
-/// Like [`no_leader`], unless a run may start a silent engine, or another finding names the cause.
+/// Like [`no_leader`], unless a run may start a silent engine.
 pub(super) fn lasting_lack_of_leader(hosts: &Hosts) -> Option<Finding> {
     let is_any_silent = hosts
         .run
         .managers()
         .into_iter()
         .any(|id| is_unresponsive(hosts.facts_of(id)));
-    let is_named = hosts.facts().any(|(_, facts)| facts.cannot_list_swarm());
-    no_leader(hosts)
-        .filter(|_| !is_any_silent && !is_named && hosts.cluster.old_managers().returned.is_empty())
+    no_leader(hosts).filter(|_| !is_any_silent)
 }
 
 /// Reports a cluster that has existed, and of which no manager is left.

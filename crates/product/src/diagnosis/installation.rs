@@ -22,7 +22,6 @@ pub(super) fn finding(hosts: &Hosts) -> Vec<Finding> {
     // During an upgrade, a manager has no proxy for a while.
     let under_way = cluster.install_under_way.is_some() || unfinished_upgrade(hosts).is_some();
     match &cluster.mke {
-        _ if cluster.situation.has_unfinished_restore() => Vec::new(),
         Mke::Partial if !under_way => vec![CheckId::MkeState.error(
             cluster.leader,
             "MKE is partly installed on the managers, but is not running: the install was \

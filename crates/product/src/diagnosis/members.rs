@@ -11,7 +11,8 @@ use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::Hosts;
 use crate::run::standing::{Standing, stale_address};
-use crate::swarm::checks::{shared_nodes, unloaded_state};
+use crate::run::strays::swarm_has_mke;
+use crate::swarm::checks::unloaded_state;
 use crate::swarm::{prune, roles};
 
 pub(super) fn former_managers(hosts: &Hosts) -> Vec<Finding> {
@@ -20,9 +21,6 @@ pub(super) fn former_managers(hosts: &Hosts) -> Vec<Finding> {
 
 /// Reports the hosts that are nodes, but not those of this swarm.
 pub(super) fn outsiders(hosts: &Hosts) -> Vec<Finding> {
-    if split_managers(hosts).is_some() {
-        return Vec::new();
-    }
     let foreign = hosts.cluster.with_standing(Standing::Foreign);
     let orphans = Vec::from_iter(foreign.filter(|id| is_orphan(hosts, &hosts[*id].facts)));
     let mut found = findings(
@@ -41,13 +39,12 @@ pub(super) fn outsiders(hosts: &Hosts) -> Vec<Finding> {
 pub(super) fn broken(hosts: &Hosts) -> Vec<Finding> {
     findings(
         hosts,
-        &[
-            Standing::Unloaded,
-            Standing::Locked,
-            Standing::Failed,
-            Standing::Mute,
-        ],
+        &[Standing::Unloaded, Standing::Locked, Standing::Failed],
     )
+}
+
+pub(super) fn mute(hosts: &Hosts) -> Vec<Finding> {
+    findings(hosts, &[Standing::Mute])
 }
 
 /// Reports the hosts that a run joins, or that may recover by themselves.
@@ -57,20 +54,11 @@ pub(super) fn unsettled(hosts: &Hosts) -> Vec<Finding> {
 
 /// Reports the managers that count as down, although they answer.
 pub(super) fn cut_off(hosts: &Hosts) -> Vec<Finding> {
-    without_clones(hosts, findings(hosts, &[Standing::CutOff]))
+    findings(hosts, &[Standing::CutOff])
 }
 
 pub(super) fn stale_addresses(hosts: &Hosts) -> Vec<Finding> {
-    without_clones(hosts, findings(hosts, &[Standing::StaleAddress]))
-}
-
-/// Drops the findings for hosts that share a node, which `clones` reports. A hint that replaces the
-/// node of the copy would remove that of the original.
-fn without_clones(hosts: &Hosts, mut found: Vec<Finding>) -> Vec<Finding> {
-    let shared = shared_nodes(hosts);
-    let node = |one: &Finding| hosts.facts_of(one.host?)?.node_id();
-    found.retain(|one| node(one).is_none_or(|node| !shared.contains_key(node)));
-    found
+    findings(hosts, &[Standing::StaleAddress])
 }
 
 /// Reports nodes with the wrong role. The role in another swarm is irrelevant.
@@ -239,15 +227,27 @@ const FOREIGN_WORKER: &str = "check the addresses of this host and of the manage
     this stops the tasks that it runs for that cluster";
 
 /// Reports managers that are in different swarms.
-pub(super) fn split_managers(hosts: &Hosts) -> Option<Finding> {
-    let swarm_of = |id| Some((hosts.run.name(id), hosts.facts_of(id)?.cluster_id()?));
+pub(crate) fn split_managers(hosts: &Hosts) -> Option<Finding> {
+    let cluster = &hosts.cluster;
+    let swarm_of = |id| {
+        let facts = hosts.facts_of(id).filter(|facts| facts.swarm.is_manager)?;
+        let is_stray = cluster.situation.strays.contains(&id);
+        // A manager without a leader reports no id.
+        let leaderless =
+            (is_stray || cluster.nodes.is_empty()).then_some("a swarm without a leader");
+        Some((id, (facts.cluster_id().or(leaderless)?, is_stray)))
+    };
+    cluster.situation.strays.first()?;
     let members = Vec::from_iter(hosts.run.managers().into_iter().filter_map(swarm_of));
     let count = BTreeSet::from_iter(members.iter().map(|(_, swarm)| swarm)).len();
-    let parts = Vec::from_iter(
-        members
-            .iter()
-            .map(|(name, swarm)| format!("{name} in {swarm}")),
-    );
+    let parts = Vec::from_iter(members.iter().map(|(id, (swarm, _))| {
+        let mke = if swarm_has_mke(&hosts[*id].facts) {
+            ""
+        } else {
+            " (without MKE)"
+        };
+        format!("{} in {swarm}{mke}", hosts.run.name(*id))
+    }));
     (count > 1).then(|| {
         CheckId::OtherSwarm.error(
             None,

@@ -15,10 +15,10 @@ pub(crate) mod cluster;
 pub(crate) mod hint;
 mod hosts;
 pub(crate) mod installation;
-mod members;
+pub(crate) mod members;
 
-use phase::Finding;
 use phase::phases::Severity;
+use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
 use crate::maintenance::{hooks, upgrade_mke_on_workers};
@@ -55,6 +55,8 @@ enum Cell {
     Errors,
     /// Only for hosts that `--only` leaves out.
     Unselected,
+    /// Also for nodes that are down. For the other hosts, the plan has a step that ends the problem.
+    Stays,
     /// Only if the managers have a swarm. An earlier reset may have left nodes without managers.
     InSwarm,
     /// With the id that `status` has released for this state.
@@ -62,29 +64,42 @@ enum Cell {
     MkeHealth,
 }
 
-type Row = (fn(&Hosts) -> Vec<Finding>, [Cell; 7]);
+struct Row {
+    name: &'static str,
+    check: fn(&Hosts) -> Vec<Finding>,
+    cells: [Cell; 7],
+    /// The rows whose reported findings hide those of this one, unless they concern different hosts.
+    unless: &'static [&'static str],
+}
 
 macro_rules! checks {
     (@cell __) => { Cell::No };
     (@cell $cell:ident) => { Cell::$cell };
-    ($($check:path: $($cell:ident)*;)*) => {
-        const CHECKS: &[Row] = &[$((|hosts| Vec::from_iter($check(hosts)), [$(checks!(@cell $cell)),*])),*];
+    ($($check:path: $($cell:ident)* $(, unless $cause:path)*;)*) => {
+        const CHECKS: &[Row] = &[$(Row {
+            name: stringify!($check),
+            check: |hosts| Vec::from_iter($check(hosts)),
+            cells: [$(checks!(@cell $cell)),*],
+            unless: &[$(stringify!($cause)),*],
+        }),*];
     };
 }
 
-// Causes come before their symptoms: operators act on the first error.
+// Causes come before their symptoms: operators act on the first error. A check never tests for the
+// finding of another one, which its reader may not report: use `unless`.
 checks! {
     //                                      status     apply  roll        restore  --swarm  reset    restart
     hosts::unknown:                         Yes        __     __          __       __       __       Yes;
     cluster::unknown:                       Yes        __     __          __       __       __       __;
     roles::no_manager_stays:                __         Only   Only        Only     __       __       Yes;
     cluster::no_leader:                     Yes        __     __          __       __       __       __;
-    cluster::lasting_lack_of_leader:        __         Yes    Yes         Yes      Yes      __       Yes;
+    cluster::lasting_lack_of_leader:        __         Yes    Yes         Yes      Yes      __       Yes,
+        unless members::mute, unless members::former_managers;
     members::former_managers:               Yes        Yes    Yes         Yes      __       __       Yes;
     majority::stale_copy:                   Yes        Yes    Yes         Yes      __       __       Yes;
-    swarm::checks::clones:                  Yes        Yes    Yes         Yes      __       __       Yes;
+    swarm::checks::clones:                  Yes        Yes    Yes         Yes      Yes      __       Yes;
     members::split_managers:                Yes        Yes    Yes         Yes      __       Yes      Yes;
-    hooks::findings:                        Yes        Yes    Unselected  __       __       __       __;
+    hooks::findings:                        Yes        Stays  Unselected  __       __       __       __;
     cluster_name::finding:                  Error      Yes    Error       __       __       __       __;
     swarm::checks::autolock:                Yes        __     __          __       __       __       __;
     cluster::lost_managers:                 Yes        __     __          __       __       __       __;
@@ -96,13 +111,19 @@ checks! {
     cluster::lost_msr:                      Yes        __     __          __       __       __       __;
     hosts::silent:                          Yes        __     __          __       __       __       __;
     hosts::findings:                        Yes        __     __          __       __       __       __;
-    members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
+    members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes,
+        unless members::split_managers;
     members::wrong_roles:                   NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
     members::broken:                        Yes        Yes    Yes         Yes      Yes      __       Yes;
+    members::mute:                          Yes        Yes    Yes         Yes      Yes      __       Yes;
     members::unsettled:                     Yes        __     __          __       __       __       __;
-    members::cut_off:                       Yes        Warn   Warn        Yes      Yes      __       __;
-    members::stale_addresses:               Yes        Yes    Yes         Yes      __       __       __;
-    installation::finding:                  __         Yes    __          __       __       __       __;
+    // A hint that replaces the node of a clone would remove that of the original.
+    members::cut_off:                       Yes        Warn   Warn        Yes      Yes      __       __,
+        unless swarm::checks::clones;
+    members::stale_addresses:               Yes        Yes    Yes         Yes      __       __       __,
+        unless swarm::checks::clones;
+    installation::finding:                  __         Yes    __          __       __       __       __,
+        unless cluster::unfinished_restore;
     installation::running_installers:       Warn       __     Yes         __       __       __       __;
     mke::checks::mke_version:               __         Yes    __          __       __       __       __;
     mke::checks::held_back:                 __         Yes    __          __       __       __       __;
@@ -133,23 +154,43 @@ checks! {
 
 /// Runs the checks of one column.
 pub(crate) fn findings(reader: Reader, hosts: &Hosts) -> Vec<Finding> {
+    findings_among(reader, hosts, |_| true)
+}
+
+/// Like [`findings`], for a reader that reports only some of them.
+pub(crate) fn findings_among(
+    reader: Reader,
+    hosts: &Hosts,
+    is_wanted: impl Fn(&Finding) -> bool,
+) -> Vec<Finding> {
     let mut all = Vec::new();
-    for (check, cells) in CHECKS {
-        let cell = cells[reader as usize];
+    for row in CHECKS {
+        let cell = row.cells[reader as usize];
         if cell == Cell::No || cell == Cell::InSwarm && !hosts.cluster.has_swarm() {
             continue;
         }
         let before = all.len();
-        all.extend(
-            check(hosts)
-                .into_iter()
-                .filter_map(|finding| cell.report(finding, hosts)),
-        );
+        let found = (row.check)(hosts)
+            .into_iter()
+            .filter_map(|finding| cell.report(finding, hosts));
+        all.extend(found.filter(&is_wanted).map(|finding| (row, finding)));
         if cell == Cell::Only && all.len() > before {
             break;
         }
     }
-    all
+    let is_hidden = |row: &Row, finding: &Finding| {
+        row.unless.iter().any(|name| {
+            let mut causes = all.iter().filter(|(other, _)| other.name == *name);
+            causes.any(|(_, cause)| {
+                cause
+                    .host
+                    .zip(finding.host)
+                    .is_none_or(|(one, other)| one == other)
+            })
+        })
+    };
+    let shown = all.iter().filter(|(row, finding)| !is_hidden(row, finding));
+    shown.map(|(_, finding)| finding.clone()).collect()
 }
 
 impl Cell {
@@ -160,10 +201,37 @@ impl Cell {
             Self::NodeState => finding.id = CheckId::NodeState.as_str(),
             Self::MkeHealth => finding.id = CheckId::MkeHealth.as_str(),
             Self::Errors if finding.severity != Severity::Error => return None,
+            Self::Stays if is_selected_and_up(hosts, finding.host?) => return None,
             Self::Unselected if hosts.run.may_change(finding.host?) => return None,
-            Self::No | Self::Yes | Self::Only | Self::Errors | Self::Unselected | Self::InSwarm => {
-            }
+            Self::No
+            | Self::Yes
+            | Self::Only
+            | Self::Errors
+            | Self::Unselected
+            | Self::Stays
+            | Self::InSwarm => {}
         }
         Some(finding)
+    }
+}
+
+fn is_selected_and_up(hosts: &Hosts, id: HostId) -> bool {
+    let node = hosts
+        .facts_of(id)
+        .and_then(|facts| hosts.cluster.nodes.get(facts.node_id()?));
+    hosts.run.may_change(id) && node.is_some_and(|node| !node.is_down())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_that_hides_another_exists_and_is_never_hidden() {
+        for name in CHECKS.iter().flat_map(|row| row.unless) {
+            let cause = CHECKS.iter().find(|row| row.name == *name);
+
+            assert!(cause.is_some_and(|row| row.unless.is_empty()), "{name}");
+        }
     }
 }

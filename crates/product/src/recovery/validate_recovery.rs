@@ -8,6 +8,7 @@ use phase::{Check, Finding, HostId};
 use crate::archive::stored_backup::Origin;
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
+use crate::diagnosis::members::split_managers;
 use crate::facts::SwarmState;
 use crate::recovery::evidence;
 use crate::run::lost::{hosts_named, named_hosts};
@@ -30,6 +31,9 @@ impl Check<MkeDomain> for ValidateRecovery {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        if let Some(split) = split_managers(hosts) {
+            return vec![split];
+        }
         let swarm = Leaderless::of(hosts);
         let dormant = dormant_managers(hosts, swarm.is_none() && hosts.cluster.nodes.is_empty());
         if !dormant.is_empty() {

@@ -10,9 +10,9 @@ use serde::Serialize;
 use crate::facts::{
     EngineState, Facts, LABEL_DRAINED, LABEL_PENDING_HOOKS, MsrOnHost, Node, Notes, SwarmState,
 };
-use crate::run::Run;
 use crate::run::situation::{OldManagers, Situation};
 use crate::run::standing::{Membership, Standing, Unread};
+use crate::run::{Run, strays};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, UPGRADE_OPERATION};
 
 /// Facts that depend on all hosts. Phases need these because they see only the hosts in scope.
@@ -161,7 +161,11 @@ where
         .filter_map(|id| Some((id, &**hosts.get(&id)?)))
         .collect();
     let old_managers = OldManagers::of(hosts.iter().map(|(id, host)| (*id, &**host)));
-    managers.retain(|(id, _)| !old_managers.returned.contains(id));
+    let current = hosts
+        .iter()
+        .filter(|(id, _)| !old_managers.returned.contains(id));
+    let strays = strays::find(run, &current.map(|(id, host)| (*id, &host.facts)).collect());
+    managers.retain(|(id, _)| !old_managers.returned.contains(id) && !strays.contains(id));
     let in_swarm = || {
         managers
             .iter()
@@ -170,10 +174,7 @@ where
     // If leadership has moved to a manager with stale facts, use the most recent node list.
     let rank = |facts: &Facts| {
         let refreshed_at = facts.refreshed_at.filter(|_| !facts.nodes.is_empty());
-        (
-            facts.followers(in_swarm().map(|(_, host)| &host.facts)),
-            refreshed_at,
-        )
+        (facts.swarm.is_leader, refreshed_at)
     };
     let leader = in_swarm()
         .reduce(
@@ -210,7 +211,8 @@ where
     let first_release = releases.next();
     let nodes = nodes.clone().find(|nodes| !nodes.is_empty());
     let nodes = nodes.cloned().unwrap_or_default();
-    let situation = Situation::of(run, hosts, &nodes, old_managers);
+    let has_swarm = in_swarm().next().is_some() || !strays.is_empty();
+    let situation = Situation::of(run, hosts, &nodes, old_managers, strays);
     let membership = Membership::new(run, &situation, &nodes);
     let standing = |id| {
         let facts = hosts.get(&id).map(|host| &host.facts);
@@ -235,7 +237,7 @@ where
             .map(|(id, _)| *id)
             .or_else(|| run.managers().into_iter().next()),
         // Without a quorum, managers do not report the swarm id.
-        swarm_id: swarm_id.or_else(|| in_swarm().next().map(|_| Known::AfterApply)),
+        swarm_id: swarm_id.or(has_swarm.then_some(Known::AfterApply)),
         join_address: leader.map(|(id, host)| run.swarm_address(*id, &host.facts)),
         nodes,
         mke: mke_state(managers.iter().map(|(_, host)| &host.facts)),

@@ -20,6 +20,7 @@ pub mod retry;
 pub(crate) mod settings;
 pub mod situation;
 pub mod standing;
+pub(crate) mod strays;
 mod sudo;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -158,11 +159,11 @@ impl Run {
     }
 
     /// Records why a host could not be read.
-    pub(crate) fn set_unread(&self, id: HostId, cause: Unread, failure: Failure) {
+    pub fn set_unread(&self, id: HostId, cause: Unread, failure: Failure) {
         drop(self.unread[id.0].set((cause, failure)));
     }
 
-    pub(crate) fn unread(&self, id: HostId) -> Option<&(Unread, Failure)> {
+    pub fn unread(&self, id: HostId) -> Option<&(Unread, Failure)> {
         self.unread[id.0].get()
     }
 

@@ -17,6 +17,8 @@ pub struct Situation {
     pub mke: Data,
     pub msr: Data,
     pub(crate) old_managers: OldManagers,
+    /// The configured managers that are managers of another swarm.
+    pub(crate) strays: BTreeSet<HostId>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -82,6 +84,7 @@ impl Situation {
         hosts: &States<D>,
         nodes: &BTreeMap<String, Node>,
         old_managers: OldManagers,
+        strays: BTreeSet<HostId>,
     ) -> Self
     where
         D: Domain<Facts = Facts, Notes = Notes>,
@@ -96,7 +99,7 @@ impl Situation {
             _ if is_recorded => Swarm::Forced(ForcedBy::Launchpad),
             true if hosts.is_empty() => Swarm::Unknown,
             true => {
-                let managers = run.managers().into_iter();
+                let managers = run.managers().into_iter().filter(|id| !strays.contains(id));
                 let is_unknown = |id| {
                     Unread::of(run, id, facts_of(id)).is_some_and(|cause| cause != Unread::Host)
                 };
@@ -110,7 +113,7 @@ impl Situation {
         };
         let current = hosts
             .iter()
-            .filter(|(id, _)| !old_managers.returned.contains(id));
+            .filter(|(id, _)| !old_managers.returned.contains(id) && !strays.contains(id));
         let managers = current
             .map(|(_, host)| &host.facts)
             .filter(|facts| facts.swarm.is_manager);
@@ -143,6 +146,7 @@ impl Situation {
             mke,
             msr,
             old_managers,
+            strays,
         }
     }
 

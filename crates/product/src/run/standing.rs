@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use phase::HostId;
 use rig::Origin;
+use serde::{Deserialize, Serialize};
 
 use crate::facts::{Facts, Node, SwarmState};
 use crate::run::Run;
@@ -46,7 +47,7 @@ pub enum Standing {
 }
 
 /// Why a host was not read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unread {
     ThisMachine,
     Bastion,
@@ -117,6 +118,7 @@ impl<'c> Membership<'c> {
         let is_known = !self.nodes.is_empty() || self.situation.swarm == Swarm::Absent;
         match (&swarm.state, node) {
             _ if self.situation.old_managers.returned.contains(&id) => Standing::Former,
+            _ if self.situation.strays.contains(&id) => Standing::Foreign,
             _ if !facts.engine_runs() => Standing::NoEngine,
             _ if swarm.has_unloaded_state => Standing::Unloaded,
             (SwarmState::Inactive, _) => Standing::Outside,

@@ -239,8 +239,9 @@ fn unsteady(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec
     if !start.ids().any(is_stopped) {
         return Vec::new();
     }
-    let mut found = diagnosis::findings(Reader::Restart, start);
-    found.retain(|finding| finding.host.is_none_or(is_stopped));
+    let mut found = diagnosis::findings_among(Reader::Restart, start, |finding| {
+        finding.host.is_none_or(is_stopped)
+    });
     if !plan.has(Effect::RestoresMke) {
         found.extend(cluster::unfinished_restore(start));
         found.extend(cluster::unfinished_recovery(start));

@@ -72,10 +72,11 @@ impl Quorum {
     /// `now` counts as down.
     pub(crate) fn of_swarm(start: &Hosts, now: &Hosts) -> Self {
         let run = &start.run;
-        let former = OldManagers::of(now.iter()).returned;
+        let mut outsiders = OldManagers::of(now.iter()).returned;
+        outsiders.extend(&start.cluster.situation.strays);
         let views = now
             .facts()
-            .filter(|(id, facts)| !facts.nodes.is_empty() && !former.contains(id));
+            .filter(|(id, facts)| !facts.nodes.is_empty() && !outsiders.contains(id));
         let view =
             views.max_by_key(|(_, facts)| facts.followers(now.facts().map(|(_, other)| other)));
         let nodes = view.into_iter().flat_map(|(_, facts)| &facts.nodes);
@@ -109,7 +110,7 @@ impl Quorum {
             let node = known.node_id().and_then(|id| view?.1.nodes.get(id));
             // A configured manager may have yet to be promoted.
             let has_no_vote = |node: &Node| node.is_expelled() || !node.is_manager();
-            if node.is_some_and(has_no_vote) || former.contains(&host) {
+            if node.is_some_and(has_no_vote) || outsiders.contains(&host) {
                 continue;
             }
             // Raft may not have detected a stopped engine yet, and the node state lags even more.

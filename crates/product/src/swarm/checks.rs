@@ -13,7 +13,7 @@ use crate::run::standing::stale_address;
 use crate::swarm;
 
 /// Returns the node ids that several hosts have, each with those hosts by their addresses.
-pub(crate) fn shared_nodes(hosts: &Hosts) -> BTreeMap<&str, BTreeMap<&str, HostId>> {
+fn shared_nodes(hosts: &Hosts) -> BTreeMap<&str, BTreeMap<&str, HostId>> {
     let mut nodes: BTreeMap<&str, BTreeMap<&str, HostId>> = BTreeMap::new();
     for (id, facts) in hosts.facts() {
         // A machine that is listed twice has one address, and is not a clone.
