@@ -33,4 +33,4 @@ pub use manifest::{key_file, record_rename};
 pub use passphrase::{MAX_PASSPHRASE_LEN, passphrase_in};
 pub use removal::remove;
 pub use store::open;
-pub use verification::{Checked, Unusable, damage};
+pub use verification::{Checked, Unusable, damage, is_unlocked};

@@ -11,7 +11,9 @@ use product::backup::store::{BackupSource, VerifiedBackup};
 use secrecy::SecretString;
 
 use crate::held::Held;
-use crate::manifest::{Manifest, checksum, main_file, manifest_file, origin_of_file, part_file};
+use crate::manifest::{
+    Manifest, checksum, key_file, main_file, manifest_file, origin_of_file, part_file,
+};
 use crate::proof::{self, Flaw, Stream};
 use crate::{openpgp, passphrase};
 
@@ -138,6 +140,16 @@ impl Checked {
 pub fn damage(backup: &str) -> Option<String> {
     let Unusable { source, .. } = Checked::of(Path::new(backup)).err()?;
     Some(source.to_string())
+}
+
+/// Returns whether the key beside a backup, or else `given`, is its passphrase. Reads only its start.
+pub fn is_unlocked(backup: &Path, given: Option<&SecretString>) -> bool {
+    let key = Held::open(&key_file(backup))
+        .and_then(|file| io::read_to_string(file.take(passphrase::MAX_PASSPHRASE_LEN as u64)));
+    let key = key.ok().map(SecretString::from);
+    let mut known = key.iter().chain(given).map(passphrase::normalised);
+    Held::open(backup)
+        .is_ok_and(|file| known.any(|one| !openpgp::is_wrong_passphrase(file.clone(), &one)))
 }
 
 impl File {

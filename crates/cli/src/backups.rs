@@ -5,12 +5,13 @@ mod keep;
 mod passphrase;
 mod places;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use backups::{Checked, Unusable};
 use config::Config;
-use product::archive::stored_backup::{Part, StoredBackup};
+use product::archive::stored_backup::{MSR_VERSION, Part, StoredBackup};
 use product::backup::store::{Backups, VerifiedBackup};
 use product::catalogue::Catalogue;
 use product::run::Hosts;
@@ -59,6 +60,32 @@ pub(crate) async fn prepare(
         searched: Some(searched(world, config, options)),
         ..backups::open(&directories(world, config, options), given, (world.now)())
     })
+}
+
+/// Returns the fresh backups that an upgrade may rely on, and whose passphrase this run has.
+pub(crate) async fn unlocked(
+    world: &mut World,
+    (config, options): (&Config, &BackupOptions),
+    backups: Option<&Backups>,
+) -> Result<BTreeSet<String>, CliError> {
+    let Some(backups) = backups.filter(|backups| !backups.stored.is_empty()) else {
+        return Ok(BTreeSet::new());
+    };
+    // A passphrase that cannot be read is reported if the run needs it.
+    let given = passphrase::given(world, &config.backup, options)
+        .await?
+        .unwrap_or_default();
+    let msr = config.msr.as_ref().map(|msr| msr.version.as_str());
+    let is_of_other_release = |one: &StoredBackup| {
+        one.origin.version != config.mke.version.as_str()
+            || one.detail(Part::Msr, MSR_VERSION) != msr
+    };
+    let found = backups.stored.iter().filter(|one| {
+        one.origin.created >= backups.fresh_since
+            && is_of_other_release(one)
+            && backups::is_unlocked(Path::new(&one.file), given.as_ref())
+    });
+    Ok(found.map(|one| one.file.clone()).collect())
 }
 
 /// Lists the backups of all clusters, newest first.

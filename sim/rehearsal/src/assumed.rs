@@ -3,7 +3,7 @@
 use config::{Compatibility, Config, Endpoint, Host};
 use fleet::scenario::{HostTraits, Scenario};
 
-use super::build::balanced_names;
+use super::build::{balanced_names, file_owners};
 
 /// Returns the assumptions about a cluster and its environment, as phrases that follow "Not checked:".
 pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenario) -> Vec<String> {
@@ -32,6 +32,9 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
     }
     if config.hosts.iter().any(|host| host.image_dir.is_some()) {
         all.push("the archives in `imageDir` hold the images of MKE".to_owned());
+    }
+    if config.hosts.iter().flat_map(file_owners).next().is_some() {
+        all.push("the users and groups in `files` exist".to_owned());
     }
     if config.mcr.repo_url != config::REPO_URL {
         let channel = &config.mcr.channel;

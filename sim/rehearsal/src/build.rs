@@ -86,6 +86,33 @@ pub fn fleet_of(
     }
 }
 
+/// Creates the users and groups that `files` names, which real hosts may have from their image.
+pub async fn add_file_owners(fleet: &Fleet, config: &Config) {
+    for host in &config.hosts {
+        let id = fleet.world(|world| world.host_at(host.address()));
+        let Some(id) = id.filter(|id| fleet.host(*id, |host| host.windows.is_none())) else {
+            continue;
+        };
+        for (program, name) in file_owners(host) {
+            // The program fails if the account exists.
+            fleet
+                .run_script(id, &rig::shell::show([program, name]))
+                .await;
+        }
+    }
+}
+
+/// Returns the accounts in the `files` of a Linux host, users first, each with the program that adds it.
+pub(super) fn file_owners(host: &Host) -> impl Iterator<Item = (&str, &str)> {
+    let files = || host.files.iter().filter(|file| file.dst.starts_with('/'));
+    let users = files().filter_map(|file| Some(("useradd", file.user.as_deref()?)));
+    let groups = files().filter_map(|file| Some(("groupadd", file.group.as_deref()?)));
+    // The group `docker` comes only with the engine.
+    users
+        .chain(groups)
+        .filter(|(_, name)| !["root", "docker"].contains(name) && name.parse::<u32>().is_err())
+}
+
 /// Makes `sudoPassword` the password of the login user. The scenario can set another one.
 fn set_sudo_password(fleet: &Fleet, id: HostId, host: &Host) -> Result<(), Problem> {
     let is_windows = fleet.host(id, |host| host.windows.is_some());

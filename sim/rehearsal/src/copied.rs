@@ -86,6 +86,7 @@ pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
     else {
         return Vec::new();
     };
+    let config = &crate::planned::before(&snapshot.steps, config);
     let engine = |host: &HostSnapshot| Version::parse(host.engine.as_deref()?).ok();
     let mut nodes: Vec<&HostSnapshot> = snapshot
         .hosts
@@ -208,9 +209,14 @@ pub async fn restore_node_settings(fleet: &Fleet, snapshot: &Snapshot) {
 
 /// Lists the parts of the real cluster that are not copied, for the summary.
 pub fn assumed(path: &str, snapshot: &Snapshot) -> Vec<String> {
-    let mut all = vec![format!(
-        "whether the hosts are still as `{path}` describes them; services, pods and data are not copied"
-    )];
+    let mut all = vec![
+        format!(
+            "whether the hosts are still as `{path}` describes them; services, pods and data are not copied"
+        ),
+        format!(
+            "changes of variables, files, certificates, licenses and flags, unless `{path}` has them in its plan"
+        ),
+    ];
     let withheld = snapshot
         .hosts
         .iter()

@@ -6,12 +6,14 @@ mod assumed;
 mod build;
 pub mod copied;
 pub mod judge;
+mod planned;
 mod recorder;
 mod summary;
 mod watch;
 
 pub use assumed::assumed;
-pub use build::{Place, Problem, fleet_of};
+pub use build::{Place, Problem, add_file_owners, fleet_of};
+pub use planned::Unrehearsed;
 pub use recorder::EventRecorder;
 pub use summary::{Summary, summarise};
 pub use watch::{Outage, Watch};

@@ -1,5 +1,6 @@
 //! The summary of a rehearsal: timeline, disruptions and per-host statistics.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -8,16 +9,18 @@ use fleet::scenario::{self, EventKind, EventSpec};
 use fleet::{Fleet, HostId, NotSimulated};
 use phase::event::millis;
 use phase::{Disruption, Ending, Failure, PlannedStep};
+use product::discovery::snapshot::SavedStep;
 use report::elapsed::Elapsed;
 use report::errors;
 use report::fold::Titles;
 use report::line::wrap;
 use report::periods::Periods;
 use report::phrases::count;
-use report::printable::fit;
+use report::printable::{fit, printable};
 use report::style::{Style, Tone};
 use report::table::Table;
 
+use super::planned::Unrehearsed;
 use super::recorder::{EventRecorder, PhaseTime};
 use super::watch::{Outage, Watch};
 use crate::judge::Violation;
@@ -53,6 +56,9 @@ pub struct Summary {
     pub warnings: Vec<Failure>,
     /// Number of steps that were started.
     pub steps: usize,
+    /// Those of them that change something.
+    pub changes: Vec<SavedStep>,
+    pub unrehearsed: Unrehearsed,
     /// Configured names of the hosts that rebooted unexpectedly or lost power.
     pub rebooted: Vec<String>,
     /// Hosts whose engine was restarted or stopped outside a step.
@@ -151,6 +157,11 @@ pub fn summarise(
         failures: state.failures.clone(),
         violations: Vec::new(),
         warnings: state.warnings.clone(),
+        changes: work
+            .clone()
+            .filter_map(|work| SavedStep::of(&work.step))
+            .collect(),
+        unrehearsed: Unrehearsed::default(),
         steps: work.count(),
         rebooted,
         engines,
@@ -205,6 +216,16 @@ impl Summary {
             self.add_hosts(&mut text, style);
         }
         self.add_disruption(&mut text, style);
+        add_steps(
+            &mut text,
+            &style.paint(Tone::Warn, "Planned, but not rehearsed"),
+            &self.unrehearsed.missing,
+        );
+        add_steps(
+            &mut text,
+            &style.paint(Tone::Title, "Planned, and rehearsed with other values"),
+            &self.unrehearsed.different,
+        );
         self.add_events(&mut text, style);
         self.add_unknown(&mut text, style);
         self.add_assumed(&mut text, style);
@@ -226,17 +247,22 @@ impl Summary {
     fn add_verdict(&self, text: &mut String, style: Style) {
         let length = elapsed(self.ending.map_or(Duration::ZERO, |(_, at)| at));
         let ending = self.ending.map(|(ending, _)| ending);
-        let warnings = count(self.warnings.len(), "warning");
+        let caveats = [
+            (self.warnings.len(), "warning"),
+            (self.unrehearsed.missing.len(), "unrehearsed step"),
+        ];
+        let caveats = caveats.into_iter().filter(|(number, _)| *number > 0);
+        let caveats = Vec::from_iter(caveats.map(|(number, noun)| count(number, noun))).join(", ");
         let how = match ending {
             _ if !self.violations.is_empty() => {
                 style.paint(Tone::Bad, "It would break a safety rule")
             }
-            Some(Ending::Done | Ending::Planned) if self.warnings.is_empty() => {
+            Some(Ending::Done | Ending::Planned) if caveats.is_empty() => {
                 style.paint(Tone::Good, "No problems found")
             }
             Some(Ending::Done | Ending::Planned) => {
                 let verdict = style.paint(Tone::Good, "No errors found");
-                format!("{verdict} ({warnings})")
+                format!("{verdict} ({caveats})")
             }
             Some(Ending::Partial) => {
                 let verdict = "It would finish without the hosts below";
@@ -362,8 +388,20 @@ impl Summary {
                 &self.engines,
             ),
         ];
-        if self.disruptive.is_empty() && others.iter().all(|(_, _, hosts)| hosts.is_empty()) {
-            let _ = writeln!(text, "  nothing was restarted, rebooted or removed");
+        let is_calm =
+            self.disruptive.is_empty() && others.iter().all(|(_, _, hosts)| hosts.is_empty());
+        let mut missing = self.unrehearsed.missing.iter();
+        match (
+            is_calm,
+            missing.any(|step| step.disruption > Disruption::Live),
+        ) {
+            (true, true) => return add(text, "  unknown: the disruptive steps were not rehearsed"),
+            (false, true) => add(
+                text,
+                "  incomplete: some disruptive steps were not rehearsed",
+            ),
+            (true, false) => add(text, "  nothing was restarted, rebooted or removed"),
+            (false, false) => {}
         }
         let mut grouped: Vec<(Disruption, &str, Vec<&str>)> = Vec::new();
         for step in &self.disruptive {
@@ -386,11 +424,7 @@ impl Summary {
             (word.to_owned(), what, hosts)
         });
         for (word, what, hosts) in planned.chain(others) {
-            let hosts: Vec<&str> = hosts;
-            let shown = match hosts.len() {
-                0..=4 => hosts.join(", "),
-                count => format!("{}, … ({count} hosts)", hosts[..3].join(", ")),
-            };
+            let shown = some_hosts(&hosts);
             let word = style.paint(Tone::Warn, &format!("{word:8}"));
             add(text, &format!("  {word} {what}: {shown}"));
         }
@@ -531,6 +565,33 @@ impl Summary {
             format!("{program}: {what} ({shown})")
         };
         grouped.into_iter().map(line).collect()
+    }
+}
+
+/// Appends planned steps below a title, the most disruptive first.
+fn add_steps(text: &mut String, title: &str, steps: &[SavedStep]) {
+    let mut grouped: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for step in steps {
+        let hosts = grouped
+            .entry((Reverse(step.disruption), &step.what))
+            .or_default();
+        hosts.push(step.host.as_deref().unwrap_or("cluster"));
+    }
+    if !grouped.is_empty() {
+        add(text, &format!("\n{title}"));
+    }
+    for ((Reverse(disruption), what), hosts) in grouped {
+        add(
+            text,
+            &printable(&format!("  {disruption:8} {what}: {}", some_hosts(&hosts))),
+        );
+    }
+}
+
+fn some_hosts(hosts: &[&str]) -> String {
+    match hosts.len() {
+        0..=4 => hosts.join(", "),
+        count => format!("{}, … ({count} hosts)", hosts[..3].join(", ")),
     }
 }
 

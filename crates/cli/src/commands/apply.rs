@@ -9,7 +9,7 @@ use product::commands::apply::apply;
 use product::commands::supported::Purpose;
 use product::run::{ApplyJob, Job, RunInputs};
 
-use crate::backups::{Prompt, prepare, record_rename};
+use crate::backups::{Prompt, prepare, record_rename, unlocked};
 use crate::commands::bundle;
 use crate::error::CliError;
 use crate::hosts::selection;
@@ -82,6 +82,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
     }
     .unzip();
     let inputs = inputs(world, &config, change.as_ref().unwrap_or(&arguments.change)).await?;
+    let unlocked_backups = unlocked(world, (&config, &arguments.backup), backups.as_ref()).await?;
     let request = Request {
         run: Some(&arguments.run),
         mode: if arguments.dry_run {
@@ -94,6 +95,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         confirm_policy: (!arguments.yes).then_some(ConfirmPolicy::Apply),
         inputs: RunInputs {
             plan_predates_risks: reviewed.as_ref().is_some_and(|saved| !saved.lists_risks),
+            unlocked_backups,
             ..inputs
         },
         reviewed,

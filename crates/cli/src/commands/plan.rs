@@ -13,7 +13,7 @@ use product::mke::hops::{HopRow, hops};
 use report::Table;
 use serde::Serialize;
 
-use crate::backups::{Prompt, prepare};
+use crate::backups::{Prompt, prepare, unlocked};
 use crate::commands::apply::inputs;
 use crate::error::{self, CliError};
 use crate::input::configuration;
@@ -75,7 +75,9 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
-    let inputs = inputs(world, &config, &arguments.change).await?;
+    let mut inputs = inputs(world, &config, &arguments.change).await?;
+    inputs.unlocked_backups =
+        unlocked(world, (&config, &arguments.backup), backups.as_ref()).await?;
     let [facts, out] = [&arguments.facts, &arguments.out].map(|path| {
         path.as_deref()
             .map(|path| Destination::open(world, path))
@@ -105,7 +107,10 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         Some(_) if !finished.report.excluded.is_empty() => {
             world.say("warning: the facts are not saved, because hosts are missing");
         }
-        Some(facts) => staged.push(stage(facts, &Snapshot::of(&finished.report.hosts))?),
+        Some(facts) => {
+            let snapshot = Snapshot::of(&finished.report.hosts).with_plan(&finished.report.plan);
+            staged.push(stage(facts, &snapshot)?);
+        }
         None => {}
     }
     if let Some(out) = out {
@@ -179,6 +184,6 @@ fn release(text: &str) -> Result<Version, String> {
     let version = Version::parse(text).map_err(|error| error.to_string())?;
     match version.is_release() {
         true => Ok(version),
-        false => Err(format!("specify a full version, such as `{version}.1`")),
+        false => Err("specify a full version of MKE 3, such as `3.9.7`".to_owned()),
     }
 }

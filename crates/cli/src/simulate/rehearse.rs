@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use config::{Code, Config, Diagnostic, Loaded, Reads, Secrets, Suggest};
 use fleet::scenario::{Position, Scenario};
-use product::discovery::snapshot::Snapshot;
-use rehearsal::{EventRecorder, Place, Problem, Summary, Watch, copied};
+use product::discovery::snapshot::{SavedStep, Snapshot};
+use rehearsal::{EventRecorder, Place, Problem, Summary, Unrehearsed, Watch, copied};
 use report::errors;
 use report::phrases::count;
 use report::terminal::Size;
@@ -70,7 +70,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
     // The rehearsed command prints the warnings.
     let (Loaded { config, .. }, text) = configuration(world, &arguments.cluster).await?;
     let mut scenario = scenario(world, arguments.scenario.as_deref()).await?;
-    let start = start(world, arguments, &config).await?;
+    let (start, planned) = start(world, arguments, &config).await?;
     if let Start::Copied(_, snapshot) = &start {
         copied::describe(snapshot, &mut scenario);
     }
@@ -117,7 +117,11 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         // The command refused to start and has already printed the reason.
         return Ok(status);
     }
-    if let Some(path) = former.filter(|_| status == error::DONE && summary.steps == 0) {
+    if status == error::DONE && arguments.command == RehearsedCommand::Apply {
+        summary.unrehearsed = Unrehearsed::of(&planned, &summary.changes);
+    }
+    let is_idle = summary.steps == 0 && summary.unrehearsed.missing.is_empty();
+    if let Some(path) = former.filter(|_| status == error::DONE && is_idle) {
         // A warning may explain why there is nothing to change.
         for group in errors::group(&summary.warnings)
             .iter()
@@ -129,7 +133,10 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         return Err(CliError::Usage(format!(
             "the cluster described by `{path}` already matches the configuration: there is nothing \
              to rehearse"
-        )));
+        ))
+        .hint(
+            "if that file has saved facts, save them again after each change of the configuration",
+        ));
     }
     summary.assumed = assumed;
     world.print(&summary.text(style, world.stdout.is_terminal))?;
@@ -191,18 +198,19 @@ fn refuse_other_flags(arguments: &RehearseArguments) -> Result<(), CliError> {
     Err(CliError::Usage(text.to_owned()))
 }
 
-/// Returns the initial state. The default is bare for `apply`, and installed otherwise.
+/// Returns the initial state, and the steps that were planned in it. The default is bare for `apply`,
+/// and installed otherwise.
 async fn start(
     world: &mut World,
     arguments: &RehearseArguments,
     config: &Config,
-) -> Result<Start, CliError> {
+) -> Result<(Start, Vec<SavedStep>), CliError> {
     let path = match (&arguments.from, arguments.command) {
         (Some(Before::State(StartingPoint::Bare)), _) | (None, RehearsedCommand::Apply) => {
-            return Ok(Start::Bare);
+            return Ok((Start::Bare, Vec::new()));
         }
         (Some(Before::State(StartingPoint::Installed)), _) | (None, _) => {
-            return Ok(Start::Installed);
+            return Ok((Start::Installed, Vec::new()));
         }
         (Some(Before::Like(path)), _) => path.clone(),
     };
@@ -223,8 +231,11 @@ async fn start(
     };
     match read {
         Ok(None) => {}
-        Ok(Some(snapshot)) if snapshot.mke.is_none() => return Ok(Start::Bare),
-        Ok(Some(snapshot)) => return Ok(Start::Copied(path, Box::new(snapshot))),
+        Ok(Some(snapshot)) if snapshot.mke.is_none() => return Ok((Start::Bare, snapshot.steps)),
+        Ok(Some(snapshot)) => {
+            let planned = snapshot.steps.clone();
+            return Ok((Start::Copied(path, Box::new(snapshot)), planned));
+        }
         Err(error) => {
             let save = Suggest::SaveFacts { file: &path };
             let save = save.line(
@@ -240,7 +251,7 @@ async fn start(
         ..arguments.cluster.clone()
     };
     let loaded = configuration::load_quietly(world, &cluster, Reads::Everything).await?;
-    Ok(Start::Like(path, Box::new(loaded.config)))
+    Ok((Start::Like(path, Box::new(loaded.config)), Vec::new()))
 }
 
 /// Returns whether a scenario is free of faults.
@@ -476,6 +487,9 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     let epoch = Duration::try_from((job.now)().as_duration()).unwrap_or_default();
     let built = rehearsal::fleet_of(before, &job.config, &job.scenario, job.seed, epoch);
     let fleet = built.map_err(|problems| refused(&job.config, &job.scenario_file, problems))?;
+    for config in before.into_iter().chain([&job.config]) {
+        rehearsal::add_file_owners(&fleet, config).await;
+    }
     fleet.set_assumes(!job.is_strict);
     let setting = |stdout: Stream, stderr: Stream| Setting {
         environment: job.environment.clone(),

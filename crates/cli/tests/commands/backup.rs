@@ -181,7 +181,7 @@ async fn msr_is_backed_up_before_its_upgrade_unless_a_fresh_backup_includes_it()
     let partial = run(&hosts, &wrong, "backup").await;
     let ran = run_in(partial.home, &hosts, &newer, "apply").await;
 
-    assert_has(&plan.stderr, "relies on the backup");
+    assert_has(&plan.stdout, "relies on the backup");
     assert!(!plan.stdout.contains("back up"), "{}", plan.stdout);
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let files = backups(ran.home.path());

@@ -104,6 +104,7 @@ async fn habits_from_other_tools_get_a_hint() {
         (&["init", "--output", "json"], "takes a path, not a format"),
         (&["apply", "--auto-approve"], "use `--yes`"),
         (&["explain", "no-leder"], "did you mean `no-leader`?"),
+        (&["plan", "--path", "4"], "of MKE 3, such as `3."),
         (&["apply", file], "pass `--plan /"),
         (
             &["roll", "--", "apt-get update && true"],

@@ -99,6 +99,12 @@ async fn a_certificate_can_be_added_and_renewed() {
         let ran = run(&fleet, &config, "apply").await;
 
         assert_eq!(ran.status, 0, "{}", ran.stderr);
+        assert_eq!(
+            ran.stderr.contains("Clients: "),
+            years == VALID,
+            "{}",
+            ran.stderr
+        );
         let status = run(&fleet, &config, "status").await;
         assert_eq!(status.status, 0, "{}", status.stdout);
         assert!(!status.stdout.contains("serves"), "{}", status.stdout);

@@ -10,6 +10,7 @@ use insta::assert_snapshot;
 use crate::backup::backups;
 use crate::cleanups::fail_installers_at;
 use crate::harness::shared::shared_with;
+use crate::site::assert_has;
 use crate::{CONFIG, bare, run, run_in};
 
 /// Returns a cluster with MKE 3.8.8, and a configuration that upgrades it.
@@ -40,8 +41,26 @@ async fn upgrade_reports_which_backup_it_uses() {
     let ran = run_in(backup.home, &hosts, &config, "apply").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    let named = format!("relies on the backup `{}`", backup.stdout.trim());
-    assert!(ran.stderr.contains(&named), "{}", ran.stderr);
+    let name = backup.stdout.trim().rsplit('/').next().unwrap();
+    let named = format!("relies on the backup `{name}`");
+    assert_has(&ran.stderr, &named);
+    assert!(!ran.stderr.contains("[backup-reused]"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn upgrade_warns_of_a_backup_whose_passphrase_it_lacks() {
+    let (hosts, config) = cluster(1).await;
+    let backup = run(&hosts, &config, "backup").await;
+    std::fs::write(
+        ::backups::key_file(Path::new(backup.stdout.trim())),
+        "another",
+    )
+    .unwrap();
+
+    let plan = run_in(backup.home, &hosts, &config, "plan").await;
+
+    assert_has(&plan.stderr, "[backup-reused]");
+    assert_has(&plan.stderr, "this run lacks its passphrase");
 }
 
 #[tokio::test(start_paused = true)]

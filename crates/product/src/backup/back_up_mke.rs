@@ -62,13 +62,13 @@ fn manager(hosts: &Hosts) -> Option<HostId> {
 }
 
 /// Returns the fresh backups of the release being upgraded, each with what speaks against it.
-fn candidates<'a>(backups: &Backups, hosts: &'a Hosts) -> Vec<(&'a StoredBackup, Option<&'a str>)> {
+fn candidates<'a>(fresh_since: i64, hosts: &'a Hosts) -> Vec<(&'a StoredBackup, Option<&'a str>)> {
     let (catalogue, version) = (
         Catalogue::of(hosts),
         before_upgrade(&hosts.run, &hosts.cluster),
     );
     let fresh = catalogue.current().filter(|found| {
-        found.origin.created >= backups.fresh_since && Some(&*found.origin.version) == version
+        found.origin.created >= fresh_since && Some(&*found.origin.version) == version
     });
     let problem = |found: &'a StoredBackup| match catalogue.is_from_future(found) {
         true => Some("the time in its name is in the future"),
@@ -78,7 +78,7 @@ fn candidates<'a>(backups: &Backups, hosts: &'a Hosts) -> Vec<(&'a StoredBackup,
 }
 
 /// Returns the existing backup that an upgrade relies on.
-fn usable<'a>(backups: &Backups, hosts: &'a Hosts) -> Option<&'a StoredBackup> {
+fn usable(fresh_since: i64, hosts: &Hosts) -> Option<&StoredBackup> {
     let cluster = &hosts.cluster;
     // The manifests of earlier versions do not show which state a restore has replaced.
     if cluster.is_marked(RESTORED_FROM) {
@@ -92,24 +92,43 @@ fn usable<'a>(backups: &Backups, hosts: &'a Hosts) -> Option<&'a StoredBackup> {
         }
         None => cluster.outdated_msr.is_none(),
     };
-    let mut all = candidates(backups, hosts).into_iter();
+    let mut all = candidates(fresh_since, hosts).into_iter();
     let found = all.find(|(found, problem)| problem.is_none() && has_current_msr(found));
     found.map(|(found, _)| found)
 }
 
-/// Reports the existing backup that an upgrade relies on or, if there is none, the ignored files.
+/// Returns whether an upgrade needs no warning to rely on a backup. If an earlier attempt has made an
+/// unproved one, it has warned then.
+fn is_reliable(run: &Run, backup: &StoredBackup) -> bool {
+    run.inputs.unlocked_backups.contains(&backup.file)
+        && (backup.unproved().is_none() || backup.origin.reason == Reason::Upgrade)
+}
+
+fn reliance(backup: &StoredBackup, file: &str) -> String {
+    let unproved = backup.unproved().map_or("", |_| "unproved ");
+    format!("the upgrade relies on the {unproved}backup `{file}` instead of creating a new one")
+}
+
+/// Returns the notice for a plan that relies on an existing backup without a warning.
+pub(crate) fn reuse_notice(hosts: &Hosts) -> Option<String> {
+    // Only fresh backups are unlocked.
+    let found = usable(i64::MIN, hosts).filter(|found| is_reliable(&hosts.run, found))?;
+    Some(format!("Backup: {}.", reliance(found, found.name())))
+}
+
+/// Warns of a doubtful backup that an upgrade relies on or, if there is none, of the ignored files.
 fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
-    if let Some(found) = usable(backups, hosts) {
-        let file = &found.file;
-        let unproved = found.unproved().map_or("", |_| "unproved ");
-        let message = format!(
-            "the upgrade relies on the {unproved}backup `{file}` instead of creating a new one"
-        );
+    if let Some(found) = usable(backups.fresh_since, hosts) {
+        let check = match found.unproved() {
+            _ if is_reliable(&hosts.run, found) => return Vec::new(),
+            Some(_) => "check that `gpg --decrypt FILE | tar --list` reads it",
+            None => "this run lacks its passphrase: pass it with `--passphrase-file`",
+        };
         let backup = hosts.run.config.command_line(Suggest::Backup);
-        let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
-        return vec![CheckId::BackupReused.warning(None, message, hint)];
+        let hint = format!("{check}, or run `{backup}` first");
+        return vec![CheckId::BackupReused.warning(None, reliance(found, &found.file), hint)];
     }
-    let all = candidates(backups, hosts).into_iter();
+    let all = candidates(backups.fresh_since, hosts).into_iter();
     let ignored = all.filter_map(|(StoredBackup { file, .. }, problem)| {
         let message = format!("the backup `{file}` is ignored: {}", problem?);
         let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
@@ -154,7 +173,8 @@ impl BackUpMke {
             self.wanted(&hosts.run, &hosts.cluster)?,
             self.backups.as_ref()?,
         );
-        let is_covered = self.reason == Reason::Upgrade && usable(backups, hosts).is_some();
+        let is_covered =
+            self.reason == Reason::Upgrade && usable(backups.fresh_since, hosts).is_some();
         (!is_covered).then_some((version, backups))
     }
 

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use config::{Config, Section};
-use phase::HostId;
+use configurer::proxy::is_proxy;
+use phase::{Disruption, HostId, PlanReport, PlannedStep};
 use rig::redact::REDACTED;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -27,6 +28,54 @@ pub struct Snapshot {
     pub mke: Option<String>,
     /// The hosts that responded.
     pub hosts: Vec<HostSnapshot>,
+    /// The changes that were planned with these facts. Older files of this format lack the key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<SavedStep>,
+}
+
+/// A step as the plan shows it, without its values.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedStep {
+    pub phase: String,
+    /// The name of the host that changes. `None` for the cluster or a node.
+    pub host: Option<String>,
+    pub what: String,
+    pub disruption: Disruption,
+    /// The names of the files or variables that the step writes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub writes: Vec<String>,
+}
+
+impl SavedStep {
+    /// Returns `None` for a step that changes nothing.
+    pub fn of(step: &PlannedStep) -> Option<Self> {
+        let change = &step.change;
+        let items = |key: &str| change[key].as_array().into_iter().flatten();
+        let writes: Vec<&str> = match step.phase.as_str() {
+            "write-files" => items("write")
+                .filter_map(|one| one["path"].as_str())
+                .collect(),
+            // The engine may already have a proxy that only /etc/environment lacks.
+            "prepare-hosts" => items("set")
+                .filter_map(Value::as_str)
+                .filter(|name| !is_proxy(name) || change["proxies"] == true)
+                .collect(),
+            "install-mke-certificates" => change["files"]
+                .as_object()
+                .into_iter()
+                .flat_map(Map::keys)
+                .map(String::as_str)
+                .collect(),
+            _ => Vec::new(),
+        };
+        (step.disruption > Disruption::None).then(|| Self {
+            phase: step.phase.clone(),
+            host: step.changes_host().then(|| step.host.clone()),
+            what: step.what.clone(),
+            disruption: step.disruption,
+            writes: writes.into_iter().map(str::to_owned).collect(),
+        })
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -79,7 +128,15 @@ impl Snapshot {
                 .facts()
                 .map(|(id, facts)| host(hosts, id, facts))
                 .collect(),
+            steps: Vec::new(),
         }
+    }
+
+    /// Adds the steps of a redacted plan, which a rehearsal must execute or name.
+    #[must_use]
+    pub fn with_plan(self, plan: &PlanReport) -> Self {
+        let steps = plan.steps.iter().filter_map(SavedStep::of).collect();
+        Self { steps, ..self }
     }
 
     /// Gives masked labels their configured values, so that a rehearsal does not change them.

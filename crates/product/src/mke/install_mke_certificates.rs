@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
+use config::Suggest;
 use phase::plan::Edit;
 use phase::{Context, Disruption, Effect, Failure, Phase, Plan, Scope, Step};
 use rig::hash::sha256;
@@ -69,6 +70,20 @@ pub(crate) fn replaces_ca(run: &Run, facts: &Facts) -> bool {
     missing(run, facts).contains_key("ca.pem")
 }
 
+/// Returns the notice for clients if a running manager gets another CA.
+pub(crate) fn clients_notice(hosts: &Hosts) -> Option<String> {
+    let run = &hosts.run;
+    let mut serving = hosts
+        .facts()
+        .filter(|(_, facts)| facts.swarm.is_manager && facts.has_mke());
+    serving.any(|(id, facts)| run.is_manager(id) && replaces_ca(run, facts)).then(|| {
+        format!(
+            "Clients: MKE gets another CA, so download all client bundles again afterwards (`{}`).",
+            run.config.command_line(Suggest::MergeClientConfig)
+        )
+    })
+}
+
 #[async_trait]
 impl Phase<MkeDomain> for InstallMkeCertificates {
     type Change = WriteCertificates;
@@ -122,7 +137,7 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
         let edit = |(name, pem): (&str, SecretString)| {
             let first = decode(&pem).first().and_then(Certificate::read);
             let to = first.map_or_else(|| REDACTED.to_owned(), |first| first.summary());
-            let (name, from) = (name.to_owned(), "(another)".to_owned());
+            let (name, from) = (name.to_owned(), "(the installed file)".to_owned());
             match hosts[step.host].facts.certificates.contains_key(&name) {
                 true => Edit::Change { name, from, to },
                 false => Edit::Add { name, to },

@@ -44,6 +44,8 @@ pub struct RunInputs {
     pub stores_backups: bool,
     /// The backups of all clusters in the backup directory, newest first.
     pub stored_backups: Arc<[StoredBackup]>,
+    /// The files of the fresh backups whose passphrase the run has. Only tested before an upgrade.
+    pub unlocked_backups: BTreeSet<String>,
     /// Where `stored_backups` were found. `None` if the command has not looked for any.
     pub searched: Option<Searched>,
     /// `--bundle`: the source of packages and images.
@@ -68,6 +70,7 @@ impl Default for RunInputs {
             compatibility: Compatibility::shipped().clone(),
             stores_backups: false,
             stored_backups: Arc::default(),
+            unlocked_backups: BTreeSet::new(),
             searched: None,
             bundle: None,
         }

@@ -6,8 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use config::{Drain, Role};
 use phase::{Effect, HostId, PlannedStep, StepKind};
 
+use crate::backup::back_up_mke::reuse_notice;
 use crate::drain::kubernetes::Kubernetes;
 use crate::facts::{Facts, Health};
+use crate::mke::install_mke_certificates::clients_notice;
 use crate::mke::upgrade_mke::releases_workers;
 use crate::run::{DrainSettings, Hosts};
 use crate::safety::preconditions::runs_alone;
@@ -50,7 +52,16 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         .iter()
         .filter(|(_, (_, facts))| has_mke && facts.mke_health() == Health::Unhealthy);
     let unhealthy: Vec<&str> = unhealthy.map(|(name, _)| *name).collect();
+    if let Some(upgrade) = steps
+        .iter_mut()
+        .rfind(|step| step.kind == StepKind::Upgrade)
+    {
+        upgrade.notices.extend(reuse_notice(start));
+    }
     for step in steps {
+        if step.has(Effect::WritesMkeCertificates) {
+            step.notices.extend(clients_notice(start));
+        }
         if step.has(Effect::UpgradesMke) && step.kind != StepKind::Recovery {
             step.notices.extend(unlisted.clone());
         }

@@ -1,5 +1,6 @@
 //! Checks the manual against the program. With `UPDATE=1`, rewrites its generated parts.
 
+mod automation;
 mod checks;
 mod guides;
 mod help;
