@@ -69,8 +69,10 @@ pub enum Detail {
 /// The totals of a plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// Hosts that change.
+    /// Hosts that change, and nodes that are removed.
     pub hosts: usize,
+    /// Like `hosts`, but a removal counts for the host that executes it, as in the result of a run.
+    pub configured_hosts: usize,
     /// Steps that change something.
     pub steps: usize,
     /// Steps that run user hooks.
@@ -112,6 +114,10 @@ impl Summary {
             hosts_with(Disruption::Reboot),
         );
         let hosts: BTreeSet<&str> = changing().flat_map(changed).collect();
+        let configured = changing().flat_map(|step| match changed(step) {
+            removed if removed == [step.target.as_str()] => vec![step.host.as_str()],
+            hosts => hosts,
+        });
         let hooks = plan.steps.iter().filter(|step| is_hook(step)).count();
         let losses = plan.losses();
         let removed = |kind| losses.iter().filter(|loss| loss.kind == kind).count();
@@ -125,6 +131,7 @@ impl Summary {
                 _ => plan.sizes.clone(),
             },
             hosts: hosts.len(),
+            configured_hosts: BTreeSet::from_iter(configured).len(),
             steps: changing().count(),
             hooks,
             carried_out: plan.steps.len() - hooks,
@@ -173,7 +180,7 @@ impl fmt::Display for Summary {
             1 => format!("1 {one}"),
             hosts => format!("{hosts} {many}"),
         };
-        let mut parts = vec![verb(self.hosts, "host changes", "hosts change")];
+        let mut parts = vec![verb(self.configured_hosts, "host changes", "hosts change")];
         parts[0].push_str(&format!(" ({})", count(self.carried_out, "step")));
         let effects = [
             (

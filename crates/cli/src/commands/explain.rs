@@ -84,10 +84,73 @@ fn check_page(check: CheckId) -> String {
         ),
     };
     format!(
-        "check[{check}]: {}\n\nThe message with this id names the cause, and its hint has the next step.\n\n\
+        "check[{check}]: {}\n\nSee docs/{} in the manual.\n\n\
          As an error, it stops {blocks}. As a warning, it stops a run only with `--fail-on-warning`.\n{skip}\n",
-        problem(check)
+        problem(check),
+        guide(check)
     )
+}
+
+/// Returns the section of the manual that helps with a check.
+fn guide(check: CheckId) -> &'static str {
+    use CheckId::*;
+    match check {
+        NoRoot => "access.md#privilege",
+        Environment => "configuration.md#environment",
+        HostFile => "configuration.md#files",
+        PortInUse | ClosedPort | Firewall => "install.md#ports",
+        WindowsRole | WindowsNetwork | InsecureInstaller => "install.md#windows-workers",
+        HostNotRead | ClusterUnknown => "troubleshooting.md#hosts-that-were-not-read",
+        HostLost => "troubleshooting.md#hosts-that-are-down",
+        ImageDirectory => "offline.md#images-from-files",
+        BundleContents | BundleSource => "offline.md#install-from-a-bundle",
+        EngineDown => "safety.md#damaged-clusters",
+        EngineLeftovers => "change.md#remove-the-cluster",
+        EngineSettings => "configuration.md#mcrconfig",
+        EngineRestart => "safety.md#preconditions",
+        StorageDriver | DataRoot => "configuration.md#storage-settings",
+        ClusterName => "safety.md#the-cluster-name",
+        NodeRole | MkeDemotion => "change.md#change-a-role",
+        NodeInactive => "change.md#take-a-node-out-for-repairs",
+        LeftDrained => "upgrade.md#after-a-failure-or-ctrl-c",
+        PendingHooks => "configuration.md#maintenance-hooks",
+        UnlistedNode | OldNode => "change.md#remove-a-node",
+        NoLeader | MkeStore | UnfinishedRecovery | LostManagers | RecoverySource
+        | NeedlessRecovery => "recovery.md#recover-a-lost-majority",
+        NoSwarm | ManagersLost => "recovery.md#restore-on-new-hosts",
+        FormerManager => "recovery.md#an-old-manager-returns",
+        Autolock => "safety.md#autolock",
+        PodNetwork | InstallSettings => "configuration.md#settings-that-only-an-install-reads",
+        MkeState | OtherMkeRelease | RestoreTarget | UnfinishedRestore => "recovery.md#restore-mke",
+        MkeHealth | MkeNodeReady | VersionSkew => "troubleshooting.md#status",
+        MkeLogin => "change.md#change-the-administrators-password",
+        MkeEngineVersion | EndOfLife | MsrCompatibility => "install.md#supported-releases",
+        MkeUpgradePath | MultiHop => "upgrade.md#several-releases-in-one-command",
+        MkeNames | Certificate | CertificateServed => "change.md#install-or-renew-a-certificate",
+        MsrLost | ReplicasLost => "recovery.md#restore-msr",
+        BackupReused => "backups.md#backups-before-upgrades",
+        EmptyInstall | EarlierBackups => "recovery.md#restore-after-a-fresh-install",
+        MixedSystems | Reboot | ScheduledShutdown | EngineChannel => {
+            "upgrade.md#patch-and-reboot-hosts"
+        }
+        OtherRun => "troubleshooting.md#the-cluster-is-locked",
+        SshSetup => "access.md",
+        UnpinnedPlan | PlanChanged => "safety.md#saved-plans",
+        FailOnWarning => "ids.md#fail-on-warnings",
+        SafetyRule => "safety.md#the-rules",
+        InternalError => "troubleshooting.md#report-a-problem",
+        // The ids are ordered by subject. Each of these is the first of the next subject.
+        _ if check < UnreachableSource => "install.md#host-requirements",
+        _ if check < EngineDown => "troubleshooting.md#common-errors",
+        _ if check < OtherSwarm => "configuration.md#specmcr",
+        _ if check < MkeState => "safety.md#damaged-clusters",
+        _ if check < KubernetesAccess => "upgrade.md#how-mke-is-upgraded",
+        _ if check < WorkloadDown => "upgrade.md#drains",
+        _ if check < MsrCompatibility => "upgrade.md#workloads",
+        _ if check < BackupAge => "msr.md",
+        _ if check < OnlyHosts => "backups.md",
+        _ => "commands.md",
+    }
 }
 
 /// Returns the problem of a check without the link that the manual shows.

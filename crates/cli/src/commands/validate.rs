@@ -105,24 +105,19 @@ async fn check(world: &mut World, path: Option<&str>) -> Result<Checked, CliErro
     }
     let found = match loaded {
         Ok(loaded) => {
-            let not_yet = unsupported_settings(&loaded.config, Purpose::Install)
+            let unsupported = unsupported_settings(&loaded.config, Purpose::Install)
                 .into_iter()
                 .map(|one| {
-                    let message = format!(
-                        "{}: `plan` and `apply` reject this configuration",
-                        one.message
-                    );
-                    Diagnostic {
-                        severity: Severity::Warning,
-                        ..loaded.config.problem_at(Code::NotYet, &one.path, message)
-                    }
+                    loaded
+                        .config
+                        .problem_at(Code::NotYet, &one.path, one.message)
                 });
             loaded
                 .warnings
                 .iter()
                 .cloned()
                 .chain(missing_keys(&loaded.config, world))
-                .chain(not_yet)
+                .chain(unsupported)
                 .chain(configuration::wrong_keys(&loaded.config))
                 .collect::<Vec<_>>()
                 .into()

@@ -314,7 +314,7 @@ async fn unsupported_versions_are_rejected_before_any_change() {
             "stable-29.2",
             "MSR 2.9.28 does not run on MCR 29",
         ),
-        ("2.9.28", "3.1.0", "cannot install MSR 3 yet"),
+        ("2.9.28", "3.1.0", "cannot install MSR 3"),
     ] {
         let ran = run(&fleet, &CONFIG.replace(from, to), "apply").await;
 

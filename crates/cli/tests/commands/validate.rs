@@ -140,7 +140,7 @@ async fn stdin_is_accepted_as_a_file_only_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unsupported_version_is_a_warning_for_validate_and_an_error_for_plan() {
+async fn unsupported_version_is_an_error_for_validate_and_for_plan() {
     let config = CONFIG.replace("3.8.8", "4.1.0");
 
     let valid = run(&empty_fleet(), &config, "validate").await;

@@ -1,4 +1,4 @@
-//! Detects settings that no phase supports yet. Such a setting fails the run before any change is
+//! Detects settings that no phase supports. Such a setting fails the run before any change is
 //! made, rather than being silently ignored.
 
 use config::Config;
@@ -18,10 +18,10 @@ pub enum Purpose {
     Removal,
 }
 
-fn not_yet(path: impl Into<String>, what: &str) -> Unsupported {
+fn unsupported(path: impl Into<String>, what: &str) -> Unsupported {
     Unsupported {
         path: path.into(),
-        message: format!("this version of launchpad cannot {what} yet"),
+        message: format!("launchpad cannot {what}"),
     }
 }
 
@@ -33,11 +33,11 @@ pub fn unsupported_settings(config: &Config, purpose: Purpose) -> Vec<Unsupporte
     }
     if let Some(msr) = config.msr.as_ref().filter(|msr| msr.version.major() != 2) {
         let what = format!("install MSR {}", msr.version.major());
-        found.push(not_yet("spec.msr.version", &what));
+        found.push(unsupported("spec.msr.version", &what));
     }
     let version = config.mke.version.major();
     if version != 3 {
-        found.push(not_yet(
+        found.push(unsupported(
             "spec.mke.version",
             &format!("install MKE {version}"),
         ));

@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use configurer::ports::Protocol;
 use phase::{
     Context, Disruption, Event, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step,
 };
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 
 use crate::check_id::CheckId;
 use crate::facts::Facts;
-use crate::ports::{Closed, Participant, test};
+use crate::ports::{Closed, Participant, Untested, test};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 /// If hosts join, closed ports are retested for this period, so that a brief outage of a host that
@@ -111,7 +112,13 @@ impl Phase<MkeDomain> for CheckPorts {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let tested = test(&cx.run, parties(cx, hosts, &step.change.hosts)?).await;
-        for untested in tested.untested {
+        // The swarm itself holds the UDP ports of its members.
+        let is_expected = |one: &Untested| {
+            hosts[one.host].facts.swarm.is_member()
+                && !one.ports.is_empty()
+                && one.ports.iter().all(|port| port.protocol == Protocol::Udp)
+        };
+        for untested in tested.untested.into_iter().filter(|one| !is_expected(one)) {
             let Failure { message, hint, .. } = untested.failure;
             cx.warn(Some(untested.host), message, hint.as_deref());
         }

@@ -36,6 +36,26 @@ fn missing_files_and_anchors_do_not_resolve() {
     assert!(!resolves(page, "no-such-page.md"));
 }
 
+#[tokio::test(start_paused = true)]
+async fn explain_names_an_existing_section_for_each_check() {
+    let (fleet, mut targets) = (crate::empty_fleet(), std::collections::BTreeSet::new());
+
+    for check in product::check_id::CheckId::ALL {
+        let text = crate::run(&fleet, "", &format!("explain {check}"))
+            .await
+            .stdout;
+        targets.insert(
+            text.split(' ')
+                .find(|word| word.starts_with("docs/"))
+                .unwrap()
+                .to_owned(),
+        );
+    }
+
+    targets.retain(|target| !resolves(Path::new("README.md"), target));
+    assert!(targets.is_empty(), "{targets:?}");
+}
+
 /// Returns the Markdown files that git tracks. Outside a checkout, returns the README.
 fn pages() -> Vec<PathBuf> {
     let mut names = crate::tidy::tracked_files().unwrap_or_else(|| vec!["README.md".into()]);
