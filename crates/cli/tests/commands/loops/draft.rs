@@ -1,5 +1,7 @@
 //! A configuration that a trial builds and then changes.
 
+use std::collections::BTreeMap;
+
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
@@ -22,6 +24,8 @@ pub(crate) struct Machine {
 pub(crate) struct Draft {
     pub(crate) rng: SmallRng,
     pub(crate) document: Value,
+    /// The local files that the document names.
+    pub(crate) files: BTreeMap<String, Vec<u8>>,
     /// All hosts, including those that have been removed from the configuration.
     pub(crate) machines: Vec<Machine>,
     /// The address of the damaged host, if any.
@@ -39,6 +43,11 @@ impl Draft {
             ("msr", &[0, 0, 0, 0, 1, 3]),
         ];
         let counts = counts.map(|(role, counts)| (role, *counts.choose(&mut rng).unwrap()));
+        Self::with(rng, counts)
+    }
+
+    /// Returns a cluster with this number of hosts in each role, in random order.
+    pub(crate) fn with(rng: SmallRng, counts: [(&'static str, usize); 3]) -> Self {
         let document = json!({
             "apiVersion": "launchpad.mirantis.com/mke/v1.6",
             "kind": "mke",
@@ -57,6 +66,7 @@ impl Draft {
         let mut draft = Self {
             rng,
             document,
+            files: BTreeMap::new(),
             machines: Vec::new(),
             damaged: None,
             may_be_refused: false,
@@ -103,6 +113,34 @@ impl Draft {
         let host = json!({"role": role, "ssh": {"address": address, "user": "ubuntu"}});
         self.hosts().insert(position, host);
         address
+    }
+
+    /// Sets a configuration key. Per-host keys are set either on one random host or on all hosts.
+    pub(crate) fn set(&mut self, key: &str, value: Value) -> String {
+        let (block, name) = key.split_once('.').unwrap();
+        let mut description = format!("{key} = {value}");
+        match block {
+            "document" => self.document[name] = value,
+            "metadata" => self.document[block][name] = value,
+            "host" if self.rng.random_bool(0.5) => {
+                let hosts = self.hosts().iter_mut();
+                hosts.for_each(|host| host[name] = value.clone());
+            }
+            "host" => {
+                let position = self.pick();
+                let host = &mut self.hosts()[position];
+                host[name] = value;
+                description += &format!(" on {}", host["ssh"]["address"]);
+            }
+            "msr" => {
+                if self.count("msr") == 0 {
+                    description += &format!(" on the new host {}", self.add("msr"));
+                }
+                self.msr()[name] = value;
+            }
+            _ => self.document["spec"][block][name] = value,
+        }
+        description
     }
 
     /// Returns `spec.msr`, creating it if necessary.
