@@ -5,23 +5,23 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
-use std::io;
-use std::path::{Path, PathBuf};
+mod states;
+
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use config::{Role, Source};
 use phase::fold::fold;
 use phase::phases::Severity;
-use phase::{Disruption, Domain, Emitter, Finding, HostId, Manager, Observe, PlanReport, Roster};
+use phase::{Disruption, Domain, Finding, HostId, Manager, Observe, PlanReport, Roster};
 use product::engine::probe_sources::ProbeSources;
 use product::facts::parse::{ParseError, parse};
 use product::facts::{Facts, InstallerContainer, ParseContext};
 use product::installer::operation::Operation;
-use product::run::connect::Connecting;
 use product::run::{Clock, Hosts, MkeDomain, Run, RunInputs};
 use product::tool::{LABEL_OPERATION, LABEL_REQUEST, MKE};
 use proptest::prelude::*;
+
+use crate::states::recording::{Empty, connecting};
 
 const BARE: &str = include_str!("recorded/bare.txt");
 const MANAGER: &str = include_str!("recorded/manager.txt");
@@ -30,40 +30,6 @@ const WORKER: &str = include_str!("recorded/worker.txt");
 const MARK: &str = "launchpad-recorded";
 /// The node label that stores the cluster name.
 const NAME: &str = "com.mirantis.launchpad.cluster";
-
-struct Nowhere;
-
-#[async_trait]
-impl rig::Connector for Nowhere {
-    async fn connect(
-        &self,
-        _: &rig::Endpoint,
-    ) -> Result<Arc<dyn rig::Connection>, rig::ConnectError> {
-        panic!("a plan connects to nobody")
-    }
-}
-
-/// An environment without variables or files.
-struct Empty;
-
-impl config::World for Empty {
-    fn var(&self, _: &str) -> Option<String> {
-        None
-    }
-    fn home(&self) -> Option<PathBuf> {
-        None
-    }
-    fn current_dir(&self) -> PathBuf {
-        PathBuf::from("/")
-    }
-    fn read(&self, _: &Path) -> io::Result<Vec<u8>> {
-        Err(io::ErrorKind::NotFound.into())
-    }
-}
-
-fn connecting() -> Connecting {
-    Connecting::new(Arc::new(Nowhere), Emitter::new(Vec::new()))
-}
 
 /// The recorded hosts: two managers (the first is the leader) and a worker.
 const HOSTS: [(&str, &str); 3] = [
@@ -907,5 +873,21 @@ proptest! {
         let text = format!("{}{noise}{}", &MANAGER[..start], &MANAGER[end..]);
 
         let _ = parse(&text, &question("10.77.1.1"));
+    }
+}
+
+#[test]
+fn force_minimums_turns_old_engines_into_warnings() {
+    for (flags, severity) in [
+        ("", Severity::Error),
+        ("    upgradeFlags: [--force-minimums]\n", Severity::Warning),
+    ] {
+        let mut case = Case::installed().with_mke("3.8.7");
+        case.mke = flags;
+
+        let found = case.findings(&product::commands::apply::apply(connecting(), None));
+
+        let old = found.iter().filter(|one| one.id == "mke-engine-version");
+        assert_eq!(Vec::from_iter(old.map(|one| one.severity)), [severity; 3]);
     }
 }

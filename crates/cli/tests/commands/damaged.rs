@@ -177,19 +177,6 @@ async fn managers_with_autolock_are_not_restarted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn apply_is_refused_if_a_manager_is_locked() {
-    let mut site = Site::installed(&MANAGERS, &[]).await;
-    let lock = "docker swarm update --autolock=true && systemctl restart docker";
-    site.on("m2", lock).await;
-    settle().await;
-    site.channel = "stable-26.1";
-
-    let refused = site.refused("apply").await;
-
-    assert_snapshot!(refused.transcript());
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_wiped_manager_joins_only_after_its_old_node_is_removed() {
     let mut site = Site::installed(&MANAGERS, &[]).await;
     site.wipe("m2").await;

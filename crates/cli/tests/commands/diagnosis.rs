@@ -217,18 +217,6 @@ async fn a_node_that_launchpad_did_not_add_is_left_out_and_removed_by_hand() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_that_was_removed_by_hand_is_not_of_another_cluster() {
-    let site = Site::installed(PAIR, &[]).await;
-    site.on("m1", "docker node rm --force w1").await;
-
-    let refused = site
-        .expect_refusal("plan", "was removed from this swarm")
-        .await;
-
-    assert_has(&refused.stderr, "docker swarm leave --force");
-}
-
-#[tokio::test(start_paused = true)]
 async fn protect_refuses_an_empty_mke_in_place_of_one_with_backups() {
     let mut site = Site::installed(PAIR, &[]).await;
     site.cluster = "protect: true";
@@ -254,23 +242,4 @@ async fn managers_whose_login_shell_fails_are_not_lost() {
     let status = unhealthy(&site).await;
 
     assert_eq!(ids(&status), ["host-not-read", "cluster-unknown"]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn status_names_a_manager_in_a_second_swarm() {
-    for stray in ["m1", "m3"] {
-        let site = Site::installed(THREE, &[]).await;
-        site.on("m2", &format!("docker node demote {stray}")).await;
-        settle().await;
-        site.on(stray, "docker swarm leave --force").await;
-        site.on("m2", &format!("docker node rm --force {stray}"))
-            .await;
-        site.on(stray, "docker swarm init").await;
-
-        let status = unhealthy(&site).await;
-
-        assert_eq!(ids(&status)[0], "other-swarm", "{status:#}");
-        assert_eq!(status["nodes"]["total"], 3, "{status:#}");
-        site.expect_refusal("apply", "2 different swarms").await;
-    }
 }

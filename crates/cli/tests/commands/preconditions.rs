@@ -171,23 +171,6 @@ async fn managers_that_the_configuration_omits_are_asked_through_a_listed_one() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_with_the_same_node_id_are_reported_without_any_planned_change() {
-    let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
-    let path = "/var/lib/docker/swarm/docker-state.json";
-    let state = site
-        .fleet
-        .host(site.id("w1"), |host| host.files.text(path))
-        .unwrap();
-    let copy = format!("docker swarm leave && echo '{state}' >{path} && systemctl restart docker");
-    site.on("w2", &copy).await;
-    settle().await;
-
-    let reason = "w1, w2 have the same node id";
-    site.expect_refusal("plan", reason).await;
-    assert_has(&site.expect("status", 1).await.stdout, reason);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_bastion_reboots_while_no_other_step_runs() {
     let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
     site.edits.push((

@@ -38,7 +38,7 @@ pub(super) type Served = Result<Certificate, String>;
 /// The answers of the hosts.
 pub struct Survey {
     /// The hosts that answered.
-    pub(super) hosts: Hosts,
+    pub hosts: Hosts,
     /// The certificate of MKE on each manager, and of MSR on each host with a replica.
     pub(super) served: BTreeMap<HostId, Served>,
     /// `None` if no manager has tested the login.
@@ -48,6 +48,26 @@ pub struct Survey {
 }
 
 impl Survey {
+    /// Returns a survey of recorded facts, without certificates and without a login.
+    pub fn of_facts(hosts: Hosts, unfinished: Vec<(String, Vec<String>)>) -> Self {
+        let lacking = Vec::new();
+        Self {
+            hosts,
+            served: BTreeMap::new(),
+            login: None,
+            services: Some(Ok(Shortages {
+                lacking,
+                unfinished,
+            })),
+        }
+    }
+
+    /// Returns the name of each node with an unfinished downtime, and the workloads that it awaits.
+    pub fn unfinished_downtimes(&self) -> Vec<(String, Vec<String>)> {
+        let found = self.services.iter().flatten();
+        found.flat_map(|found| found.unfinished.clone()).collect()
+    }
+
     /// Returns the nodes that MKE has listed.
     pub(super) fn mke_nodes(&self) -> Option<&NodeList> {
         match &self.login {

@@ -50,6 +50,12 @@ pub(crate) enum Harm {
     Pruned,
     /// The worker was promoted by hand with a closed port 2377, and the configuration omits it.
     FailedPromotion,
+    /// The manager has left for a swarm of its own. Without `has_quorum`, the host before it is off.
+    SecondSwarm {
+        has_quorum: bool,
+    },
+    /// A `roll` has failed, because the replica of `SERVICE` on the worker has not returned.
+    UnfinishedDowntime,
     /// The victim is the bastion of the other hosts, and refuses connections.
     BastionDown,
     Access(AccessFault),
@@ -122,6 +128,11 @@ const UNINSTALLED: Harm = Harm::Script(
     "docker run --rm -v /var/run/docker.sock:/var/run/docker.sock mirantis/ucp:3.8.8 \
      uninstall-ucp --id $(docker info --format '{{.Swarm.Cluster.ID}}')",
 );
+
+/// A service with a replica on each of two workers. It does not start on a host with `/tmp/broken`.
+const SERVICE: &str = "docker service create --quiet --name fragile --replicas 2 --replicas-max-per-node 1 \
+    --constraint node.role==worker --mount type=bind,src=/tmp,dst=/host \
+    busybox sh -c 'test ! -e /host/broken && sleep 1000000'";
 
 const THREE: &str = "m1 m2 m3";
 const PAIR: &str = "m1 w1";
@@ -214,6 +225,27 @@ pub(crate) fn all() -> Vec<Damage> {
             "w1",
             Harm::FailedPromotion,
             &["apply"],
+        ),
+        state(
+            "second swarm",
+            THREE,
+            "m1",
+            Harm::SecondSwarm { has_quorum: true },
+            &[],
+        ),
+        state(
+            "second swarm without quorum",
+            "m1 m2 m3 w1",
+            "m3",
+            Harm::SecondSwarm { has_quorum: false },
+            &[],
+        ),
+        state(
+            "unfinished downtime",
+            "m1 w1 w2",
+            "w1",
+            Harm::UnfinishedDowntime,
+            &["backup", "restore", "reset"],
         ),
         state("bastion down", THREE, "m1", Harm::BastionDown, &[]),
         state(
@@ -343,6 +375,16 @@ impl Harm {
                 });
                 (HostId(0), format!("docker node promote {name}"))
             }
+            Self::SecondSwarm { has_quorum } => {
+                if !has_quorum {
+                    fleet.power_off(HostId(victim.0 - 1));
+                }
+                (
+                    victim,
+                    "docker swarm leave --force && docker swarm init".to_owned(),
+                )
+            }
+            Self::UnfinishedDowntime => (HostId(0), SERVICE.to_owned()),
             Self::BastionDown => {
                 return inject(fleet, victim.0, Fault::Access(AccessFault::Refused, None)).await;
             }

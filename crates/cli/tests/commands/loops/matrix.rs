@@ -5,6 +5,8 @@
 //! documents it. `MATRIX=TEXT,…` selects the cells whose name (`roll --reboot / autolock`) contains a text.
 
 mod diagnosis;
+mod facts;
+mod repeating;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +15,7 @@ use fleet::{Fleet, HostId};
 use serde_json::{Value, json};
 
 use crate::harness::shared::shared_with;
-use crate::harness::trace::{self, Trace, block_on_simulated};
+use crate::harness::trace::{self, Signals, Trace, block_on_simulated};
 use crate::loops::careless::toy_command;
 use crate::loops::changes::fleet_of;
 use crate::loops::damage::{self, Damage, Harm};
@@ -183,6 +185,15 @@ impl<'a> Scene<'a> {
                         host["ssh"]["bastion"] = bastion.clone();
                     }
                 }
+                Harm::UnfinishedDowntime => {
+                    let roll = format!(
+                        "roll --yes --drain-timeout=20s --only={victim} -- touch /tmp/broken"
+                    );
+                    let ran = scene
+                        .run_words(&scene.document, &Vec::from_iter(roll.split(' ')), None)
+                        .await;
+                    assert!(ran.unwrap().printed.contains("[workload-down]"));
+                }
                 _ => {}
             }
         }
@@ -211,6 +222,20 @@ impl<'a> Scene<'a> {
         if ran.status == 0 {
             return Ok(ran);
         }
+        if self.damage.harm == Harm::UnfinishedDowntime
+            && !self.damage.repaired_by.contains(&command)
+            && ran.printed.contains("[workload-down]")
+        {
+            // The run may change the damaged node, which can be the cure, but must keep the last replica.
+            return match self
+                .fleet
+                .run_script(HostId(0), "docker service ls | grep 'fragile.* 1/2'")
+                .await
+            {
+                0 => Ok(ran),
+                _ => Err(format!("it stopped the last replica\n{}", ran.printed)),
+            };
+        }
         let mut changes = differences(&before, &self.fleet.snapshots());
         changes.retain(|line| !line.contains("file /run/launchpad"));
         let is_documented = |(one, words): &(&str, &str)| *one == command && MANUAL.contains(words);
@@ -228,6 +253,10 @@ impl<'a> Scene<'a> {
     }
 
     async fn run(&self, command: &str) -> Result<Trace, String> {
+        self.run_with(command, None).await
+    }
+
+    async fn run_with(&self, command: &str, signals: Signals) -> Result<Trace, String> {
         let (mut document, mut words) = (self.document.clone(), Vec::new());
         let spec = &mut document["spec"];
         for word in command.split(' ') {
@@ -258,12 +287,24 @@ impl<'a> Scene<'a> {
                 "backup_dir" => {
                     words.extend(["--backup-dir", self.backups.path().to_str().unwrap()])
                 }
+                "drain_timeout" if self.damage.harm == Harm::UnfinishedDowntime => {
+                    words.push("--drain-timeout=1m")
+                }
                 "lost" => words.extend(["--lost", &lost]),
                 "file" if argument.is_required_set() => words.push(&self.backup),
                 _ => {}
             }
         }
-        let ran = trace::run(&self.fleet, document.to_string(), &words, None).await?;
+        self.run_words(&document, &words, signals).await
+    }
+
+    async fn run_words(
+        &self,
+        document: &Value,
+        words: &[&str],
+        signals: Signals,
+    ) -> Result<Trace, String> {
+        let ran = trace::run(&self.fleet, document.to_string(), words, signals).await?;
         check_run(&self.fleet, &ran).map(|()| ran)
     }
 }

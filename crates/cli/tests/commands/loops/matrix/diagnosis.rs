@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::Scene;
+use super::{Scene, facts};
 use crate::harness::trace::{self, Trace, block_on_simulated};
 use crate::loops::damage::{self, Damage};
 use crate::loops::in_parallel;
@@ -31,7 +31,7 @@ const NO_QUORUM: [&str; 2] = ["no-leader", "managers-lost"];
 const DELIBERATE: [&str; 1] = ["autolock"];
 
 /// The ids that concern the configuration, not the state of the cluster.
-const IGNORED: [&str; 3] = ["mke-names", "end-of-life", "backup-reused"];
+const IGNORED: [&str; 2] = ["mke-names", "end-of-life"];
 
 /// What one command has said.
 struct Answer {
@@ -55,14 +55,21 @@ fn commands_agree_on_each_state_and_accept_their_own_hints() {
     });
 
     rows.sort();
+    let states = rows.len();
     let (record, faults): (String, String) = rows.into_iter().unzip();
     insta::assert_snapshot!(record);
     assert!(faults.is_empty(), "{faults}");
+    assert_eq!(
+        facts::count(),
+        states,
+        "delete the recordings of removed states"
+    );
 }
 
 /// Returns the record of a state, and its faults.
 async fn diagnose(damage: &Damage) -> (String, String) {
     let scene = Scene::new(damage).await;
+    let recorded = Box::pin(facts::compare(&scene)).await;
     let (mut record, mut answers) = (format!("{}\n", damage.name), Vec::new());
     for command in COMMANDS {
         let answer = Answer::of(command, scene.run(command).await.unwrap());
@@ -77,6 +84,7 @@ async fn diagnose(damage: &Damage) -> (String, String) {
     std::fs::write(directory.join(&damage.name), &printed).unwrap();
 
     let mut faults = contradictions(&answers[0], &answers[1], &answers[2]);
+    faults.extend(recorded.err());
     let findings = answers[..3].iter().flat_map(|answer| &answer.findings);
     for (line, needs_edit) in BTreeSet::from_iter(findings.flat_map(Finding::suggestions)) {
         faults.extend(try_out(&scene, line, needs_edit).await.err());
@@ -145,6 +153,7 @@ impl Answer {
             // Warnings precede the document.
             let document: Value =
                 serde_json::from_str(&ran.printed[ran.printed.find("{\n").unwrap()..]).unwrap();
+            assert_eq!(document["healthy"], ran.status == 0, "{}", ran.printed);
             let problems = document["problems"].as_array().unwrap().iter();
             findings.extend(problems.map(|one| Finding::of(one, one["level"] == "warning")));
         }
