@@ -1,14 +1,18 @@
 //! Removes known secrets from text. This is a second line of defence; the first is storing secrets
 //! in types that cannot be printed.
 
+mod index;
 mod spelling;
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use secrecy::{ExposeSecret, SecretString};
 
-use self::spelling::{Secret, Starts};
+use self::index::Index;
+use self::spelling::Spelling;
+use crate::hash::sha256;
 
 /// The replacement for a secret.
 pub const REDACTED: &str = "[REDACTED]";
@@ -29,8 +33,10 @@ pub struct Redactor {
 
 #[derive(Default)]
 struct Secrets {
-    all: Vec<Secret>,
-    starts: Starts,
+    hashes: BTreeSet<String>,
+    /// Indexed by the next search, so that many additions cost one update.
+    added: Vec<Spelling>,
+    index: Index,
 }
 
 impl std::fmt::Debug for Redactor {
@@ -74,31 +80,38 @@ impl Redactor {
             return;
         }
         let mut secrets = self.secrets.write().unwrap_or_else(PoisonError::into_inner);
-        let Secrets { all, starts } = &mut *secrets;
-        if !all.iter().any(|known| known.is(text)) {
-            let secret = Secret::new(text);
-            starts.add(&secret);
-            all.push(secret);
-            // Sort the longest first, because a secret may contain a shorter secret.
-            all.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+        if secrets.hashes.insert(sha256(text)) {
+            secrets.added.extend(Spelling::all(text));
         }
     }
 
     /// Replaces all known secrets in `text`.
     pub fn apply<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        let secrets = self.secrets.read().unwrap_or_else(PoisonError::into_inner);
-        let Secrets { all, starts } = &*secrets;
-        let has_secret = |start| all.iter().any(|secret| secret.is_at(text, start));
-        if !starts.find_in(text).any(has_secret) {
+        let mut found = self.find(text);
+        if found.is_empty() {
             return Cow::Borrowed(text);
         }
-        let mut text = Cow::Borrowed(text);
-        for secret in all {
-            if let Some(without) = secret.redact(&text, starts) {
-                text = Cow::Owned(without);
+        found.sort_unstable();
+        let (mut without, mut last) = (String::new(), 0);
+        for (start, end) in found {
+            if start >= last {
+                without.extend([&text[last..start], REDACTED]);
             }
+            last = last.max(end);
         }
-        text
+        Cow::Owned(without + &text[last..])
+    }
+
+    fn find(&self, text: &str) -> Vec<(usize, usize)> {
+        let secrets = self.secrets.read().unwrap_or_else(PoisonError::into_inner);
+        if secrets.added.is_empty() {
+            return secrets.index.find(text);
+        }
+        drop(secrets);
+        let mut secrets = self.secrets.write().unwrap_or_else(PoisonError::into_inner);
+        let added = std::mem::take(&mut secrets.added);
+        secrets.index.extend(added);
+        secrets.index.find(text)
     }
 }
 
@@ -239,6 +252,24 @@ mod tests {
             "",
         ] {
             assert_eq!(redactor.apply(text), text);
+        }
+    }
+
+    #[test]
+    fn redacts_overlapping_secrets_that_are_added_between_searches() {
+        let redactor = Redactor::new();
+        for (secret, left) in [
+            ("two-three", "one-*-four"),
+            ("two-", "one-*-four"),
+            ("one-two", "*-four"),
+            ("two-three-four", "*"),
+        ] {
+            redactor.add(&SecretString::from(secret));
+
+            assert_eq!(
+                redactor.apply("one-two-three-four"),
+                left.replace('*', REDACTED)
+            );
         }
     }
 }

@@ -10,99 +10,51 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use zeroize::Zeroizing;
 
-use super::REDACTED;
-
 /// Characters used for quoting and escaping, at any nesting depth.
 const QUOTES: [char; 3] = ['\'', '"', '\\'];
 
 /// Minimum length of a base64 fragment that counts as a match.
 const MIN_FRAGMENT_LENGTH: usize = 6;
 
+/// Maximum length of one escaped quote. Four levels of shell quoting need fewer characters.
+const MAX_QUOTES: usize = 256;
+
 /// The bytes that begin an encoded character.
 const ESCAPES: &[u8; 5] = b"%+'\"\\";
 
-pub(super) struct Secret {
-    text: Zeroizing<String>,
-    /// The base64 fragments that encode the secret, for each of the three alignments.
-    encoded: Vec<Zeroizing<String>>,
+/// A secret, or a base64 fragment that encodes it.
+pub(super) struct Spelling {
+    pub(super) text: Zeroizing<String>,
+    pub(super) is_base64: bool,
 }
 
-impl Secret {
-    pub(super) fn new(text: &str) -> Self {
-        let mut encoded: Vec<Zeroizing<String>> = Vec::new();
+impl Spelling {
+    /// Returns the secret, and its base64 fragments for each of the three alignments.
+    pub(super) fn all(secret: &str) -> Vec<Self> {
+        let new = |text: &str, is_base64| Self {
+            text: Zeroizing::new(text.to_owned()),
+            is_base64,
+        };
+        let mut all = vec![new(secret, false)];
         for offset in 0..3_usize {
-            let padded = Zeroizing::new([&[0_u8; 2][..offset], text.as_bytes()].concat());
+            let padded = Zeroizing::new([&[0_u8; 2][..offset], secret.as_bytes()].concat());
             // Omit the characters that also depend on neighbouring bytes.
             let (from, to) = ((offset * 8).div_ceil(6), padded.len() * 8 / 6);
             for engine in [&STANDARD, &URL_SAFE] {
                 let whole = Zeroizing::new(engine.encode(padded.as_slice()));
                 let part = whole.get(from..to).unwrap_or_default();
                 if part.len() >= MIN_FRAGMENT_LENGTH
-                    && !encoded.iter().any(|known| **known == *part)
+                    && !all.iter().any(|known| *known.text == *part)
                 {
-                    encoded.push(Zeroizing::new(part.to_owned()));
+                    all.push(new(part, true));
                 }
             }
         }
-        Self {
-            text: Zeroizing::new(text.to_owned()),
-            encoded,
-        }
-    }
-
-    pub(super) fn is(&self, text: &str) -> bool {
-        *self.text == *text
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.text.len()
-    }
-
-    /// Returns `text` with the secret replaced, or `None` if it does not contain the secret.
-    pub(super) fn redact(&self, text: &str, starts: &Starts) -> Option<String> {
-        let mut found: Vec<(usize, usize)> = Vec::new();
-        let mut matched_until = 0;
-        for start in starts.find_in(text) {
-            if start >= matched_until
-                && let Some(end) = self.end(text, start)
-            {
-                found.push((start, end));
-                matched_until = end;
-            }
-            if self.is_base64_at(text, start) {
-                found.push(token(text, start));
-            }
-        }
-        if found.is_empty() {
-            return None;
-        }
-        found.sort_unstable();
-        let mut without = String::new();
-        let mut last = 0;
-        for (start, end) in found {
-            if start >= last {
-                without.push_str(&text[last..start]);
-                without.push_str(REDACTED);
-            }
-            last = last.max(end);
-        }
-        without.push_str(&text[last..]);
-        Some(without)
-    }
-
-    /// Returns whether the secret begins at `start`, in any encoding.
-    pub(super) fn is_at(&self, text: &str, start: usize) -> bool {
-        self.end(text, start).is_some() || self.is_base64_at(text, start)
-    }
-
-    fn is_base64_at(&self, text: &str, start: usize) -> bool {
-        let rest = &text.as_bytes()[start..];
-        let mut parts = self.encoded.iter().map(|part| part.as_bytes());
-        parts.any(|part| part.first() == rest.first() && rest.starts_with(part))
+        all
     }
 
     /// Returns the end offset of a match that begins at `start`.
-    fn end(&self, text: &str, start: usize) -> Option<usize> {
+    pub(super) fn end(&self, text: &str, start: usize) -> Option<usize> {
         // Most candidates fail after a few plain characters, which need no set of offsets.
         let pairs = self.text.chars().zip(text[start..].chars());
         let plain = pairs.take_while(|(own, c)| own == c && !has_longer_forms(*c));
@@ -112,14 +64,14 @@ impl Secret {
             return Some(start);
         };
         let mut ends = BTreeSet::new();
-        forms(&text[start..], first, |length| {
-            ends.insert(start + length);
+        readings(&text[start..], |read, length| {
+            ends.extend((read == first).then_some(start + length))
         });
         for c in chars {
             let mut next = BTreeSet::new();
             for at in ends {
-                forms(&text[at..], c, |length| {
-                    next.insert(at + length);
+                readings(&text[at..], |read, length| {
+                    next.extend((read == c).then_some(at + length))
                 });
             }
             if next.is_empty() {
@@ -137,18 +89,19 @@ impl Secret {
 pub(super) struct Starts(Zeroizing<Vec<bool>>);
 
 impl Starts {
-    pub(super) fn add(&mut self, secret: &Secret) {
-        self.0.resize(1 << 16, false);
-        for spelling in secret.encoded.iter().chain([&secret.text]) {
-            if let [first, second, ..] = *spelling.as_bytes() {
-                self.insert(first, [second]);
+    pub(super) fn add(&mut self, secret: &Spelling) {
+        if self.0.is_empty() {
+            self.0.resize(1 << 16, false);
+            // The first character may be encoded: see `readings`.
+            self.insert(b'%', 0..=u8::MAX);
+            for quote in *b"'\"\\" {
+                self.insert(quote, *b"'\"\\nrtu$`/");
             }
         }
-        // The first or the second character may be encoded: see `forms`.
-        self.insert(b'%', 0..=u8::MAX);
-        for quote in *b"'\"\\" {
-            self.insert(quote, *b"'\"\\nrtu$`/");
+        if let [first, second, ..] = *secret.text.as_bytes() {
+            self.insert(first, [second]);
         }
+        // The second character may be encoded, too.
         match secret.text.bytes().next() {
             Some(b' ') => {
                 self.insert(b'+', 0..=u8::MAX);
@@ -183,75 +136,71 @@ fn has_longer_forms(c: char) -> bool {
     c == '%' || c == '\n' || QUOTES.contains(&c)
 }
 
-/// For each encoding of `c` at the start of `text`, calls `take` with its length.
-fn forms(text: &str, c: char, mut take: impl FnMut(usize)) {
-    if text.starts_with(c) {
-        take(c.len_utf8());
-    }
-    match c {
+/// Calls `take` with each character that the start of `text` may encode, and the length of that
+/// encoding.
+pub(super) fn readings(text: &str, mut take: impl FnMut(char, usize)) {
+    let Some(first) = text.chars().next() else {
+        return;
+    };
+    take(first, first.len_utf8());
+    match first {
         // systemd units escape `%` as `%%`.
-        '%' if text.starts_with("%%") => take(2),
-        ' ' if text.starts_with('+') => take(1),
+        '%' if text.starts_with("%%") => take('%', 2),
+        '%' => percent_encoded(text)
+            .into_iter()
+            .for_each(|c| take(c, 3 * c.len_utf8())),
+        '+' => take(' ', 1),
         // In YAML, the lines of a block are indented.
-        '\n' if text.starts_with('\n') => {
-            take(text.len() - text[1..].trim_start_matches(' ').len());
+        '\n' => take('\n', text.len() - text[1..].trim_start_matches(' ').len()),
+        _ if QUOTES.contains(&first) => {
+            let quotes = text
+                .chars()
+                .take(MAX_QUOTES)
+                .take_while(|c| QUOTES.contains(c));
+            let (quotes, rest) = text.split_at(quotes.count());
+            // Escaping can turn one quote into several characters: `'\''`, `\\\"`, `''`.
+            for quote in QUOTES {
+                let at = quotes.find(quote).unwrap_or(quotes.len());
+                (at + 1..=quotes.len()).for_each(|length| take(quote, length));
+            }
+            if let Some((c, length)) = escaped(rest) {
+                take(c, quotes.len() + length);
+            }
         }
         _ => {}
     }
-    if let Some(length) = percent_encoded_length(text, c) {
-        take(length);
-    }
-    let quotes = text.len() - text.trim_start_matches(QUOTES).len();
-    if quotes == 0 {
-        return;
-    }
-    if QUOTES.contains(&c) {
-        // Escaping can turn one quote into several characters: `'\''`, `\\\"`, `''`.
-        let ends = (1..=quotes).filter(|end| text[..*end].contains(c));
-        ends.for_each(take);
-        return;
-    }
-    let rest = &text[quotes..];
-    if let Some(length) = escape(rest, c) {
-        take(quotes + length);
-    }
 }
 
-/// Returns the length of the percent-encoded `c` at the start of `text`, such as `%26` for `&`.
-fn percent_encoded_length(text: &str, c: char) -> Option<usize> {
-    if !text.starts_with('%') {
-        return None;
-    }
+/// Returns the percent-encoded character at the start of `text`, such as `&` for `%26`.
+fn percent_encoded(text: &str) -> Option<char> {
     let mut bytes = [0; 4];
-    let mut length = 0;
-    for byte in c.encode_utf8(&mut bytes).bytes() {
-        let code = text.get(length..length + 3)?.strip_prefix('%')?;
-        if u8::from_str_radix(code, 16).ok()? != byte {
-            return None;
+    for index in 0..bytes.len() {
+        let code = text.get(3 * index..3 * index + 3)?.strip_prefix('%')?;
+        bytes[index] = u8::from_str_radix(code, 16).ok()?;
+        if let Ok(decoded) = std::str::from_utf8(&bytes[..=index]) {
+            return decoded.chars().next();
         }
-        length += 3;
     }
-    Some(length)
+    None
 }
 
-/// Returns the length of the escape sequence for `c` in `rest`, the text after a backslash.
-fn escape(rest: &str, c: char) -> Option<usize> {
-    let short = match c {
-        '\n' => Some('n'),
-        '\r' => Some('r'),
-        '\t' => Some('t'),
-        '$' | '`' | '/' => Some(c),
-        _ => None,
-    };
-    if short.is_some_and(|short| rest.starts_with(short)) {
-        return Some(1);
-    }
-    let code = rest.strip_prefix('u')?.get(..4)?;
-    (u32::from_str_radix(code, 16).ok()? == u32::from(c)).then_some(5)
+/// Returns the character and the length of the escape sequence in `rest`, the text after a backslash.
+fn escaped(rest: &str) -> Option<(char, usize)> {
+    Some(match rest.chars().next()? {
+        'n' => ('\n', 1),
+        'r' => ('\r', 1),
+        't' => ('\t', 1),
+        c @ ('$' | '`' | '/') => (c, 1),
+        'u' => (
+            char::from_u32(u32::from_str_radix(rest.get(1..5)?, 16).ok()?)?,
+            5,
+        ),
+        _ => return None,
+    })
 }
 
 /// Returns the range of the base64 token that contains the offset `at`.
-fn token(text: &str, at: usize) -> (usize, usize) {
+pub(super) fn token(text: &str, at: usize) -> (usize, usize) {
     let is_part = |c: char| c.is_ascii_alphanumeric() || "+/=-_".contains(c);
     let start = text[..at].trim_end_matches(is_part).len();
     (
