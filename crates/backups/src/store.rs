@@ -263,7 +263,9 @@ impl Pending {
             write_key(&key_file(&backup), &store.passphrase)?;
         }
         match is_new {
-            true => temporary.persist_noclobber(&backup)?,
+            true => temporary
+                .persist_noclobber(&backup)
+                .or_else(|failed| rename_if_absent(failed.file, &backup))?,
             // A step that is repeated replaces its part.
             false => temporary.persist(part_file(&backup, part))?,
         };
@@ -274,6 +276,15 @@ impl Pending {
         kept.retain(|other| store.path(other) != backup);
         kept.push(manifest);
         Ok(saved)
+    }
+}
+
+/// Names a file on a file system without hard links and exclusive renames, such as an rclone mount.
+fn rename_if_absent(file: NamedTempFile, path: &Path) -> io::Result<std::fs::File> {
+    match path.symlink_metadata() {
+        Ok(_) => Err(io::ErrorKind::AlreadyExists.into()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(file.persist(path)?),
+        Err(error) => Err(error),
     }
 }
 
@@ -375,5 +386,28 @@ mod tests {
         let error = store.open(Origin::default()).await.err().unwrap();
 
         assert_eq!(error.to_string(), "missing");
+    }
+
+    #[test]
+    fn a_plain_rename_never_replaces_a_backup() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("backup");
+        let place = |content| {
+            let file = NamedTempFile::new_in(&directory).unwrap();
+            std::fs::write(&file, content).unwrap();
+            rename_if_absent(file, &path).is_ok()
+        };
+
+        assert_eq!(["first", "second"].map(place), [true, false]);
+        assert_eq!(std::fs::read(&path).unwrap(), b"first");
+    }
+
+    #[test]
+    fn creates_a_directory_whose_path_ends_in_a_dot() {
+        let directory = tempfile::tempdir().unwrap();
+
+        create_private_dirs(&directory.path().join("new/./")).unwrap();
+
+        assert!(directory.path().join("new").is_dir());
     }
 }

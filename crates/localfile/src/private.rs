@@ -42,7 +42,9 @@ fn cannot<'p>(what: &'static str, path: &'p Path) -> impl FnOnce(io::Error) -> P
 
 /// Creates a directory and any missing parents for the owner only.
 pub fn create_private_dirs(path: &Path) -> Result<(), PrivateError> {
-    sys::create_directories(path).map_err(cannot("create the directory", path))
+    // A path that ends in `/.` cannot be created.
+    let normal: PathBuf = path.components().collect();
+    sys::create_directories(&normal).map_err(cannot("create the directory", path))
 }
 
 /// File mode that grants read and write access to the owner only.
