@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use secrecy::{ExposeSecret, SecretString};
 use tokio::io::AsyncWriteExt as _;
+use tokio::time::Instant;
 
 use crate::attached::Attached;
 use crate::command::{Command, Effect};
@@ -98,7 +99,7 @@ impl Files<'_> {
 
     /// Writes a small text file as root, unless its content, mode and owner already match.
     ///
-    /// The content is written to a temporary file in the same directory, verified, and renamed. On
+    /// The content is written to a temporary file beside it, verified, and renamed. On
     /// failure, the original file is unchanged and the temporary file is removed.
     pub async fn write(
         &self,
@@ -130,7 +131,7 @@ impl Files<'_> {
             // The semaphore is never closed.
             let _upload = self.host.shared_limits().uploads.acquire().await.ok();
             let command = write_command(spec, sum);
-            let shown = command.to_string();
+            let shown = self.host.shown(&command);
             let limit = TIMEOUT + Duration::from_secs(content.len() as u64 / MIN_BYTES_PER_SECOND);
             let send = async {
                 let Attached {
@@ -147,20 +148,40 @@ impl Files<'_> {
                 let ((), _, stderr) = tokio::join!(write, read_text(stdout), read_text(stderr));
                 Ok((ending.wait().await?, stderr))
             };
-            match tokio::time::timeout(limit, send).await {
-                Ok(Ok((status, _))) if status.success() => Ok(()),
-                Ok(Ok((status, stderr))) => Err(CommandError::Exited {
+            let (id, started) = (
+                self.host.report_start(&shown, Effect::Change),
+                Instant::now(),
+            );
+            let ended = tokio::time::timeout(limit, send).await;
+            let ended = ended.unwrap_or_else(|_elapsed| {
+                Err(CommandError::TimedOut {
+                    command: shown.clone(),
+                    limit,
+                })
+            });
+            self.host
+                .report_end(id, started, ended.as_ref().map(|(status, _)| status));
+            match ended? {
+                (status, _) if status.success() => Ok(()),
+                (status, stderr) => Err(CommandError::Exited {
                     command: shown,
                     status,
                     stderr,
                 }),
-                Ok(Err(error)) => Err(error),
-                Err(_elapsed) => Err(CommandError::TimedOut {
-                    command: shown,
-                    limit,
-                }),
             }
         })
+    }
+
+    /// Removes the temporary files that killed writes of these POSIX paths have left.
+    pub async fn remove_partial_copies(&self, paths: &[&str]) -> Result<(), CommandError> {
+        let script =
+            r#"for path; do rm -rf -- "${path%/*}/.${path##*/}".launchpad-[0-9]* || exit; done"#;
+        let command = Command::script(script, Effect::Change)
+            .args(paths.iter().copied())
+            .title(format!("remove partial copies of {}", paths.join(" ")))
+            .timeout(TIMEOUT)
+            .elevated();
+        self.host.run(command).await.map(drop)
     }
 
     /// Removes files as root. Missing files are ignored.

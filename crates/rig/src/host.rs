@@ -561,7 +561,7 @@ impl Host {
             .await
     }
 
-    fn shown(&self, command: &Command) -> String {
+    pub(crate) fn shown(&self, command: &Command) -> String {
         self.inner
             .options
             .redactor
@@ -644,13 +644,8 @@ impl Host {
         let mark = mark(command);
         let Encoded { line, program } = prepared.encode(dialect, &mark, false)?;
         let _session = self.session(command).await;
-        let id = self.inner.next_command.fetch_add(1, Ordering::Relaxed);
+        let id = self.report_start(shown, command.effect());
         let observer = &self.inner.options.observer;
-        observer.observe(Observation::CommandStarted {
-            id,
-            command: shown.clone(),
-            reads_only: command.effect() == Effect::Read,
-        });
         let started = Instant::now();
         let (process, connection) = self.start(prepared, &(line + line_end)).await?;
         let mut exchange = Exchange {
@@ -677,16 +672,34 @@ impl Host {
             },
         };
         exchange.remote.forget();
-        let status = match &result {
-            Ok(completion) => completion.status.to_string(),
-            Err(error) => error.to_string(),
-        };
+        self.report_end(id, started, result.as_ref().map(|ended| &ended.status));
+        result
+    }
+
+    /// Reports a command to the observer, and returns its id.
+    pub(crate) fn report_start(&self, shown: &str, effect: Effect) -> u64 {
+        let id = self.inner.next_command.fetch_add(1, Ordering::Relaxed);
+        let observer = &self.inner.options.observer;
+        observer.observe(Observation::CommandStarted {
+            id,
+            command: shown.to_owned(),
+            reads_only: effect == Effect::Read,
+        });
+        id
+    }
+
+    pub(crate) fn report_end(
+        &self,
+        id: u64,
+        started: Instant,
+        result: Result<&ExitStatus, &CommandError>,
+    ) {
+        let observer = &self.inner.options.observer;
         observer.observe(Observation::CommandFinished {
             id,
-            status,
+            status: result.map_or_else(ToString::to_string, ToString::to_string),
             duration: started.elapsed(),
         });
-        result
     }
 }
 

@@ -34,9 +34,9 @@ mkdir -p -- "$dir" || { echo "cannot create $dir" >&2; exit 1; }
 umask 077
 temp=$dir/.$(basename -- "$path").launchpad-$$
 # Signals go to all processes: the removal must not be ended by them.
-tidy() { trap '' HUP INT TERM; rm -f -- "$temp" 2>/dev/null; }
+tidy() { trap '' HUP INT TERM PIPE; rm -f -- "$temp" 2>/dev/null; }
 trap tidy EXIT
-trap 'tidy; exit 1' HUP INT TERM
+trap 'tidy; exit 1' HUP INT TERM PIPE
 : > "$temp"
 cat > "$temp"
 if [ "$(wc -c < "$temp")" -ne $((size + 65)) ]; then
