@@ -13,7 +13,7 @@ pub enum Load {
     NotFound,
     /// The unit file is a link to `/dev/null`.
     Masked,
-    /// The unit file or a drop-in has an invalid line.
+    /// The unit file or a drop-in has an invalid line, or a second `ExecStart`.
     BadSetting,
 }
 
@@ -144,6 +144,12 @@ impl Unit {
         for (_, path) in drop_ins {
             unit.take(files, &path);
             unit.drop_ins.push(path);
+        }
+        let settings = unit.settings.iter();
+        let commands =
+            settings.filter(|(section, key, _)| section == "Service" && key == "ExecStart");
+        if commands.count() > 1 && unit.value("Service", "Type") != Some("oneshot") {
+            unit.load = Load::BadSetting;
         }
         unit
     }
