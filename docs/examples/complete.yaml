@@ -45,6 +45,8 @@ spec:
         apply:
           before:
             - uptime
+          afterFiles:
+            - cat /etc/site/name
           after:
             - docker ps --quiet
         maintenance:
@@ -61,7 +63,7 @@ spec:
         - dst: /etc/site/name
           data: production
           # src: ./name
-          perm: 0644
+          perm: "0644"
           user: root
           group: root
       # imageDir: ./images

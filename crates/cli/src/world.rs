@@ -442,7 +442,7 @@ impl config::World for World {
     }
 
     fn mode(&self, path: &Path) -> Option<u32> {
-        // The loader asks for the mode of SSH keys, which are read later.
+        // The loader asks for the mode of inputs that it does not read, such as SSH keys.
         self.files.claim(path);
         localfile::mode(&std::fs::metadata(path).ok()?)
     }

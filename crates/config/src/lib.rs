@@ -13,8 +13,8 @@
 //! | `text` | YAML text: sources and positions, the document tree, scalars, variable expressions and quoting |
 //! | `diagnostics` | problems, their codes and rendering, and the detection of the secrets that they must not show |
 //! | `parsing` | parsers: from bytes to the document tree, and from strings to flags |
-//! | `migration` | the API version of a document, and the conversion of older formats |
 //! | `schema` | the definitions of all keys, and the JSON Schema, reference and suggestions generated from them |
+//! | `migration` | the API version of a document, and the conversion of older formats |
 //! | `releases` | versions, channels, upgrade paths and the table of compatible releases |
 //! | `decoding` | variables, host defaults, local files, and typed access to the document tree |
 //! | `model` | the typed configuration, with the decoder of each part |
@@ -47,10 +47,10 @@ pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint, WinRmT
 pub use load::{Loaded, load, load_for, migrated};
 pub use migration::{Migrated, Note};
 pub use model::address::is_label;
-pub use model::backup::Backup;
+pub use model::backup::{Backup, REMOTE_DIRECTORY_HINT, is_remote_directory};
 pub use model::certificates::{CertificatePart, CertificateParts, Certificates};
 pub use model::config::{Cluster, Config, Secrets};
-pub use model::engine::{settings_to_validate, swarm_conflict_hint};
+pub use model::engine::{setting_of_flag, settings_to_validate, swarm_conflict_hint};
 pub use model::files::{HostFile, managed_path_hint};
 pub use model::host::{HookPair, Hooks, Host, Role, UnknownRole};
 pub use model::labels::is_reserved_label;

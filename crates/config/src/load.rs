@@ -22,6 +22,7 @@ use crate::model::mcr;
 use crate::model::mke;
 use crate::model::partial;
 use crate::parsing::encoding;
+use crate::schema;
 use crate::text::node::{Kind, Node};
 use crate::text::source::{SIMULATED, Source, Span};
 use crate::validation::reads::Reads;
@@ -88,10 +89,11 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     if !ignores_unknown && let Err(problem) = defaults::spread(&mut root) {
         problems.add(*problem);
     }
-    let secrets = secret::spans(&root);
+    let secrets = schema::secrets::spans(&root);
     let partial = {
         let cx = Context::new(world, &problems, &secrets).in_file(&text.name);
         let cx = cx.ignoring_unknown(ignores_unknown);
+        let cx = cx.reading_sources(reads.has_sources());
         let mut partial = partial::decode(&Value::root(&cx, &root));
         if let Some(mcr) = partial.as_mut().and_then(|partial| partial.mcr.as_mut()) {
             mcr.keeps_engine = keeps_engine;

@@ -319,8 +319,9 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
 }
 
 /// The ids of the phases that only run hooks. Stored events have no other way to identify these.
-const HOOK_PHASES: [&str; 4] = [
+const HOOK_PHASES: [&str; 5] = [
     "run-before-apply-hooks",
+    "run-after-files-hooks",
     "run-after-apply-hooks",
     "run-before-reset-hooks",
     "run-after-reset-hooks",

@@ -52,7 +52,7 @@ pub(crate) async fn run(
     world: &mut World,
     arguments: &SupportBundleArguments,
 ) -> Result<u8, CliError> {
-    let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Support).await?;
     let now = (world.now)();
     let name = format!(
         "launchpad-support-{}-{}",

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use clap::Args;
+use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use config::Version;
 use secrecy::SecretString;
 
@@ -12,7 +13,7 @@ use secrecy::SecretString;
 pub(crate) struct BackupOptions {
     /// Directory for MKE backups
     /// [default: `spec.backup.directory`, or ~/.mirantis-launchpad/cluster/NAME/backups]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(local_directory))]
     pub(crate) backup_dir: Option<PathBuf>,
     /// Backup passphrase file
     /// [default: `spec.backup.passphraseFile`, `$MKE_BACKUP_PASSPHRASE`, or a generated key]
@@ -21,6 +22,16 @@ pub(crate) struct BackupOptions {
     /// The given passphrase, or why it is unknown. A file may be a pipe, which can be read only once.
     #[arg(skip)]
     pub(crate) passphrase: OnceLock<Result<Option<SecretString>, String>>,
+}
+
+fn local_directory(path: PathBuf) -> Result<PathBuf, String> {
+    match config::is_remote_directory(&path) {
+        true => Err(format!(
+            "not a local path; {}",
+            config::REMOTE_DIRECTORY_HINT
+        )),
+        false => Ok(path),
+    }
 }
 
 /// What the operator states about the backup to restore.

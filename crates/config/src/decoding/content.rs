@@ -8,13 +8,16 @@ use secrecy::{ExposeSecret as _, SecretSlice};
 /// Bytes that may be secret, with a cached checksum.
 pub struct Content {
     bytes: SecretSlice<u8>,
+    /// Whether the bytes come from an executable file.
+    pub(crate) is_executable: bool,
     checksum: OnceLock<String>,
 }
 
 impl Content {
-    pub(crate) fn new(bytes: Vec<u8>) -> Self {
+    pub fn new(bytes: Vec<u8>, is_executable: bool) -> Self {
         Self {
             bytes: bytes.into(),
+            is_executable,
             checksum: OnceLock::new(),
         }
     }
@@ -29,6 +32,14 @@ impl Content {
         self.checksum.get_or_init(|| compute(self.expose()))
     }
 }
+
+impl PartialEq for Content {
+    fn eq(&self, other: &Self) -> bool {
+        self.expose() == other.expose()
+    }
+}
+
+impl Eq for Content {}
 
 impl fmt::Debug for Content {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

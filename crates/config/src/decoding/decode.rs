@@ -39,6 +39,8 @@ pub(crate) struct Context<'a> {
     unknown: RefCell<Vec<String>>,
     /// The directory of the document, for hints only.
     directory: &'a Path,
+    /// Whether the command needs the content of the sources of `files`.
+    reads_sources: bool,
     /// The sources of `files` that were read so far. `None` if that has failed.
     contents: RefCell<HashMap<PathBuf, Option<Arc<Content>>>>,
 }
@@ -53,6 +55,7 @@ impl<'a> Context<'a> {
             ignores_unknown: false,
             unknown: RefCell::default(),
             directory: Path::new(""),
+            reads_sources: true,
             contents: RefCell::default(),
         }
     }
@@ -66,6 +69,12 @@ impl<'a> Context<'a> {
     /// Returns the paths of the unknown keys found so far.
     pub(crate) fn unknown(&self) -> Vec<String> {
         self.unknown.borrow().clone()
+    }
+
+    /// Sets whether the entries of `files` with `src` are loaded, or left out.
+    pub(crate) fn reading_sources(mut self, reads: bool) -> Self {
+        self.reads_sources = reads;
+        self
     }
 
     /// Sets whether unknown keys cause a warning instead of an error.
@@ -373,11 +382,22 @@ impl<'c> Value<'c> {
     }
 
     /// Like [`Self::file`], for a file that many hosts may share. Each path is read, and reported,
-    /// only once.
+    /// only once. Returns `None` if the command does not need the content.
     pub(crate) fn content(&self) -> Option<(PathBuf, Arc<Content>)> {
         let path = self.local_path()?;
         let mut contents = self.cx.contents.borrow_mut();
-        let read = || self.read(&path, MAX_FILE_SIZE).map(Content::new);
+        let read = || {
+            let world = self.cx.world;
+            let full = world.current_dir().join(&path);
+            let is_executable = world.mode(&full).is_some_and(|mode| mode & 0o100 != 0);
+            if !self.cx.reads_sources && world.exists(&full) {
+                return None;
+            }
+            Some(Content::new(
+                self.read(&path, MAX_FILE_SIZE)?,
+                is_executable,
+            ))
+        };
         let known = contents.entry(path.clone());
         let content = known.or_insert_with(|| read().map(Arc::new)).clone()?;
         Some((path, content))
@@ -523,6 +543,12 @@ impl<'c> Value<'c> {
 
     pub(crate) fn json(&self) -> serde_json::Value {
         json(self.node)
+    }
+
+    pub(crate) fn is_quoted(&self) -> bool {
+        self.node
+            .scalar()
+            .is_some_and(|one| one.style == Style::Quoted)
     }
 
     pub(crate) fn is_scalar(&self) -> bool {

@@ -36,12 +36,21 @@ pub(crate) fn spread(root: &mut Node) -> Result<(), Box<Problem>> {
     };
     let (values, bytes) = size(&defaults.value);
     if values * hosts.len() > MAX_VALUES || bytes * hosts.len() > MAX_BYTES {
-        let message = format!(
-            "the defaults are too large for {} hosts: they expand to {values} values",
-            hosts.len()
-        );
+        let count = hosts.len();
+        let (size, hint) = match values * count > MAX_VALUES {
+            true => (
+                format!("{} values", values * count),
+                "set values only for the hosts that need them",
+            ),
+            false => (
+                format!("more than {} MiB of text", MAX_BYTES >> 20),
+                "in `files`, use `src` instead of a long `data`: all hosts share one copy of it",
+            ),
+        };
+        let message =
+            format!("the defaults are too large for {count} hosts: they expand to {size}");
         let problem = Problem::error(Code::TooManyValues, defaults.key_span, message);
-        return Err(Box::new(problem.path("spec.hostDefaults")));
+        return Err(Box::new(problem.path("spec.hostDefaults").hint(hint)));
     }
     for host in hosts {
         let role = host.field("role").and_then(|role| role.value.scalar());

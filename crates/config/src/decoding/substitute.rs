@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use crate::decoding::world::World;
 use crate::diagnostics::code::Code;
 use crate::diagnostics::problem::{Problem, Problems};
-use crate::diagnostics::secret;
+use crate::schema;
 use crate::sys::LocalShell;
 use crate::text::expression::{Issue, IssueKind, expand, only_expression};
 use crate::text::node::{Kind, Node, Scalar};
@@ -32,7 +32,7 @@ const LOCAL_VARIABLES: &[&str] = &[
 
 /// Recursively substitutes variables in all values of `node`.
 pub(crate) fn substitute(node: &mut Node, text: &Text, world: &dyn World, problems: &Problems) {
-    let secrets = secret::spans(node).into_iter().collect();
+    let secrets = schema::secrets::spans(node).into_iter().collect();
     check_local_variables(node, None, world, problems);
     visit(node, text, world, &secrets, problems);
 }

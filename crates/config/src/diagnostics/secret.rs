@@ -36,6 +36,7 @@ const WORDS: &[&str] = &[
 /// Shorter substrings that also match misspelled names of secrets.
 const PIECES: &[&str] = &[
     "pass", "pasw", "pwd", "pw", "secret", "token", "licen", "cred", "key", "auth", "data", "cert",
+    "content",
 ];
 
 /// Returns whether a key or flag with this name holds a secret.
@@ -177,7 +178,7 @@ pub(crate) fn is_plain_flag(text: &str) -> bool {
     is_secret_flag(text) && value.is_some_and(is_plain)
 }
 
-/// Returns the spans of all secrets in a document.
+/// Returns the spans of the values that look like secrets. The schema declares further ones.
 pub(crate) fn spans(root: &Node) -> Vec<Span> {
     let mut found = Vec::new();
     collect(root, "", &mut found);
@@ -207,8 +208,7 @@ fn collect(node: &Node, parent: &str, found: &mut Vec<Span>) {
             for Entry { key, value, .. } in entries {
                 let is_variable = parent == "environment"
                     && (is_secret_host_variable(key) || has_default(value) || has_password(value));
-                let is_content = parent == "files" && key == "data";
-                if is_variable || is_content || is_secret_name(key) {
+                if is_variable || is_secret_name(key) {
                     hide(value, found);
                 } else {
                     collect(value, key, found);

@@ -3,13 +3,11 @@
 use crate::diagnostics::code::Code;
 use crate::diagnostics::problem::{Problem, Problems};
 use crate::migration::{FORMS, Form, bare_form, form};
+use crate::schema::KINDS;
 use crate::text::CURRENT;
 use crate::text::node::Node;
 use crate::text::shown::{nearest, one_of, quoted};
 use crate::text::source::Span;
-
-/// The valid values of `kind`.
-pub(crate) const KINDS: &[&str] = &["mke", "mke+msr"];
 
 /// The format version that a document declares.
 pub(crate) enum Version {

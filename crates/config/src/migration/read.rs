@@ -4,10 +4,10 @@ use crate::diagnostics::code::Code;
 use crate::diagnostics::diagnostic::{Diagnostics, tell};
 use crate::diagnostics::lookalike;
 use crate::diagnostics::problem::{Problem, Problems};
-use crate::diagnostics::secret;
 use crate::diagnostics::unrendered;
 use crate::migration::api::{self, Version};
 use crate::parsing::parse::{Duplicates, Parsed, parse};
+use crate::schema;
 use crate::text::CURRENT;
 use crate::text::node::{Kind, Node, Style};
 use crate::text::source::{Span, Text};
@@ -129,5 +129,5 @@ fn check_mapping(root: &Node, problems: &Problems) {
 
 /// Converts all recorded problems to diagnostics.
 pub(crate) fn failed(problems: Problems, text: &Text, root: &Node) -> Diagnostics {
-    tell(problems.finish(), text, &secret::spans(root))
+    tell(problems.finish(), text, &schema::secrets::spans(root))
 }

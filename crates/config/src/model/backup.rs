@@ -1,10 +1,14 @@
 //! `spec.backup`: where backups are stored, and how.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::decoding::decode::Value;
 use crate::diagnostics::code::Code;
 use crate::schema;
+
+/// The hint for a directory that [`is_remote_directory`].
+pub const REMOTE_DIRECTORY_HINT: &str =
+    "mount the storage on this machine, and use the path of the mount";
 
 /// The settings for backups. Neither path is accessed during loading.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,6 +36,14 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Backup> {
 
 fn directory(value: &Value<'_>) -> Option<PathBuf> {
     let path = path(value)?;
+    if is_remote_directory(&path) {
+        let problem = value.wrong(
+            Code::RemoteBackups,
+            "the backup directory is not a local path",
+        );
+        value.add(problem.hint(REMOTE_DIRECTORY_HINT));
+        return None;
+    }
     if !path.has_root() {
         let message = "the backup directory is relative, so commands that start in another \
                        directory do not find the backups";
@@ -41,8 +53,30 @@ fn directory(value: &Value<'_>) -> Option<PathBuf> {
     Some(path)
 }
 
+/// Returns whether a path has the form of `s3://bucket` or `nas:/export`. One letter is a drive.
+pub fn is_remote_directory(path: &Path) -> bool {
+    let text = path.to_string_lossy();
+    let first = text.split(['/', '\\']).next().unwrap_or_default();
+    first.strip_suffix(':').is_some_and(|name| name.len() > 1)
+}
+
 fn path(value: &Value<'_>) -> Option<PathBuf> {
     value
         .local_path()
         .filter(|path| !path.as_os_str().is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn urls_and_exports_are_remote_but_drives_are_not() {
+        for path in ["s3://bucket/mke", "nas:/export", "ops@nas:/export"] {
+            assert!(is_remote_directory(Path::new(path)), "{path}");
+        }
+        for path in ["C:/backups", r"\\?\C:\backups", "./s3:/bucket", "12:00/mke"] {
+            assert!(!is_remote_directory(Path::new(path)), "{path}");
+        }
+    }
 }

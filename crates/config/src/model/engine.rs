@@ -178,6 +178,12 @@ const FLAGS: &[(&str, &str)] = &[
     ("storage-opt", "storage-opts"),
 ];
 
+/// Returns the key of `daemon.json` for the long name of a flag of the engine.
+pub fn setting_of_flag(flag: &str) -> &str {
+    let renamed = FLAGS.iter().find(|(name, _)| *name == flag);
+    renamed.map_or(flag, |(_, key)| key)
+}
+
 /// Decodes the settings into the types that the engine expects. For example, `max-file: 3` in
 /// `log-opts` becomes a string.
 pub(crate) fn settings(value: &Value<'_>) -> BTreeMap<String, Json> {

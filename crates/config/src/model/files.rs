@@ -126,16 +126,21 @@ fn entry(value: &Value<'_>, taken: &mut Taken) -> Option<HostFile> {
         }
         Some(value)
     };
-    let perm = attribute("perm").and_then(|value| value.parsed("an octal mode such as 0644", mode));
+    let perm = attribute("perm").map(|value| permissions(&value));
     let user = attribute("user").and_then(|value| account(&value));
     let group = attribute("group").and_then(|value| account(&value));
     fields.finish();
     let (src, content) = content?;
+    if content.is_executable && perm.is_none() && !is_for_windows {
+        let message = "`src` is executable, but without `perm`, a new file gets the mode 0600";
+        let problem = value.warning(Code::ExecutableSource, message);
+        value.add(problem.hint("set `perm: \"0755\"`, or another mode"));
+    }
     Some(HostFile {
         dst: dst?,
         src,
         content,
-        perm,
+        perm: perm.flatten(),
         user,
         group,
     })
@@ -174,7 +179,10 @@ fn content(fields: &mut Fields<'_>) -> Option<(Option<PathBuf>, Arc<Content>)> {
             None
         }
         (Some(src), None) => src.content().map(|(path, content)| (Some(path), content)),
-        (None, Some(data)) => Some((None, Arc::new(Content::new(data.text()?.into_bytes())))),
+        (None, Some(data)) => Some((
+            None,
+            Arc::new(Content::new(data.text()?.into_bytes(), false)),
+        )),
         (Some(_), Some(_)) => {
             fields.error(Code::FileEntry, "the file has both `src` and `data`", hint);
             None
@@ -185,6 +193,25 @@ fn content(fields: &mut Fields<'_>) -> Option<(Option<PathBuf>, Arc<Content>)> {
             None
         }
     }
+}
+
+/// Decodes `perm`. YAML 1.1 tools rewrite an unquoted `0400` as `256`, which is octal, too.
+fn permissions(value: &Value<'_>) -> Option<u32> {
+    let mode = value.parsed("an octal mode such as \"0644\"", mode)?;
+    let beyond_owner = (mode | mode >> 3) & !(mode >> 6) & 0o7;
+    if beyond_owner != 0 && !value.is_quoted() {
+        let message =
+            format!("the mode {mode:04o} gives the group or others a right that the owner lacks");
+        let decimal = value.text().filter(|text| !text.starts_with('0'));
+        let hint = match decimal.and_then(|text| text.parse::<u32>().ok()) {
+            Some(meant @ ..=0o7777) => format!(
+                "write the mode in quotes: `\"{meant:04o}\"`, if a tool has made it decimal"
+            ),
+            _ => "correct the mode, or put it in quotes if it is intended".to_owned(),
+        };
+        value.add(value.wrong(Code::UnlikelyMode, message).hint(hint));
+    }
+    Some(mode)
 }
 
 /// Parses a mode. It is always octal, with or without quotes and a leading zero.

@@ -65,6 +65,8 @@ impl FromStr for Role {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct HookPair {
     pub before: Vec<String>,
+    /// The commands between the files and the packages. Only `apply` has them.
+    pub after_files: Vec<String>,
     pub after: Vec<String>,
 }
 
@@ -152,6 +154,7 @@ impl fmt::Debug for HookPair {
         // Commands may contain passwords.
         f.debug_struct("HookPair")
             .field("before", &self.before.len())
+            .field("after_files", &self.after_files.len())
             .field("after", &self.after.len())
             .finish()
     }
@@ -320,23 +323,23 @@ fn environment(value: &Value<'_>) -> BTreeMap<String, String> {
 
 fn hooks(value: &Value<'_>) -> Option<Hooks> {
     let mut fields = value.fields(&schema::HOOKS)?;
-    let mut pair = |key| {
+    let mut pair = |key, block| {
         fields
             .take(key)
-            .and_then(|value| hook_pair(&value))
+            .and_then(|value| hook_pair(&value, block))
             .unwrap_or_default()
     };
     let hooks = Hooks {
-        apply: pair("apply"),
-        maintenance: pair("maintenance"),
-        reset: pair("reset"),
+        apply: pair("apply", &schema::APPLY_HOOKS),
+        maintenance: pair("maintenance", &schema::HOOK_PAIR),
+        reset: pair("reset", &schema::HOOK_PAIR),
     };
     fields.finish();
     Some(hooks)
 }
 
-fn hook_pair(value: &Value<'_>) -> Option<HookPair> {
-    let mut fields = value.fields(&schema::HOOK_PAIR)?;
+fn hook_pair(value: &Value<'_>, block: &'static schema::Block) -> Option<HookPair> {
+    let mut fields = value.fields(block)?;
     let mut commands = |key| {
         fields
             .take(key)
@@ -345,6 +348,10 @@ fn hook_pair(value: &Value<'_>) -> Option<HookPair> {
     };
     let pair = HookPair {
         before: commands("before"),
+        after_files: block
+            .key("afterFiles")
+            .map(|key| commands(key.name))
+            .unwrap_or_default(),
         after: commands("after"),
     };
     fields.finish();

@@ -3,8 +3,10 @@
 use super::host::{HOST, HOST_DEFAULTS};
 use super::products::{MCR, MKE, MSR};
 use super::{Block, Kind, key, switch};
-use crate::migration::api::KINDS;
 use crate::text::CURRENT;
+
+/// The values of `kind`.
+pub(crate) const KINDS: &[&str] = &["mke", "mke+msr"];
 
 /// The top level of the document.
 pub(crate) static DOCUMENT: Block = Block {

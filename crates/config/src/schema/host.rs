@@ -1,7 +1,7 @@
 //! Schema of `spec.hosts[]`, `spec.hostDefaults` and host hooks.
 
 use super::connection::{LOCALHOST, OPEN_SSH, SSH, WIN_RM};
-use super::{Block, Kind, key, switch};
+use super::{Block, Key, Kind, key, switch};
 
 pub(crate) static HOST: Block = Block {
     name: "host",
@@ -217,7 +217,7 @@ pub(crate) static FILE: Block = Block {
             "permissions, always octal. Not on Windows",
         )
         .otherwise("unchanged; 0600 for a new file")
-        .example("0644"),
+        .example("\"0644\""),
         key(
             "user",
             Kind::User,
@@ -248,7 +248,7 @@ pub(crate) static HOOKS: Block = Block {
     title: "Hooks",
     about: "Commands to run before and after an operation.",
     keys: &[
-        key("apply", Kind::One(&HOOK_PAIR), "commands around `apply`")
+        key("apply", Kind::One(&APPLY_HOOKS), "commands around `apply`")
             .example("{before: [uptime]}"),
         key(
             "maintenance",
@@ -270,19 +270,38 @@ pub(crate) static HOOK_PAIR: Block = Block {
     name: "hookPair",
     title: "Hooks of an operation",
     about: "Commands before and after an operation.",
+    keys: &[BEFORE, AFTER],
+    former: &[],
+};
+
+pub(crate) static APPLY_HOOKS: Block = Block {
+    name: "applyHooks",
+    title: "Hooks of apply",
+    about: "Commands before, during and after `apply` and `restore`.",
     keys: &[
+        BEFORE,
         key(
-            "before",
+            "afterFiles",
             Kind::Texts,
-            "commands to run in order before the operation",
+            "commands to run in order after `files` are written, and before packages are installed",
         )
-        .example("[uptime]"),
-        key(
-            "after",
-            Kind::Texts,
-            "commands to run in order after the operation",
-        )
-        .example("[docker ps --quiet]"),
+        .newer()
+        .example("[sudo update-ca-certificates]"),
+        AFTER,
     ],
     former: &[],
 };
+
+const BEFORE: Key = key(
+    "before",
+    Kind::Texts,
+    "commands to run in order before the operation",
+)
+.example("[uptime]");
+
+const AFTER: Key = key(
+    "after",
+    Kind::Texts,
+    "commands to run in order after the operation",
+)
+.example("[docker ps --quiet]");

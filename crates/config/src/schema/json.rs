@@ -114,6 +114,9 @@ fn property(key: &Key) -> Map<String, Value> {
         let example = read(key.example, &key.kind);
         schema.insert("examples".to_owned(), vec![example].into());
     }
+    if key.is_secret() {
+        schema.insert("writeOnly".to_owned(), true.into());
+    }
     if matches!(key.support, Support::Deprecated | Support::NoEffect) {
         schema.insert("deprecated".to_owned(), true.into());
     }

@@ -4,13 +4,13 @@
 //! `<!-- end of keys -->`. Text outside the markers is not generated.
 
 use super::{Absent, Block, Key, Kind, Support, all_keys};
-use crate::schema::{DOCUMENT, HOOK_PAIR};
+use crate::schema::{APPLY_HOOKS, DOCUMENT, HOOK_PAIR};
 use crate::text::shown::one_of;
 
 const BEGIN: &str = "<!-- keys: ";
 const END: &str = "<!-- end of keys -->\n";
 /// Blocks without their own section. Their keys are listed in the parent's table.
-const INLINE: &[&str] = &["metadata", "hooks", "hookPair", "cloud"];
+const INLINE: &[&str] = &["metadata", "hooks", "hookPair", "applyHooks", "cloud"];
 
 /// Returns `reference` with its tables regenerated.
 ///
@@ -66,7 +66,9 @@ fn rows(block: &Block, prefix: &str, out: &mut String) {
     for key in block.keys {
         let name = format!("{prefix}{}", key.name);
         match key.block().filter(|below| INLINE.contains(&below.name)) {
-            Some(below) if below.name != HOOK_PAIR.name => rows(below, &format!("{name}."), out),
+            Some(below) if ![HOOK_PAIR.name, APPLY_HOOKS.name].contains(&below.name) => {
+                rows(below, &format!("{name}."), out)
+            }
             _ => out.push_str(&row(key, &name)),
         }
     }
@@ -125,6 +127,9 @@ fn kind(kind: &Kind) -> String {
         Kind::Free | Kind::Variables | Kind::Labels | Kind::Options => "map".to_owned(),
         Kind::Shared(block) => format!("[map]({})", section(block.name)),
         Kind::One(block) if block.name == HOOK_PAIR.name => "lists `before` and `after`".to_owned(),
+        Kind::One(block) if block.name == APPLY_HOOKS.name => {
+            "lists `before`, `afterFiles` and `after`".to_owned()
+        }
         Kind::One(block) if block.name == "spec" => "map".to_owned(),
         Kind::One(block) => format!("[map]({})", section(block.name)),
         Kind::Many(block) => format!("[list of maps]({})", section(block.name)),

@@ -6,6 +6,7 @@
 //!
 //! - `document`, `host`, `connection`, `products`: the blocks of launchpad.yaml
 //! - `compatibility`: the blocks of the `--compatibility` file
+//! - `secrets`: finds the values of secret keys in a document
 //! - `json`: generates the JSON Schema
 //! - `markdown`: generates the reference tables
 
@@ -19,14 +20,15 @@ mod json;
 #[cfg(test)]
 mod markdown;
 mod products;
+pub(crate) mod secrets;
 pub(crate) mod suggest;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use compatibility::{COMPATIBILITY, GAP, REGISTRY, RELEASE, TESTED};
 pub(crate) use connection::{CONNECTIONS, LOCALHOST, OPEN_SSH, SSH, WIN_RM};
-pub(crate) use document::{BACKUP, CLUSTER, DOCUMENT, METADATA, SPEC, UPDATE};
-pub(crate) use host::{FILE, HOOK_PAIR, HOOKS, HOST, HOST_DEFAULTS};
+pub(crate) use document::{BACKUP, CLUSTER, DOCUMENT, KINDS, METADATA, SPEC, UPDATE};
+pub(crate) use host::{APPLY_HOOKS, FILE, HOOK_PAIR, HOOKS, HOST, HOST_DEFAULTS};
 pub use json::json_schema;
 pub(crate) use products::{CLOUD, MCR, MKE, MSR};
 
@@ -223,6 +225,11 @@ impl Key {
     const fn support(mut self, support: Support) -> Self {
         self.support = support;
         self
+    }
+
+    /// Returns whether the value must not appear in any output.
+    pub(crate) fn is_secret(&self) -> bool {
+        matches!(self.kind, Kind::Secret)
     }
 
     /// Returns the nested block, if any.

@@ -20,6 +20,8 @@ pub enum Reads {
     Hosts,
     /// The hosts and the MKE endpoint: `describe`.
     Cluster,
+    /// Like `Cluster`, with the sources of `files`, whose sizes `support-bundle` lists.
+    Support,
     /// The hosts, the MKE endpoint and `spec.backup`: `backup`.
     Backups,
     /// The hosts, the MKE endpoint and the MKE credentials: `client-config`.
@@ -37,11 +39,17 @@ const HOST_INSTALL: &[&str] = &["environment", "imageDir", "mcrConfig", "mcrupgr
 const HOST_ADDRESS: &[&str] = &["privateInterface", "swarmAddress"];
 
 impl Reads {
+    /// Returns whether the command needs the content of the sources of `files`.
+    pub(crate) fn has_sources(self) -> bool {
+        matches!(self, Self::Everything | Self::Shown | Self::Support)
+    }
+
     /// Returns whether a problem is in a section that the command uses. `root` is the document
     /// tree, and `secrets` holds the spans of its secrets.
     pub(crate) fn has(self, problem: &Problem, root: &Node, secrets: &[Span]) -> bool {
         match self {
             Self::Everything => return true,
+            Self::Shown if problem.code == Code::UnlikelyMode => return false,
             Self::Shown => {
                 let span = problem.span.unwrap_or_default();
                 let holds = |secret: &Span| secret.start <= span.start && span.end <= secret.end;
@@ -50,6 +58,7 @@ impl Reads {
             Self::WithoutFiles
             | Self::Hosts
             | Self::Cluster
+            | Self::Support
             | Self::Backups
             | Self::Login
             | Self::Supplies
@@ -109,7 +118,7 @@ impl Reads {
             _ if matches!(code, Code::Network | Code::BrokenProvider) => return false,
             Self::Hosts => return false,
             Self::Everything | Self::WithoutFiles | Self::Shown | Self::Login => return true,
-            Self::Cluster | Self::Backups => "controller-port",
+            Self::Cluster | Self::Support | Self::Backups => "controller-port",
             Self::Supplies => "swarm-only",
             Self::Removal => "unmanaged-cni",
         };
@@ -162,7 +171,7 @@ impl Reads {
             (Self::Removal, "update") => &["maxFailures"],
             (Self::Supplies, "mke") => &["version", "imageRepo", "installFlags"],
             (Self::Supplies, "msr") => &["version", "imageRepo"],
-            (Self::Cluster | Self::Backups, "mke") => &["installFlags"],
+            (Self::Cluster | Self::Support | Self::Backups, "mke") => &["installFlags"],
             (Self::Login, "mke") => &[
                 "adminUsername",
                 "adminPassword",

@@ -18,6 +18,8 @@ pub(crate) fn machine() -> Machine {
         .file("/work/key.pem", "KEY")
         .file("/work/logo.png", b"\x89PNG")
         .file("/work/backup.tar", vec![b'x'; MAX_FILE_SIZE + 1])
+        .file("/work/join.sh", "#!/bin/sh")
+        .mode("/work/join.sh", 0o100_755)
         .mode("/home/me/.ssh/id_ed25519", 0o100_600)
         .mode("/home/me/.ssh/open_to_all", 0o100_644)
 }

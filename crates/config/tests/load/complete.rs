@@ -62,6 +62,7 @@ fn reads_every_key_of_a_host() {
     );
     assert_eq!(manager.environment["VERSION"], "3.10");
     let apply = HookPair {
+        after_files: Vec::new(),
         before: vec!["uptime".to_owned()],
         after: vec!["docker ps -q".to_owned()],
     };

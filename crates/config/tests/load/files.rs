@@ -185,3 +185,69 @@ fn a_syntax_error_hides_a_line_of_data_with_the_wrong_indentation() {
         assert!(!excerpt.contains("sesame"), "{excerpt}");
     }
 }
+
+#[test]
+fn data_under_a_wrong_key_is_hidden() {
+    for entry in [
+        "content: open sesame",
+        "Content: open$sesame",
+        "dta: open$sesame",
+        "text: open sesame, user: '{{ name }}'",
+        "content: open sesame: ]",
+    ] {
+        let file = format!("{{dst: /a, {entry}}}");
+        let misplaced = format!("hostDefaults: {{workers: {{files: [{file}]}}}}");
+        for text in [with_files(&file), document("", "", "", &misplaced)] {
+            let excerpt = Machine::default().problems(text).to_string();
+
+            assert!(!excerpt.contains("sesame"), "{excerpt}");
+        }
+    }
+}
+
+#[test]
+fn a_decimal_mode_stops_only_commands_that_write_files() {
+    let machine = Machine::default();
+    let with_mode = |perm: &str| with_files(&format!("{{dst: /a, data: a, perm: {perm}}}"));
+    for (perm, hint) in [
+        ("256", "0400"),
+        ("416", "0640"),
+        ("420", "0644"),
+        ("0044", "intended"),
+    ] {
+        let load = |reads| {
+            let (name, text) = ("launchpad.yaml".to_owned(), with_mode(perm).into_bytes());
+            load_for(Source { name, text }, &machine, reads)
+        };
+
+        let refused = load(Reads::Everything).unwrap_err();
+        let quoted = machine.config(&with_mode(&format!("'{perm}'")));
+
+        assert_eq!(refused.items[0].code, Code::UnlikelyMode);
+        assert!(refused.to_string().contains(hint), "{refused}");
+        assert!(load(Reads::Backups).is_ok() && load(Reads::Shown).is_ok());
+        assert!(machine.load(quoted.to_yaml(Secrets::Shown)).is_ok());
+    }
+}
+
+#[test]
+fn commands_that_write_no_files_read_no_sources() {
+    let machine = Machine::default().file("/work/a", vec![0; MAX_FILE_SIZE + 1]);
+
+    let loaded = load_for(thousand_hosts(), &machine, Reads::Backups).unwrap();
+
+    assert_eq!(loaded.unread_errors, 0);
+}
+
+#[test]
+fn long_data_for_many_hosts_is_refused_with_its_size() {
+    let mut source = thousand_hosts();
+    let data = format!("data: {}", "a".repeat(20_000));
+    source.text = String::from_utf8_lossy(&source.text)
+        .replace("src: a", &data)
+        .into();
+
+    let refused = load_for(source, &Machine::default(), Reads::Everything).unwrap_err();
+
+    assert!(refused.to_string().contains("16 MiB of text"), "{refused}");
+}

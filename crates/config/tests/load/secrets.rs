@@ -143,7 +143,8 @@ fn a_dollar_sign_in_a_secret_does_not_reveal_the_rest() {
         ("adminPassword: $hunter2", true),
         ("adminPassword: my${hunter2}", true),
         ("installFlags: [--admin-password=$hunter2]", true),
-        ("adminUsername: my$hunter2", true),
+        ("adminUsername: my$hunter2", false),
+        ("imageRepo: my$hunter2", true),
     ] {
         let text = document("", "", mke, "");
 

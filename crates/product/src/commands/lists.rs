@@ -72,6 +72,7 @@ pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<Mke
 pub(super) fn engines() -> List {
     vec![
         Box::new(WriteFiles),
+        Box::new(RunHooks(HookStage::AfterFiles)),
         Box::new(DisableOldSources),
         Box::new(PrepareHosts),
         Box::new(CheckPorts),
@@ -131,6 +132,7 @@ pub(super) fn start_engines(first: FirstPlan) -> Repair<MkeDomain> {
     let mut list: List = vec![
         Box::new(RunHooks(HookStage::BeforeApply)),
         Box::new(WriteFiles),
+        Box::new(RunHooks(HookStage::AfterFiles)),
         Box::new(DisableOldSources),
         Box::new(PrepareHosts),
         Box::new(ConfigureMcr),

@@ -174,6 +174,7 @@ fn hop(run: &Run, stop: Option<&Stop>, title: String, place: Place) -> Hop<MkeDo
     for host in &mut config.hosts {
         if !place.is_first {
             host.hooks.apply.before.clear();
+            host.hooks.apply.after_files.clear();
         }
         if stop.is_some() {
             host.hooks.apply.after.clear();

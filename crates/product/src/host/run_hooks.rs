@@ -1,4 +1,4 @@
-//! Runs the user's hooks on a host. The phases run those before or after `apply` and `reset`.
+//! Runs the user's hooks on a host. The phases run those of `apply` and `reset`.
 
 use std::fmt;
 use std::time::Duration;
@@ -23,6 +23,7 @@ const HOOK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HookStage {
     BeforeApply,
+    AfterFiles,
     AfterApply,
     BeforeReset,
     AfterReset,
@@ -49,6 +50,7 @@ impl RunHooks {
     fn commands<'a>(&self, host: &'a config::Host) -> &'a [String] {
         match self.0 {
             HookStage::BeforeApply => &host.hooks.apply.before,
+            HookStage::AfterFiles => &host.hooks.apply.after_files,
             HookStage::AfterApply => &host.hooks.apply.after,
             HookStage::BeforeReset => &host.hooks.reset.before,
             HookStage::AfterReset => &host.hooks.reset.after,
@@ -63,6 +65,7 @@ impl Phase<MkeDomain> for RunHooks {
     fn id(&self) -> &'static str {
         match self.0 {
             HookStage::BeforeApply => "run-before-apply-hooks",
+            HookStage::AfterFiles => "run-after-files-hooks",
             HookStage::AfterApply => "run-after-apply-hooks",
             HookStage::BeforeReset => "run-before-reset-hooks",
             HookStage::AfterReset => "run-after-reset-hooks",
@@ -72,6 +75,7 @@ impl Phase<MkeDomain> for RunHooks {
     fn title(&self) -> &'static str {
         match self.0 {
             HookStage::BeforeApply => "Run hooks before apply",
+            HookStage::AfterFiles => "Run hooks after files",
             HookStage::AfterApply => "Run hooks after apply",
             HookStage::BeforeReset => "Run hooks before reset",
             HookStage::AfterReset => "Run hooks after reset",

@@ -179,11 +179,14 @@ codes! {
     0103 Warning NewerRelease "the release is newer than any that launchpad knows"
     // Backups.
     0104 Warning RelativeBackups "the backup directory is a relative path"
+    0105 Error RemoteBackups "the backup directory is not a local path"
     // Files on hosts.
     0111 Error FileEntry "invalid entry of `files`"
     0112 Error Destination "`dst` is not the absolute path of a file"
     0113 Error RepeatedDestination "two entries of `files` have the same `dst`"
     0114 Error ManagedPath "`dst` is a path that launchpad manages"
+    0115 Error UnlikelyMode "an unquoted `perm` gives others more rights than the owner"
+    0116 Warning ExecutableSource "an executable `src` has no `perm`"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.
@@ -290,7 +293,7 @@ mod tests {
             ("LP-X0013", Some(Code::AliasInItself)),
             ("LP-C9999", None),
             ("LP-C0009", Some(Code::Syntax)),
-            ("LP-C0115", Some(Code::ManagedPath)),
+            ("LP-C0117", Some(Code::ExecutableSource)),
             ("LP-C0300", Some(Code::MissingKey)),
             ("LP-C0007", Some(Code::Unreadable)),
             ("-1", None),
