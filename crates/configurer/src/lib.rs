@@ -10,7 +10,7 @@
 //! | [`family`] | the table of Linux distributions |
 //! | [`paths`] | file locations on each platform |
 //! | [`owned`] | the record of the files, settings and packages that launchpad owns on a host |
-//! | `settings` | `daemon.json`, storage settings, environment variables, proxies, secret files |
+//! | `settings` | `daemon.json`, the engine's service, storage settings, environment variables, proxies, secret files |
 //! | [`repository`], [`channel`] | the engine's package repository, and the versions in a channel |
 //! | [`holds`], [`package_sources`] | held packages, and the repositories that a host already has |
 //! | [`sources`], [`ports`] | connectivity to repositories, registries and other hosts |
@@ -41,4 +41,4 @@ pub use boot::Boot;
 pub use linux::{docker, mcr, removal};
 pub use owned::Owned;
 pub use platform::{Capabilities, Platform, System, capabilities, platform};
-pub use settings::{daemon_json, environment, proxy, secret_files, storage};
+pub use settings::{daemon_json, environment, proxy, secret_files, service, storage};

@@ -47,6 +47,10 @@ pub struct Owned {
     /// their last content.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub created_files: BTreeMap<String, String>,
+    /// The entries of `files` that are being written, each with its previous hash in `created_files`.
+    /// After an interruption, such a file has either content, and may have a partial copy.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unfinished_files: BTreeMap<String, Option<String>>,
     /// The directories that launchpad created for entries of `files`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub created_directories: BTreeSet<String>,

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "kebab-case")]
 pub enum Effect {
     WritesEngineSettings,
+    /// Writes or removes a file that decides how the engine is started, such as a drop-in.
+    WritesEngineService,
     /// Stops or restarts the engine. Implied by a restart that declares no other effect.
     StopsEngine,
     /// Starts an engine that would not start by itself.

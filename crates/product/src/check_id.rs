@@ -41,6 +41,9 @@ checks! {
     PackageDatabase "package-database" Required Run "the package manager cannot read its database"
     Environment "environment" Required Run "a variable of `environment` cannot be set"
     HostFile "host-file" Required Run "an entry of `files` cannot be written to its path"
+    FileOwner "file-owner" Required Run "the `user` or `group` of an entry of `files` does not exist"
+    HookNeedsFile "hook-needs-file" Required Run "a `before` hook names a file that is written after it"
+    HookRestartsEngine "hook-restarts-engine" Required Run "an `afterFiles` hook restarts docker or containerd on a node"
     LocalhostName "localhost-name" Skippable HostChanges "`localhost` does not resolve"
     InternalAddress "internal-address" Required Run "the internal address is not an address of the host"
     HostName "host-name" Skippable Run "Kubernetes does not accept the host name"
@@ -85,6 +88,7 @@ checks! {
     EngineOrder "engine-order" Skippable Run "the new engine was not tested with the installed MKE"
     EngineSettings "engine-settings" Required Run "the engine would reject its settings, or they are not applied"
     EngineRestart "engine-restart" Required Run "an engine would not start after a restart, or does not start at boot"
+    EngineService "engine-service" Required Run "a file affects the start of the engine in a way that launchpad cannot evaluate"
     StorageDriver "storage-driver" Required Run "the new engine lacks the storage driver in use"
     DataRoot "data-root" Required Run "the hosts differ in `data-root`"
 

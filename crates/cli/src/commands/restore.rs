@@ -80,6 +80,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
         msr: arguments.msr || arguments.only_msr,
         allows_foreign: arguments.source.allow_foreign,
         skips_backup: arguments.no_backup,
+        keeps_files: false,
     };
     let parts = [
         (Part::Mke, job.mke),

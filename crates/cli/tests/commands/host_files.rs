@@ -1,5 +1,9 @@
 //! Tests `files` of hosts.
 
+mod engine;
+mod interrupted;
+mod preparing;
+
 use fleet::fault::Fault;
 
 use super::*;
@@ -62,7 +66,8 @@ async fn created_files_follow_the_configuration_without_a_restart() {
     site.expect("apply", 0).await;
     assert_eq!(sent(&site.fleet), (1, 0));
 
-    assert_has(&planned.stdout, "create /opt/site/a b/token");
+    assert_has(&planned.stdout, "create /opt/site/a b/token (mode 0600)");
+    assert_has(&created.log(), "write /opt/site/a b/token");
     let what = "overwrite the edited /opt/site/a b/token (content)";
     assert_has(&reverted.log(), what);
     let what = "update /opt/site/a b/token (content, mode 0600 to 4750, user root to lab)";
@@ -276,4 +281,38 @@ async fn a_file_that_a_hook_creates_keeps_its_mode_and_is_never_removed() {
     site.expect("apply", 0).await;
 
     assert_file(&site, "/tmp/a", "640 lab:lab", "new").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_directories_in_a_home_belong_to_its_user() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let files = "files: [{dst: /home/lab/.a/b/c, data: c}, {dst: /opt/a/b, data: b, user: lab}]";
+    site.hosts.insert("m1", files);
+
+    site.expect("apply", 0).await;
+
+    let owners = "$(stat -c %U:%G /home/lab/.a /home/lab/.a/b /opt/a)";
+    site.on(
+        "m1",
+        &format!("set -- {owners}; test \"$*\" = 'lab:lab lab:lab root:root'"),
+    )
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn recover_keeps_a_file_whose_source_is_missing() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.hosts.insert("m1", "files: [{dst: /etc/a, src: a}]");
+    site.expect_with(with_local(&[("a", b"a")]), "apply", 0)
+        .await;
+    for name in ["m2", "m3"] {
+        site.fleet.power_off(site.id(name));
+    }
+    crate::site::settle().await;
+
+    let ran = site.expect("recover --lost m2,m3 --yes", 0).await;
+
+    assert_has(&ran.log(), "Restore MKE");
+    site.on("m1", "test -e /etc/a").await;
 }

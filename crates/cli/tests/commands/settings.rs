@@ -33,22 +33,26 @@ async fn succeeds(hosts: &Fleet, host: HostId, script: &str) -> bool {
 #[tokio::test(start_paused = true)]
 async fn new_settings_are_validated_before_they_are_written() {
     let hosts = installed_from("stable-25.0").await;
-    for (settings, said, key) in [
-        (REFUSED, "label com.docker.shelf=3 is not allowed", "labels"),
-        // This setting conflicts with a command-line flag in the engine's service unit.
-        (
-            "hosts: [\"tcp://127.0.0.1:2375\"]",
-            "both as a flag and in the configuration file: hosts",
-            "hosts",
-        ),
+    let rejected = [
+        "label com.docker.shelf=3 is not allowed",
+        "change `labels` in `mcrConfig` of this host",
+        "the old ones remain in effect",
+    ];
+    let refused = [
+        "has `hosts`, which the engine's service also passes as a flag",
+        "or `mcrConfig` if it has the setting",
+        "nothing was changed",
+    ];
+    for (settings, parts, key) in [
+        (REFUSED, rejected, "labels"),
+        ("hosts: [\"tcp://127.0.0.1:2375\"]", refused, "hosts"),
     ] {
         let config = with(settings).replace("stable-20.10", "stable-25.0");
 
         let ran = run(&hosts, &config, "apply").await;
 
         assert_eq!(ran.status, 1, "{}", ran.stderr);
-        let hint = format!("change `{key}` in `mcrConfig` of this host");
-        for part in [said, &hint, "the old ones remain in effect"] {
+        for part in parts {
             assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
         }
         for host in [MANAGER, WORKER] {

@@ -8,6 +8,7 @@ use secrecy::SecretString;
 use super::Linux;
 use crate::platform::EngineOps;
 use crate::secret_files::{self, SecretFile};
+use crate::storage::Query;
 
 /// Reads the settings from stdin.
 const CHECK_SETTINGS: &str = include_str!("../scripts/check_daemon_json.sh");
@@ -27,9 +28,9 @@ impl EngineOps for Linux {
             .elevated()
     }
 
-    fn read_storage(&self, paths: &[String]) -> Option<Command> {
+    fn read_storage(&self, query: &Query) -> Option<Command> {
         let command = Command::script(READ_STORAGE, Effect::Read)
-            .args(paths.iter().map(String::as_str))
+            .args(query.arguments())
             .title("read where the engine keeps its data")
             .timeout(Duration::from_secs(60))
             // The service definition may contain a proxy password.

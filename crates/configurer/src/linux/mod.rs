@@ -30,6 +30,8 @@ const INSPECT_PACKAGE_SOURCES: &str = include_str!("../scripts/inspect_package_s
 /// The script's header documents its input and output.
 const TEST_PORTS: &str = include_str!("../scripts/test_ports.sh");
 
+const FIND_MISSING_ACCOUNTS: &str = include_str!("../scripts/find_missing_accounts.sh");
+
 const SHOW_STATE: &str = include_str!("../scripts/show_state.sh");
 
 /// Timeout for the whole script. Each section also has its own timeout.
@@ -58,6 +60,14 @@ impl SystemOps for Linux {
 
     fn paths(&self) -> &'static Paths {
         &paths::LINUX
+    }
+
+    fn find_missing_accounts(&self, accounts: &[String]) -> Option<Command> {
+        let command = Command::script(FIND_MISSING_ACCOUNTS, Effect::Read)
+            .args(accounts)
+            .title("look up the owners of files")
+            .timeout(Duration::from_secs(120));
+        Some(command)
     }
 
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command {

@@ -6,10 +6,11 @@ use secrecy::SecretString;
 use super::SystemOps;
 use crate::action::Action;
 use crate::secret_files::SecretFile;
+use crate::storage::Query;
 
 /// The engine's configuration files and service.
 pub trait EngineOps: SystemOps {
-    /// Validates new settings with the installed engine.
+    /// Validates new settings with the installed engine. Further arguments are flags of its service.
     fn check_settings(&self, settings: SecretString) -> Command;
 
     /// Writes `daemon.json`, or removes it if `settings` is `None`. Takes effect after a restart.
@@ -25,9 +26,9 @@ pub trait EngineOps: SystemOps {
         }
     }
 
-    /// Prints the [`Layout`](crate::storage::Layout) of the given data directories. Returns `None`
+    /// Prints the [`Layout`](crate::storage::Layout) for a query. Returns `None`
     /// if the platform does not support this.
-    fn read_storage(&self, _paths: &[String]) -> Option<Command> {
+    fn read_storage(&self, _query: &Query) -> Option<Command> {
         None
     }
 

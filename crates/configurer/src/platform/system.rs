@@ -25,6 +25,12 @@ pub trait SystemOps {
     /// [`Sources::read`] parses the output.
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command;
 
+    /// Prints those of `accounts` that do not exist, each as `user:NAME` or `group:NAME`. Returns
+    /// `None` if files have no such owners on the platform.
+    fn find_missing_accounts(&self, _accounts: &[String]) -> Option<Command> {
+        None
+    }
+
     /// Listens on ports and connects to other hosts, following the [`Order`](crate::ports::Order)s
     /// on stdin. [`ListenerEvent`](crate::ports::ListenerEvent) parses the output.
     ///

@@ -1,8 +1,10 @@
 //! The engine's storage settings, and the engine data that exists on a host.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
+
+use crate::service::{References, ServiceFiles, Start};
 
 /// The storage settings of an engine. `None` means unset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -15,8 +17,6 @@ pub struct Settings {
     pub driver: Option<String>,
     /// `features.containerd-snapshotter`.
     pub containerd_store: Option<bool>,
-    /// The keys whose flags are in `ExecStart`. They must not be in the file, too.
-    pub flag_keys: Vec<&'static str>,
 }
 
 impl Settings {
@@ -36,47 +36,28 @@ impl Settings {
             userns_remap: text("userns-remap"),
             driver: text("storage-driver"),
             containerd_store: file["features"]["containerd-snapshotter"].as_bool(),
-            flag_keys: Vec::new(),
         })
     }
 
-    /// Parses the flags in a service definition. The last occurrence of a flag wins.
-    fn of_service(lines: &[&str]) -> Self {
-        let lines = lines.iter().map(|line| line.trim());
-        let lines = lines.filter(|line| !line.starts_with(['#', ';']));
-        // An empty `ExecStart=` discards the command lines before it.
-        let mut lines: Vec<&str> = lines.collect();
-        if let Some(reset) = lines.iter().rposition(|line| *line == "ExecStart=") {
-            lines.drain(..reset);
-        }
-        let start = lines.iter().filter(|line| line.starts_with("ExecStart="));
-        let flag_keys = start
-            .flat_map(|line| line.split([' ', '=']))
-            .filter_map(|word| match word {
-                "-H" | "--host" => Some("hosts"),
-                _ => ["containerd", "data-root", "storage-driver", "userns-remap"]
-                    .into_iter()
-                    .find(|key| word.strip_prefix("--") == Some(key)),
-            })
-            .collect();
-        let is_other_command =
-            |line: &str| line.starts_with("Exec") && !line.starts_with("ExecStart=");
-        let words: Vec<&str> = lines
-            .into_iter()
-            .filter(|line| !is_other_command(line))
-            .flat_map(|line| line.split([' ', '\t', '=', '"', '\'', '\\']))
-            .filter(|word| !word.is_empty())
-            .collect();
-        let flag = |names: &[&str]| {
-            let pair = words.windows(2).rfind(|pair| names.contains(&pair[0]));
-            pair.map(|pair| pair[1].to_owned())
+    /// Reads the flags of a service. The last occurrence of a flag wins.
+    pub fn of_service(start: &Start) -> Self {
+        let flags = start.flags();
+        let values = |name: &'static str| {
+            let given = flags.iter().rev().filter(move |flag| flag.name == name);
+            given.filter_map(|flag| flag.value)
         };
+        let text = |name| {
+            values(name)
+                .next()
+                .filter(|value| !value.is_empty())
+                .map(str::to_owned)
+        };
+        let store = values("feature").find_map(|one| one.strip_prefix("containerd-snapshotter"));
         Self {
-            data_root: flag(&["--data-root", "--graph", "-g"]),
-            userns_remap: flag(&["--userns-remap"]),
-            driver: flag(&["--storage-driver", "-s"]),
-            containerd_store: flag(&["containerd-snapshotter"]).map(|value| value != "false"),
-            flag_keys,
+            data_root: text("data-root").or_else(|| text("graph")),
+            userns_remap: text("userns-remap"),
+            driver: text("storage-driver"),
+            containerd_store: store.map(|value| value != "=false"),
         }
     }
 
@@ -88,16 +69,29 @@ impl Settings {
             userns_remap: self.userns_remap.or_else(|| other.userns_remap.clone()),
             driver: self.driver.or_else(|| other.driver.clone()),
             containerd_store: self.containerd_store.or(other.containerd_store),
-            flag_keys: self.flag_keys,
         }
     }
 }
 
-/// The flags of the engine's service, and the contents of the inspected data directories.
+/// What to read for a [`Layout`], besides the unit and its drop-ins.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Query {
+    pub references: References,
+    /// The possible data directories.
+    pub roots: BTreeSet<String>,
+}
+
+impl Query {
+    pub(crate) fn arguments(&self) -> impl Iterator<Item = String> {
+        let roots = self.roots.iter().map(|root| format!("data:{root}"));
+        self.references.arguments().chain(roots)
+    }
+}
+
+/// The files of the engine's service, and the contents of the inspected data directories.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Layout {
-    /// The settings that the service passes as flags.
-    pub flags: Settings,
+    pub service: ServiceFiles,
     /// The inspected directories, keyed by the requested path.
     pub directories: BTreeMap<String, Directory>,
 }
@@ -121,13 +115,11 @@ pub struct NodeState {
 }
 
 impl Layout {
-    /// Parses the output of [`read_storage`](crate::platform::EngineOps::read_storage) for `paths`.
-    pub fn parse(output: &str, paths: &[String]) -> Self {
-        let mut service = Vec::new();
+    /// Parses the output of [`read_storage`](crate::platform::EngineOps::read_storage) for `query`.
+    pub fn parse(output: &str, query: &Query) -> Self {
         let mut directories: Vec<Directory> = Vec::new();
         for (kind, rest) in output.lines().filter_map(|line| line.split_once(' ')) {
             match (kind, directories.last_mut()) {
-                ("service", _) => service.push(rest),
                 ("directory", _) => directories.push(Directory {
                     path: rest.to_owned(),
                     nodes: Vec::new(),
@@ -145,31 +137,8 @@ impl Layout {
             }
         }
         Self {
-            flags: Settings::of_service(&service),
-            directories: paths.iter().cloned().zip(directories).collect(),
+            service: ServiceFiles::parse(output),
+            directories: query.roots.iter().cloned().zip(directories).collect(),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ignores_overridden_and_commented_out_flags() {
-        let flags = Settings::of_service(&[
-            "ExecStart=/usr/bin/dockerd --userns-remap=default",
-            "ExecStart=",
-            "ExecStart=/usr/bin/dockerd \\",
-            "  --data-root=/data $DOCKER_OPTS",
-            "ExecReload=/bin/kill -s HUP $MAINPID",
-            "#DOCKER_OPTS=\"-g /old\"",
-        ]);
-
-        let expected = Settings {
-            data_root: Some("/data".to_owned()),
-            ..Settings::default()
-        };
-        assert_eq!(flags, expected);
     }
 }

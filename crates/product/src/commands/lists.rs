@@ -3,9 +3,11 @@
 use crate::discovery::gather_facts::{GatherFacts, Use};
 use crate::engine::configure_mcr::ConfigureMcr;
 use crate::engine::disable_old_sources::DisableOldSources;
+use crate::engine::inspect_files::InspectFiles;
 use crate::engine::install_mcr::InstallMcr;
 use crate::engine::install_mcr_license::InstallMcrLicense;
 use crate::engine::probe_sources::ProbeSources;
+use crate::engine::repeat_probes::RepeatProbes;
 use crate::facts::Facts;
 use crate::host::prepare_hosts::PrepareHosts;
 use crate::host::run_hooks::{HookStage, RunHooks};
@@ -63,6 +65,7 @@ pub fn command(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
 pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<MkeDomain> {
     let mut manager = command(connecting, Use::RunWithFiles);
     manager.observe.push(Box::new(msr));
+    manager.observe.push(Box::new(InspectFiles));
     manager.observe.push(Box::new(ReadImages));
     manager.observe.push(Box::new(ProbeSources));
     manager
@@ -73,6 +76,7 @@ pub(super) fn engines() -> List {
     vec![
         Box::new(WriteFiles),
         Box::new(RunHooks(HookStage::AfterFiles)),
+        Box::new(RepeatProbes),
         Box::new(DisableOldSources),
         Box::new(PrepareHosts),
         Box::new(CheckPorts),
@@ -149,6 +153,20 @@ pub(super) fn start_engines(first: FirstPlan) -> Repair<MkeDomain> {
 /// engine version and swarm membership are unknown until then.
 pub(super) fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
     let run = &hosts.run;
+    let without_data = hosts
+        .facts()
+        .filter(|(_, facts)| facts.unused_data().is_some());
+    let without_data = BTreeSet::from_iter(without_data.map(|(id, _)| id));
+    if !without_data.is_empty() {
+        let names = Vec::from_iter(without_data.iter().map(|id| run.name(*id)));
+        return Some(FirstPlan {
+            reason: format!(
+                "the engine runs without its data on {}",
+                phase::fold::some(&names)
+            ),
+            hosts: without_data,
+        });
+    }
     let is_unknown =
         |facts: &Facts| facts.is_unresponsive() || presumed_node(hosts, facts).is_some();
     let unknown = hosts

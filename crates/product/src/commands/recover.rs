@@ -197,6 +197,7 @@ impl Recovery {
     fn job(&self) -> RestoreJob {
         RestoreJob {
             mke: true,
+            keeps_files: true,
             allows_foreign: self.sources.allows_foreign,
             ..RestoreJob::default()
         }

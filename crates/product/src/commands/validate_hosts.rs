@@ -6,7 +6,7 @@ use crate::check_id::CheckId;
 use crate::engine::{self, configure_mcr};
 use crate::facts::EngineState;
 use crate::host::checks::{self};
-use crate::host::{conflicts, files};
+use crate::host::{conflicts, file_checks};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm;
@@ -51,7 +51,8 @@ impl Check<MkeDomain> for ValidateHosts {
             }
             found.extend(engine::checks::sources(id, facts));
             found.extend(checks::files(run, id, facts));
-            found.extend(files::findings(run, id, facts));
+            found.extend(file_checks::findings(run, id, facts));
+            found.extend(engine::service_checks::findings(run, id, facts));
             let settings = configure_mcr::problem(run, id, facts);
             found.extend(
                 settings.map(|(problem, hint)| CheckId::EngineSettings.error(id, problem, hint)),

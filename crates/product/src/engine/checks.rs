@@ -28,6 +28,19 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
+/// Runs the checks that depend on the probe of the sources.
+pub(super) fn of_sources(hosts: &Hosts) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for (id, facts) in hosts.facts() {
+        found.extend(sources(id, facts));
+        found.extend(package_checks::findings(&hosts.run, id, facts));
+    }
+    found.extend(missing_channel(hosts));
+    found.extend(without_repositories(hosts));
+    found.extend(installed_engines(hosts));
+    found
+}
+
 /// Checks the installed engines against the channel.
 fn installed_engines(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
@@ -85,8 +98,9 @@ fn unknown_offer(hosts: &Hosts) -> Option<Finding> {
     let (id, _) = hosts.facts().find(|(id, facts)| {
         let probed = &facts.probed;
         // These have their own findings.
-        let is_explained =
-            probed.missing_channel.is_some() || !probed.unreachable_sources.is_empty();
+        let is_explained = probed.repeats_probe
+            || probed.missing_channel.is_some()
+            || !probed.unreachable_sources.is_empty();
         let is_unknown = probed.newest_engine.is_none() && !is_explained;
         run.apply_options().is_multi_hop && is_unknown && outdated(run, *id, facts).is_some()
     })?;
@@ -376,8 +390,8 @@ fn unreachable_hint(source: &str, error: &str) -> String {
     // curl exits with 60 if a certificate is not signed by a trusted CA.
     let is_distrusted = error.starts_with("curl: (60)");
     match (is_distrusted, source.contains("://")) {
-        (true, true) => "add its CA to the host's trust store (`update-ca-certificates`, \
-                         `update-ca-trust`), then run again"
+        (true, true) => "add its CA to the host's trust store with `files`, and run `update-ca-certificates` \
+                         or `update-ca-trust` in `hooks.apply.afterFiles`"
             .to_owned(),
         (true, false) => format!(
             "add the CA certificate of the registry to `files`, with the `dst` \

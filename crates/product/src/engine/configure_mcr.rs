@@ -12,7 +12,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::engine::{next_start, refused_setting};
+use crate::engine::{next_start, refused_setting, service};
 use crate::facts::{EngineState, Facts, FormerSettings, Init, text_hash};
 use crate::host::actions::execute;
 use crate::run::edits;
@@ -32,7 +32,7 @@ pub struct WriteDaemonJson {
     text: SecretString,
     /// The ownership record after the edit.
     #[serde(skip)]
-    owned: Owned,
+    owned: Box<Owned>,
 }
 
 impl WriteDaemonJson {
@@ -72,7 +72,7 @@ fn plan_edit(
         set: edit.set,
         unset: edit.unset,
         text: edit.text.into(),
-        owned,
+        owned: Box::new(owned),
     }))
 }
 
@@ -82,6 +82,12 @@ pub(crate) fn change(run: &Run, id: HostId, facts: &Facts) -> Option<WriteDaemon
         .ok()
         .flatten()
         .filter(|_| !run.keeps_settings(facts))
+}
+
+/// Returns daemon.json as the run leaves it.
+pub(super) fn planned_text(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
+    let changed = change(run, id, facts).map(|change| change.text().to_owned());
+    changed.or_else(|| facts.files.texts.daemon_json.clone())
 }
 
 /// Returns whether a host needs an edit that this run does not make.
@@ -139,7 +145,8 @@ fn service_flag_conflict(facts: &Facts, text: &str) -> Option<(String, &'static 
     }
     let settings: BTreeMap<String, Value> = serde_json::from_str(text).ok()?;
     let mut flags = ["hosts", "containerd"].into_iter();
-    let key = flags.find(|key| settings.contains_key(*key))?;
+    let is_passed = |key| facts.probed.layout.is_none() || service::planned(facts).passes(key);
+    let key = flags.find(|key| settings.contains_key(*key) && is_passed(key))?;
     let message = format!(
         "the engine would not start: `{key}` would be set both in {} and as a flag in \
          docker.service",
@@ -153,10 +160,13 @@ fn service_flag_conflict(facts: &Facts, text: &str) -> Option<(String, &'static 
 async fn check(
     cx: &Context<MkeDomain>,
     id: HostId,
-    platform: &dyn Platform,
+    facts: &Facts,
     change: &WriteDaemonJson,
 ) -> Result<(), Failure> {
-    let command = platform.check_settings(change.text.clone());
+    let (platform, start) = (facts.platform()?, service::current(facts));
+    let command = platform
+        .check_settings(change.text.clone())
+        .args(start.arguments());
     let checked = cx.run.host(id)?.run(command).await;
     checked.map(drop).map_err(|error| {
         let stderr = error.exited().map_or("", |(_, _, stderr)| stderr);
@@ -170,7 +180,7 @@ async fn check(
         explain_or(
             "the engine rejected its new settings; the old ones remain in effect",
             &error,
-            hint,
+            service::with_suspects(hint, &start),
         )
     })
 }
@@ -242,7 +252,7 @@ impl Phase<MkeDomain> for ConfigureMcr {
         facts.files.hashes.daemon_json = Some(text_hash(text));
         facts.files.texts.daemon_json = Some(text.to_owned());
         facts.engine.needs_restart |= facts.engine.state == EngineState::Running;
-        facts.files.owned = step.change.owned.clone();
+        facts.files.owned.clone_from(&step.change.owned);
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -258,7 +268,7 @@ impl Phase<MkeDomain> for ConfigureMcr {
         let facts = &hosts[step.host].facts;
         let platform = facts.platform()?;
         if facts.engine.state != EngineState::Absent {
-            check(cx, step.host, &*platform, step.change).await?;
+            check(cx, step.host, facts, step.change).await?;
         }
         let settings = platform.write_settings(Some(step.change.text.clone()));
         let actions = [platform.record(&step.change.owned), settings];

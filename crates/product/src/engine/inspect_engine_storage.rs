@@ -1,16 +1,21 @@
-//! Probes the facts that [`next_start`] needs: the flags of the engine's service, its data
+//! Probes the facts that [`next_start`] needs: the files of the engine's service, its data
 //! directories, and whether it accepts a daemon.json that launchpad has not tested.
 
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
-use configurer::storage::{Layout, Settings};
+use configurer::service::Start;
+use configurer::storage::{Layout, Query, Settings};
 use phase::{ConcurrencyClass, Context, Failure, HostId, Observe};
 
-use crate::engine::{next_start, refused_setting, storage};
-use crate::facts::{EngineState, Facts, text_hash};
+use crate::engine::{next_start, refused_setting, service, storage};
+use crate::facts::{EngineState, Facts};
+use crate::host::files;
 use crate::run::failure::explain;
 use crate::run::{MkeDomain, Run};
+
+/// The unit names its environment files, and these may name a data directory.
+const MAX_QUERIES: usize = 3;
 
 /// Contains the daemon.json that each host will start with.
 pub(crate) struct InspectEngineStorage(pub(crate) BTreeMap<HostId, Option<String>>);
@@ -26,60 +31,129 @@ fn is_doubtful(facts: &Facts) -> bool {
         && !config::settings_to_validate(&settings()).is_empty()
 }
 
-/// Returns the storage settings in `text`, if the facts do not suffice to judge a start with them.
-fn unclear_settings(facts: &Facts, text: Option<&str>) -> Option<Settings> {
-    if facts.engine.state == EngineState::Absent || !facts.has_root() {
-        return None;
-    }
-    Settings::of_file(text).filter(|next| {
-        facts.is_unresponsive()
-            || facts.files.has_drop_ins
-            || is_doubtful(facts)
-            || !storage::changes(facts, next).is_empty()
-    })
+fn is_readable(facts: &Facts) -> bool {
+    facts.engine.state != EngineState::Absent && facts.has_root()
 }
 
-/// Completes the facts of a host for a start with `text` as its daemon.json.
+/// Like [`probe`], for a report: sends nothing unless the facts suggest a customised engine.
 pub(crate) async fn inspect(
     run: &Run,
     id: HostId,
     facts: &mut Facts,
     text: Option<&str>,
 ) -> Result<(), Failure> {
+    let is_unclear = Settings::of_file(text).is_some_and(|next| {
+        facts.files.has_drop_ins
+            || !facts.files.owned.created_files.is_empty()
+            || is_doubtful(facts)
+            || !storage::changes(facts, &next).is_empty()
+    });
+    match is_unclear && is_readable(facts) {
+        true => probe(run, id, facts, text).await,
+        false => Ok(()),
+    }
+}
+
+/// Completes the facts of a host for a start with the planned files, and `text` as its daemon.json.
+async fn probe(
+    run: &Run,
+    id: HostId,
+    facts: &mut Facts,
+    text: Option<&str>,
+) -> Result<(), Failure> {
+    read_layout(run, id, facts, text).await?;
+    let start = service::planned(facts);
+    let is_custom = facts.has_swarm_state() && !start.custom_files().is_empty();
+    // `inspect-files` has already validated a service that the run changes.
+    if facts.probed.service_edits.is_empty()
+        && (is_doubtful(facts) || is_custom && start.doubt.is_none())
+    {
+        validate(run, id, facts, text).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn read_layout(
+    run: &Run,
+    id: HostId,
+    facts: &mut Facts,
+    text: Option<&str>,
+) -> Result<(), Failure> {
     // Validation rejects hosts without a supported platform.
-    let (Some(next), Ok(platform)) = (unclear_settings(facts, text), facts.platform()) else {
+    let Ok(platform) = facts.platform() else {
         return Ok(());
     };
-    // The first pass may find flags that point to another directory.
-    for _ in 0..2 {
-        let roots = storage::roots(facts, &next);
-        let Some(command) = platform.read_storage(&roots) else {
+    let mut query = Query::default();
+    for _ in 0..MAX_QUERIES {
+        let previous = query.clone();
+        for start in [service::found(facts), service::planned(facts)] {
+            let next = storage::with_flags(Settings::of_file(text).unwrap_or_default(), &start);
+            query.roots.extend(storage::roots(facts, &next));
+            query.references.extend(start.references);
+        }
+        let Some(command) = platform.read_storage(&query).filter(|_| query != previous) else {
             break;
         };
         let output = run.host(id)?.run(command).await;
         let output = output
             .map_err(|error| explain("cannot read where the engine keeps its data", &error))?;
-        facts.probed.layout = Some(Layout::parse(&output.stdout_text(), &roots));
-        if storage::roots(facts, &next) == roots {
-            break;
-        }
-    }
-    if let Some(text) = text.filter(|_| is_doubtful(facts))
-        && let Err(error) = run
-            .host(id)?
-            .run(platform.check_settings(text.into()))
-            .await
-    {
-        let unknown = || explain("cannot validate the settings of the engine", &error);
-        let (_, _, stderr) = error.exited().ok_or_else(unknown)?;
-        let settings = next_start::parse(Some(text)).unwrap_or_default();
-        let reason = match refused_setting::mentioned_key(&settings, stderr) {
-            Some(key) => format!("has `{key}`, which `dockerd --validate` rejects"),
-            None => "is rejected by `dockerd --validate`".to_owned(),
-        };
-        facts.probed.rejected_settings = Some((text_hash(text), reason));
+        facts.probed.layout = Some(Layout::parse(&output.stdout_text(), &query));
     }
     Ok(())
+}
+
+/// Lets the engine check the planned flags together with `text`.
+pub(super) async fn validate(
+    run: &Run,
+    id: HostId,
+    facts: &mut Facts,
+    text: Option<&str>,
+) -> Result<(), Failure> {
+    let (start, Ok(platform)) = (service::planned(facts), facts.platform()) else {
+        return Ok(());
+    };
+    let command = platform.check_settings(text.unwrap_or("{}").into());
+    let Err(error) = run.host(id)?.run(command.args(start.arguments())).await else {
+        return Ok(());
+    };
+    let unknown = || explain("cannot validate the settings of the engine", &error);
+    let (_, _, stderr) = error.exited().ok_or_else(unknown)?;
+    // The engine opens its certificates.
+    if files::edits(run, id, facts)
+        .iter()
+        .any(|edit| edit.content.is_some() && stderr.contains(&edit.path))
+    {
+        facts.probed.lacks_file_to_validate = true;
+        return Ok(());
+    }
+    let reason = rejection(facts, &start, text, stderr);
+    facts.probed.rejected_settings = Some((next_start::fingerprint(&start, text), reason));
+    Ok(())
+}
+
+/// Says what the engine has rejected, without quoting values.
+fn rejection(facts: &Facts, start: &Start, text: Option<&str>, stderr: &str) -> String {
+    let (path, settings) = (
+        facts.paths().daemon_json,
+        next_start::parse(text).unwrap_or_default(),
+    );
+    // The usage may follow the error.
+    let error = stderr.lines().next().unwrap_or_default();
+    let names = start
+        .flags()
+        .into_iter()
+        .map(|flag| format!("--{}", flag.name));
+    let flag = names
+        .filter(|name| error.contains(name))
+        .max_by_key(String::len);
+    match (refused_setting::mentioned_key(&settings, stderr), flag) {
+        (Some(key), _) => format!("{path} has `{key}`, which `dockerd --validate` rejects"),
+        (None, Some(flag)) => format!("its service passes `{flag}`, which `dockerd` rejects"),
+        (None, None) if start.custom_files().is_empty() => {
+            format!("{path} is rejected by `dockerd --validate`")
+        }
+        (None, None) => format!("`dockerd --validate` rejects the flags of its service, or {path}"),
+    }
 }
 
 #[async_trait]
@@ -97,8 +171,7 @@ impl Observe<MkeDomain> for InspectEngineStorage {
     }
 
     fn is_needed(&self, _: &Run, id: HostId, facts: &Facts) -> bool {
-        let text = self.0.get(&id);
-        text.is_some_and(|text| unclear_settings(facts, text.as_deref()).is_some())
+        self.0.contains_key(&id) && is_readable(facts)
     }
 
     async fn observe(
@@ -107,7 +180,7 @@ impl Observe<MkeDomain> for InspectEngineStorage {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        inspect(
+        probe(
             &cx.run,
             id,
             facts,

@@ -11,7 +11,7 @@ use phase::{Context, Disruption, Effect, Failure, HostId, Known, Phase, Plan, St
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::engine::refused_setting;
+use crate::engine::{refused_setting, service};
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::execute_with_progress;
 use crate::host::upload::{Input, UploadProgress, upload};
@@ -160,7 +160,9 @@ pub(crate) async fn install(
     let path = facts.paths().daemon_json;
     installed.map_err(|failure| match is_blocked_by_module(&failure) {
         true => failure.hint(MODULE_HINT),
-        false => refused_setting::with_hint(failure, text, path, configured),
+        false => {
+            refused_setting::with_hint(failure, text, path, configured, &service::current(facts))
+        }
     })
 }
 

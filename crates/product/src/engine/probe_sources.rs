@@ -8,9 +8,9 @@ use configurer::channel::Offer;
 use configurer::sources::{Seen, Sources};
 use phase::{Context, Failure, HostId, Observe};
 
-use crate::engine::configure_mcr;
 use crate::engine::offers::{self, Interest};
 use crate::engine::versions::{installs_packages, is_upgraded, needs_engine};
+use crate::engine::{configure_mcr, repeat_probes};
 use crate::facts::Facts;
 use crate::host::files;
 use crate::host::prepare_hosts::changes_proxies;
@@ -131,55 +131,70 @@ impl Observe<MkeDomain> for ProbeSources {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        // An offer from an earlier hop is that of another channel.
-        facts.probed.newest_engine = None;
-        let (first, _) = sources(&cx.run, id, facts);
-        let is_bundled = cx.run.inputs.bundle.is_some();
-        if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.run, id, facts) {
-            // Report a missing installer file before anything is changed.
-            cx.run.installer().await?;
-        }
-        let known = &*facts;
-        let bundled = || {
-            let bundle = cx.run.inputs.bundle.as_ref()?;
-            let system = known.platform().ok()?.support().system;
-            let (_, engine) = bundle.packages(&system, &cx.run.config.mcr.channel)?;
-            Some(Offer {
-                newest: engine.map(str::to_owned),
-                missing: None,
-            })
-        };
-        let mut seen = probe(cx, id, known, &first).await?;
-        let offer = match interest(&cx.run, id, known) {
-            _ if is_bundled => bundled().unwrap_or_default(),
-            // If a source is unreachable, the run stops. Do not wait for more timeouts.
-            Some(interest) if seen.unreachable.is_empty() => {
-                offers::read(&cx.run, id, known, interest).await?
-            }
-            Some(_) | None => Offer::default(),
-        };
-        facts.probed.missing_channel = offer.missing;
-        facts.probed.newest_engine = offer.newest;
-        // With `--force-upgrade`, only the offer shows whether the host needs an engine.
-        let (sources, names) = sources(&cx.run, id, facts);
-        if sources != first {
-            seen = probe(cx, id, facts, &sources).await?;
-        }
-        for (url, problem) in seen.unreachable {
-            let name = names.get(&url).cloned().unwrap_or(url);
-            if !is_trusted_by_files(&cx.run, id, facts, &name, &problem) {
-                facts.probed.unreachable_sources.insert(name, problem);
-            }
-        }
-        facts.probed.lacks_repositories = seen.lacks_repositories;
-        facts.probed.package_sources = seen.packages;
-        // The engine can only answer for its current proxies, mirrors and certificates.
-        let keeps_settings = !changes_proxies(&cx.run, id, facts)
-            && !files::changes_below(&cx.run, id, facts, facts.paths().registry_certificates)
-            && configure_mcr::change(&cx.run, id, facts).is_none();
-        if keeps_settings && facts.probed.unreachable_sources.is_empty() {
-            availability::probe(&cx.run, id, facts).await?;
+        read(cx, id, facts).await?;
+        let needs_sources = sources(&cx.run, id, facts).0 != Sources::default()
+            || availability::is_needed(&cx.run, id, facts);
+        if needs_sources {
+            repeat_probes::defer(&cx.run, id, facts);
         }
         Ok(())
     }
+}
+
+/// Records what the sources of a host offer, and which of them fail.
+pub(super) async fn read(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &mut Facts,
+) -> Result<(), Failure> {
+    // An offer from an earlier hop is that of another channel.
+    facts.probed.newest_engine = None;
+    let (first, _) = sources(&cx.run, id, facts);
+    let is_bundled = cx.run.inputs.bundle.is_some();
+    if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.run, id, facts) {
+        // Report a missing installer file before anything is changed.
+        cx.run.installer().await?;
+    }
+    let known = &*facts;
+    let bundled = || {
+        let bundle = cx.run.inputs.bundle.as_ref()?;
+        let system = known.platform().ok()?.support().system;
+        let (_, engine) = bundle.packages(&system, &cx.run.config.mcr.channel)?;
+        Some(Offer {
+            newest: engine.map(str::to_owned),
+            missing: None,
+        })
+    };
+    let mut seen = probe(cx, id, known, &first).await?;
+    let offer = match interest(&cx.run, id, known) {
+        _ if is_bundled => bundled().unwrap_or_default(),
+        // If a source is unreachable, the run stops. Do not wait for more timeouts.
+        Some(interest) if seen.unreachable.is_empty() => {
+            offers::read(&cx.run, id, known, interest).await?
+        }
+        Some(_) | None => Offer::default(),
+    };
+    facts.probed.missing_channel = offer.missing;
+    facts.probed.newest_engine = offer.newest;
+    // With `--force-upgrade`, only the offer shows whether the host needs an engine.
+    let (sources, names) = sources(&cx.run, id, facts);
+    if sources != first {
+        seen = probe(cx, id, facts, &sources).await?;
+    }
+    for (url, problem) in seen.unreachable {
+        let name = names.get(&url).cloned().unwrap_or(url);
+        if !is_trusted_by_files(&cx.run, id, facts, &name, &problem) {
+            facts.probed.unreachable_sources.insert(name, problem);
+        }
+    }
+    facts.probed.lacks_repositories = seen.lacks_repositories;
+    facts.probed.package_sources = seen.packages;
+    // The engine can only answer for its current proxies, mirrors and certificates.
+    let keeps_settings = !changes_proxies(&cx.run, id, facts)
+        && !files::changes_below(&cx.run, id, facts, facts.paths().registry_certificates)
+        && configure_mcr::change(&cx.run, id, facts).is_none();
+    if keeps_settings && facts.probed.unreachable_sources.is_empty() {
+        availability::probe(&cx.run, id, facts).await?;
+    }
+    Ok(())
 }

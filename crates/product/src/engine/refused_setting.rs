@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 
 use configurer::paths::LINUX;
+use configurer::service::Start;
 use phase::Failure;
 use serde_json::{Map, Value};
+
+use crate::engine::service::with_suspects;
 
 /// Returns a hint for rejected settings: which key to change, and where.
 ///
@@ -34,12 +37,16 @@ pub(crate) fn with_hint(
     text: &str,
     path: &str,
     configured: &BTreeMap<String, Value>,
+    start: &Start,
 ) -> Failure {
     let lines = failure.command.iter().flat_map(|one| &one.stderr_tail);
     let output: Vec<&str> = lines.map(String::as_str).collect();
     let output = output.join("\n");
     match error_message(&output) {
-        Some(_) => failure.hint(hint_for(text, path, configured, &output)),
+        Some(_) => failure.hint(with_suspects(
+            hint_for(text, path, configured, &output),
+            start,
+        )),
         None => failure,
     }
 }

@@ -1,8 +1,10 @@
 //! Pure functions that detect settings that would hide an engine's data after a restart.
 
 use config::Version;
+use configurer::service::Start;
 use configurer::storage::{Layout, Settings};
 
+use crate::engine::service;
 use crate::facts::{Facts, Init};
 
 const DEFAULT_DRIVERS: [&str; 3] = ["overlay2", "overlayfs", "windowsfilter"];
@@ -34,55 +36,66 @@ struct Storage {
 /// Returns the data directories under the current, the `next` and the default settings.
 pub(crate) fn roots(facts: &Facts, next: &Settings) -> Vec<String> {
     let default = facts.paths().data_root;
-    let roots = [current(facts), with_flags(facts, next.clone())].map(|one| one.data_root);
+    let roots = [current(facts), next.clone()].map(|one| one.data_root);
     let roots = roots.into_iter().chain([None]);
     roots
         .map(|root| root.unwrap_or_else(|| default.to_owned()))
         .collect()
 }
 
-/// Returns the settings that would change if a swarm node restarted with the `next` daemon.json.
+/// Returns the settings that would change if a swarm node restarted with the `next` settings.
 pub(crate) fn changes(facts: &Facts, next: &Settings) -> Vec<Change> {
-    let (current, next) = (current(facts), with_flags(facts, next.clone()));
+    let current = current(facts);
     let now = match facts.engine_runs() {
-        true => reported(facts),
-        false => on_disk(facts, &current, &next),
+        true => reported(facts).filter(|_| facts.has_swarm_state()),
+        false => on_disk(facts, &current, next),
     };
     let Some(now) = now else {
         return Vec::new();
     };
     let changes = [
-        data_root(facts, &now, &next),
-        userns_remap(&now, &current, &next),
+        data_root(facts, &now, next),
+        userns_remap(&now, &current, next),
         // Each image store has its own drivers.
-        containerd_store(facts, &now, &current, &next)
-            .or_else(|| driver(facts, &now, &current, &next)),
+        containerd_store(facts, &now, &current, next)
+            .or_else(|| driver(facts, &now, &current, next)),
     ];
-    // Skip values with variables, which only the service manager can expand.
-    let changes = changes.into_iter().flatten();
-    changes.filter(|one| !one.to.contains('$')).collect()
+    changes.into_iter().flatten().collect()
+}
+
+/// Returns the data directory of the `next` settings, if it has the state of a node, and the engine
+/// runs on another one without a swarm.
+pub(super) fn unused_data(facts: &Facts, next: &Settings) -> Option<String> {
+    let root = next.data_root.as_deref().unwrap_or(facts.paths().data_root);
+    let directory = facts.probed.layout.as_ref()?.directories.get(root)?;
+    let is_remapped = next.userns_remap.is_some();
+    directory
+        .nodes
+        .iter()
+        .find(|node| node.is_remapped == is_remapped)?;
+    let now = reported(facts).filter(|_| facts.engine_runs() && !facts.has_swarm_state())?;
+    let differs = now.is_remapped != is_remapped || data_root(facts, &now, next).is_some();
+    differs.then(|| directory.path.clone())
 }
 
 fn current(facts: &Facts) -> Settings {
     // An engine cannot run with an invalid file. Its storage is then inferred from the disk.
     let file = Settings::of_file(facts.files.texts.daemon_json.as_deref());
-    with_flags(facts, file.unwrap_or_default())
+    with_flags(file.unwrap_or_default(), &service::found(facts))
 }
 
-fn with_flags(facts: &Facts, file: Settings) -> Settings {
-    match &facts.probed.layout {
-        Some(layout) => file.or(&layout.flags),
-        None => file,
-    }
+/// Completes the settings of daemon.json with the flags of the service.
+pub(super) fn with_flags(file: Settings, start: &Start) -> Settings {
+    file.or(&Settings::of_service(start))
 }
 
-/// Returns the storage that a running engine reports, if it is a swarm node.
+/// Returns the storage that a running engine reports.
 fn reported(facts: &Facts) -> Option<Storage> {
     let engine = &facts.engine;
     let root = engine.root_dir.as_deref()?;
     // With `userns-remap`, the engine reports the `UID.GID` subdirectory of the data directory.
     let parent = root.rsplit_once('/').filter(|_| engine.remaps_users);
-    facts.has_swarm_state().then(|| Storage {
+    Some(Storage {
         root: parent.map_or(root, |(parent, _)| parent).to_owned(),
         is_remapped: engine.remaps_users,
         driver: engine.storage_driver.clone(),
@@ -191,6 +204,11 @@ fn change(key: &'static str, from: &str, to: &str) -> Change {
 }
 
 impl Change {
+    /// Returns whether the new value has a variable, which a script may expand.
+    pub(super) fn has_variable(&self) -> bool {
+        self.to.contains('$')
+    }
+
     pub(crate) fn message(&self) -> String {
         let Self { key, from, to } = self;
         let lost = match *key {
@@ -204,12 +222,13 @@ impl Change {
     }
 
     /// Returns a hint on how to keep the current value, or change it safely.
-    pub(crate) fn hint(&self, facts: &Facts) -> String {
+    pub(crate) fn hint(&self, facts: &Facts, start: &Start) -> String {
         let Self { key, from, to } = self;
-        let flags = facts.probed.layout.as_ref().map(|layout| &layout.flags);
-        if flags.is_some_and(|flags| flags.flag_keys.contains(key)) {
+        if start.passes(key) {
+            let files = Some(start.custom_files().join(", ")).filter(|all| !all.is_empty());
             return format!(
-                "remove or correct `--{key}` in docker.service or its drop-ins (see `systemctl cat docker`), and run `systemctl daemon-reload`"
+                "remove or correct `--{key}` in docker.service or its drop-ins (see {}), and run `systemctl daemon-reload`",
+                files.as_deref().unwrap_or("`systemctl cat docker`")
             );
         }
         let undo = match facts.engine.has_edited_settings {

@@ -211,6 +211,14 @@ impl Facts {
         self.swarm.has_unloaded_state || self.swarm.state == SwarmState::Locked
     }
 
+    /// Returns the data directory with which the engine would be a node again after a restart.
+    pub(crate) fn unused_data(&self) -> Option<&str> {
+        self.probed
+            .unused_data
+            .as_deref()
+            .filter(|_| !self.has_swarm_state())
+    }
+
     /// Returns whether the host is a node, or could turn out to be one once its engine works.
     pub(crate) fn may_have_swarm(&self) -> bool {
         self.has_swarm_state() || self.is_unresponsive() || !self.has_root()

@@ -85,11 +85,27 @@ pub struct Probed {
     /// The MSR database volumes. Only probed on MSR hosts without a replica.
     #[serde(skip)]
     pub msr_databases: Vec<String>,
-    /// The service's flags and the candidate data directories. Only probed if they could affect the
-    /// next start of the engine.
+    /// The service's files and the candidate data directories. Only probed if the run could affect
+    /// the next start of the engine.
     #[serde(skip)]
     pub layout: Option<configurer::storage::Layout>,
-    /// The hash of a daemon.json that the engine rejects, and the reason.
+    /// The planned writes and removals of `files` that the engine's service depends on.
+    #[serde(skip)]
+    pub service_edits: Vec<configurer::service::Edit>,
+    /// The directory with the state of a node, if the engine runs without it, and would use it after
+    /// a restart.
+    #[serde(skip)]
+    pub unused_data: Option<String>,
+    /// The owners of planned files that do not exist, as `user:NAME` or `group:NAME`.
+    #[serde(skip)]
+    pub missing_accounts: BTreeSet<String>,
+    /// Whether the sources are probed again after the files.
+    #[serde(skip)]
+    pub repeats_probe: bool,
+    /// Whether the engine cannot validate its flags, because they name a file that is not written yet.
+    #[serde(skip)]
+    pub lacks_file_to_validate: bool,
+    /// The hash of the flags and the daemon.json that the engine rejects, and the reason.
     #[serde(skip)]
     pub rejected_settings: Option<(String, String)>,
     /// The health of MKE on the managers that the run is not connected to, by node id.

@@ -1,16 +1,19 @@
 //! Decides what happens to the `files` of a host, and to those that launchpad created earlier.
 
 use std::fmt;
+use std::sync::Arc;
 
 use config::{HostFile, directories, is_below, path_key};
 use configurer::Owned;
 use configurer::action::Action;
-use phase::{Failure, Finding, HostId};
+use configurer::service::Edit;
+use phase::{Context, Failure, HostId, StepKind};
 use serde::Serialize;
 
-use crate::check_id::CheckId;
 use crate::facts::{Account, Attributes, Facts, FileState, PathState, checksum};
-use crate::run::Run;
+use crate::host::actions::execute;
+use crate::run::failure::explain;
+use crate::run::{MkeDomain, Run};
 
 /// The changes of the files of one host.
 #[derive(Debug, Default, Serialize)]
@@ -23,9 +26,9 @@ pub(crate) struct FileChanges {
     /// The created directories that no wanted file needs, the deepest first.
     #[serde(skip)]
     directories: Vec<String>,
-    /// The ownership record after the removals.
+    /// The files that leave the record.
     #[serde(skip)]
-    pub(super) owned: Owned,
+    dropped: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -37,6 +40,9 @@ pub(super) struct Write {
     /// The number of directories above the file that did not exist when the step was planned.
     #[serde(skip)]
     missing: usize,
+    /// The mode after the write. `None` on Windows.
+    #[serde(skip)]
+    mode: Option<u32>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -56,7 +62,10 @@ impl fmt::Display for FileChanges {
         let write = |one: &Write| {
             let (path, what) = (&one.path, one.differences.join(", "));
             match one.action {
-                WriteAction::Create => format!("create {path}"),
+                WriteAction::Create => match one.mode {
+                    Some(mode) => format!("create {path} (mode {mode:04o})"),
+                    None => format!("create {path}"),
+                },
                 WriteAction::Update => format!("update {path} ({what})"),
                 WriteAction::Revert => format!("overwrite the edited {path} ({what})"),
                 WriteAction::Overwrite => format!("overwrite the existing {path} ({what})"),
@@ -67,6 +76,9 @@ impl fmt::Display for FileChanges {
         let keep = keep.map(|path| format!("stop managing {path}, which was changed on the host"));
         let parts = Vec::from_iter(self.write.iter().map(write).chain(remove).chain(keep));
         match parts.is_empty() {
+            true if self.kind() == StepKind::Record => {
+                f.write_str("clean up after an interrupted write")
+            }
             true => f.write_str("clean up after removed files"),
             false => f.write_str(&parts.join(", ")),
         }
@@ -90,30 +102,43 @@ pub(crate) fn changes_below(run: &Run, id: HostId, facts: &Facts, directory: &st
     files.any(|file| facts.files.matches.get(&file.dst) != Some(&true))
 }
 
-/// Reports the entries that cannot be written. Entries of `hostDefaults` for another operating
-/// system do not apply to the host.
-pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let host = run.host_config(id);
-    let finding = |file: &HostFile| {
-        let (problem, hint) = match facts.files.paths.get(&file.dst) {
-            _ if !facts.paths().accepts(&file.dst) => {
-                if run.config.is_default_file(host, &file.dst) {
-                    return None;
-                }
-                let hint = "correct `dst` in `files` of this host";
-                ("is a path for another operating system", hint)
-            }
-            Some(PathState::Absent(_) | PathState::File(_)) => return None,
-            Some(PathState::Unusable(problem)) => (
-                *problem,
-                "set `dst` in `files` to the path of a regular file, or correct the path on the host",
-            ),
-            None => ("was not reported by the host", "run the command again"),
-        };
-        let message = format!("cannot write a file: `{}` {problem}", file.dst);
-        Some(CheckId::HostFile.error(id, message, hint))
-    };
-    host.files.iter().filter_map(finding).collect()
+/// Returns the changes that `apply` or `restore` makes to the files of a host.
+pub(super) fn planned(run: &Run, id: HostId, facts: &Facts) -> Option<FileChanges> {
+    let wanted = Vec::from_iter(wanted(run, id, facts));
+    FileChanges::decide(&wanted, facts).filter(|_| !run.keeps_files())
+}
+
+/// Returns the writes and removals that the run has yet to make on a host.
+pub(crate) fn edits(run: &Run, id: HostId, facts: &Facts) -> Vec<Edit> {
+    let changes = planned(run, id, facts)
+        .filter(|_| run.may_change(id))
+        .unwrap_or_default();
+    let writes = changes
+        .writes(&run.host_config(id).files)
+        .map(|(write, file)| Edit {
+            path: file.dst.clone(),
+            content: Some(Arc::clone(&file.content)),
+            is_executable: write.mode.is_some_and(|mode| mode & 0o111 != 0),
+        });
+    let removals = changes.remove.iter().map(|path| Edit {
+        path: path.clone(),
+        content: None,
+        is_executable: false,
+    });
+    writes.chain(removals).collect()
+}
+
+/// Returns the record without the writes that an interruption has prevented.
+fn settled(facts: &Facts) -> Owned {
+    let mut owned = facts.files.owned.clone();
+    for (path, previous) in std::mem::take(&mut owned.unfinished_files) {
+        let found = file_at(facts, &path).map(|file| &file.sha256);
+        if found != owned.created_files.get(&path) {
+            owned.created_files.remove(&path);
+            owned.created_files.extend(previous.map(|sum| (path, sum)));
+        }
+    }
+    owned
 }
 
 /// Returns the path under which the record has a created file.
@@ -132,11 +157,10 @@ fn file_at<'f>(facts: &'f Facts, path: &str) -> Option<&'f FileState> {
 impl FileChanges {
     /// Returns the changes that leave the host with the `wanted` files, if there are any.
     pub(super) fn decide(wanted: &[&HostFile], facts: &Facts) -> Option<Self> {
-        let before = &facts.files.owned;
+        let before = settled(facts);
         let writes = wanted.iter().filter_map(|file| write(file, facts));
         let mut changes = Self {
             write: writes.collect(),
-            owned: before.clone(),
             ..Self::default()
         };
         let keys = Vec::from_iter(wanted.iter().map(|file| path_key(&file.dst)));
@@ -158,20 +182,36 @@ impl FileChanges {
                     changes.keep.push(path.clone());
                 }
             }
-            changes.owned.created_files.remove(path);
+            changes.dropped.push(path.clone());
         }
         for directory in before.created_directories.iter().rev() {
             if !keys.iter().any(|path| is_below(path, directory)) {
-                changes.owned.created_directories.remove(directory);
                 changes.directories.push(directory.clone());
             }
         }
-        (!changes.write.is_empty() || changes.owned != *before).then_some(changes)
+        (!changes.write.is_empty() || changes.owned(facts) != facts.files.owned).then_some(changes)
     }
 
-    /// Returns whether the changes only remove something, or update the record.
-    pub(super) fn only_removes(&self) -> bool {
-        self.write.is_empty()
+    /// Returns the record after the removals. In a retry, `facts` has the files of the first attempt.
+    pub(super) fn owned(&self, facts: &Facts) -> Owned {
+        let mut owned = settled(facts);
+        owned
+            .created_files
+            .retain(|path, _| !self.dropped.contains(path));
+        owned
+            .created_directories
+            .retain(|path| !self.directories.contains(path));
+        owned
+    }
+
+    pub(super) fn kind(&self) -> StepKind {
+        if !self.write.is_empty() {
+            StepKind::Change
+        } else if self.dropped.is_empty() && self.directories.is_empty() {
+            StepKind::Record
+        } else {
+            StepKind::Remove
+        }
     }
 
     pub(super) fn creates(&self) -> bool {
@@ -179,8 +219,29 @@ impl FileChanges {
         writes.any(|one| one.action == WriteAction::Create)
     }
 
-    /// Returns the actions that remove files and directories. The record must be saved after them.
-    pub(super) fn removals(&self, facts: &Facts) -> Result<Vec<Action>, Failure> {
+    /// Removes partial copies, files and directories. The record must be saved afterwards.
+    pub(super) async fn run_removals(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        facts: &Facts,
+    ) -> Result<(), Failure> {
+        let unfinished = facts
+            .files
+            .owned
+            .unfinished_files
+            .keys()
+            .map(String::as_str);
+        let unfinished = Vec::from_iter(unfinished.filter(|path| !config::is_windows_path(path)));
+        if !unfinished.is_empty() {
+            let removed = cx
+                .run
+                .host(id)?
+                .files()
+                .remove_partial_copies(&unfinished)
+                .await;
+            removed.map_err(|error| explain("cannot remove partial copies", &error))?;
+        }
         let mut actions = Vec::new();
         if !self.remove.is_empty() {
             let paths = self.remove.clone();
@@ -190,11 +251,11 @@ impl FileChanges {
             let directories = Vec::from_iter(self.directories.iter().map(String::as_str));
             actions.push(facts.platform()?.remove_empty_directories(&directories));
         }
-        Ok(actions)
+        execute(cx, id, &actions).await
     }
 
     pub(super) fn predict(&self, wanted: &[HostFile], facts: &mut Facts) {
-        let mut owned = self.owned.clone();
+        let mut owned = self.owned(facts);
         for (write, file) in self.writes(wanted) {
             write.record(file, &mut owned);
             let state = PathState::File(written(file, facts));
@@ -220,12 +281,12 @@ impl FileChanges {
 
 /// Returns the write that a file needs, if any.
 pub(super) fn write(file: &HostFile, facts: &Facts) -> Option<Write> {
-    let owned = &facts.files.owned;
     let (action, differences, missing) = match facts.files.paths.get(&file.dst)? {
         PathState::Absent(missing) => (WriteAction::Create, Vec::new(), *missing),
         PathState::File(found) => {
             let differences = Some(found.differences(file)).filter(|all| !all.is_empty())?;
-            let action = match recorded(owned, &file.dst).map(|path| &owned.created_files[path]) {
+            let owned = settled(facts);
+            let action = match recorded(&owned, &file.dst).map(|path| &owned.created_files[path]) {
                 Some(sum) if *sum == found.sha256 => WriteAction::Update,
                 Some(_) => WriteAction::Revert,
                 None => WriteAction::Overwrite,
@@ -240,10 +301,19 @@ pub(super) fn write(file: &HostFile, facts: &Facts) -> Option<Write> {
         action,
         differences,
         missing,
+        mode: written(file, facts).attributes.map(|all| all.mode),
     })
 }
 
 impl Write {
+    /// Adds the write to `owned` as one that may not have happened.
+    pub(super) fn record_unfinished(&self, file: &HostFile, owned: &mut Owned) {
+        let path = recorded(owned, &self.path).unwrap_or(&self.path).clone();
+        let previous = owned.created_files.get(&path).cloned();
+        owned.unfinished_files.insert(path, previous);
+        self.record(file, owned);
+    }
+
     /// Adds the file and its missing directories to `owned`, unless the file existed before.
     pub(super) fn record(&self, file: &HostFile, owned: &mut Owned) {
         if self.action == WriteAction::Overwrite {

@@ -4,6 +4,7 @@ pub mod actions;
 pub mod checks;
 pub mod clean_up_hosts;
 pub(crate) mod conflicts;
+pub(crate) mod file_checks;
 pub(crate) mod files;
 pub(crate) mod inspect_routes;
 pub mod prepare_hosts;

@@ -52,8 +52,10 @@ impl Phase<MkeDomain> for RemoveFiles {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let facts = &hosts[step.host].facts;
-        let mut actions = step.change.removals(facts)?;
-        actions.extend(facts.platform()?.clean_up(&[], Some(&step.change.owned)));
+        step.change.run_removals(cx, step.host, facts).await?;
+        let actions = facts
+            .platform()?
+            .clean_up(&[], Some(&step.change.owned(facts)));
         execute(cx, step.host, &actions).await
     }
 }

@@ -14,7 +14,10 @@ use rig::privilege::Privilege;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::check_id::CheckId;
+use crate::discovery::gather;
 use crate::facts::Facts;
+use crate::host::file_checks::RESTART_HINT;
 use crate::run::failure::{explain, last_lines};
 use crate::run::{Hosts, MkeDomain, Run};
 
@@ -115,7 +118,23 @@ impl Phase<MkeDomain> for RunHooks {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let commands = self.commands(cx.run.host_config(step.host));
-        run(cx, step.host, &hosts[step.host].facts, commands).await
+        let (id, facts) = (step.host, &hosts[step.host].facts);
+        if self.0 != HookStage::AfterFiles || !facts.is_running_node() {
+            return run(cx, id, facts, commands).await;
+        }
+        // The plan only warns of a restart that the text of a hook shows.
+        let started = gather(&cx.run, id).await?.engine.started;
+        run(cx, id, facts, commands).await?;
+        if gather(&cx.run, id).await?.engine.started != started {
+            let message = "the engine was restarted or stopped during `hooks.apply.afterFiles`";
+            cx.warn_of(
+                CheckId::HookRestartsEngine.as_str(),
+                Some(id),
+                message,
+                Some(RESTART_HINT),
+            );
+        }
+        Ok(())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use config::HostFile;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step, StepKind};
+use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Step};
 use rig::CommandError;
 use rig::files::FileSpec;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::discovery;
 use crate::facts::{Facts, checksum};
 use crate::host::actions::execute;
-use crate::host::files::{FileChanges, wanted, write, written};
+use crate::host::files::{FileChanges, planned, write, written};
 use crate::run::failure::explain_or;
 use crate::run::{Aspect, Hosts, MkeDomain};
 
@@ -30,14 +30,13 @@ impl Phase<MkeDomain> for WriteFiles {
 
     fn plan(&self, hosts: &Hosts) -> Plan<FileChanges> {
         Plan::for_each(hosts, "every host has its files", |id, host| {
-            let wanted = Vec::from_iter(wanted(&hosts.run, id, &host.facts));
-            let change = FileChanges::decide(&wanted, &host.facts)?;
-            let kind = match change.only_removes() {
-                true => StepKind::Remove,
-                false => StepKind::Change,
-            };
-            let why = "`files` of the host differs";
-            Some(Step::new(id, change, why, Disruption::Live).of_kind(kind))
+            let change = planned(&hosts.run, id, &host.facts)?;
+            let (kind, why) = (change.kind(), "`files` of the host differs");
+            let step = Step::new(id, change, why, Disruption::Live).of_kind(kind);
+            Some(match host.facts.probed.service_edits.is_empty() {
+                true => step,
+                false => step.doing([Effect::WritesEngineService]),
+            })
         })
     }
 
@@ -73,24 +72,28 @@ impl Phase<MkeDomain> for WriteFiles {
         let writes = change.writes(&cx.run.host_config(id).files);
         let writes =
             Vec::from_iter(writes.filter_map(|(_, file)| Some((write(file, facts)?, file))));
-        execute(cx, id, &change.removals(facts)?).await?;
+        change.run_removals(cx, id, facts).await?;
         // A record never forgets a file that exists, and never lacks one that is being written.
-        let mut planned = change.owned.clone();
+        let mut done = change.owned(facts);
+        let mut begun = done.clone();
         for (write, file) in &writes {
-            write.record(file, &mut planned);
+            write.record_unfinished(file, &mut begun);
         }
-        if planned != facts.files.owned {
-            execute(cx, id, &[platform.record(&planned)]).await?;
+        if begun != done {
+            execute(cx, id, &[platform.record(&begun)]).await?;
         }
-        let mut done = change.owned.clone();
         for (write, file) in writes {
             let Err(error) = send(cx, id, file, facts).await? else {
                 write.record(file, &mut done);
                 continue;
             };
-            if error.exited().is_some() {
-                // Otherwise, a file that an administrator creates later would count as launchpad's.
-                done.created_directories = planned.created_directories;
+            if error
+                .exited()
+                .is_some_and(|(_, status, _)| status.code() == Some(1))
+            {
+                // The script has removed its copy. A file that an administrator creates later must
+                // not count as launchpad's.
+                done.created_directories = begun.created_directories;
                 // The first error is the one to report, and a stale entry only matters in that case.
                 let _ = execute(cx, id, &[platform.record(&done)]).await;
             }
@@ -99,7 +102,7 @@ impl Phase<MkeDomain> for WriteFiles {
             let what = format!("cannot write `{}`", file.dst);
             return Err(explain_or(&what, &error, hint));
         }
-        Ok(())
+        execute(cx, id, &[platform.record(&done)]).await
     }
 }
 

@@ -41,7 +41,10 @@ fn why_restart(facts: &Facts) -> Option<String> {
             Some("its configuration has changed since it was started".to_owned())
         }
         EngineState::Silent(said) => Some(format!("it does not answer: {said}")),
-        EngineState::Running | EngineState::Absent => None,
+        EngineState::Running => facts
+            .unused_data()
+            .map(|path| format!("it runs without its data in {path}")),
+        EngineState::Absent => None,
     }
 }
 
@@ -128,7 +131,8 @@ impl Upgrade for RestartMcr {
         let is_down = |(other, facts): (HostId, &Facts)| {
             // A hung engine does not prevent the quorum if the swarm has a leader.
             let is_harmless = facts.is_hanging() && !hosts.cluster.nodes.is_empty();
-            other != id && cx.run.is_manager(other) && facts.is_unresponsive() && !is_harmless
+            let is_away = facts.is_unresponsive() && !is_harmless || facts.unused_data().is_some();
+            other != id && cx.run.is_manager(other) && is_away
         };
         let is_last = !hosts.facts().any(is_down);
         let platform = hosts[id].facts.platform()?;
@@ -170,6 +174,7 @@ async fn does_not_start(
         configured,
         said.unwrap_or_default(),
     );
+    let hint = engine::service::with_suspects(hint, &engine::service::current(&state.facts));
     let former = state.notes.former_settings.as_ref();
     let Some(former) = former.filter(|_| said.is_some()) else {
         return explain_or("the engine does not start", error, hint);

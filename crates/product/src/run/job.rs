@@ -47,6 +47,8 @@ pub struct ApplyJob {
 /// What `restore` replaces, and which of its safeguards are waived.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RestoreJob {
+    /// Whether `files` stay as they are. `recover` does not load them, which is no reason to remove them.
+    pub keeps_files: bool,
     /// `--swarm`.
     pub swarm: bool,
     /// False with `--only-msr`.
@@ -172,6 +174,10 @@ impl Run {
     /// its workloads could not move.
     pub(crate) fn keeps_settings(&self, facts: &Facts) -> bool {
         matches!(self.inputs.job, Job::Restore(_)) && facts.has_swarm_state()
+    }
+
+    pub(crate) fn keeps_files(&self) -> bool {
+        matches!(&self.inputs.job, Job::Restore(job) if job.keeps_files)
     }
 
     pub(crate) fn collects_packages(&self) -> bool {

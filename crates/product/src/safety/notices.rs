@@ -8,7 +8,8 @@ use phase::{Effect, HostId, PlannedStep, StepKind};
 
 use crate::backup::back_up_mke::reuse_notice;
 use crate::drain::kubernetes::Kubernetes;
-use crate::facts::{Facts, Health};
+use crate::engine::{repeat_probes, service};
+use crate::facts::{Facts, Health, Init};
 use crate::mke::install_mke_certificates::clients_notice;
 use crate::mke::upgrade_mke::releases_workers;
 use crate::run::{DrainSettings, Hosts};
@@ -58,6 +59,9 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
     {
         upgrade.notices.extend(reuse_notice(start));
     }
+    if let Some(first) = steps.first_mut() {
+        first.notices.extend(repeat_probes::notice(start));
+    }
     for step in steps {
         if step.has(Effect::WritesMkeCertificates) {
             step.notices.extend(clients_notice(start));
@@ -99,11 +103,22 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
                 "No drain: containers on {undrained} stop while the engine restarts."
             ));
         }
+        step.notices
+            .extend(node.and_then(|(_, facts)| unchecked_service(facts)));
         step.notices.extend(no_eviction(start, step));
         if drains_host(step) || node.is_some_and(|(id, _)| run.role(*id) == Role::Worker) {
             step.notices.push(format!("Workers: {window}."));
         }
     }
+}
+
+/// Returns the notice for a unit that the run does not change, and cannot evaluate.
+fn unchecked_service(facts: &Facts) -> Option<String> {
+    let is_unchanged = facts.system.init == Init::Systemd && facts.probed.service_edits.is_empty();
+    let doubt = service::current(facts).doubt.filter(|_| is_unchanged)?;
+    Some(format!(
+        "Not checked: the flags of the engine, because {doubt}."
+    ))
 }
 
 /// Returns the notice for a drain that cannot move pods. The checks of upgrades and `roll` warn of

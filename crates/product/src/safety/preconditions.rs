@@ -12,7 +12,7 @@ use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::diagnosis::{self, Reader, cluster};
 use crate::engine::inspect_engine_storage::InspectEngineStorage;
-use crate::engine::next_start;
+use crate::engine::{next_start, service_checks};
 use crate::facts::{Facts, MsrProblem};
 use crate::host::checks::file_systems;
 use crate::host::inspect_routes::{InspectRoutes, hosts_behind};
@@ -32,6 +32,8 @@ use crate::swarm::prune;
 enum Precondition {
     /// The engine starts with its files as they will be, and finds its data.
     EngineReturns,
+    /// The changed files of the service do not keep the engine from starting with its data.
+    ServiceIsSound,
     /// The node is an ordinary member of a swarm with a leader, and no other operation is under way.
     ClusterIsSteady,
     /// The majorities remain. `super::hazard` checks them with fresh facts.
@@ -78,6 +80,7 @@ fn required(effects: &[Effect]) -> impl Iterator<Item = Precondition> {
             Effect::RunsCommand => &[EngineReturns, ClusterIsSteady, Majorities],
             Effect::Reboots => &[StartsAtBoot, NotInUseAsBastion],
             Effect::WritesEngineSettings => &[EngineReturns, SettingsProved],
+            Effect::WritesEngineService => &[ServiceIsSound],
             Effect::UpgradesMke => &[Majorities, MkeServes],
             Effect::InstallsEmpty => &[Unprotected],
             Effect::ForcesSwarm => &[ManagersAreLost, KeyIsPlain],
@@ -108,6 +111,10 @@ pub(crate) fn check_host(step: &AnyStep, before: &Hosts, after: &Facts) -> Resul
         EngineReturns => of(
             CheckId::EngineRestart,
             next_start::hazard(before, facts, settings.as_deref()),
+        ),
+        ServiceIsSound => of(
+            CheckId::EngineRestart,
+            service_checks::hazard(before, step.host),
         ),
         StartsAtBoot if !step.has(Effect::StartsEngine) => {
             of(CheckId::EngineRestart, next_start::boot_hazard(facts))

@@ -1,0 +1,341 @@
+//! Judges the changes that `files` makes to the engine's service.
+
+use configurer::service::{Edit, Start, dependency_of};
+use configurer::storage::Settings;
+use phase::{Finding, Hazard, HostId};
+
+use crate::check_id::CheckId;
+use crate::engine::configure_mcr::planned_text;
+use crate::engine::next_start::{cannot_validate, failed_start, lost_data};
+use crate::engine::service;
+use crate::facts::{EngineState, Facts};
+use crate::host::files;
+use crate::run::{Hosts, Run};
+
+/// Returns why the engine would not survive its next start after the planned files. It counts
+/// daemon.json as the run leaves it, so that a setting can move between a flag and `mcrConfig`.
+pub(crate) fn hazard(hosts: &Hosts, id: HostId) -> Option<Hazard> {
+    let (facts, run) = (&hosts[id].facts, &hosts.run);
+    let (found, planned) = (service::found(facts), service::planned(facts));
+    let (old, new) = (
+        facts.files.texts.daemon_json.as_deref(),
+        planned_text(run, id, facts),
+    );
+    // A problem that the host already has must not block the correction of another one.
+    let if_new = |before: Option<Hazard>, after: Option<Hazard>| {
+        let reason = after?.reason;
+        before
+            .is_none_or(|before| before.reason != reason)
+            .then_some(reason)
+    };
+    let edits = &facts.probed.service_edits;
+    let failed_before = failed_start(run, facts, &found, old);
+    let is_undo = failed_before.is_some() && edits.iter().all(|edit| edit.content.is_none());
+    let failed = if_new(
+        failed_before,
+        failed_start(run, facts, &planned, new.as_deref()),
+    );
+    let failed = failed.filter(|_| !is_undo).map(|reason| {
+        (
+            reason,
+            "correct `files` or `mcrConfig` of this host, then run again",
+        )
+    });
+    // A script may pass flags that were not found.
+    let is_known = planned.doubt.is_none() || Settings::of_service(&planned) != Settings::default();
+    let lost = if_new(
+        lost_data(hosts, facts, &found, old),
+        lost_data(hosts, facts, &planned, new.as_deref()),
+    );
+    let hint = "keep the current value, in `files` or in `mcrConfig`. To change it, first stop the engine and move \
+                its data, on one host at a time, or replace the host";
+    let (reason, hint) = failed.or(lost.filter(|_| is_known).map(|reason| (reason, hint)))?;
+    Some(Hazard::new(
+        format!("after {}, {reason}", describe(edits)),
+        hint,
+    ))
+}
+
+/// Warns of the changes whose effect on the next start is unknown.
+pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let edits = files::edits(run, id, facts);
+    let others = edits.iter().filter_map(|edit| {
+        Some((
+            std::slice::from_ref(edit),
+            format!("it changes {}", dependency_of(&edit.path)?),
+        ))
+    });
+    let own = &facts.probed.service_edits[..];
+    let is_pending = own.iter().any(|edit| edits.contains(edit));
+    let own = is_pending.then(|| Some((own, doubt(facts)?))).flatten();
+    let warning = |(edits, reason)| {
+        CheckId::EngineService.warning(
+            id,
+            format!(
+                "cannot tell whether the engine starts with its data after {}: {reason}",
+                describe(edits)
+            ),
+            "test the change on one worker first; it takes effect at the next restart or reboot",
+        )
+    };
+    own.into_iter().chain(others).map(warning).collect()
+}
+
+fn doubt(facts: &Facts) -> Option<String> {
+    let (found, planned) = (service::found(facts), service::planned(facts));
+    if let Some(doubt) = planned.doubt.as_ref().or(planned.missing.as_ref()) {
+        return Some(doubt.to_string());
+    }
+    if let Some((key, _)) = planned
+        .other_settings
+        .symmetric_difference(&found.other_settings)
+        .next()
+    {
+        return Some(format!("launchpad does not evaluate `{key}`"));
+    }
+    let mut edits = facts.probed.service_edits.iter();
+    if let Some(edit) = edits.find(|edit| planned.runs(&edit.path)) {
+        return Some(format!("the service runs {}", edit.path));
+    }
+    // A new engine is tested by its first start, before it has any data.
+    let is_validated = facts.engine.state == EngineState::Absent
+        || !cannot_validate(facts) && !facts.probed.lacks_file_to_validate;
+    let flag = new_flag(&found, &planned, is_validated)?;
+    Some(format!("only a start can test `--{flag}`"))
+}
+
+/// Returns a flag with a new value that neither the engine nor the storage check has judged.
+fn new_flag<'s>(found: &Start, planned: &'s Start, is_validated: bool) -> Option<&'s str> {
+    let packaged = Start::with_systemd(&Default::default());
+    let known = Vec::from_iter(found.flags().into_iter().chain(packaged.flags()));
+    let new = planned
+        .flags()
+        .into_iter()
+        .filter(|flag| !known.contains(flag));
+    new.map(|flag| flag.name).find(|name| match *name {
+        "data-root" | "graph" | "storage-driver" | "userns-remap" => false,
+        // These select other containers and images.
+        "containerd" | "containerd-namespace" => true,
+        _ => !is_validated,
+    })
+}
+
+fn describe(edits: &[Edit]) -> String {
+    let each = edits.iter().map(|edit| match edit.content {
+        Some(_) => format!("writing {}", edit.path),
+        None => format!("removing {}", edit.path),
+    });
+    Vec::from_iter(each).join(" and ")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use config::{Content, EmptyWorld, Source};
+    use configurer::storage::{Layout, Query};
+    use phase::Known;
+
+    use super::*;
+    use crate::facts::{Init, SwarmState};
+    use crate::run::{Clock, RunInputs};
+
+    const A: &str = "/etc/systemd/system/docker.service.d/a.conf";
+    const B: &str = "/run/systemd/system/docker.service.d/b.conf";
+    const DEFAULT: &str = "/var/lib/docker";
+    const WITH_FILE: &str = "START $OPTIONS\nEnvironmentFile=/srv/env\nEnvironment=OPTIONS=";
+
+    /// Paths with their contents. An empty one is a removal.
+    type Files<'a> = &'a [(&'a str, &'a str)];
+
+    /// Returns a node whose data is in `root`.
+    fn node(root: &str, found: Files<'_>, planned: Files<'_>) -> Facts {
+        let expand =
+            |text: &str| text.replace("START", "[Service]\nExecStart=\nExecStart=/usr/bin/dockerd");
+        let print = |(path, text): &(&str, &str)| {
+            format!("file {path}\n| {}\n", expand(text).replace('\n', "\n| "))
+        };
+        let output = String::from_iter(found.iter().map(print))
+            + &format!("directory {root}\nnode {root}\ndriver overlay2");
+        let query = Query {
+            roots: [root.to_owned()].into(),
+            ..Query::default()
+        };
+        let mut facts = Facts::default();
+        facts.system.init = Init::Systemd;
+        facts.swarm.state = SwarmState::Active;
+        facts.engine.state = EngineState::Running;
+        facts.engine.version = Some(Known::Is("25.0.14".to_owned()));
+        facts.engine.root_dir = Some(root.to_owned());
+        facts.engine.storage_driver = Some("overlay2".to_owned());
+        facts.probed.layout = Some(Layout::parse(&output, &query));
+        facts
+            .probed
+            .service_edits
+            .extend(planned.iter().map(|(path, text)| Edit {
+                path: (*path).to_owned(),
+                content:
+                    (!text.is_empty()).then(|| Arc::new(Content::new(expand(text).into(), false))),
+                is_executable: text.starts_with("#!"),
+            }));
+        facts
+    }
+
+    /// Asserts that the refusal or the warning has `expected`, or that there is none.
+    #[track_caller]
+    fn assert_verdict(facts: Facts, settings: &str, expected: &str) {
+        let text = format!(
+            "{{apiVersion: launchpad.mirantis.com/mke/v1.6, kind: mke, spec: {{mcr: {{channel: stable-25.0}}, \
+             mke: {{version: 3.8.8}}, hosts: [{{role: manager, ssh: {{address: m1}}, mcrConfig: {{{settings}}}}}]}}}}"
+        );
+        let source = Source {
+            name: String::new(),
+            text: text.into(),
+        };
+        let config = config::load(source, &EmptyWorld).unwrap().config;
+        let run = Run::new(
+            config,
+            String::new(),
+            RunInputs::default(),
+            Clock(Arc::new(|| 0.0)),
+        );
+        let warning = doubt(&facts).map(|reason| format!("warning: {reason}"));
+        let hosts = Hosts::new(Arc::new(run), [(HostId(0), facts)].into());
+        let verdict = hazard(&hosts, HostId(0)).map(|one| one.reason).or(warning);
+        let verdict = verdict.as_deref().unwrap_or("accepted");
+        assert!(verdict.contains(expected), "{expected}: {verdict}");
+    }
+
+    #[test]
+    fn judges_a_new_drop_in() {
+        for (text, expected) in [
+            (
+                "START -H tcp://127.0.0.1:2375\nLimitNOFILE=9999",
+                "accepted",
+            ),
+            ("START --data-root=/var/lib/docker/\n# -g /big", "accepted"),
+            (
+                "START \\\r\n# note\r\n --data-root \"/b g\"\r\n",
+                "to `/b g`",
+            ),
+            ("START -g/big", "to `/big`"),
+            (
+                "START --data-root=${A}/b\nEnvironment=\"A=/a\" B=c",
+                "to `/a/b`",
+            ),
+            ("START -s vfs", "`storage-driver` would change"),
+            (
+                "START --userns-remap default",
+                "`userns-remap` would change",
+            ),
+            ("START --feature containerd-snapshotter", "to `true`"),
+            ("START -l debug", "has `log-level`"),
+            ("START --label a=b", "has `labels`"),
+            ("START --live-restore", "incompatible with a swarm"),
+            ("START --live-restore=false", "accepted"),
+            ("START 'a", "unclosed quote"),
+            ("START --validate=false", "exits at once"),
+            (
+                "[Service]\nExecStart=/usr/bin/dockerd",
+                "a second `ExecStart`",
+            ),
+            ("[Service]\nExecStart=", "without `ExecStart`"),
+            ("[Service]\nExecStartPre=/srv/a", "would not start again"),
+            ("[Service]\nEnvironmentFile=/srv/a", "would not start again"),
+            ("[Service]\nEnvironmentFile=-/srv/a", "accepted"),
+            ("[Service]\nEnvironmentFile=/srv/*", "not a plain path"),
+            (
+                "[Service]\nBindPaths=/a:/var/lib",
+                "not evaluate `BindPaths`",
+            ),
+            ("START --config-file /etc/docker/daemon.json", "accepted"),
+            ("START --config-file=/srv/a", "another `--config-file`"),
+            ("START --containerd /run/other", "only a start can test"),
+        ] {
+            assert_verdict(
+                node(DEFAULT, &[], &[(A, text)]),
+                "log-level: warn, labels: [c=d]",
+                expected,
+            );
+        }
+    }
+
+    #[test]
+    fn applies_the_edits_to_the_files_on_the_host() {
+        let (big, lost) = ("START --data-root /big", "from `/big` to `/var/lib/docker`");
+        let with_file = [
+            (A, WITH_FILE),
+            ("/srv/env", "OPTIONS=\"-D \\\n--data-root\n/big\""),
+        ];
+        let wrapper = [
+            (B, "[Service]\nExecStart=\nExecStart=/srv/a"),
+            ("/srv/a", "#!/bin/sh"),
+        ];
+        let cases: [(Files<'_>, Files<'_>, &str, &str); 10] = [
+            (&[(A, big)], &[(A, "")], "", lost),
+            (&[(A, big)], &[(A, "")], "data-root: /big", "accepted"),
+            (&[(A, big)], &[(B, "START")], "", lost),
+            (&[(B, big)], &[(A, "START")], "", "accepted"),
+            (
+                &[(B, big)],
+                &[("/etc/systemd/system/docker.service.d/b.conf", "#")],
+                "",
+                lost,
+            ),
+            (
+                &[("/usr/lib/systemd/system/docker.service", big)],
+                &[("/lib/systemd/system/docker.service", "START")],
+                "",
+                lost,
+            ),
+            (&with_file, &[("/srv/env", "OPTIONS=-D")], "", lost),
+            (&with_file, &[("/srv/env", "")], "", "the missing file"),
+            (&[(A, big)], &wrapper, "", "through another program"),
+            (
+                &[(A, big), (B, "START -g /wrong")],
+                &[(B, "")],
+                "",
+                "accepted",
+            ),
+        ];
+        for (found, planned, settings, expected) in cases {
+            for state in [EngineState::Running, EngineState::Silent(String::new())] {
+                let mut facts = node("/big", found, planned);
+                facts.engine.state = state;
+
+                assert_verdict(facts, settings, expected);
+            }
+        }
+    }
+
+    #[test]
+    fn another_defect_does_not_block_the_way_back() {
+        let found = [
+            (A, "START -g /wrong"),
+            (B, "[Service]\nExecStartPre=/srv/a"),
+        ];
+        for text in ["", "START"] {
+            assert_verdict(node(DEFAULT, &found, &[(A, text)]), "", "warning: ");
+        }
+    }
+
+    #[test]
+    fn an_old_engine_cannot_validate_a_new_flag() {
+        let mut facts = node(DEFAULT, &[], &[(A, "START -H fd:// --mtu 1400")]);
+        facts.engine.version = Some(Known::Is("20.10.24".to_owned()));
+
+        assert_verdict(facts, "", "only a start can test `--mtu`");
+    }
+
+    #[test]
+    fn a_missing_file_is_only_a_warning_on_a_new_host() {
+        let mut facts = node(DEFAULT, &[], &[(A, "[Service]\nEnvironmentFile=/srv/a")]);
+        facts.engine.state = EngineState::Absent;
+
+        assert_verdict(
+            facts,
+            "",
+            &format!("warning: {A} requires the missing file"),
+        );
+    }
+}
