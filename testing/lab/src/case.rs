@@ -265,7 +265,7 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "hard/files",
-        about: "new hosts pull from a registry whose CA is in `files`; a reset removes only what was created",
+        about: "`files` give new hosts a mirror and a registry; harmful drop-ins are refused; a reset removes only what was created",
         // The test case starts the worker itself.
         hosts: &["m1"],
         flavour: Flavour::Bare,

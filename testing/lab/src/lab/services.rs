@@ -23,6 +23,9 @@ const REGISTRY: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 3);
 /// The address of the private registry, which serves the same images but requires a password.
 const PRIVATE: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 4);
 
+/// The address of a package mirror whose name does not resolve.
+pub(crate) const MIRROR: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 5);
+
 /// The user name for the private registry.
 pub(crate) const PRIVATE_USER: &str = "puller";
 
@@ -93,7 +96,7 @@ pub(crate) async fn start(images: &Images, dir: &Path) -> Result<()> {
     tokio::try_join!(repositories.run(), registry.run())?;
     fill(images).await?;
     renew_private(images, dir).await?;
-    wait_repository().await
+    wait_repository(REPOSITORIES).await
 }
 
 /// Recreates the repository server, with the engine RPMs that `engines` selects.
@@ -103,7 +106,21 @@ pub(crate) async fn renew_repositories(images: &Images, engines: Engines) -> Res
         .run()
         .await?;
     repositories(images, engines).run().await?;
-    wait_repository().await
+    wait_repository(REPOSITORIES).await
+}
+
+/// Recreates the mirror of the engine's apt repository, with the certificate and key in `tls`.
+pub(crate) async fn start_mirror(images: &Images, tls: &Path) -> Result<()> {
+    Cmd::new("docker")
+        .args(["rm", "--force", &format!("{PREFIX}-mirror")])
+        .run()
+        .await?;
+    service("mirror", MIRROR, &[])
+        .args(["-v", &mount(&images.packages.repository(), "/www/ubuntu")])
+        .args(["-v", &mount(tls, "/tls"), &images.services, "nginx"])
+        .run()
+        .await?;
+    wait_repository(MIRROR).await
 }
 
 fn repositories(images: &Images, engines: Engines) -> Cmd {
@@ -250,9 +267,9 @@ async fn check_private(ca: &Path, password: &str) -> Result<()> {
     Ok(())
 }
 
-async fn wait_repository() -> Result<()> {
+async fn wait_repository(address: Ipv4Addr) -> Result<()> {
     let started = Instant::now();
-    let address = SocketAddr::from((REPOSITORIES, 443));
+    let address = SocketAddr::from((address, 443));
     while let Err(error) = tokio::net::TcpStream::connect(address).await {
         if started.elapsed() > START {
             return Err(error).context("the package repository does not answer");

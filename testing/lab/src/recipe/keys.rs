@@ -196,6 +196,11 @@ async fn make(keys: &Keys) -> Result<()> {
 /// Creates a CA called `name`, and issues the services' certificate. Writes `ca.crt`, `tls/services.crt` and
 /// `tls/services.key` in `dir`.
 pub(crate) fn make_certificates(dir: &Path, name: &str) -> Result<()> {
+    make_certificates_for(dir, name, NAMES)
+}
+
+/// Like [`make_certificates`], for a server with the names `hosts`.
+pub(crate) fn make_certificates_for(dir: &Path, name: &str, hosts: &[&str]) -> Result<()> {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -203,7 +208,7 @@ pub(crate) fn make_certificates(dir: &Path, name: &str) -> Result<()> {
     let ca_key = KeyPair::generate().context("cannot make a key for the CA")?;
     let ca = CertifiedIssuer::self_signed(params, ca_key).context("cannot make the CA")?;
 
-    let names: Vec<String> = NAMES.iter().map(|name| (*name).to_owned()).collect();
+    let names: Vec<String> = hosts.iter().map(|name| (*name).to_owned()).collect();
     let mut params = CertificateParams::new(names).context("a name is not a DNS name")?;
     params
         .distinguished_name
