@@ -218,6 +218,12 @@ impl Window {
         }
     }
 
+    /// Records that a host has left the run, but is in service. No other host waits for it.
+    pub(crate) fn skip(&self, host: HostId) {
+        self.leave(host);
+        self.lose(host, false);
+    }
+
     /// Records that a host has reached the phase at `index`.
     pub(crate) fn reached(&self, host: HostId, index: usize) {
         if let Some(at) = self.first().get_mut(&host) {
@@ -247,6 +253,22 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_skipped_host_no_longer_goes_first() {
+        let (window, rollout) = (
+            Window::new(&[], &[]).with_first([HostId(0)].into_iter()),
+            Rollout::default(),
+        );
+        assert_eq!(window.try_enter(HostId(1), 0, &rollout, 1), None);
+
+        window.skip(HostId(0));
+
+        assert_eq!(
+            window.try_enter(HostId(1), 0, &rollout, 1),
+            Some(Entry::Open)
+        );
+    }
 
     const A: HostId = HostId(0);
     const B: HostId = HostId(1);

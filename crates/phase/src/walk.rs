@@ -556,7 +556,7 @@ impl<D: Domain> Walker<'_, D> {
         if let EarlyExit::Failed(failure) = left {
             match failure.excludes_host {
                 // The host is still in service.
-                true => self.window.leave(host),
+                true => self.window.skip(host),
                 false => self.window.lose(host, failure.unreachable),
             }
             let name = self.cx.roster.name(host);
