@@ -73,6 +73,8 @@ struct Damage {
     /// Whether engine restarts are deferred until the replacement hosts have joined, and all nodes
     /// have their roles. Never set during an MKE upgrade, which needs the new engines first.
     restarts_last: bool,
+    /// Whether deferred restarts also follow the removals, which close the record of a downtime.
+    removes_first: bool,
 }
 
 fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
@@ -85,23 +87,34 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
     let changes_roles = hosts
         .facts()
         .any(|(id, facts)| hosts.run.changes_role(id, facts));
-    // Restarts and pending hooks wait for workloads, which may need a new node or label.
+    // Restarts and pending hooks wait for workloads, which a new node, a label or a removal may cure.
+    let is_listed = |node: &str| {
+        hosts
+            .facts()
+            .any(|(_, facts)| facts.node_id() == Some(node))
+    };
+    let mut nodes = hosts.cluster.nodes.iter();
+    let removes_first = hosts.run.config.cluster.prune
+        && nodes.any(|(id, node)| node.labels.contains_key(LABEL_DOWNTIME) && !is_listed(id));
     let awaits_cure = hosts.cluster.is_marked(LABEL_DOWNTIME)
         && (!hosts.cluster.pending_hooks.is_empty()
             || hosts
                 .facts()
                 .any(|(id, facts)| hosts.run.adds_node(id, facts)));
-    (has_lost_node || has_lost_replica || changes_roles || awaits_cure).then(|| Repair {
-        list: list(
-            back_up,
-            Damage {
-                has_lost_node,
-                has_lost_replica,
-                restarts_last: hosts.cluster.outdated_mke(&hosts.run).is_none(),
-            },
-        ),
-        first: None,
-    })
+    (has_lost_node || has_lost_replica || changes_roles || awaits_cure || removes_first).then(
+        || Repair {
+            list: list(
+                back_up,
+                Damage {
+                    has_lost_node,
+                    has_lost_replica,
+                    removes_first,
+                    restarts_last: hosts.cluster.outdated_mke(&hosts.run).is_none(),
+                },
+            ),
+            first: None,
+        },
+    )
 }
 
 fn list(back_up: &BackUpMke, damage: Damage) -> List {
@@ -151,7 +164,10 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
     } else {
         Vec::new()
     };
-    last.push(Box::new(RemoveNodes::All));
+    last.insert(
+        if damage.removes_first { 0 } else { last.len() },
+        Box::new(RemoveNodes::All),
+    );
     list.extend(lists::finish(last));
     list
 }

@@ -1,5 +1,7 @@
 //! Interprets the state and the restarts of a container in a pod.
 
+use std::time::Duration;
+
 use serde::Deserialize;
 use x509_cert::der::DateTime;
 
@@ -52,19 +54,28 @@ impl ContainerStatus {
     /// Returns whether the container has crashed repeatedly, and has not outlived that pattern at `now`,
     /// in Unix seconds.
     pub(super) fn is_crash_loop(&self, now: u64) -> bool {
-        let is_like_last_run = || {
-            let last = self.last_exit().filter(|one| one.has_crashed())?;
-            let lasted = seconds(last.finished_at.as_ref()?)?
-                .saturating_sub(seconds(last.started_at.as_ref()?)?);
-            let started = self
-                .state
-                .running
-                .as_ref()
-                .map_or(Some(now), |one| seconds(one.started_at.as_ref()?))?;
-            Some(lasted <= SHORT_RUN && now.saturating_sub(started) <= 2 * lasted + SLACK)
-        };
         self.restart_count >= RESTARTS
-            && (self.is_backing_off() || is_like_last_run() == Some(true))
+            && (self.is_backing_off() || self.crashed_after(now).is_some())
+    }
+
+    /// Returns how long the last run has lasted, if it has crashed, and the current one has not outlived it.
+    pub(super) fn crashed_after(&self, now: u64) -> Option<Duration> {
+        let last = self.last_exit().filter(|one| one.has_crashed())?;
+        let lasted = last.lasted()?;
+        let started = self
+            .state
+            .running
+            .as_ref()
+            .map_or(Some(now), |one| seconds(one.started_at.as_ref()?))?;
+        (lasted <= SHORT_RUN && now.saturating_sub(started) <= 2 * lasted + SLACK)
+            .then(|| Duration::from_secs(lasted + 1))
+    }
+
+    /// Returns whether the last run was short, and has ended with 0.
+    pub(super) fn recycles(&self) -> bool {
+        self.last_exit().is_some_and(|one| {
+            one.exit_code == 0 && one.lasted().is_some_and(|lasted| lasted <= 2 * SHORT_RUN)
+        })
     }
 
     /// Returns why the container does not run.
@@ -90,6 +101,13 @@ impl ContainerStatus {
 }
 
 impl Details {
+    fn lasted(&self) -> Option<u64> {
+        Some(
+            seconds(self.finished_at.as_ref()?)?
+                .saturating_sub(seconds(self.started_at.as_ref()?)?),
+        )
+    }
+
     /// A container that ends with its engine or host has one of the listed statuses.
     fn has_crashed(&self) -> bool {
         self.reason == "OOMKilled" || !matches!(self.exit_code, 0 | 137 | 143 | 255)

@@ -480,6 +480,13 @@ fn restore_backs_up_the_mke_of_a_swarm_that_was_forced_by_hand() {
     assert!(ran.event_log.lines().any(is_backup), "{}", ran.printed);
 }
 
+/// This seed removes the only manager with the installer image, so the plan cannot read the pods.
+#[test]
+#[ignore = "slow"]
+fn an_old_crash_loop_is_recognised_after_the_plan() {
+    assert_passes(crate::loops::changes::run(35));
+}
+
 fn assert_passes(result: Result<(), String>) {
     result.unwrap_or_else(|why| panic!("{why}"));
 }

@@ -133,3 +133,15 @@ async fn the_judge_notices_a_failure_for_a_workload_that_was_already_down() {
     let why = ran.map(|ran| ran.printed).unwrap_err();
     assert!(why.contains("looping`, which no run has harmed"), "{why}");
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_run_ends_if_it_skips_the_host_that_goes_first() {
+    let trial = Trial {
+        rollout: ROLLOUTS[2],
+        breaks: true,
+        interruption: (13, 2),
+    };
+
+    assert_eq!(block_on_simulated(trial.run("true")), Ok(()));
+}

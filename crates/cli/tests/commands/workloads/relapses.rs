@@ -93,3 +93,59 @@ async fn a_late_crash_of_a_pod_stops_every_run() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_crash_between_two_runs_keeps_the_record_open() {
+    let mut site = Site::installed(TWO, &[]).await;
+    let flags = "--constraint node.hostname==w1 --health-cmd true --health-interval 20s --mount type=bind,src=/etc,dst=/host";
+    site.on(
+        "m1",
+        &format!("docker service create --quiet --name web {flags} {PROGRAM}"),
+    )
+    .await;
+    site.hosts.insert("w1", "mcrConfig: {debug: true}");
+    site.expect("apply --drain-timeout 10s", 1).await;
+    settle().await;
+
+    site.expect("apply --drain-timeout 1m", 1).await;
+
+    assert!(has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_policy_skip_spares_the_namesakes_of_a_container_that_crashes_late() {
+    let mut site = Site::installed(THREE, &[]).await;
+    site.edits
+        .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
+    for worker in &THREE[1..] {
+        site.on(
+            worker,
+            &format!("docker run --detach --name db --restart always -v /etc:/host {PROGRAM}"),
+        )
+        .await;
+    }
+
+    assert_last_worker_is_spared(&mut site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_policy_skip_does_not_trust_a_task_between_its_crashes() {
+    let mut site = Site::installed(THREE, &[]).await;
+    site.edits
+        .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
+    site.on("m1", &format!("docker service create --quiet --name web --mode global --restart-delay 1ms --mount type=bind,src=/etc,dst=/host {PROGRAM}")).await;
+
+    assert_last_worker_is_spared(&mut site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_container_that_recycles_itself_is_no_relapse() {
+    let site = Site::installed(TWO, &[]).await;
+    site.on(
+        "w1",
+        "docker run --detach --restart always busybox sleep 30; sleep 40",
+    )
+    .await;
+
+    site.expect("roll --yes --only worker -- sleep 40", 0).await;
+}

@@ -100,6 +100,7 @@ async fn a_record_blocks_neither_unrelated_nodes_nor_backups_nor_its_removal() {
     site.expect("backup", 0).await;
     site.hosts.remove("w2");
     site.cluster = "prune: true";
+    site.hosts.insert("w1", "mcrConfig: {debug: true}");
     site.expect("apply", 0).await;
 
     assert!(!has_record(&site).await);
@@ -253,4 +254,14 @@ async fn without_a_record_the_plan_warns_of_the_last_ready_replica() {
         &site.expect(plan, 3).await.stdout,
         "may fail, too: web [may-not-return]",
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_whose_replica_is_back_is_protected_despite_its_record() {
+    let site = broken("w2,w3 --concurrency 2").await;
+    site.on("w3", "rm /tmp/broken; sleep 200").await;
+
+    site.expect(&roll("w3", BREAK), 1).await;
+
+    assert_untouched(&site, "w3").await;
 }

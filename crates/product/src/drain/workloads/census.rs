@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -41,6 +42,10 @@ pub(super) struct Slot {
     pub(super) restarts: usize,
     /// Whether the latest attempt to run it has failed. A later one may be ready.
     pub(super) has_failed: bool,
+    /// Whether a container of the pod has exited with 0 after a short run, and is started again.
+    pub(super) recycles: bool,
+    /// The longest time for which that attempt can have run, if it has crashed, and none has outlived it.
+    pub(super) crashed_after: Option<Duration>,
     /// The id of the latest ended task, if it has exited with 0.
     pub(super) completed: Option<String>,
     pub(super) task: NextTask,

@@ -11,8 +11,7 @@ use super::{DIAGNOSE, READ_TIMEOUT, Workloads, list, lock, relapses};
 use crate::check_id::CheckId;
 use crate::run::{Hosts, MkeDomain};
 
-/// The failures that the drain policy `skip` has put off until the end of the run, for workloads
-/// that only their host can check.
+/// The latest failure that the drain policy `skip` has put off until the end of the run.
 #[derive(Default)]
 pub(super) struct Deferred(pub(super) Mutex<Option<Failure>>);
 

@@ -13,7 +13,7 @@ use rig::Command;
 
 use super::census::{Census, Kind, Slot, Workload};
 use super::history::CRASHES;
-use super::lock;
+use super::{Workloads, lock};
 use crate::drain::Node;
 use crate::run::failure::explain;
 use crate::run::retry::retry;
@@ -85,6 +85,10 @@ pub(super) async fn record(cx: &Context<MkeDomain>, host: HostId) -> Result<(), 
                 ),
             );
         } else {
+            let workloads = cx.run.cache::<Workloads>();
+            if one.has_restarted_recently() && !workloads.tracker().is_recorded(&one.id) {
+                workloads.tracker().periodic.insert(one.id.clone());
+            }
             let kind = Kind::Container {
                 was_healthy: one.state() == State::Ready,
             };
@@ -363,6 +367,14 @@ impl Container {
         }
     }
 
+    /// The engine does not keep the exit status, so such a container may end regularly on purpose.
+    fn has_restarted_recently(&self) -> bool {
+        self.restarts > 0
+            && [" second", " minute"]
+                .iter()
+                .any(|unit| self.status.contains(unit))
+    }
+
     /// Returns whether it was restarted repeatedly, and last within a minute.
     fn is_crash_loop(&self) -> bool {
         self.restarts >= CRASHES && self.status.contains(" second")
@@ -372,7 +384,7 @@ impl Container {
         self.state() == State::Stopped
     }
 
-    fn runs(&self) -> bool {
+    pub(super) fn runs(&self) -> bool {
         self.state() >= State::Unready
     }
 

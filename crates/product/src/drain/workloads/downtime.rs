@@ -12,7 +12,7 @@ use super::containers::{self, Record};
 use super::observer::Sources;
 use super::tracker::{NodeDown, Obstacle};
 use super::{
-    DIAGNOSE, Interruption, READ_TIMEOUT, Workloads, lock, pods, postcondition, relapses,
+    DIAGNOSE, Interruption, READ_TIMEOUT, Workloads, baseline, lock, pods, postcondition, relapses,
     unfinished, warn_unknown,
 };
 use crate::check_id::CheckId;
@@ -64,6 +64,7 @@ pub(crate) async fn admit(
     Record::forget(&cx.run, downtime.host);
     downtime.sources = downtime.connect(cx, hosts).await?;
     downtime.sources.engine = Some(downtime.host);
+    baseline::complete(cx, &downtime.sources).await;
     if let Err(failure) = Box::pin(relapses::check(
         cx,
         hosts,
@@ -91,6 +92,7 @@ pub(crate) async fn admit(
     } else {
         downtime.record(cx, hosts).await;
     }
+    downtime.spare_containers(cx).await?;
     Ok(Box::new(downtime))
 }
 
@@ -354,6 +356,29 @@ impl Downtime {
                 return Ok(());
             }
         }
+    }
+
+    /// Refuses to stop a container if its namesake on another host has failed, like a replica.
+    async fn spare_containers(&self, cx: &Context<MkeDomain>) -> Result<(), Failure> {
+        let failed = self.workloads.tracker().failed_containers();
+        if failed.is_empty() || self.interruption == Interruption::Removal {
+            return Ok(());
+        }
+        let own = containers::list(cx, self.host).await?;
+        let Some(twin) = own
+            .iter()
+            .find(|one| one.runs() && failed.contains(&one.name))
+        else {
+            return Ok(());
+        };
+        let failure = Failure::new(format!(
+            "the container `{}` has not returned on another host",
+            twin.name
+        ));
+        Err(self.refusal(
+            &failure.hint("repair it, then run again"),
+            cx.run.drain_policy(),
+        ))
     }
 
     fn refusal(&self, failure: &Failure, policy: DrainPolicy) -> Failure {

@@ -32,8 +32,30 @@ impl History {
         let ages = crashes.map_while(|task| task.age.filter(|_| task.has_crashed()));
         match <[Duration; CRASHES]>::try_from(Vec::from_iter(ages)) {
             Ok([newest, .., oldest]) => oldest <= RECENT && newest <= oldest.saturating_sub(newest),
-            Err(_) => false,
+            Err(_) => self.is_kill_loop(),
         }
+    }
+
+    /// Returns whether tasks are killed more often than restarts of engines explain, as for lack of memory.
+    fn is_kill_loop(&self) -> bool {
+        let kills = self.0.iter().take(CRASHES + 1);
+        let ages =
+            kills.map_while(|task| task.age.filter(|_| task.error.contains("non-zero exit")));
+        <[Duration; CRASHES + 1]>::try_from(Vec::from_iter(ages))
+            .is_ok_and(|[newest, .., oldest]| oldest <= RECENT / 5 && newest * 3 <= oldest)
+    }
+
+    /// Returns an upper bound for the lifetime of the newest task, if it has crashed not much longer ago.
+    pub(super) fn crashed_after(&self) -> Option<Duration> {
+        let [newest, previous, ..] = &self.0[..] else {
+            return None;
+        };
+        let (end, start) = (newest.age?, previous.age?);
+        // From one minute on, ages are rounded down to minutes.
+        let precision = Duration::from_secs(if start.as_secs() < 60 { 1 } else { 60 });
+        let lifetime = start.saturating_sub(end);
+        (newest.has_crashed() && start <= RECENT && end <= lifetime * 2)
+            .then_some(lifetime + precision)
     }
 
     pub(super) fn has_just_crashed(&self) -> bool {
@@ -109,6 +131,8 @@ mod tests {
             (1, "8 minutes,8 minutes,9 minutes", false),
             (1, "1 second,9 minutes,2 hours", false),
             (137, "1 second,9 seconds,17 seconds", false),
+            (137, "1 second,9 seconds,17 seconds,25 seconds", true),
+            (137, "1 second,2 minutes,4 minutes,6 minutes", false),
         ] {
             let task = |age: &str| EndedTask {
                 id: String::new(),

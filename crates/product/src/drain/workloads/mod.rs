@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `census` | the replicas of workloads, in the same form for both orchestrators |
 //! | `services`, `rules`, `pods`, [`containers`] | read them, and where a service may run |
-//! | `history` | what the ended tasks of a service show |
+//! | `history`, `baseline` | what ended tasks and restarts show before a run |
 //! | `observer` | shares one census between all waiting hosts |
 //! | `tracker` | what the hosts that are down have stopped, and whether another may go down |
 //! | [`forecast`] | the outages and risks in the plan |
@@ -18,6 +18,7 @@
 //! | `shortfall`, [`conclusion`] | report what stays down |
 //! | [`shortages`], [`inspect_tasks`] | read the services for `status` and `backup --swarm` |
 
+mod baseline;
 mod census;
 pub(crate) mod conclusion;
 pub(crate) mod containers;

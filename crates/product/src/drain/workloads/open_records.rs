@@ -72,7 +72,12 @@ impl Tracker {
         open.into_iter().find_map(|(other, record)| {
             let mut ids = BTreeSet::from_iter(record.inherited().map(|(id, _)| id.clone()));
             if !(needs_slot && is_peer(&other)) {
-                ids.retain(|id| down.stopped.contains_key(id) && !own.contains_key(id));
+                // A node whose replicas are back needs no cure, unless it is a part of the other node's.
+                let may_cure = |id: &String| {
+                    own.contains_key(id)
+                        && (self.planned.contains(other) || !self.is_intact(down, id))
+                };
+                ids.retain(|id| down.stopped.contains_key(id) && !may_cure(id));
             }
             (!ids.is_empty()).then(|| match self.nodes_down.get(other) {
                 Some(other) => Obstacle::Queued(format!("{} is changed first", other.name)),
@@ -125,6 +130,7 @@ impl Tracker {
         id: &str,
         before: &Workload,
         now: &Workload,
+        since: Instant,
     ) {
         // Upgrades of MKE restart its pods, and the successor of a crashing pod cannot be told from the others.
         let is_erratic = self.periodic.contains(id)
@@ -150,8 +156,7 @@ impl Tracker {
             slot.ready.is_some()
                 && (Some(node) == now.node_name(place) || has_moved && !away.contains(node))
         });
-        self.probation
-            .watch(place, id, entry, slots, Instant::now());
+        self.probation.watch(place, id, entry, slots, since);
     }
 
     pub(super) fn reopen(&mut self, place: &Place, id: &str, entry: Entry) {
@@ -167,6 +172,28 @@ impl Tracker {
     /// Returns whether the drain policy `skip` has continued without a workload of this node.
     pub(super) fn has_failed_entry(&self, node: &str) -> bool {
         self.failed.iter().any(|id| self.entry(node, id).is_some())
+    }
+
+    /// Returns whether a node runs as many replicas of a recorded workload as before, without a relapse.
+    fn is_intact(&self, down: &NodeDown, id: &str) -> bool {
+        let both = self
+            .entry(&down.place.swarm_id, id)
+            .zip(down.stopped.get(id));
+        both.is_some_and(|(entry, now)| {
+            entry.relapse.is_none() && now.ready_on(&down.place) >= entry.replicas.len()
+        })
+    }
+
+    /// Returns the names of the containers that the drain policy `skip` has continued without.
+    pub(super) fn failed_containers(&self) -> BTreeSet<String> {
+        let failed = self
+            .failed
+            .iter()
+            .filter_map(|id| self.reported_at_end.get(id));
+        failed
+            .filter(|one| one.is_container())
+            .map(|one| one.name.clone())
+            .collect()
     }
 
     fn entry(&self, node: &str, id: &str) -> Option<&Entry> {

@@ -49,23 +49,36 @@ fn slot(pod: &Pod) -> Option<Slot> {
         node: pod.node()?.to_owned(),
         ready: pod.serves_on().map(|_| pod.container().to_owned()),
         restarts: containers.clone().map(|one| one.restart_count).sum(),
-        has_failed: containers.any(|one| one.restart_count > 0 || one.is_backing_off()),
+        recycles: containers.clone().any(|one| one.recycles()),
+        has_failed: containers
+            .any(|one| !one.recycles() && (one.restart_count > 0 || one.is_backing_off())),
         ..Slot::default()
     })
 }
 
-/// `now` is in Unix seconds.
-pub(super) fn crash_loops(pods: &[Pod], now: u64) -> CrashLoops {
-    let mut loops = CrashLoops::new();
+/// Like [`group`], with what the restarts show at `now`, in Unix seconds.
+pub(super) fn group_with_history(pods: &[Pod], now: u64) -> (Census, CrashLoops) {
+    let (mut census, mut loops) = (group(pods), CrashLoops::new());
     for (pod, owner) in pods.iter().filter_map(|pod| Some((pod, pod.replicator()?))) {
-        if !pod.is_terminating() && pod.containers().iter().any(|one| one.is_crash_loop(now)) {
+        let (uid, mut containers) = (&pod.metadata.uid, pod.containers().iter());
+        let Some(slot) = census
+            .get_mut(&owner.uid)
+            .and_then(|one| one.slots.get_mut(uid))
+        else {
+            continue;
+        };
+        slot.crashed_after = containers
+            .clone()
+            .filter_map(|one| one.crashed_after(now))
+            .max();
+        if containers.any(|one| one.is_crash_loop(now)) {
             loops
                 .entry(owner.uid.clone())
                 .or_default()
-                .insert(pod.metadata.uid.clone());
+                .insert(uid.clone());
         }
     }
-    loops
+    (census, loops)
 }
 
 /// Returns the workloads of a node, with only the pods that are on it.

@@ -8,7 +8,7 @@ use config::DrainPolicy;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
 
-use super::census::{Census, Kind, Place, Workload};
+use super::census::{Census, Place, Workload};
 use super::conclusion::Deferred;
 use super::containers::{self, Record};
 use super::observer::{Sources, Watch};
@@ -123,15 +123,15 @@ pub(super) async fn resume(
     }
 }
 
-/// Fails if the run has continued without a workload of the node, so that its hooks stay pending.
+/// Fails if the run has continued without a workload of the node, so that its hooks stay pending. The
+/// host is then out of service, and keeps its slot in the rollout.
 pub(super) fn allow_hooks(workloads: &Workloads, node: &str) -> Result<(), Failure> {
     if !workloads.tracker().has_failed_entry(node) {
         return Ok(());
     }
     Err(
         Failure::new("the hooks stay pending, because the workloads are not back")
-            .hint("repair them; the next `apply` runs the hooks")
-            .excluding_host(),
+            .hint("repair them; the next `apply` runs the hooks"),
     )
 }
 
@@ -266,7 +266,7 @@ impl Wait<'_> {
             if let Some(now) = lock(&seen).latest.get(&id) {
                 self.workloads
                     .tracker()
-                    .watch_returned(&self.place, &id, &before, now);
+                    .watch_returned(&self.place, &id, &before, now, start);
             }
         }
         Ok(self.end_all(EntryOutcome::Closed))
@@ -375,7 +375,7 @@ impl Wait<'_> {
     /// Stops the run for workloads that are `late`, unless it may continue without them. `late` is
     /// empty if their state is unknown.
     fn give_up(&mut self, failure: Failure, late: &[Shortfall]) -> Result<(), Failure> {
-        let (cx, all) = (self.cx, self.all());
+        let cx = self.cx;
         let is_late = |id: &str| late.iter().any(|one| one.id == id);
         let is_excused = !late.is_empty() && late.iter().all(|one| one.is_as_planned);
         let is_skipped = cx
@@ -396,15 +396,8 @@ impl Wait<'_> {
                 return cx.enforce(self.host, failure.stopping_run());
             }
             DrainPolicy::Skip => {
-                let is_surveyed = |one: &Shortfall| {
-                    all.get(&one.id).is_some_and(|awaited| {
-                        !matches!(awaited.kind, Kind::DaemonSet | Kind::Container { .. })
-                    })
-                };
-                if late.is_empty() || !late.iter().all(is_surveyed) {
-                    *lock(&cx.run.cache::<Deferred>().0) =
-                        Some(failure.clone().on_host(cx.run.name(self.host)));
-                }
+                *lock(&cx.run.cache::<Deferred>().0) =
+                    Some(failure.clone().on_host(cx.run.name(self.host)));
                 self.workloads.tracker().failed.extend(
                     late.iter()
                         .filter(|one| !one.is_as_planned)

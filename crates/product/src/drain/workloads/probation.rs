@@ -175,24 +175,34 @@ impl Watched {
         // An update replaces a task in its slot, but a pod or a container in a new one.
         let has_failed = |(key, before): &(&String, &Slot)| {
             workload.slots.get(*key).is_some_and(|slot| {
-                !slot.continues(before) && (slot.has_failed || !workload.is_service())
+                !slot.continues(before)
+                    && (slot.has_failed || !workload.is_service() && !slot.recycles)
             })
         };
-        let nodes = BTreeSet::from_iter(
-            self.slots
-                .iter()
-                .filter(has_failed)
-                .map(|(_, slot)| slot.node.clone()),
-        );
-        let duration = PERIOD.min((now - self.since + SETTLE_TIME) * 2);
-        (!nodes.is_empty()).then(|| Relapse {
-            nodes,
-            seconds: duration.as_secs().try_into().unwrap_or(u16::MAX),
-        })
+        let most = now - self.since + SETTLE_TIME;
+        let failed = self.slots.iter().filter(has_failed);
+        Relapse::of(failed.map(|(key, slot)| {
+            (
+                &slot.node,
+                workload.slots[key].crashed_after.unwrap_or(most),
+            )
+        }))
     }
 }
 
 impl Relapse {
+    /// `failures` has the node and the longest possible lifetime of each failed replica.
+    pub(super) fn of<'n>(failures: impl Iterator<Item = (&'n String, Duration)>) -> Option<Self> {
+        let (nodes, lifetimes): (BTreeSet<_>, Vec<_>) = failures
+            .map(|(node, lifetime)| (node.clone(), lifetime))
+            .unzip();
+        let duration = PERIOD.min(lifetimes.into_iter().max()? * 2);
+        Some(Self {
+            nodes,
+            seconds: duration.as_secs().try_into().ok()?,
+        })
+    }
+
     pub(super) fn duration(&self) -> Duration {
         Duration::from_secs(self.seconds.into())
     }

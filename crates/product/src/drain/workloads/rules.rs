@@ -113,6 +113,12 @@ impl Rules {
         Duration::from_nanos(self.restart_policy().delay)
     }
 
+    pub(super) fn publishes_ports(&self) -> bool {
+        self.spec.endpoint_spec["Ports"]
+            .as_array()
+            .is_some_and(|ports| !ports.is_empty())
+    }
+
     pub(super) fn has_paused_update(&self) -> bool {
         self.update_status["State"] == "paused"
     }

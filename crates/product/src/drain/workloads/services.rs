@@ -140,6 +140,7 @@ impl Services {
             };
             let slot = service.slots.entry(name.clone()).or_insert_with(vacant);
             slot.has_failed = matches!(latest.state.as_str(), "Failed" | "Rejected");
+            slot.crashed_after = history.crashed_after();
             slot.completed = (latest.state == "Complete").then(|| latest.id.clone());
             if let Some(error) = history.error().filter(|_| slot.ready.is_none()) {
                 service.problem.get_or_insert_with(|| error.clone());

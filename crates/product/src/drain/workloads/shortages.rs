@@ -59,8 +59,11 @@ fn wanted(
     nodes: &Nodes,
     stopped: &BTreeSet<&String>,
 ) -> usize {
+    // A server also exits with 0 when its engine stops.
+    let is_server = rules.is_some_and(Rules::publishes_ports);
     let is_finished = |slot: &&Slot| {
-        slot.ready.is_none()
+        !is_server
+            && slot.ready.is_none()
             && slot
                 .completed
                 .as_ref()

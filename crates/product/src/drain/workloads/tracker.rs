@@ -1,12 +1,11 @@
 //! Records what the downtimes of a run have stopped, and decides whether another node may go down.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use phase::HostId;
 
 use super::Interruption;
-use super::census::{Census, CrashLoops, Kind, NextTask, Place, Slot, Workload, discount};
+use super::census::{Census, CrashLoops, Kind, NextTask, Place, Slot, Workload};
 use super::probation::Probation;
 use super::record::DowntimeRecord;
 use super::rules::{Nodes, Rules};
@@ -21,10 +20,13 @@ pub(super) struct Tracker {
     pub(super) limits: BTreeMap<String, usize>,
     pub(super) rules: BTreeMap<String, Rules>,
     /// The services whose restart delay exceeds the drain timeout.
-    slow_restarts: BTreeSet<String>,
-    /// The services whose tasks kept completing before the run.
+    pub(super) slow_restarts: BTreeSet<String>,
+    /// The services and containers that kept ending and starting again before the run.
     pub(super) periodic: BTreeSet<String>,
     pub(super) crash_loops: CrashLoops,
+    /// Whether the history of the services, and that of the pods, has been read.
+    pub(super) has_task_history: bool,
+    pub(super) has_pod_history: bool,
     pub(super) probation: Probation,
     /// The host of each node whose engine has answered, by the id of the node.
     pub(super) hosts: BTreeMap<String, HostId>,
@@ -32,6 +34,8 @@ pub(super) struct Tracker {
     pub(super) stopped_tasks: BTreeSet<String>,
     /// Whether the plan could read the pods. If not, it has warned of that.
     pub(super) knows_pods: bool,
+    /// The ids of the nodes that the plan takes down.
+    pub(super) planned: BTreeSet<String>,
     /// The names of the jobs of the swarm.
     pub(super) jobs: BTreeSet<String>,
     /// The nodes between their admission and the end of their last step, by their ids.
@@ -94,22 +98,6 @@ impl NodeDown {
 }
 
 impl Tracker {
-    pub(super) fn set_rules(&mut self, rules: BTreeMap<String, Rules>, timeout: Duration) {
-        let slow = rules
-            .iter()
-            .filter(|(_, one)| one.restart_delay() > timeout);
-        self.slow_restarts = slow.map(|(id, _)| id.clone()).collect();
-        self.rules = rules;
-    }
-
-    /// Treats the replicas in `loops` as already down, in `census` and from now on. A recorded workload is
-    /// not excused, because an earlier run may have caused its crashes.
-    pub(super) fn excuse(&mut self, mut loops: CrashLoops, census: &mut Census) {
-        loops.retain(|id, _| !self.is_recorded(id));
-        discount(census, &loops);
-        self.crash_loops.extend(loops);
-    }
-
     /// Returns the node of each replica that is not expected to run: it has completed by itself, or it
     /// waits for a restart delay that exceeds the timeout.
     pub(super) fn idle<'w>(&self, id: &str, now: &'w Workload) -> Vec<&'w String> {
@@ -162,8 +150,10 @@ impl Tracker {
     /// Objects to stopping more replicas of a workload that has not recovered.
     fn unrecovered(&self, id: &str, now: &Workload) -> Option<Obstacle> {
         if self.failed.contains(id) {
-            let wanted = self.target(id, self.reported_at_end.get(id)?, now);
-            return now.shortage(wanted).map(Obstacle::Final);
+            // One sample cannot clear it, because a replica that crashes is ready at times.
+            return Some(Obstacle::Final(format!(
+                "{now} has not returned on another node"
+            )));
         }
         let before = self
             .awaited

@@ -15,7 +15,7 @@ use super::postcondition::Resumed;
 use super::probation::Probation;
 use super::record::{DowntimeRecord, Entry};
 use super::services::{self, Detail};
-use super::{Workloads, list, pods, postcondition, relapses, warn_unknown};
+use super::{Workloads, baseline, list, pods, postcondition, relapses, warn_unknown};
 use crate::drain::Node;
 use crate::drain::kubernetes::Kubernetes;
 use crate::facts::{Availability, LABEL_DOWNTIME, LABEL_DRAINED, NodeState};
@@ -158,16 +158,7 @@ pub(super) async fn resume(
     if let Err(failure) = sources.connect(cx, hosts, &inherited).await {
         warn_unknown(cx, Some(host), "pods", &failure);
     }
-    // Without the rules, the wait only lacks some causes and exemptions.
-    if inherited.values().any(Workload::is_service)
-        && workloads.tracker().rules.is_empty()
-        && let Ok(found) = services::read(cx, leader, Detail::Rules).await
-    {
-        workloads.tracker().periodic = found.periodic();
-        workloads
-            .tracker()
-            .set_rules(found.rules, cx.run.drain_timeout());
-    }
+    baseline::complete(cx, &sources.of(&inherited)).await;
     let state = match (&listed.state, chosen_availability(listed)) {
         (NodeState::Down, _) => " (down)",
         (_, Availability::Active) => "",

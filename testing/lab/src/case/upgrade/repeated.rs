@@ -153,7 +153,17 @@ async fn check_containers(test: &mut TestContext) -> Result<()> {
     let path = test.save(&test.lab.config())?;
     let work = "systemctl restart docker; touch /srv/sick; sleep 60";
     let mut roll = test.launchpad()?.start(&[
-        "roll", "-c", &path, "--yes", "--only", "w1", "--sudo", "--", "sh", "-c", work,
+        "roll",
+        "-c",
+        &path,
+        "--yes",
+        "--only",
+        "10.77.1.11",
+        "--sudo",
+        "--",
+        "sh",
+        "-c",
+        work,
     ])?;
     roll.until(wait_for(&worker, "sleep 1; test -e /srv/sick"))
         .await?;

@@ -49,6 +49,8 @@ pub(crate) async fn announce(
     unfinished::load(cx, hosts).await;
     announce_unfinished(cx, hosts, plan)?;
     let nodes = interruptions(hosts, plan);
+    cx.run.cache::<Workloads>().tracker().planned =
+        nodes.iter().map(|(node, _)| node.id.clone()).collect();
     let is_relevant = |step: &PlannedStep| {
         let changes_role = step.has(Effect::Promotes) || step.has(Effect::Demotes);
         !nodes.is_empty() && Interruption::of(&step.effects, step.changes_host()).is_some()
@@ -61,14 +63,12 @@ pub(crate) async fn announce(
         return Ok(());
     };
     let (mut forecast, workloads) = (Forecast::default(), cx.run.cache::<Workloads>());
-    workloads.tracker().crash_loops.clear();
+
     match super::services::read(cx, leader, Detail::Rules).await {
         Ok(mut found) => {
             volumes::mark_shared(cx, &hosts.cluster.nodes, &mut found).await;
-            let (mut tracker, timeout) = (workloads.tracker(), cx.run.drain_timeout());
-            tracker.excuse(found.crash_loops(timeout), &mut found.census);
-            tracker.periodic = found.periodic();
-            tracker.set_rules(std::mem::take(&mut found.rules), timeout);
+            let mut tracker = workloads.tracker();
+            tracker.note_services(&cx.run, &mut found);
             services::add(&mut forecast, &tracker, &found, hosts, plan, &nodes);
             forecast.note_ignored(&cx.run, &found.census);
         }
@@ -86,25 +86,26 @@ pub(crate) async fn announce(
         .collect()
 }
 
-/// Names the workloads that earlier runs have not seen return, each with one of its nodes.
+/// Names the workloads that earlier runs have not seen return, each with its nodes.
 fn announce_unfinished(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
     plan: &mut PlanReport,
 ) -> Result<(), Failure> {
-    let mut names = BTreeMap::new();
+    let mut names: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for (id, record) in &cx.run.cache::<Workloads>().tracker().records {
         let node = hosts.cluster.nodes.get(id).map(|node| &node.hostname);
-        names.extend(
-            record
-                .inherited()
-                .map(|(_, one)| (one.name.clone(), node.cloned())),
-        );
+        for (_, entry) in record.inherited() {
+            names.entry(entry.name.clone()).or_default().extend(node);
+        }
     }
     if names.is_empty() || plan.steps.is_empty() {
         return Ok(());
     }
-    present(cx, plan, 0, Cause::Unfinished, names)
+    let names = names
+        .into_iter()
+        .map(|(name, nodes)| (name, Some(list(nodes.iter(), ", "))));
+    present(cx, plan, 0, Cause::Unfinished, names.collect())
 }
 
 /// Returns the running nodes that the plan takes down.
@@ -229,12 +230,16 @@ impl Forecast {
         tracker: &Tracker,
         id: &str,
         workload: &Workload,
-        is_stopped: bool,
+        is_stopped: impl Fn(&String) -> bool,
     ) {
-        let others_fail =
-            workload.total() < workload.desired && workload.failing().next().is_some();
-        if is_stopped
-            && workload.ready.len() == 1
+        let ready = workload.slots.values().filter(|slot| slot.ready.is_some());
+        let (sound, crashing): (Vec<_>, Vec<_>) =
+            ready.partition(|slot| slot.crashed_after.is_none());
+        let nodes = BTreeSet::from_iter(sound.iter().map(|slot| &slot.node));
+        let others_fail = !crashing.is_empty()
+            || workload.total() < workload.desired && workload.failing().next().is_some();
+        if nodes.len() == 1
+            && nodes.into_iter().all(is_stopped)
             && others_fail
             && !workload.is_vendor
             && !tracker.is_recorded(id)

@@ -57,9 +57,9 @@ pub(super) async fn add(
     if !cluster.evicted.is_empty() {
         cluster.budgets = kubernetes.budgets().await?;
     }
-    let (mut census, workloads) = (pods::group(&all), run.cache::<Workloads>());
+    let workloads = run.cache::<Workloads>();
     let mut tracker = workloads.tracker();
-    tracker.excuse(pods::crash_loops(&all, run.clock.now() as u64), &mut census);
+    let census = tracker.note_pods(run, &all);
     forecast.note_incomplete(&census);
     let mut controllers: BTreeMap<_, Vec<&Pod>> = BTreeMap::new();
     for (pod, owner) in all.iter().filter_map(|pod| Some((pod, pod.owner()?))) {
@@ -75,7 +75,7 @@ pub(super) async fn add(
             let goes_down = |node: &String| {
                 cluster.evicted.contains(node.as_str()) || cluster.restarted.contains(node.as_str())
             };
-            forecast.add_last_replica(&tracker, id, workload, workload.ready.keys().any(goes_down));
+            forecast.add_last_replica(&tracker, id, workload, goes_down);
         }
     }
     Ok(census)

@@ -83,7 +83,7 @@ pub(super) fn add(
             continue;
         }
         prospect.add_outage(forecast, idle);
-        forecast.add_last_replica(tracker, id, service, !prospect.stopped.is_empty());
+        forecast.add_last_replica(tracker, id, service, |node| prospect.stopped.contains(node));
         if !service.is_vendor && !prospect.stopped.is_empty() {
             prospect.add_risks(forecast, found);
             if rules.restart_delay() > hosts.run.drain_timeout() {
