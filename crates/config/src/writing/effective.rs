@@ -331,7 +331,11 @@ impl Writer<'_> {
             ("reset", &hooks.reset),
         ] {
             let mut inner = Map::default();
-            for (when, commands) in [("before", &pair.before), ("after", &pair.after)] {
+            for (when, commands) in [
+                ("before", &pair.before),
+                ("afterFiles", &pair.after_files),
+                ("after", &pair.after),
+            ] {
                 let path = node::key_path(&node::key_path(path, name), when);
                 let commands = self.texts(commands, &path);
                 inner.some(when, commands);

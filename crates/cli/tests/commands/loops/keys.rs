@@ -88,8 +88,9 @@ pub(crate) const ROWS: &[Row] = &[
     row("host.sudodocker", Json("true"), ACCESS),
     row("host.sudooverride", Json("true"), ACCESS),
     row("host.mcrupgradeskip", Json("true"), POLICY),
-    row("host.hooks hooks.apply hookPair.before hookPair.after", Json(r#"{"apply": {"before": ["hostname"], "after": ["id"]}}"#), HOOK),
-    row("host.hooks hooks.maintenance", Json(r#"{"maintenance": {"before": ["hostname"], "after": ["id"]}}"#), HOOK),
+    row("host.hooks hooks.apply applyHooks.before applyHooks.after", Json(r#"{"apply": {"before": ["hostname"], "after": ["id"]}}"#), HOOK),
+    row("host.hooks applyHooks.afterFiles", Json(r#"{"apply": {"afterFiles": ["hostname"]}}"#), HOOK),
+    row("host.hooks hooks.maintenance hookPair.before hookPair.after", Json(r#"{"maintenance": {"before": ["hostname"], "after": ["id"]}}"#), HOOK),
     row("host.hooks hooks.reset", Json(r#"{"reset": {"before": ["hostname"]}}"#), HOOK),
 
     row("host.files", Json("[]"), Named("files")),
