@@ -27,6 +27,17 @@ async fn serve(site: &Site, name: &str, flags: &str) {
     site.on("m1", &command).await;
 }
 
+/// Lets `create` start two replicas of `web` on other workers, and adds the third on `node`.
+///
+/// The simulated swarm scales down by slot, whereas a real one first removes tasks that do not run.
+async fn with_last_slot_on(site: &Site, node: &str, create: impl Future) {
+    let set = |state| format!("docker node update --availability {state} {node}");
+    site.on("m1", &set("pause")).await;
+    create.await;
+    site.on("m1", &set("active")).await;
+    site.on("m1", "docker service scale web=3").await;
+}
+
 /// Creates a service whose tasks are ready at once, and exit with 0 on SIGTERM.
 async fn create(site: &Site, name: &str, flags: &str) {
     site.on(
@@ -185,7 +196,7 @@ async fn a_workload_that_does_not_recover_follows_the_drain_policy() {
 #[tokio::test(start_paused = true)]
 async fn workloads_that_are_scaled_down_do_not_block() {
     let site = Site::installed(THREE, &[]).await;
-    serve(&site, "web", "--replicas 3").await;
+    with_last_slot_on(&site, "w1", serve(&site, "web", "--replicas 2")).await;
     run_pods(&site, deployment("shop"), &["w1", "w2", "w3"]).await;
     let (fleet, manager) = (site.fleet.clone(), site.id("m1"));
     tokio::spawn(async move {

@@ -1208,7 +1208,8 @@ fn reports_of_recover_and_reset_do_not_imply_that_mke_is_up() {
 #[test]
 fn phase_is_done_before_the_next_one_on_its_hosts_is_announced() {
     let home = home("hostname");
-    let config = include_str!("../../../../docs/tutorial.yaml");
+    // A host without settings could begin with the installation before any other is configured.
+    let config = include_str!("../../../../docs/tutorial.yaml").replace("worker:", "all:");
     std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
 
     let (_, log, _) = rehearse(&home, &["--log"]);

@@ -28,13 +28,9 @@ use crate::loops::damage::{HISTORIES, Harm, STOPPED};
 use crate::loops::draft::{BALANCER, Draft, Machine};
 use crate::loops::event::{self, Event};
 use crate::loops::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
-use crate::loops::trial::{TRIES, check_run, must_succeed};
+use crate::loops::trial::{TRIES, await_interrupted_backup, check_run, must_succeed};
 use crate::site::in_use;
 use crate::site::settle;
-
-/// How long the fake MKE treats an interrupted backup as still running. The error hint tells the
-/// operator to wait.
-const BACKUP_EXPIRY: Duration = Duration::from_secs(3600);
 
 /// The state of the cluster before the change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -162,9 +158,7 @@ impl Trial {
             if ran.status == 0 || may_be_refused && is_refusal(&ran) {
                 return Ok(());
             }
-            if ran.printed.contains("another backup is running") {
-                tokio::time::sleep(BACKUP_EXPIRY).await;
-            }
+            await_interrupted_backup(&ran).await;
             settle().await;
         }
         must_succeed(&ran)

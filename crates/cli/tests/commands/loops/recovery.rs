@@ -10,7 +10,7 @@ use rand::seq::IndexedRandom as _;
 use crate::harness::trace::{Signals, Trace, block_on_simulated};
 use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::layout::{Installed, Layout};
-use crate::loops::trial::{TRIES, check_run, must_succeed};
+use crate::loops::trial::{TRIES, await_interrupted_backup, check_run, must_succeed};
 use crate::site::{Site, settle};
 
 const PLANT: &str = "echo a | docker config create kept - && echo b | docker secret create kept -";
@@ -155,6 +155,7 @@ impl Trial {
             if self.words.iter().any(|word| word == "--swarm") && self.words[0] == "restore" {
                 self.follow_hint(&ran).await?;
             }
+            await_interrupted_backup(&ran).await;
             tokio::time::sleep(Duration::from_secs(120)).await;
         }
         must_succeed(&self.run(None).await?)

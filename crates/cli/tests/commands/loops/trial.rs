@@ -20,6 +20,9 @@ pub(crate) const TRIES: usize = 3;
 /// Maximum duration of a leader election. No manager responds until a new leader is elected.
 const ELECTION: Duration = Duration::from_secs(21);
 
+/// How long the fake MKE treats an interrupted backup as still running.
+const BACKUP_EXPIRY: Duration = Duration::from_secs(3600);
+
 /// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (rng, layout, work) = event::draw(seed);
@@ -314,4 +317,11 @@ fn install_converges_after_a_lost_response() {
     let result = trial(&Layout::PLAIN, Work::Install, fault);
 
     assert_eq!(result, Ok(()));
+}
+
+/// Follows the hint of a run that an interrupted backup has blocked.
+pub(crate) async fn await_interrupted_backup(ran: &Trace) {
+    if ran.printed.contains("another backup is running") {
+        tokio::time::sleep(BACKUP_EXPIRY).await;
+    }
 }

@@ -15,10 +15,10 @@ const BREAK: &str = "touch /tmp/broken";
 /// Returns three workers with one replica of `web` each, after a run has broken those on `only`.
 async fn broken(only: &str) -> Site {
     let site = Site::installed(THREE, &[]).await;
-    let create = "docker service create --quiet --name web --replicas 3 --replicas-max-per-node 1 \
+    let create = "docker service create --quiet --name web --replicas 2 --replicas-max-per-node 1 \
         --constraint node.role==worker --mount type=bind,src=/tmp,dst=/host \
         busybox sh -c 'test ! -e /host/broken && sleep 1000000'";
-    site.on("m1", create).await;
+    with_last_slot_on(&site, "w2", site.on("m1", create)).await;
     site.expect(&roll(only, BREAK), 1).await;
     site
 }
