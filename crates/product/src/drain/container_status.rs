@@ -71,6 +71,14 @@ impl ContainerStatus {
             .then(|| Duration::from_secs(lasted + 1))
     }
 
+    /// Returns whether the container runs, but not yet for longer than it can in a loop.
+    pub(super) fn is_recent(&self, now: u64) -> bool {
+        let running = self.state.running.as_ref();
+        running
+            .and_then(|one| seconds(one.started_at.as_ref()?))
+            .is_some_and(|started| now.saturating_sub(started) <= SHORT_RUN)
+    }
+
     /// Returns whether the last run was short, and has ended with 0.
     pub(super) fn recycles(&self) -> bool {
         self.last_exit().is_some_and(|one| {

@@ -145,3 +145,9 @@ fn a_run_ends_if_it_skips_the_host_that_goes_first() {
 
     assert_eq!(block_on_simulated(trial.run("true")), Ok(()));
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_crash_loop_stays_exempt_after_an_interrupted_run_has_evicted_its_pod() {
+    assert_eq!(run(22), Ok(()));
+}

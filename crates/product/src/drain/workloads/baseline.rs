@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use phase::Context;
 
-use super::census::{Census, CrashLoops, discount};
+use super::census::{Census, CrashLoops, all_pods_crash, discount};
 use super::observer::Sources;
 use super::probation::Relapse;
 use super::services::{self, Detail, Services};
@@ -50,8 +50,19 @@ impl Tracker {
 
     /// Returns the workloads of all pods, with their crash loops discounted.
     pub(super) fn note_pods(&mut self, run: &Run, all: &[Pod]) -> Census {
-        let (mut census, loops) = pods::group_with_history(all, run.clock.now() as u64);
+        let earlier = BTreeSet::from_iter(self.records.values().flat_map(|one| &one.crashing));
+        let (mut census, loops) = pods::group_with_history(all, run.clock.now() as u64, &earlier);
         self.judge(loops, &mut census);
+        self.crashing = self
+            .crash_loops
+            .iter()
+            .filter(|(id, looping)| {
+                census
+                    .get(*id)
+                    .is_some_and(|one| all_pods_crash(one, looping))
+            })
+            .map(|(id, _)| id.clone())
+            .collect();
         self.has_pod_history = true;
         census
     }

@@ -71,6 +71,10 @@ impl Slot {
 /// The slots that were in a crash loop before the run, by the id of their workload.
 pub(super) type CrashLoops = BTreeMap<String, BTreeSet<String>>;
 
+pub(super) fn all_pods_crash(workload: &Workload, looping: &BTreeSet<String>) -> bool {
+    matches!(workload.kind, Kind::Pods(_)) && looping.len() >= workload.desired
+}
+
 /// Counts the replicas in a crash loop as not ready, although they run at times.
 pub(super) fn discount(census: &mut Census, loops: &CrashLoops) {
     for (id, looping) in loops {
@@ -78,7 +82,7 @@ pub(super) fn discount(census: &mut Census, loops: &CrashLoops) {
             continue;
         };
         // An evicted pod is replaced in a new slot.
-        let all_crash = matches!(workload.kind, Kind::Pods(_)) && looping.len() >= workload.desired;
+        let all_crash = all_pods_crash(workload, looping);
         for (_, slot) in workload
             .slots
             .iter_mut()

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::Interruption;
 use super::census::{Census, Place, Workload};
 use super::probation::Relapse;
-use super::record::{DowntimeRecord, Entry};
+use super::record::{DowntimeRecord, Entry, MAX_CRASHING};
 use super::rules::Nodes;
 use super::tracker::{EntryOutcome, NodeDown, Obstacle, Tracker};
 
@@ -101,6 +101,7 @@ impl Tracker {
                 record.add(&id, Entry::new(now, &down.place, ready));
             }
         }
+        record.crashing = self.crashing.iter().take(MAX_CRASHING).cloned().collect();
         record.kubernetes_name = down
             .place
             .kubernetes_name

@@ -57,7 +57,13 @@ fn slot(pod: &Pod) -> Option<Slot> {
 }
 
 /// Like [`group`], with what the restarts show at `now`, in Unix seconds.
-pub(super) fn group_with_history(pods: &[Pod], now: u64) -> (Census, CrashLoops) {
+///
+/// The pods of the controllers in `crashing` continue an earlier loop until they have outlived it.
+pub(super) fn group_with_history(
+    pods: &[Pod],
+    now: u64,
+    crashing: &BTreeSet<&String>,
+) -> (Census, CrashLoops) {
     let (mut census, mut loops) = (group(pods), CrashLoops::new());
     for (pod, owner) in pods.iter().filter_map(|pod| Some((pod, pod.replicator()?))) {
         let (uid, mut containers) = (&pod.metadata.uid, pod.containers().iter());
@@ -71,7 +77,11 @@ pub(super) fn group_with_history(pods: &[Pod], now: u64) -> (Census, CrashLoops)
             .clone()
             .filter_map(|one| one.crashed_after(now))
             .max();
-        if containers.any(|one| one.is_crash_loop(now)) {
+        let is_stable =
+            pod.serves_on().is_some() && !containers.clone().any(|one| one.is_recent(now));
+        if containers.any(|one| one.is_crash_loop(now))
+            || crashing.contains(&owner.uid) && !is_stable
+        {
             loops
                 .entry(owner.uid.clone())
                 .or_default()

@@ -1,6 +1,6 @@
 //! The node label that lists what must return after a downtime, so that a later run can wait for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +11,9 @@ use crate::facts::{LABEL_DOWNTIME, Node};
 /// Maximum size of the label in bytes. Every discovery reads it.
 const MAX_SIZE: usize = 32 << 10;
 
+/// Maximum number of ids in [`DowntimeRecord::crashing`].
+pub(super) const MAX_CRASHING: usize = 100;
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct DowntimeRecord {
     pub(super) kubernetes_name: Option<String>,
@@ -18,6 +21,9 @@ pub(super) struct DowntimeRecord {
     pub(super) workloads: BTreeMap<String, Entry>,
     /// Whether entries are missing. Every incomplete workload may then be one of them.
     pub(super) is_partial: bool,
+    /// The controllers whose pods were all in a crash loop. An eviction erases that history.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) crashing: BTreeSet<String>,
 }
 
 /// A workload as it was before the downtime.

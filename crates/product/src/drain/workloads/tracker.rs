@@ -24,6 +24,8 @@ pub(super) struct Tracker {
     /// The services and containers that kept ending and starting again before the run.
     pub(super) periodic: BTreeSet<String>,
     pub(super) crash_loops: CrashLoops,
+    /// The controllers whose pods are all in `crash_loops`.
+    pub(super) crashing: BTreeSet<String>,
     /// Whether the history of the services, and that of the pods, has been read.
     pub(super) has_task_history: bool,
     pub(super) has_pod_history: bool,
