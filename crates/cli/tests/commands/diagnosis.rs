@@ -243,3 +243,12 @@ async fn managers_whose_login_shell_fails_are_not_lost() {
 
     assert_eq!(ids(&status), ["host-not-read", "cluster-unknown"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_with_its_own_swarm_does_not_count_as_a_manager() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    site.on("w1", "docker swarm leave && docker swarm init")
+        .await;
+
+    assert_has(&site.expect("status", 1).await.stdout, "1 of 1 healthy");
+}

@@ -8,6 +8,7 @@ use phase::{Hazard, HostId, Known, Verdict};
 use crate::facts::{Facts, Health, Node, Reachability, SwarmState};
 use crate::run::Hosts;
 use crate::run::situation::OldManagers;
+use crate::run::standing::Standing;
 use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::belongs_to;
 
@@ -74,6 +75,13 @@ impl Quorum {
         let run = &start.run;
         let mut outsiders = OldManagers::of(now.iter()).returned;
         outsiders.extend(&start.cluster.situation.strays);
+        // A worker may lead a swarm of its own.
+        outsiders.extend(
+            start
+                .cluster
+                .with_standing(Standing::Foreign)
+                .filter(|id| !run.is_manager(*id)),
+        );
         let views = now
             .facts()
             .filter(|(id, facts)| !facts.nodes.is_empty() && !outsiders.contains(id));
