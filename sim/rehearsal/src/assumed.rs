@@ -3,7 +3,7 @@
 use config::{Compatibility, Config, Endpoint, Host};
 use fleet::scenario::{HostTraits, Scenario};
 
-use super::build::{balanced_names, file_owners};
+use super::build::{balanced_names, file_owners, required_paths};
 
 /// Returns the assumptions about a cluster and its environment, as phrases that follow "Not checked:".
 pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenario) -> Vec<String> {
@@ -35,6 +35,15 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
     }
     if config.hosts.iter().flat_map(file_owners).next().is_some() {
         all.push("the users and groups in `files` exist".to_owned());
+    }
+    if config
+        .hosts
+        .iter()
+        .flat_map(required_paths)
+        .next()
+        .is_some()
+    {
+        all.push("the files and programs that drop-ins in `files` name exist".to_owned());
     }
     if config.mcr.repo_url != config::REPO_URL {
         let channel = &config.mcr.channel;

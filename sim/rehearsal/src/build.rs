@@ -86,13 +86,19 @@ pub fn fleet_of(
     }
 }
 
-/// Creates the users and groups that `files` names, which real hosts may have from their image.
-pub async fn add_file_owners(fleet: &Fleet, config: &Config) {
+/// Creates the accounts and the files that `files` depends on, which real hosts may have from their image.
+pub async fn add_file_prerequisites(fleet: &Fleet, config: &Config) {
     for host in &config.hosts {
         let id = fleet.world(|world| world.host_at(host.address()));
         let Some(id) = id.filter(|id| fleet.host(*id, |host| host.windows.is_none())) else {
             continue;
         };
+        for path in required_paths(host) {
+            let stub = r#"test -e "$0" || { mkdir -p "${0%/*}/" && echo '#!/bin/sh' >"$0" && chmod 755 "$0"; }"#;
+            fleet
+                .run_script(id, &rig::shell::show(["sh", "-c", stub, path]))
+                .await;
+        }
         for (program, name) in file_owners(host) {
             // The program fails if the account exists.
             fleet
@@ -100,6 +106,24 @@ pub async fn add_file_owners(fleet: &Fleet, config: &Config) {
                 .await;
         }
     }
+}
+
+/// Returns the environment files and programs that units of the engine in `files` need from elsewhere.
+pub(super) fn required_paths(host: &Host) -> impl Iterator<Item = &str> {
+    let units = host
+        .files
+        .iter()
+        .filter(|file| file.dst.contains("/docker.service"));
+    let lines = units
+        .filter_map(|file| str::from_utf8(file.content.expose()).ok())
+        .flat_map(str::lines);
+    let paths = lines.filter_map(|line| match line.trim().split_once('=')? {
+        ("EnvironmentFile" | "ExecStartPre" | "ExecStartPost", value) => {
+            value.split_whitespace().next()
+        }
+        _ => None,
+    });
+    paths.filter(|path| path.starts_with('/') && host.files.iter().all(|file| file.dst != *path))
 }
 
 /// Returns the accounts in the `files` of a Linux host, users first, each with the program that adds it.

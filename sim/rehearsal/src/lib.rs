@@ -12,7 +12,7 @@ mod summary;
 mod watch;
 
 pub use assumed::assumed;
-pub use build::{Place, Problem, add_file_owners, fleet_of};
+pub use build::{Place, Problem, add_file_prerequisites, fleet_of};
 pub use planned::Unrehearsed;
 pub use recorder::EventRecorder;
 pub use summary::{Summary, summarise};

@@ -488,7 +488,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     let built = rehearsal::fleet_of(before, &job.config, &job.scenario, job.seed, epoch);
     let fleet = built.map_err(|problems| refused(&job.config, &job.scenario_file, problems))?;
     for config in before.into_iter().chain([&job.config]) {
-        rehearsal::add_file_owners(&fleet, config).await;
+        rehearsal::add_file_prerequisites(&fleet, config).await;
     }
     fleet.set_assumes(!job.is_strict);
     let setting = |stdout: Stream, stderr: Stream| Setting {
