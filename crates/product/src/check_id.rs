@@ -169,7 +169,7 @@ checks! {
     BackupExpiry "backup-expiry" Required Run "the backup of the swarm expires"
     BackupDirectory "backup-directory" Required Run "backups cannot be stored, or their directory has little free space"
     BackupPassphrase "backup-passphrase" Required Run "the passphrase cannot be read, is empty, or begins or ends with a space"
-    BackupReused "backup-reused" Required Run "an upgrade relies on an existing backup, or ignores one"
+    BackupReused "backup-reused" Required Run "an upgrade relies on a backup that it cannot verify, or ignores one"
     BackupContents "backup-contents" Required Run "a backup lacks a part, or has one that is not restored"
     ForeignBackup "foreign-backup" Required Run "a backup belongs to another cluster, or its cluster is unknown"
     OtherMkeRelease "other-mke-release" Required Run "a restore needs another `spec.mke.version`"

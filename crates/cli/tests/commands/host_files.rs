@@ -231,12 +231,16 @@ async fn restore_writes_the_files() {
     let backup = site.expect("backup", 0).await;
     let mut stored = backup.files().into_keys();
     let file = stored.find(|path| path.extension() == Some("gpg".as_ref()));
-    site.hosts.insert("m1", "files: [{dst: /etc/a, data: a}]");
+    site.hosts.insert(
+        "m1",
+        "files: [{dst: /etc/a, data: a}], hooks: {apply: {afterFiles: [sudo cp /etc/a /etc/b]}}",
+    );
 
     let line = format!("restore --yes {}", file.unwrap().display());
     site.expect_after(backup, &line, 0).await;
 
     assert_file(&site, "/etc/a", "600 root:root", "a").await;
+    site.on("m1", "test -e /etc/b").await;
 }
 
 #[tokio::test(start_paused = true)]

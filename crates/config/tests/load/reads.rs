@@ -43,6 +43,8 @@ const STOPS: &[(Code, &str)] = &[
     (Code::AdminWithoutValue, "sl"),
     (Code::Certificates, "s"),
     (Code::CloudConfig, "s"),
+    (Code::RemoteBackups, "s"),
+    (Code::UnlikelyMode, ""),
     (Code::ControllerPort, "scl"),
     (Code::Network, "s"),
     (Code::EngineSetting, "s"),

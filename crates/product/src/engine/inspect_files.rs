@@ -6,7 +6,7 @@ use phase::{ConcurrencyClass, Context, Failure, HostId, Observe};
 
 use crate::engine::configure_mcr::planned_text;
 use crate::engine::inspect_engine_storage::{read_layout, validate};
-use crate::engine::{service, storage};
+use crate::engine::{service, service_checks, storage};
 use crate::facts::{EngineState, Facts};
 use crate::host::{file_checks, files};
 use crate::run::failure::explain;
@@ -61,7 +61,11 @@ impl Observe<MkeDomain> for InspectFiles {
         read_layout(run, id, facts, text.as_deref()).await?;
         let (found, planned) = (service::found(facts), service::planned(facts));
         let edits = &mut facts.probed.service_edits;
-        edits.retain(|edit| found.depends_on(&edit.path) || planned.depends_on(&edit.path));
+        edits.retain(|edit| {
+            found.depends_on(&edit.path)
+                || planned.depends_on(&edit.path)
+                || service_checks::removes_input(edit, &planned, text.as_deref())
+        });
         if !edits.is_empty() && facts.engine.state != EngineState::Absent {
             validate(run, id, facts, text.as_deref()).await?;
         }

@@ -6,7 +6,7 @@ use phase::{Finding, Hazard, HostId};
 
 use crate::check_id::CheckId;
 use crate::engine::configure_mcr::planned_text;
-use crate::engine::next_start::{cannot_validate, failed_start, lost_data};
+use crate::engine::next_start::{cannot_validate, failed_start, lost_data, parse};
 use crate::engine::service;
 use crate::facts::{EngineState, Facts};
 use crate::host::files;
@@ -16,7 +16,7 @@ use crate::run::{Hosts, Run};
 /// daemon.json as the run leaves it, so that a setting can move between a flag and `mcrConfig`.
 pub(crate) fn hazard(hosts: &Hosts, id: HostId) -> Option<Hazard> {
     let (facts, run) = (&hosts[id].facts, &hosts.run);
-    let (found, planned) = (service::found(facts), service::planned(facts));
+    let (mut found, mut planned) = (service::found(facts), service::planned(facts));
     let (old, new) = (
         facts.files.texts.daemon_json.as_deref(),
         planned_text(run, id, facts),
@@ -29,10 +29,32 @@ pub(crate) fn hazard(hosts: &Hosts, id: HostId) -> Option<Hazard> {
             .then_some(reason)
     };
     let edits = &facts.probed.service_edits;
-    let failed_before = failed_start(run, facts, &found, old);
-    let is_undo = failed_before.is_some() && edits.iter().all(|edit| edit.content.is_none());
+    if let Some(edit) = edits
+        .iter()
+        .find(|edit| removes_input(edit, &planned, new.as_deref()))
+    {
+        let reason = format!(
+            "after removing {}, the engine would lack a file that its settings name",
+            edit.path
+        );
+        return Some(Hazard::new(
+            reason,
+            "keep the entry in `files`, or remove that setting, too",
+        ));
+    }
+    let is_undo = failed_start(run, facts, &found, old).is_some()
+        && edits.iter().all(|edit| edit.content.is_none());
+    // Nor may it hide a new one.
+    for (before, after) in [
+        (&mut found.missing, &mut planned.missing),
+        (&mut found.defect, &mut planned.defect),
+    ] {
+        if before == after {
+            (*before, *after) = (None, None);
+        }
+    }
     let failed = if_new(
-        failed_before,
+        failed_start(run, facts, &found, old),
         failed_start(run, facts, &planned, new.as_deref()),
     );
     let failed = failed.filter(|_| !is_undo).map(|reason| {
@@ -54,6 +76,41 @@ pub(crate) fn hazard(hosts: &Hosts, id: HostId) -> Option<Hazard> {
         format!("after {}, {reason}", describe(edits)),
         hint,
     ))
+}
+
+/// Returns whether an edit removes a file that a flag or daemon.json names, such as a TLS key.
+pub(super) fn removes_input(edit: &Edit, start: &Start, settings: Option<&str>) -> bool {
+    let is_flag = start
+        .flags()
+        .iter()
+        .any(|flag| flag.value == Some(&edit.path));
+    edit.content.is_none()
+        && (is_flag
+            || parse(settings).is_ok_and(|all| all.values().any(|value| *value == edit.path)))
+}
+
+/// Warns of a setting that moves between a flag and daemon.json, because two steps write them.
+fn moved_setting(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let (found, planned) = (service::found(facts), service::planned(facts));
+    let old = parse(facts.files.texts.daemon_json.as_deref()).ok()?;
+    let new = parse(planned_text(run, id, facts).as_deref()).ok()?;
+    let moves = |key: &&String| {
+        old.contains_key(*key) != new.contains_key(*key)
+            && found.passes(key) == new.contains_key(*key)
+            && planned.passes(key) == old.contains_key(*key)
+    };
+    let key = old
+        .keys()
+        .chain(new.keys())
+        .find(moves)
+        .filter(|_| facts.may_have_swarm())?;
+    let message = format!(
+        "`{key}` moves between a flag and daemon.json in two steps, between which the engine \
+         would not start with its data"
+    );
+    let hint = "change one host at a time with `--only`; if the run fails, complete it before you \
+                restart or reboot that host";
+    Some(CheckId::EngineService.warning(id, message, hint))
 }
 
 /// Warns of the changes whose effect on the next start is unknown.
@@ -78,12 +135,21 @@ pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
             "test the change on one worker first; it takes effect at the next restart or reboot",
         )
     };
-    own.into_iter().chain(others).map(warning).collect()
+    own.into_iter()
+        .chain(others)
+        .map(warning)
+        .chain(is_pending.then(|| moved_setting(run, id, facts)).flatten())
+        .collect()
 }
 
 fn doubt(facts: &Facts) -> Option<String> {
     let (found, planned) = (service::found(facts), service::planned(facts));
-    if let Some(doubt) = planned.doubt.as_ref().or(planned.missing.as_ref()) {
+    // With an engine, a missing file is a hazard.
+    let missing = planned
+        .missing
+        .as_ref()
+        .filter(|_| facts.engine.state == EngineState::Absent);
+    if let Some(doubt) = planned.doubt.as_ref().or(missing) {
         return Some(doubt.to_string());
     }
     if let Some((key, _)) = planned
@@ -199,7 +265,10 @@ mod tests {
             RunInputs::default(),
             Clock(Arc::new(|| 0.0)),
         );
-        let warning = doubt(&facts).map(|reason| format!("warning: {reason}"));
+        let moved = moved_setting(&run, HostId(0), &facts).map(|finding| finding.message);
+        let warning = doubt(&facts)
+            .or(moved)
+            .map(|reason| format!("warning: {reason}"));
         let hosts = Hosts::new(Arc::new(run), [(HostId(0), facts)].into());
         let verdict = hazard(&hosts, HostId(0)).map(|one| one.reason).or(warning);
         let verdict = verdict.as_deref().unwrap_or("accepted");
@@ -235,6 +304,11 @@ mod tests {
             ("START --live-restore=false", "accepted"),
             ("START 'a", "unclosed quote"),
             ("START --validate=false", "exits at once"),
+            ("START -v", "exits at once"),
+            (
+                "[Service]\nEnvironment=DOCKER_DRIVER=vfs",
+                "not evaluate `DOCKER_DRIVER`",
+            ),
             (
                 "[Service]\nExecStart=/usr/bin/dockerd",
                 "a second `ExecStart`",
@@ -273,7 +347,12 @@ mod tests {
         ];
         let cases: [(Files<'_>, Files<'_>, &str, &str); 10] = [
             (&[(A, big)], &[(A, "")], "", lost),
-            (&[(A, big)], &[(A, "")], "data-root: /big", "accepted"),
+            (
+                &[(A, big)],
+                &[(A, "")],
+                "data-root: /big",
+                "warning: `data-root` moves",
+            ),
             (&[(A, big)], &[(B, "START")], "", lost),
             (&[(B, big)], &[(A, "START")], "", "accepted"),
             (
@@ -315,7 +394,32 @@ mod tests {
             (B, "[Service]\nExecStartPre=/srv/a"),
         ];
         for text in ["", "START"] {
-            assert_verdict(node(DEFAULT, &found, &[(A, text)]), "", "warning: ");
+            assert_verdict(node(DEFAULT, &found, &[(A, text)]), "", "accepted");
+        }
+    }
+
+    #[test]
+    fn an_existing_defect_does_not_hide_a_new_one() {
+        let facts = node(
+            DEFAULT,
+            &[(B, "[Service]\nEnvironmentFile=/srv/gone")],
+            &[(A, "START --live-restore")],
+        );
+
+        assert_verdict(facts, "", "incompatible with a swarm");
+    }
+
+    #[test]
+    fn a_file_that_a_flag_or_a_setting_names_is_not_removed() {
+        for (unit, settings) in [
+            ("START --tlskey /srv/key", ""),
+            ("START", "tlskey: /srv/key"),
+        ] {
+            assert_verdict(
+                node(DEFAULT, &[(A, unit)], &[("/srv/key", "")]),
+                settings,
+                "would lack a file",
+            );
         }
     }
 

@@ -20,7 +20,7 @@ pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = unwritable(run, id, facts);
     if run.may_change(id) {
         for file in wanted(run, id, facts) {
-            found.extend(missing_owners(id, file, facts));
+            found.extend(missing_owners(run, id, file, facts));
             found.extend(early_hook(run, id, file, facts));
         }
         found.extend(restarting_hook(run, id, facts));
@@ -70,9 +70,21 @@ fn unwritable(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     host.files.iter().filter_map(finding).collect()
 }
 
-fn missing_owners(id: HostId, file: &HostFile, facts: &Facts) -> impl Iterator<Item = Finding> {
+/// An account that a `before` hook adds, as with `groupadd`, is not missing.
+fn missing_owners(
+    run: &Run,
+    id: HostId,
+    file: &HostFile,
+    facts: &Facts,
+) -> impl Iterator<Item = Finding> {
     let missing = &facts.probed.missing_accounts;
     let owners = owners(file).filter(|(kind, name)| missing.contains(&format!("{kind}:{name}")));
+    let hooks = &run.host_config(id).hooks.apply.before;
+    let owners = owners.filter(|(_, name)| {
+        !hooks
+            .iter()
+            .any(|hook| hook.contains("add") && names(hook, name))
+    });
     owners.map(move |(kind, name)| {
         CheckId::FileOwner.warning(
             id,

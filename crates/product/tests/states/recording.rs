@@ -2,12 +2,13 @@
 //!
 //! The matrix in `crates/cli` includes this file, to write the recordings and to test that they are current.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
 
 use async_trait::async_trait;
+use configurer::storage::{Layout, Query};
 use phase::phases::{Blocks, Severity};
 use phase::{Emitter, Failure, HostId, Manager, Roster};
 use product::archive::stored_backup::{Details, Origin, Part, StoredBackup};
@@ -54,6 +55,8 @@ pub(crate) struct Answer {
     pub(crate) msr_members: BTreeMap<String, bool>,
     pub(crate) msr_refusal: Option<String>,
     pub(crate) rejected_settings: Option<(String, String)>,
+    /// The data directories that were read with the service of the engine, and the output.
+    pub(crate) storage: Option<(BTreeSet<String>, String)>,
 }
 
 /// Changes the facts of a host.
@@ -138,6 +141,15 @@ impl Recording {
                 .probed
                 .rejected_settings
                 .clone_from(&answer.rejected_settings);
+            facts.probed.layout = answer.storage.clone().map(|(roots, output)| {
+                Layout::parse(
+                    &output,
+                    &Query {
+                        roots,
+                        ..Query::default()
+                    },
+                )
+            });
             edit(HostId(index), &mut facts);
             Some((HostId(index), facts))
         };

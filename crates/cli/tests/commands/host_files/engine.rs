@@ -112,3 +112,22 @@ async fn a_failed_start_names_the_drop_in() {
 
     assert_has(&ran.stderr, &format!("Also check {DROP_IN}"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pipeline_accepts_files_that_depend_on_the_host_and_on_a_hook() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.on("m1", "touch /etc/host.env").await;
+    let keys = r#"hooks: {apply: {before: [sudo groupadd -f site]}}, files: [{group: site,
+        dst: /etc/systemd/system/docker.service.d/a.conf, data: "[Service]\nEnvironmentFile=/etc/host.env"}]"#;
+    site.hosts.insert("m1", keys);
+
+    let plan = site
+        .expect(
+            "plan --fail-on-warning --skip-check LP-C0084 --facts facts.json",
+            3,
+        )
+        .await;
+
+    site.expect_after(plan, "rehearse --from facts.json", 0)
+        .await;
+}

@@ -45,7 +45,7 @@ const HARMLESS: &[&str] = &[
 /// The characters that begin a wildcard or a specifier in a path.
 const PATTERN: [char; 4] = ['*', '?', '[', '%'];
 
-const SHORT_FLAGS: [(&str, &str); 8] = [
+const SHORT_FLAGS: [(&str, &str); 9] = [
     ("-D", "debug"),
     ("-G", "group"),
     ("-H", "host"),
@@ -54,6 +54,7 @@ const SHORT_FLAGS: [(&str, &str); 8] = [
     ("-l", "log-level"),
     ("-p", "pidfile"),
     ("-s", "storage-driver"),
+    ("-v", "version"),
 ];
 
 /// How the engine would be started. The values may contain passwords.
@@ -127,6 +128,12 @@ impl Start {
             }
         }
         let variables = start.read_variables(files, &settings);
+        // This variable selects a storage driver.
+        start.other_settings.extend(
+            variables
+                .get_key_value("DOCKER_DRIVER")
+                .map(|(name, value)| (name.clone(), value.clone())),
+        );
         for setting in settings
             .iter()
             .filter(|one| one.key.starts_with("ExecStart"))

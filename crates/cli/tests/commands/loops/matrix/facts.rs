@@ -11,6 +11,7 @@ use std::io::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use configurer::storage::Query;
 use product::facts::{Discovery, MsrProblem, Sudo};
 use product::run::Job;
 use product::run::connect::Connecting;
@@ -114,12 +115,25 @@ async fn record(scene: &Scene<'_>) -> (Recording, Status) {
             .await
             .unwrap();
         let output = host.run(discovery.brief_command(LIMIT / 3)).await.unwrap();
+        let mut storage = None;
+        if let Some(layout) = &facts.probed.layout {
+            let query = Query {
+                roots: layout.directories.keys().cloned().collect(),
+                ..Query::default()
+            };
+            let command = facts.platform().unwrap().read_storage(&query).unwrap();
+            storage = Some((
+                query.roots,
+                host.run(command).await.unwrap().stdout_text().into_owned(),
+            ));
+        }
         host.close().await;
         recording.hosts.push(Ok(Answer {
             discovery: output.stdout_text().into_owned(),
             msr_members: facts.probed.msr_members.clone(),
             msr_refusal: facts.msr_problem.as_ref().map(MsrProblem::to_string),
             rejected_settings: facts.probed.rejected_settings.clone(),
+            storage,
         }));
     }
     let status = Status::of(&survey, recording.now.into());
