@@ -97,7 +97,9 @@ fn guide(check: CheckId) -> &'static str {
     match check {
         NoRoot => "access.md#privilege",
         Environment => "configuration.md#environment",
-        HostFile => "configuration.md#files",
+        HostFile | FileOwner | HookNeedsFile | HookRestartsEngine | EngineService => {
+            "configuration.md#files"
+        }
         PortInUse | ClosedPort | Firewall => "install.md#ports",
         WindowsRole | WindowsNetwork | InsecureInstaller => "install.md#windows-workers",
         HostNotRead | ClusterUnknown => "troubleshooting.md#hosts-that-were-not-read",
