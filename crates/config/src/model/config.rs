@@ -74,7 +74,7 @@ pub(crate) struct Document {
     /// The spans to redact in messages.
     pub(crate) hidden: Vec<Span>,
     pub(crate) embedded: Embedded,
-    /// A cache of [`Config::secrets`], longest first.
+    /// A cache of [`Config::secrets`], sorted and without duplicates.
     pub(crate) known_secrets: OnceLock<Vec<SecretString>>,
 }
 

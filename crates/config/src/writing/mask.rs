@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use secrecy::ExposeSecret;
+use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
 
 use crate::diagnostics::secret::{self, REDACTED, is_secret_text};
@@ -92,10 +92,11 @@ impl Config {
         let known = self.document.known_secrets.get_or_init(|| {
             let mut secrets = self.secrets();
             secrets.retain(|secret| secret.expose_secret().len() >= MIN_SECRET_LENGTH);
-            secrets.sort_by_key(|secret| Reverse(secret.expose_secret().len()));
+            secrets.sort_by(|a, b| a.expose_secret().cmp(b.expose_secret()));
+            secrets.dedup_by(|a, b| a.expose_secret() == b.expose_secret());
             secrets
         });
-        redact(text, known.iter().map(ExposeSecret::expose_secret))
+        redact(text, occurring(text, known))
     }
 }
 
@@ -254,6 +255,28 @@ pub(super) fn assignment(text: &str) -> Option<(&str, &str)> {
         .filter(|(key, _)| key.chars().all(is_in_key))
 }
 
+/// Returns the secrets that `text` contains, longest first. A binary search avoids a scan per secret.
+fn occurring<'s>(text: &str, sorted: &'s [SecretString]) -> Vec<&'s str> {
+    let mut found = Vec::new();
+    for start in 0..text.len() {
+        let mut candidates = sorted;
+        for (index, byte) in text.as_bytes()[start..].iter().enumerate() {
+            let order =
+                |one: &SecretString| one.expose_secret().as_bytes().get(index).cmp(&Some(byte));
+            let from = candidates.partition_point(|one| order(one).is_lt());
+            let to = candidates.partition_point(|one| order(one).is_le());
+            candidates = &candidates[from..to];
+            let Some(shortest) = candidates.first() else {
+                break;
+            };
+            found.extend(Some(shortest.expose_secret()).filter(|one| one.len() == index + 1));
+        }
+    }
+    found.sort_unstable_by_key(|secret| (Reverse(secret.len()), *secret));
+    found.dedup();
+    found
+}
+
 fn redact<'s>(text: &str, secrets: impl IntoIterator<Item = &'s str>) -> String {
     let found = secrets.into_iter().filter(|secret| text.contains(secret));
     found.fold(text.to_owned(), |text, secret| {
@@ -319,5 +342,15 @@ mod tests {
                 "{secret}"
             );
         }
+    }
+
+    #[test]
+    fn finds_nested_and_overlapping_secrets() {
+        let sorted =
+            ["abcd", "abcde", "abcdx", "cdefgh", "gh\u{e4}z", "zzzz"].map(SecretString::from);
+
+        let found = occurring("abcd abcdefgh\u{e4}zzz", &sorted);
+
+        assert_eq!(found, ["cdefgh", "abcde", "gh\u{e4}z", "abcd"]);
     }
 }
