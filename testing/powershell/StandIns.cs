@@ -117,6 +117,7 @@ namespace IO {
   public static class Path {
     public static string GetPathRoot(string path) => Unmap(path).Substring(0, 3);
     public static string GetFullPath(string path) => Unmap(Real.Path.GetFullPath(Map(path)));
+    public static string GetFileName(string path) => path.Split('\\', '/')[^1];
     public static string GetDirectoryName(string path) => Unmap(Real.Path.GetDirectoryName(Map(path)));
     public static string Combine(string first, string second) =>
       second.Length > 1 && second[1] == ':' ? second : Unmap(first).TrimEnd('\\', '/') + "\\" + second;

@@ -172,11 +172,12 @@ impl Files<'_> {
         })
     }
 
-    /// Removes the temporary files that killed writes of these POSIX paths have left.
+    /// Removes the temporary files that killed writes of these paths have left.
     pub async fn remove_partial_copies(&self, paths: &[&str]) -> Result<(), CommandError> {
         let script =
             r#"for path; do rm -rf -- "${path%/*}/.${path##*/}".launchpad-[0-9]* || exit; done"#;
         let command = Command::script(script, Effect::Change)
+            .on_windows(&windows::REMOVE_PARTIAL_COPIES)
             .args(paths.iter().copied())
             .title(format!("remove partial copies of {}", paths.join(" ")))
             .timeout(TIMEOUT)

@@ -74,6 +74,8 @@ pub const READ_FILE: Script = script!("read_file", Ansible);
 pub const WRITE_FILE: Script = script!("write_file", New, SUM_FILE, PLACE_FILE);
 /// Removes the paths given as arguments.
 pub const REMOVE_PATHS: Script = script!("remove_paths", Launchpad);
+/// Removes the temporary files of [`WRITE_FILE`] for the paths given as arguments.
+pub const REMOVE_PARTIAL_COPIES: Script = script!("remove_partial_copies", New);
 /// Receives an upload. Arguments: $1 path, $2 file name if the path is a directory, $3 mode
 /// (Windows has no file modes), $4 size.
 pub const RECEIVE_FILE: Script = script!("receive_file", New, SUM_FILE, PLACE_FILE);
@@ -96,6 +98,7 @@ pub const SCRIPTS: &[&Script] = &[
     &READ_FILE,
     &WRITE_FILE,
     &REMOVE_PATHS,
+    &REMOVE_PARTIAL_COPIES,
     &RECEIVE_FILE,
     &SEND_FILE,
     &RUN_PROGRAM,

@@ -226,13 +226,8 @@ impl FileChanges {
         id: HostId,
         facts: &Facts,
     ) -> Result<(), Failure> {
-        let unfinished = facts
-            .files
-            .owned
-            .unfinished_files
-            .keys()
-            .map(String::as_str);
-        let unfinished = Vec::from_iter(unfinished.filter(|path| !config::is_windows_path(path)));
+        let unfinished = facts.files.owned.unfinished_files.keys();
+        let unfinished = Vec::from_iter(unfinished.map(String::as_str));
         if !unfinished.is_empty() {
             let removed = cx
                 .run

@@ -21,6 +21,10 @@ pub(super) const SCRIPTS: &[Script] = &[
         run: remove,
     },
     Script {
+        name: "remove_partial_copies",
+        run: remove_partial_copies,
+    },
+    Script {
         name: "remove_own_path",
         run: remove_own,
     },
@@ -75,6 +79,25 @@ fn remove(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
         for path in &call.arguments {
             call.remove(path)?;
+        }
+        Ok(0)
+    })
+}
+
+fn remove_partial_copies(call: &mut Call) -> BoxFuture<'_, Outcome> {
+    Box::pin(async move {
+        for path in &call.arguments {
+            let (directory, file) = path.rsplit_once(['\\', '/']).unwrap_or_default();
+            let place = call.place(directory);
+            let names = call.on_host(|host| host.files.list(&place, &Credentials::root()));
+            for name in names.unwrap_or_default() {
+                if let Some((stem, process)) = name.rsplit_once(".launchpad-")
+                    && stem.eq_ignore_ascii_case(file)
+                    && process.parse::<u32>().is_ok()
+                {
+                    call.remove(&format!("{directory}\\{name}"))?;
+                }
+            }
         }
         Ok(0)
     })

@@ -234,10 +234,12 @@ pub(crate) async fn only_engine_data_is_removed(worker: &Worker) {
 pub(crate) async fn removals_fail_if_a_file_is_locked(worker: &Worker) {
     let layer = format!(r"{DATA_ROOT}\windowsfilter\layer");
     worker.write(&layer, "").await;
+    worker.write(&format!("{layer}.launchpad-1"), "").await;
     worker.write(r"C:\locked", "yes").await;
 
     for remove in [
         script("remove_paths").arg(&layer),
+        script("remove_partial_copies").arg(&layer),
         script("remove_own_path").arg(&layer),
         worker.platform.remove_engine_data(&removal()),
         worker.prune(),

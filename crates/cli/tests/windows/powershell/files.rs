@@ -114,6 +114,29 @@ pub(crate) async fn configured_files_are_found_written_and_removed(worker: &Work
     assert_eq!(states(1).await, [PathState::Absent(1)]);
 }
 
+pub(crate) async fn only_partial_copies_are_removed(worker: &Worker) {
+    let (files, path) = (worker.host.files(), format!(r"{SCRATCH}\key [1].pem"));
+    let suffixes = [
+        ("", true),
+        (".launchpad-old", true),
+        ("x.launchpad-42", true),
+        (".launchpad-42", false),
+    ];
+    for (suffix, _) in suffixes {
+        worker.write(&format!("{path}{suffix}"), "a").await;
+    }
+
+    files
+        .remove_partial_copies(&[&path, r"C:\none\key"])
+        .await
+        .unwrap();
+
+    for (suffix, stays) in suffixes {
+        let content = worker.read(&format!("{path}{suffix}")).await;
+        assert_eq!(content.is_some(), stays, "{suffix}");
+    }
+}
+
 pub(crate) async fn corrupt_content_is_rejected(worker: &Worker) {
     let path = format!(r"{SCRATCH}\damaged");
     let write = script("write_file").args([&path, "0644", "", &rig::hash::sha256("whole")]);

@@ -65,6 +65,7 @@ cases! {
     files::files_are_written_read_and_removed: BARE,
     files::files_are_uploaded_and_downloaded: BARE,
     files::configured_files_are_found_written_and_removed: BARE,
+    files::only_partial_copies_are_removed: BARE,
     files::corrupt_content_is_rejected: BARE,
     files::input_larger_than_the_window_does_not_block: BARE,
     system::an_administrator_is_recognised: BARE,
@@ -110,6 +111,7 @@ const FAILURE_NOT_SIMULATED: &[&str] = &[
     "remove_empty_directories",
     "remove_engine_data",
     "remove_own_path",
+    "remove_partial_copies",
     "remove_paths",
 ];
 
