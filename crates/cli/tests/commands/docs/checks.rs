@@ -45,11 +45,12 @@ fn list_of_ids_matches_the_code() {
 
 #[test]
 fn list_of_assumptions_matches_the_code() {
-    const PAGE: &str = "docs/safety.md";
+    const PAGE: &str = "contributing/assumptions.md";
     let row = |one: &Assumption| {
         [
             format!("`{}`", one.id),
-            one.statement.to_owned(),
+            // The links in a statement are relative to the manual.
+            one.statement.replace("](", "](../docs/"),
             one.source.unwrap_or("**unverified**").to_owned(),
             one.check.map(|id| format!("`{id}`")).unwrap_or_default(),
         ]

@@ -12,7 +12,7 @@ mod tutorial;
 use std::path::{Path, PathBuf};
 
 /// The budget of the pages for users, as `wc -w` counts them.
-const MAX_WORDS: usize = 42_000;
+const MAX_WORDS: usize = 38_000;
 
 #[test]
 fn manual_keeps_its_budget() {
