@@ -3,7 +3,6 @@
 use clap::Args;
 use config::{Code, Suggest};
 use phase::Disruption;
-use phase::phases::Blocks;
 use product::check_id::CheckId;
 use report::Table;
 use report::line::{fill, wrap};
@@ -11,6 +10,9 @@ use report::line::{fill, wrap};
 use crate::error::{CliError, DONE};
 use crate::options::Common;
 use crate::world::World;
+
+/// The details of checks. The heading of each section lists its ids.
+const DETAILS: &str = include_str!("explain.md");
 
 /// The tags of steps in a plan.
 const DISRUPTIONS: [(Disruption, &str); 4] = [
@@ -70,25 +72,24 @@ fn explain(id: &str) -> Result<String, CliError> {
 }
 
 fn check_page(check: CheckId) -> String {
-    let blocks = match check.blocks() {
-        Blocks::Run => "the run",
-        Blocks::Changes => "a run that changes something",
-        Blocks::HostChanges => "a run that changes the host",
-    };
-    let skip = match check.is_skippable() {
-        true => format!(
-            "If the check is wrong for your cluster, `--skip-check {check}` turns the error into a warning."
-        ),
-        false => format!(
-            "The error cannot be skipped; `--skip-check {check}` only exempts the warning from that flag."
-        ),
-    };
-    format!(
-        "check[{check}]: {}\n\nSee docs/{} in the manual.\n\n\
-         As an error, it stops {blocks}. As a warning, it stops a run only with `--fail-on-warning`.\n{skip}\n",
-        problem(check),
-        guide(check)
-    )
+    let mut paragraphs = vec![format!("check[{check}]: {}", problem(check))];
+    let details = sections().filter(|(ids, _)| ids.contains(&check.as_str()));
+    paragraphs.extend(details.map(|(_, text)| text.to_owned()));
+    if check.is_skippable() {
+        paragraphs.push(format!(
+            "`--skip-check {check}` turns the error into a warning."
+        ));
+    }
+    paragraphs.push(format!("See docs/{} in the manual.", guide(check)));
+    paragraphs.join("\n\n") + "\n"
+}
+
+/// Returns the ids and the text of each section of [`DETAILS`].
+fn sections() -> impl Iterator<Item = (Vec<&'static str>, &'static str)> {
+    DETAILS.split("\n## ").skip(1).map(|section| {
+        let (ids, text) = section.split_once('\n').unwrap_or((section, ""));
+        (Vec::from_iter(ids.split(", ")), text.trim())
+    })
 }
 
 /// Returns the section of the manual that helps with a check.
@@ -198,4 +199,29 @@ fn list() -> String {
         checks.row([Some(check.to_string()), Some(problem(*check))]);
     }
     format!("{}\n{}", table.to_text(), checks.to_text())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_section_is_on_the_pages_of_its_checks() {
+        for (ids, text) in sections() {
+            for id in ids {
+                let check = CheckId::parse(id).unwrap_or_else(|| panic!("unknown check `{id}`"));
+
+                assert!(!text.is_empty() && check_page(check).contains(text), "{id}");
+            }
+        }
+    }
+
+    #[test]
+    fn required_check_shows_only_its_details_and_no_override() {
+        let page = check_page(CheckId::NoLeader);
+
+        assert!(page.contains("more than half of its managers"), "{page}");
+        assert!(!page.contains("sudo"), "{page}");
+        assert!(!page.contains("--skip-check"), "{page}");
+    }
 }
