@@ -117,7 +117,9 @@ fn guide(check: CheckId) -> &'static str {
         NodeInactive => "change.md#take-a-node-out-for-repairs",
         LeftDrained => "upgrade.md#after-a-failure-or-ctrl-c",
         PendingHooks => "configuration.md#maintenance-hooks",
-        UnlistedNode | OldNode => "change.md#remove-a-node",
+        UnlistedNode => "change.md#remove-a-node",
+        OldNode => "change.md#replace-a-dead-host",
+        FailedUpgrade => "upgrade.md#if-the-upgrade-fails",
         NoLeader | MkeStore | UnfinishedRecovery | LostManagers | RecoverySource
         | NeedlessRecovery => "recovery.md#recover-a-lost-majority",
         NoSwarm | ManagersLost => "recovery.md#restore-on-new-hosts",

@@ -162,6 +162,42 @@ async fn nodes_are_added_promoted_and_removed() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn dead_manager_is_replaced() {
+    let mut reader = Reader::of(Site::installed(&["m1", "m2", "m3"], &["m4"]).await);
+    reader.site.fleet.power_off(reader.site.id("m3"));
+    settle().await;
+
+    reader.site.hosts.remove("m3");
+    reader.site.hosts.insert("m4", "");
+    reader.site.cluster = "prune: true, protect: false";
+    reader
+        .follow("change", "Replace a dead host", &[0, 3, 0, 0])
+        .await;
+
+    reader.site.assert_nodes("m1 m2 m4").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn apply_keeps_a_changed_orchestrator() {
+    // The fake MKE does not set this label.
+    const DEFAULT: &str =
+        "docker node update --label-add com.docker.ucp.orchestrator.swarm=true w1";
+    const CHANGED: &str = "docker node inspect w1 | grep -q orchestrator.kubernetes \
+        && ! docker node inspect w1 | grep -q orchestrator.swarm";
+    let mut reader = Reader::of(Site::installed(&["m1", "w1"], &[]).await);
+    reader.site.on("m1", DEFAULT).await;
+
+    reader
+        .follow("change", "Choose a node's orchestrator", &[0, 0])
+        .await;
+    reader.site.hosts.insert("w1", "labels: {zone: east}");
+    reader.site.expect("apply", 0).await;
+
+    reader.site.on("m1", CHANGED).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn node_is_taken_out_for_repairs_and_returns() {
     let mut reader = Reader::of(Site::installed(&["m1", "w1", "w2"], &[]).await);
     let steps = Reader::read("change", "Take a node out for repairs");
@@ -209,6 +245,18 @@ async fn hosts_are_patched_and_the_runs_are_reported() {
         .await;
 
     assert_has(&runs, "roll");
+}
+
+#[tokio::test(start_paused = true)]
+async fn upgrade_prints_the_sample_output() {
+    let mut reader = Reader::of(Site::installed(&["m1", "w1", "w2"], &[]).await);
+    reader.site.mke = "3.8.17";
+
+    reader
+        .follow("upgrade", "Run the upgrade", &[3, 0, 0, 0])
+        .await;
+
+    assert_has(&reader.site.expect("status", 0).await.stdout, "MKE 3.8.17");
 }
 
 #[tokio::test(start_paused = true)]
