@@ -105,13 +105,7 @@ async fn check(world: &mut World, path: Option<&str>) -> Result<Checked, CliErro
     }
     let found = match loaded {
         Ok(loaded) => {
-            let unsupported = unsupported_settings(&loaded.config, Purpose::Install)
-                .into_iter()
-                .map(|one| {
-                    loaded
-                        .config
-                        .problem_at(Code::NotYet, &one.path, one.message)
-                });
+            let unsupported = unsupported_settings(&loaded.config, Purpose::Install);
             loaded
                 .warnings
                 .iter()

@@ -98,11 +98,7 @@ pub(crate) async fn load_quietly(
 
 /// Rejects settings that no phase implements yet, before connecting to any host.
 pub(crate) fn refuse_unsupported(config: &Config, purpose: Purpose) -> Result<(), CliError> {
-    let found = supported::unsupported_settings(config, purpose);
-    let mut diagnostics: Vec<Diagnostic> = found
-        .into_iter()
-        .map(|one| config.problem_at(Code::NotYet, &one.path, one.message))
-        .collect();
+    let mut diagnostics = supported::unsupported_settings(config, purpose);
     if purpose == Purpose::Install {
         diagnostics.extend(wrong_keys(config));
     }

@@ -104,7 +104,9 @@ async fn habits_from_other_tools_get_a_hint() {
         (&["init", "--output", "json"], "takes a path, not a format"),
         (&["apply", "--auto-approve"], "use `--yes`"),
         (&["explain", "no-leder"], "did you mean `no-leader`?"),
-        (&["plan", "--path", "4"], "of MKE 3, such as `3."),
+        (&["plan", "--path", "3.9"], "of MKE 3, such as `3."),
+        (&["plan", "--path", "4"], "docs/mke4.md"),
+        (&["plan", "--path", "4.2.0"], "docs/mke4.md"),
         (&["apply", file], "pass `--plan /"),
         (
             &["roll", "--", "apt-get update && true"],

@@ -125,13 +125,16 @@ pub enum NoPath {
 }
 
 impl NoPath {
+    /// The hint for any request for MKE 4.
+    pub const MKE4_HINT: &'static str = "to move to MKE 4, see docs/mke4.md in the manual";
+
     /// Returns the recommended action.
     pub fn hint(&self) -> String {
         match self {
             Self::Older { from, to } => format!(
                 "set `spec.mke.version: {from}`. To return to {to}, `restore` a backup of that release"
             ),
-            Self::OtherMajor { from, .. } => format!("set `spec.mke.version: {from}`"),
+            Self::OtherMajor { .. } => Self::MKE4_HINT.to_owned(),
             Self::OldComponents { newest, .. } => format!("set `spec.mke.version: {newest}`"),
             Self::Unknown { .. } => {
                 "upgrade one minor release at a time, or describe the releases with `--compatibility FILE`"

@@ -1,14 +1,7 @@
 //! Detects settings that no phase supports. Such a setting fails the run before any change is
 //! made, rather than being silently ignored.
 
-use config::Config;
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unsupported {
-    /// The path of the setting, such as `spec.msr.version`.
-    pub path: String,
-    pub message: String,
-}
+use config::{Code, Config, Diagnostic, NoPath};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
@@ -18,14 +11,11 @@ pub enum Purpose {
     Removal,
 }
 
-fn unsupported(path: impl Into<String>, what: &str) -> Unsupported {
-    Unsupported {
-        path: path.into(),
-        message: format!("launchpad cannot {what}"),
-    }
+fn unsupported(config: &Config, path: &str, what: &str) -> Diagnostic {
+    config.problem_at(Code::NotYet, path, format!("launchpad cannot {what}"))
 }
 
-pub fn unsupported_settings(config: &Config, purpose: Purpose) -> Vec<Unsupported> {
+pub fn unsupported_settings(config: &Config, purpose: Purpose) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     // Removal does not depend on how the software was installed.
     if purpose == Purpose::Removal {
@@ -33,14 +23,14 @@ pub fn unsupported_settings(config: &Config, purpose: Purpose) -> Vec<Unsupporte
     }
     if let Some(msr) = config.msr.as_ref().filter(|msr| msr.version.major() != 2) {
         let what = format!("install MSR {}", msr.version.major());
-        found.push(unsupported("spec.msr.version", &what));
+        found.push(unsupported(config, "spec.msr.version", &what));
     }
     let version = config.mke.version.major();
     if version != 3 {
-        found.push(unsupported(
-            "spec.mke.version",
-            &format!("install MKE {version}"),
-        ));
+        let what = format!("install MKE {version}");
+        let mut problem = unsupported(config, "spec.mke.version", &what);
+        problem.hint = (version == 4).then(|| NoPath::MKE4_HINT.to_owned());
+        found.push(problem);
     }
     found
 }

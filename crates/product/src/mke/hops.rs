@@ -40,16 +40,8 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
     })?;
     let compatibility = &hosts.run.inputs.compatibility;
     let hops = compatibility.path(&from, to);
-    let hops = hops.map_err(|error| {
-        let hint = match to.major() == from.major() {
-            true => error.hint(),
-            false => format!(
-                "follow the vendor's guide for the migration, or pass a release of MKE {}",
-                from.major()
-            ),
-        };
-        CheckId::MkeVersion.error(None, error.to_string(), hint)
-    })?;
+    let hops =
+        hops.map_err(|error| CheckId::MkeVersion.error(None, error.to_string(), error.hint()))?;
     let row = |hop: config::Hop| HopRow {
         outdated_hosts: outdated(hosts, &hop.version)
             .map(|(id, _, _)| hosts.run.name(id).to_owned())

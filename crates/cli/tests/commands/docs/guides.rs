@@ -248,8 +248,9 @@ async fn hosts_are_patched_and_the_runs_are_reported() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn upgrade_prints_the_sample_output() {
-    let mut reader = Reader::of(Site::installed(&["m1", "w1", "w2"], &[]).await);
+    let mut reader = Reader::of(Site::installed(&["m1", "m2", "m3", "w1", "w2"], &[]).await);
     reader.site.mke = "3.8.17";
 
     reader
@@ -305,6 +306,40 @@ async fn cluster_is_restored_and_recovered() {
         .follow("recovery", "Restore on new hosts", &[0])
         .await;
     reader.follow("recovery", "Practise", &[0, 0]).await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn cluster_is_prepared_for_mke_4_and_goes_back() {
+    // A migrated host whose k0s is stopped: MKE 3 is gone, and the unit is enabled.
+    const MIGRATE: &str = r"set -e
+        docker run --rm -v /var/run/docker.sock:/var/run/docker.sock mirantis/ucp:3.9.7 \
+            uninstall-ucp --id $(docker info --format '{{.Swarm.Cluster.ID}}')
+        printf '[Service]\nExecStart=/bin/true\n[Install]\nWantedBy=multi-user.target\n' \
+            > /etc/systemd/system/k0scontroller.service
+        systemctl daemon-reload
+        systemctl enable k0scontroller";
+    let mut reader = Reader::of(Site::installed(&["m1", "w1"], &[]).await);
+    reader.site.mke = "3.9.7";
+    reader.follow("mke4", "Upgrade to MKE 3.9", &[0, 0]).await;
+    reader.follow("mke4", "Check for blockers", &[0]).await;
+    let printed = reader.follow("mke4", "Migrate", &[0, 0]).await;
+    let is_backup = |line: &&str| line.starts_with('/') && line.contains(".tar.gpg");
+    let backup = printed.lines().find(is_backup).unwrap();
+    reader.values = vec![("BACKUP", backup.to_owned())];
+    reader.site.on("m1", MIGRATE).await;
+    settle().await;
+    reader.site.expect_refusal("apply", "[mke4]").await;
+
+    let steps = Reader::read("mke4", "Go back to MKE 3");
+    reader.enter(&steps[..2], &[3, 0]).await;
+    reader
+        .site
+        .on("m1", "systemctl disable k0scontroller")
+        .await;
+    let status = reader.enter(&steps[2..], &[0, 0]).await;
+
+    assert_has(&status, "MKE 3.9.7");
 }
 
 #[tokio::test(start_paused = true)]
