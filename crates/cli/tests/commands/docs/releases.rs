@@ -71,7 +71,10 @@ fn systems() -> String {
     let linux = family::ROWS.iter().map(|row| {
         let notes = row.new_releases.iter();
         let notes: Vec<_> = notes
-            .map(|new| format!("On {}, {}", new.release, new.hint))
+            .map(|new| match row.releases.contains(&new.release) {
+                true => format!("On {}, {}", new.release, new.hint),
+                false => format!("{} is untested; {}", new.release, new.hint),
+            })
             .collect();
         [row.name.into(), row.releases.join(", "), notes.join(". ")]
     });
