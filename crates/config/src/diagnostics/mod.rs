@@ -5,5 +5,6 @@ pub(crate) mod diagnostic;
 pub(crate) mod lookalike;
 pub(crate) mod problem;
 pub(crate) mod secret;
+pub(crate) mod secret_set;
 pub(crate) mod secret_values;
 pub(crate) mod unrendered;

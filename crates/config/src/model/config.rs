@@ -12,6 +12,7 @@ use crate::diagnostics::code::Code;
 use crate::diagnostics::diagnostic::Diagnostic;
 use crate::diagnostics::problem::Problem;
 use crate::diagnostics::secret;
+use crate::diagnostics::secret_set::SecretSet;
 use crate::diagnostics::secret_values;
 use crate::model::address;
 use crate::model::backup::Backup;
@@ -74,8 +75,8 @@ pub(crate) struct Document {
     /// The spans to redact in messages.
     pub(crate) hidden: Vec<Span>,
     pub(crate) embedded: Embedded,
-    /// A cache of [`Config::secrets`], sorted and without duplicates.
-    pub(crate) known_secrets: OnceLock<Vec<SecretString>>,
+    /// A cache of [`Config::secrets`].
+    pub(crate) known_secrets: OnceLock<SecretSet>,
 }
 
 impl fmt::Debug for Document {

@@ -6,18 +6,15 @@
 
 use std::cmp::Reverse;
 
-use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
 
 use crate::diagnostics::secret::{self, REDACTED, is_secret_text};
+use crate::diagnostics::secret_set::SecretSet;
 use crate::diagnostics::secret_values::{MIN_LENGTH, has_token, in_text, is_secret_label};
 use crate::model::config::Config;
 use crate::model::host::Host;
 use crate::text::expression::{expand_with, uses_default};
 use crate::text::node::{self, Kind, Node, Scalar};
-
-/// Minimum length of a known secret that is masked inside a text, as in the redactor.
-const MIN_SECRET_LENGTH: usize = 4;
 
 /// A key of a host whose values are free text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,14 +86,11 @@ impl Config {
     }
 
     fn without_secrets(&self, text: &str) -> String {
-        let known = self.document.known_secrets.get_or_init(|| {
-            let mut secrets = self.secrets();
-            secrets.retain(|secret| secret.expose_secret().len() >= MIN_SECRET_LENGTH);
-            secrets.sort_by(|a, b| a.expose_secret().cmp(b.expose_secret()));
-            secrets.dedup_by(|a, b| a.expose_secret() == b.expose_secret());
-            secrets
-        });
-        redact(text, occurring(text, known))
+        let known = self
+            .document
+            .known_secrets
+            .get_or_init(|| SecretSet::new(self.secrets()));
+        redact(text, known.occurring(text))
     }
 }
 
@@ -255,28 +249,6 @@ pub(super) fn assignment(text: &str) -> Option<(&str, &str)> {
         .filter(|(key, _)| key.chars().all(is_in_key))
 }
 
-/// Returns the secrets that `text` contains, longest first. A binary search avoids a scan per secret.
-fn occurring<'s>(text: &str, sorted: &'s [SecretString]) -> Vec<&'s str> {
-    let mut found = Vec::new();
-    for start in 0..text.len() {
-        let mut candidates = sorted;
-        for (index, byte) in text.as_bytes()[start..].iter().enumerate() {
-            let order =
-                |one: &SecretString| one.expose_secret().as_bytes().get(index).cmp(&Some(byte));
-            let from = candidates.partition_point(|one| order(one).is_lt());
-            let to = candidates.partition_point(|one| order(one).is_le());
-            candidates = &candidates[from..to];
-            let Some(shortest) = candidates.first() else {
-                break;
-            };
-            found.extend(Some(shortest.expose_secret()).filter(|one| one.len() == index + 1));
-        }
-    }
-    found.sort_unstable_by_key(|secret| (Reverse(secret.len()), *secret));
-    found.dedup();
-    found
-}
-
 fn redact<'s>(text: &str, secrets: impl IntoIterator<Item = &'s str>) -> String {
     let found = secrets.into_iter().filter(|secret| text.contains(secret));
     found.fold(text.to_owned(), |text, secret| {
@@ -342,15 +314,5 @@ mod tests {
                 "{secret}"
             );
         }
-    }
-
-    #[test]
-    fn finds_nested_and_overlapping_secrets() {
-        let sorted =
-            ["abcd", "abcde", "abcdx", "cdefgh", "gh\u{e4}z", "zzzz"].map(SecretString::from);
-
-        let found = occurring("abcd abcdefgh\u{e4}zzz", &sorted);
-
-        assert_eq!(found, ["cdefgh", "abcde", "gh\u{e4}z", "abcd"]);
     }
 }
