@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use config::{Config, Endpoint, Host, Role};
+use configurer::service::{Edit, ServiceFiles, Start};
 use fleet::build::{BuildError, HostSpec};
 use fleet::scenario::{Entry, HostTraits, Position, Scenario};
 use fleet::{Fleet, HostId};
@@ -96,7 +97,7 @@ pub async fn add_file_prerequisites(fleet: &Fleet, config: &Config) {
         for path in required_paths(host) {
             let stub = r#"test -e "$0" || { mkdir -p "${0%/*}/" && echo '#!/bin/sh' >"$0" && chmod 755 "$0"; }"#;
             fleet
-                .run_script(id, &rig::shell::show(["sh", "-c", stub, path]))
+                .run_script(id, &rig::shell::show(["sh", "-c", stub, &path]))
                 .await;
         }
         for (program, name) in file_owners(host) {
@@ -109,21 +110,13 @@ pub async fn add_file_prerequisites(fleet: &Fleet, config: &Config) {
 }
 
 /// Returns the environment files and programs that units of the engine in `files` need from elsewhere.
-pub(super) fn required_paths(host: &Host) -> impl Iterator<Item = &str> {
-    let units = host
-        .files
-        .iter()
-        .filter(|file| file.dst.contains("/docker.service"));
-    let lines = units
-        .filter_map(|file| str::from_utf8(file.content.expose()).ok())
-        .flat_map(str::lines);
-    let paths = lines.filter_map(|line| match line.trim().split_once('=')? {
-        ("EnvironmentFile" | "ExecStartPre" | "ExecStartPost", value) => {
-            value.split_whitespace().next()
-        }
-        _ => None,
-    });
-    paths.filter(|path| path.starts_with('/') && host.files.iter().all(|file| file.dst != *path))
+pub(super) fn required_paths(host: &Host) -> BTreeSet<String> {
+    let edits = Vec::from_iter(host.files.iter().map(|file| Edit {
+        path: file.dst.clone(),
+        content: Some(file.content.clone()),
+        is_executable: true,
+    }));
+    Start::with_systemd(&ServiceFiles::default().with(&edits)).missing_paths
 }
 
 /// Returns the accounts in the `files` of a Linux host, users first, each with the program that adds it.

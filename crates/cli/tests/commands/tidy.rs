@@ -46,6 +46,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "sim/rehearsal",
         &[
             "config",
+            "configurer",
             "rig",
             "phase",
             "product",

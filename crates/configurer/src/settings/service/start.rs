@@ -66,6 +66,8 @@ pub struct Start {
     pub defect: Option<Problem>,
     /// A required file or program that does not exist.
     pub missing: Option<Problem>,
+    /// The paths of all such files and programs.
+    pub missing_paths: BTreeSet<String>,
     /// Why the arguments are not known.
     pub doubt: Option<Problem>,
     /// The keys and values whose effect is not evaluated.
@@ -295,7 +297,10 @@ impl Start {
                 // Another unit may create a file in /run.
                 let problem = match canonical(path).starts_with("/run/") {
                     true => &mut self.doubt,
-                    false => &mut self.missing,
+                    false => {
+                        self.missing_paths.insert(path.to_owned());
+                        &mut self.missing
+                    }
                 };
                 report(
                     problem,
@@ -321,6 +326,7 @@ impl Start {
         {
             self.references.programs.insert(program.clone());
             if !is_optional && !files.programs.contains(&canonical(program)) {
+                self.missing_paths.insert(program.clone());
                 report(
                     &mut self.missing,
                     &setting.path,
