@@ -62,21 +62,20 @@ impl ContainerStatus {
     pub(super) fn crashed_after(&self, now: u64) -> Option<Duration> {
         let last = self.last_exit().filter(|one| one.has_crashed())?;
         let lasted = last.lasted()?;
-        let started = self
+        let age = self
             .state
             .running
             .as_ref()
-            .map_or(Some(now), |one| seconds(one.started_at.as_ref()?))?;
-        (lasted <= SHORT_RUN && now.saturating_sub(started) <= 2 * lasted + SLACK)
-            .then(|| Duration::from_secs(lasted + 1))
+            .map_or(Some(0), |one| one.age(now))?;
+        (lasted <= SHORT_RUN && age <= 2 * lasted + SLACK).then(|| Duration::from_secs(lasted + 1))
     }
 
     /// Returns whether the container runs, but not yet for longer than it can in a loop.
     pub(super) fn is_recent(&self, now: u64) -> bool {
         let running = self.state.running.as_ref();
         running
-            .and_then(|one| seconds(one.started_at.as_ref()?))
-            .is_some_and(|started| now.saturating_sub(started) <= SHORT_RUN)
+            .and_then(|one| one.age(now))
+            .is_some_and(|age| age <= SHORT_RUN)
     }
 
     /// Returns whether the last run was short, and has ended with 0.
@@ -109,6 +108,11 @@ impl ContainerStatus {
 }
 
 impl Details {
+    /// Returns the seconds since the start.
+    fn age(&self, now: u64) -> Option<u64> {
+        Some(now.saturating_sub(seconds(self.started_at.as_ref()?)?))
+    }
+
     fn lasted(&self) -> Option<u64> {
         Some(
             seconds(self.finished_at.as_ref()?)?

@@ -70,7 +70,9 @@ fn unwritable(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     host.files.iter().filter_map(finding).collect()
 }
 
-/// An account that a `before` hook adds, as with `groupadd`, is not missing.
+const ACCOUNT_TOOLS: [&str; 4] = ["useradd", "adduser", "groupadd", "addgroup"];
+
+/// An account that a `before` hook adds is not missing.
 fn missing_owners(
     run: &Run,
     id: HostId,
@@ -83,7 +85,7 @@ fn missing_owners(
     let owners = owners.filter(|(_, name)| {
         !hooks
             .iter()
-            .any(|hook| hook.contains("add") && names(hook, name))
+            .any(|hook| names(hook, name) && ACCOUNT_TOOLS.iter().any(|tool| hook.contains(tool)))
     });
     owners.map(move |(kind, name)| {
         CheckId::FileOwner.warning(

@@ -74,14 +74,7 @@ impl Quorum {
     pub(crate) fn of_swarm(start: &Hosts, now: &Hosts) -> Self {
         let run = &start.run;
         let mut outsiders = OldManagers::of(now.iter()).returned;
-        outsiders.extend(&start.cluster.situation.strays);
-        // A worker may lead a swarm of its own.
-        outsiders.extend(
-            start
-                .cluster
-                .with_standing(Standing::Foreign)
-                .filter(|id| !run.is_manager(*id)),
-        );
+        outsiders.extend(start.cluster.with_standing(Standing::Foreign));
         let views = now
             .facts()
             .filter(|(id, facts)| !facts.nodes.is_empty() && !outsiders.contains(id));
