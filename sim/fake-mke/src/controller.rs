@@ -16,7 +16,7 @@ use crate::image::Release;
 use crate::kubernetes::{self, Call};
 use crate::password::{derive, is_equal, mac};
 use crate::sessions::Sessions;
-use crate::state::ClusterState;
+use crate::state::{ClusterState, SETTINGS, newest};
 
 /// The configuration of a controller.
 #[derive(Debug, Clone)]
@@ -68,6 +68,8 @@ pub enum Query {
     ///
     /// [`ViewSection::Configs`]: crate::engine::Part::Configs
     Backups(Option<String>),
+    /// Reads the configs, for the settings: [`QueryResult::View`].
+    Settings,
     /// Passes the request to the cluster's Kubernetes: [`QueryResult::Kubernetes`].
     Kubernetes(Box<Call>),
 }
@@ -107,10 +109,15 @@ enum Route {
     Backups,
     OneBackup,
     Engine,
+    Settings,
 }
 
 /// The backup endpoint. A backup id may follow.
 const BACKUP: &str = "/api/ucp/backup";
+
+/// The settings of a cluster that was installed without any.
+const DEFAULT_SETTINGS: &str = "[auth.sessions]\nlifetime_minutes = 60\n\n[cluster_config]\ncalico_kdd = false\n\
+    kube_proxy_mode = \"iptables\"\n\n[scheduling_configuration]\ndefault_node_orchestrator = \"swarm\"\n";
 
 /// The routing table: path, allowed methods, required access and handler.
 const ROUTES: &[(&str, &str, Access, Route)] = &[
@@ -127,6 +134,12 @@ const ROUTES: &[(&str, &str, Access, Route)] = &[
     (BACKUP, "POST", Access::Users, Route::Backup),
     ("/api/ucp/backups", "GET", Access::Users, Route::Backups),
     ("/api/ucp/backup/", "GET", Access::Users, Route::OneBackup),
+    (
+        "/api/ucp/config-toml",
+        "GET",
+        Access::Users,
+        Route::Settings,
+    ),
     ("/nodes", "GET", Access::Users, Route::Engine),
     ("/services", "GET", Access::Users, Route::Engine),
     ("/tasks", "GET", Access::Users, Route::Engine),
@@ -197,6 +210,7 @@ impl Controller {
             }
             Route::Bundle => Handling::Ask(Query::Certificate(request.host.clone())),
             Route::Backup => self.back_up(&request.body),
+            Route::Settings => Handling::Ask(Query::Settings),
             Route::Backups => Handling::Ask(Query::Backups(None)),
             Route::OneBackup => Handling::Ask(Query::Backups(backup.map(str::to_owned))),
             Route::Engine => {
@@ -226,6 +240,10 @@ impl Controller {
                 Answer::error(500, "INTERNAL", &refusal.to_string())
             }
             (Query::Backups(id), QueryResult::View(view)) => backups(&view, id.as_deref()),
+            (Query::Settings, QueryResult::View(view)) => match newest(&view, SETTINGS) {
+                Some((_, config)) => Answer::text(200, String::from_utf8_lossy(&config.data.0)),
+                None => Answer::text(200, DEFAULT_SETTINGS),
+            },
             (Query::Kubernetes(_), QueryResult::Kubernetes(answer)) => answer,
             (_, QueryResult::Refused(refusal)) => {
                 Answer::error(503, "UNAVAILABLE", &refusal.to_string())

@@ -4,7 +4,7 @@
 
 use crate::flags::Environment;
 
-/// The variable that makes agents run `ucp-kubelet`. The lab sets it in one case only, to save time.
+/// The variable that makes agents run `ucp-kubelet` and `ucp-kv`. The lab sets it in one case only, to save time.
 pub const WITH_KUBELET: &str = "UCP_SIM_KUBELET";
 
 /// A deviation from the default behaviour.
@@ -14,7 +14,7 @@ pub enum Quirk {
     KubernetesRejectsToken,
     /// Neither port serves Kubernetes.
     NoKubernetes,
-    /// No node has the container `ucp-kubelet`.
+    /// No node has the container `ucp-kubelet` or `ucp-kv`.
     NoKubeletContainer,
     /// `install` creates the service `ucp-worker-agent-x` for the workers.
     SeparateWorkerAgent,

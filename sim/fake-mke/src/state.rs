@@ -30,6 +30,35 @@ pub const POD: &str = "k8s_";
 /// The container of the kubelet.
 pub const KUBELET: &str = "ucp-kubelet";
 
+/// The container of etcd, and the volume with its data.
+pub const ETCD: &str = "ucp-kv";
+
+/// The volumes of a manager that the uninstaller removes, apart from [`NODE_CERTS`].
+pub const MANAGER_VOLUMES: [&str; 13] = [
+    "ucp-auth-api-certs",
+    "ucp-auth-store-certs",
+    "ucp-auth-store-data",
+    "ucp-auth-worker-certs",
+    "ucp-auth-worker-data",
+    "ucp-client-root-ca",
+    "ucp-cluster-root-ca",
+    "ucp-controller-client-certs",
+    "ucp-etcd-root-ca",
+    ETCD,
+    "ucp-kv-certs",
+    "ucp-metrics-data",
+    "ucp-metrics-inventory",
+];
+
+/// The volumes of a manager whose contents no backup has.
+pub const UNSAVED_VOLUMES: [&str; 2] = ["ucp-backup", "ucp-kube-apiserver-audit"];
+
+/// The name prefix of the configs with the license. A number follows, and the highest one counts.
+pub const LICENSES: &str = "com.docker.license-";
+
+/// Like [`LICENSES`], for the settings.
+pub const SETTINGS: &str = "com.docker.ucp.config-";
+
 /// The volume with the user-supplied server certificate.
 pub const SERVER_CERTS: &str = "ucp-controller-server-certs";
 
@@ -41,6 +70,15 @@ pub const SERVER_CERTS_PATH: &str = "/certs";
 
 /// Where [`NODE_CERTS`] is mounted in a controller.
 pub const NODE_CERTS_PATH: &str = "/node";
+
+/// Returns the config with the highest number after `prefix`, and that number.
+pub fn newest<'v>(view: &'v View, prefix: &str) -> Option<(u32, &'v Config)> {
+    let numbered = view
+        .configs
+        .iter()
+        .filter_map(|one| Some((one.name.strip_prefix(prefix)?.parse().ok()?, one)));
+    numbered.max_by_key(|(number, _)| *number)
+}
 
 /// The state of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

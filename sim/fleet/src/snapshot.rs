@@ -29,6 +29,7 @@ const LEFT_OUT: &[&str] = &[
     "/C:/ProgramData/docker/tmp",
     "/C:/ProgramData/docker/volumes",
     "/C:/ProgramData/docker/windowsfilter",
+    "/run/containerd/io.containerd.runtime.v2.task/com.docker.ucp",
     "/run/docker/",
     "/run/openrc",
     "/var/lib/apt/lists",

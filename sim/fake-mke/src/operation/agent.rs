@@ -11,8 +11,8 @@ use crate::log::Level;
 use crate::mailbox::End;
 use crate::quirk::WITH_KUBELET;
 use crate::state::{
-    AGENT_SERVICE, ClusterState, KUBELET, NAMES_LABEL, NODE_CERTS, NODE_CERTS_PATH, SERVER_CERTS,
-    SERVER_CERTS_PATH, WORKER_AGENTS,
+    AGENT_SERVICE, ClusterState, ETCD, KUBELET, MANAGER_VOLUMES, NAMES_LABEL, NODE_CERTS,
+    NODE_CERTS_PATH, SERVER_CERTS, SERVER_CERTS_PATH, UNSAVED_VOLUMES, WORKER_AGENTS,
 };
 
 /// The interval between reconciliations.
@@ -162,14 +162,18 @@ fn changes(view: &View, context: &OperationContext) -> Vec<Action> {
         if has_kubelet {
             keep(kubelet(release));
         }
-        if view.container("ucp-controller").is_some() {
-            changes.push(Action::RemoveContainer("ucp-controller".to_owned()));
+        for name in [ETCD, "ucp-controller"] {
+            changes.extend(
+                view.container(name)
+                    .map(|_| Action::RemoveContainer(name.to_owned())),
+            );
         }
         return changes;
     }
     // The state config is absent before an installation and after an uninstallation.
     if let Some((id, _)) = ClusterState::of(view) {
         if has_kubelet {
+            keep(etcd(release));
             keep(kubelet(release));
         }
         keep(controller(release, &id));
@@ -224,6 +228,18 @@ fn pod(release: &Release) -> ContainerSpec {
 fn kubelet(release: &Release) -> ContainerSpec {
     ContainerSpec {
         name: KUBELET.to_owned(),
+        ..proxy(release)
+    }
+}
+
+/// The container also mounts the volumes of the components that the fake lacks, so that they exist.
+fn etcd(release: &Release) -> ContainerSpec {
+    let volumes = MANAGER_VOLUMES.into_iter().chain(UNSAVED_VOLUMES);
+    ContainerSpec {
+        name: ETCD.to_owned(),
+        volumes: volumes
+            .map(|name| (name.to_owned(), format!("/volumes/{name}")))
+            .collect(),
         ..proxy(release)
     }
 }

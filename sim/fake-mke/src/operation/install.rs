@@ -4,12 +4,15 @@ use super::deploy;
 use super::uninstall::is_state;
 use super::upgrade::check_engine;
 use crate::context::{OperationContext, Stop, identity_of};
-use crate::engine::{Action, Config, ServiceSpec, View, ViewSection};
+use crate::engine::{Action, Config, Payload, ServiceSpec, View, ViewSection};
 use crate::fault::Point;
 use crate::log::Level;
 use crate::password::{PasswordHash, generate_password};
 use crate::quirk::Quirk;
-use crate::state::{AGENT_SERVICE, ClusterState, SERVER_CERTS, STATE, USER_CONFIG, WORKER_AGENTS};
+use crate::state::{
+    AGENT_SERVICE, ClusterState, LICENSES, SERVER_CERTS, SETTINGS, STATE, USER_CONFIG,
+    WORKER_AGENTS, newest,
+};
 
 /// The default name of the administrator.
 const USERNAME: &str = "admin";
@@ -25,7 +28,34 @@ pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
     );
     let port = port(context)?;
     let view = prepare(context).await?;
+    store_inputs(context, &view).await?;
     deploy(context, &make_state(context, &view, port).await?).await
+}
+
+/// Keeps the license and the settings of the user in configs.
+async fn store_inputs(context: &OperationContext, view: &View) -> Result<(), Stop> {
+    let license = context
+        .flags
+        .value("license")
+        .map(|text| Payload(text.into()));
+    let settings = view
+        .config(USER_CONFIG)
+        .filter(|_| context.flags.has("existing-config"));
+    for (prefix, data) in [
+        (LICENSES, license),
+        (SETTINGS, settings.map(|one| one.data.clone())),
+    ] {
+        let Some(data) = data else { continue };
+        let number = newest(view, prefix).map_or(0, |(number, _)| number + 1);
+        let name = format!("{prefix}{number}");
+        context
+            .act(
+                &format!("create the config {name}"),
+                Action::CreateConfig { name, data },
+            )
+            .await?;
+    }
+    Ok(())
 }
 
 /// Checks that the swarm has no MKE, and provides the images.

@@ -11,7 +11,8 @@ use crate::image::{COMPONENTS, Component};
 use crate::kubernetes::store::STORE;
 use crate::log::{Level, Line};
 use crate::state::{
-    AGENT_SERVICE, KUBELET, NODE_CERTS, POD, STATE, UNINSTALL_SERVICE, USER_CONFIG, WORKER_AGENTS,
+    AGENT_SERVICE, ETCD, KUBELET, MANAGER_VOLUMES, NODE_CERTS, POD, STATE, UNINSTALL_SERVICE,
+    USER_CONFIG, WORKER_AGENTS,
 };
 
 /// The timeout for all nodes. The real uninstaller has the same timeout and error message.
@@ -113,7 +114,7 @@ async fn remove_configs(context: &OperationContext, view: &View) -> Result<(), S
     Ok(())
 }
 
-/// `uninstall-agent`: removes MKE's containers and its node volume, and exits when none are left. The
+/// `uninstall-agent`: removes MKE's containers and volumes, and exits when none are left. The
 /// uninstaller waits for this exit.
 pub(super) async fn clear_node(context: &OperationContext) -> Result<(), Stop> {
     loop {
@@ -132,9 +133,11 @@ pub(super) async fn clear_node(context: &OperationContext) -> Result<(), Stop> {
             .map(|container| Action::RemoveContainer(container.name.clone()))
             .collect();
         // As in the real MKE, user-supplied certificates are kept.
-        if view.volumes.iter().any(|name| name == NODE_CERTS) {
-            removals.push(Action::RemoveVolume(NODE_CERTS.to_owned()));
-        }
+        let volumes = view
+            .volumes
+            .iter()
+            .filter(|name| *name == NODE_CERTS || MANAGER_VOLUMES.contains(&name.as_str()));
+        removals.extend(volumes.cloned().map(Action::RemoveVolume));
         if removals.is_empty() {
             context.say(Level::Info, "Done");
             return Ok(());
@@ -152,7 +155,7 @@ pub(super) async fn clear_node(context: &OperationContext) -> Result<(), Stop> {
 /// or the tasks of the uninstall service.
 fn is_ours(container: &Container) -> bool {
     let prefixes = [POD, KUBELET, WORKER_AGENTS];
-    if prefixes.iter().any(|one| container.name.starts_with(one)) {
+    if container.name == ETCD || prefixes.iter().any(|one| container.name.starts_with(one)) {
         return true;
     }
     COMPONENTS.iter().any(|component| {

@@ -114,6 +114,13 @@ impl Disk<'_> {
         self.write(&format!("{directory}/config.v2.json"), b"{}\n")
     }
 
+    /// Writes the directory of a containerd task.
+    pub(crate) fn keep_task(&mut self, directory: &str, pid: u32) -> Result<(), Errno> {
+        self.files
+            .make_dirs(directory, 0o711, &self.who, self.now)?;
+        self.write(&format!("{directory}/init.pid"), pid.to_string().as_bytes())
+    }
+
     /// Removes the directory of a container.
     pub(crate) fn forget_container(&mut self, id: &str) {
         let directory = self.path(&format!("containers/{id}"));
@@ -214,7 +221,7 @@ impl Disk<'_> {
     }
 
     /// Removes a path recursively, if it exists.
-    fn remove(&mut self, path: &str) {
+    pub(crate) fn remove(&mut self, path: &str) {
         // Like the real engine, ignore files that cannot be removed.
         let _ = self.files.remove_tree(path, &self.who, self.now);
     }

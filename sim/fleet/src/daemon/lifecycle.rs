@@ -10,6 +10,7 @@ use super::disk::{cannot, disk};
 use super::mke::{actors, serve};
 use super::swarm::service;
 use super::{process, volume};
+use crate::daemon::mke::{etcd, kubelet};
 use crate::engine::container::{Container, MountKind, Restart, Spec, State, Status, Stream};
 use crate::engine::image::{Behaviour, Reference};
 use crate::engine::queue::Event;
@@ -254,7 +255,11 @@ fn free_ports(world: &mut World, host: HostId, id: &str, now: Duration) -> Resul
 /// Starts the built-in behaviour of a container's image.
 fn run(world: &mut World, host: HostId, id: &str, behaviour: Behaviour, now: Duration) {
     match behaviour {
-        Behaviour::Mke => actors::launch(world, host, id, false, now),
+        Behaviour::Mke => {
+            kubelet::start(world, host, id, now);
+            etcd::store_authorities(world, host, id, now);
+            actors::launch(world, host, id, false, now);
+        }
         Behaviour::Msr => actors::launch(world, host, id, true, now),
         Behaviour::LongRunning => {}
         Behaviour::Greets => {
@@ -323,6 +328,9 @@ pub(crate) fn ended(
         };
         world.engines.queue.put(now + Duration::from_secs(1), event);
         return;
+    }
+    if status == 0 {
+        kubelet::stop(world, host, id, now);
     }
     actors::drop_actor(world, host, id);
     let task = container_task(world, host, id);

@@ -6,6 +6,7 @@ use super::disk::{cannot, disk};
 use super::mke::actors;
 use super::swarm::raft;
 use super::{container, lifecycle, links, process};
+use crate::daemon::mke::kubelet;
 use crate::engine::container::{Restart, Status};
 use crate::engine::settings::{Flags, Settings};
 use crate::engine::swarm::history::SwarmEvent;
@@ -240,6 +241,7 @@ pub fn stop(world: &mut World, host: HostId, how: StopMode, now: Duration) {
                 StopMode::PowerCut => 255,
                 _ => lifecycle::exit_by_term(world, host, &id),
             };
+            kubelet::stop(world, host, &id, now);
             halt_container(world, host, &id, status, now);
         }
     }

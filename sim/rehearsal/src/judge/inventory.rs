@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use fleet::HostId;
 use fleet::daemon::disk::disk;
+use fleet::daemon::mke::MANAGER_VOLUMES;
 use fleet::daemon::mke::kubernetes;
 use fleet::daemon::swarm::{objects, service};
 use fleet::daemon::{lifecycle, msr, volume};
@@ -30,9 +31,9 @@ const MKE_STATE: &str = "ucp-cluster-state";
 /// The service that runs MKE on every node.
 const MKE_AGENT: &str = "ucp-agent";
 
-/// The volumes of the fake MKE, and the etcd volume that tests add. This list is deliberately separate
-/// from the product's list, so that it can detect errors there.
-const MKE_VOLUMES: [&str; 3] = ["ucp-controller-server-certs", "ucp-node-certs", "ucp-kv"];
+/// The volumes that all nodes of the fake MKE may have. The fake's lists are deliberately separate from the
+/// product's, so that they can detect errors there.
+const NODE_VOLUMES: [&str; 2] = ["ucp-controller-server-certs", "ucp-node-certs"];
 
 /// The services of the fake MKE, except for transient ones.
 const MKE_SERVICES: [&str; 4] = [
@@ -334,7 +335,13 @@ impl Node {
         let may_lose_mke = steps.covers(&Resource::Mke);
         for data in before.difference(&data_of(world, self.host)) {
             let what = match data {
-                Data::Volume(name, _) if may_lose_mke && MKE_VOLUMES.contains(&name.as_str()) => {
+                Data::Volume(name, _)
+                    if may_lose_mke
+                        && NODE_VOLUMES
+                            .iter()
+                            .chain(&MANAGER_VOLUMES)
+                            .any(|one| one == name) =>
+                {
                     continue;
                 }
                 _ if may_lose_msr && data.is_volume(MSR_VOLUMES) => continue,

@@ -13,6 +13,7 @@ mod awk;
 mod busybox;
 pub(crate) mod clock;
 pub(crate) mod coreutils;
+mod ctr;
 mod curl;
 pub(crate) mod damage;
 mod dd;
@@ -83,6 +84,7 @@ const TABLES: &[&[Program]] = &[
     crate::shell::PROGRAMS,
     output::PROGRAMS,
     apt::PROGRAMS,
+    ctr::PROGRAMS,
     curl::PROGRAMS,
     socat::PROGRAMS,
     dd::PROGRAMS,

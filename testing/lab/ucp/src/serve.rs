@@ -154,9 +154,11 @@ impl Server {
                     .await
                     .map(|_| QueryResult::Done)
             }
-            Query::Backups(_) => view::look(&self.engine, &[ViewSection::Configs])
-                .await
-                .map(|view| QueryResult::View(Box::new(view))),
+            Query::Backups(_) | Query::Settings => {
+                view::look(&self.engine, &[ViewSection::Configs])
+                    .await
+                    .map(|view| QueryResult::View(Box::new(view)))
+            }
             Query::Kubernetes(call) => ask_kubernetes(&self.engine, call)
                 .await
                 .map(QueryResult::Kubernetes),

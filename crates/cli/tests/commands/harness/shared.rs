@@ -83,7 +83,8 @@ async fn agents_of_a_copy_keep_running() {
     let removed = fleet.run_script(fleet::HostId(0), "docker rm -f ucp-controller");
     assert_eq!(removed.await, 0);
     assert_eq!(fleet.api_answers(443), [false, false]);
-    crate::site::settle().await;
+    // A new controller takes up to 80 s.
+    tokio::time::sleep(std::time::Duration::from_secs(90)).await;
 
     assert_eq!(fleet.api_answers(443), [true, false]);
 }

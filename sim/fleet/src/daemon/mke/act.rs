@@ -78,6 +78,7 @@ pub(crate) fn carry_out(
         }
         Action::RunContainer(spec) => run_container(world, host, spec, now)?,
         Action::RemoveContainer(name) => {
+            super::kubelet::stop(world, host, &name, now);
             let how = Removal {
                 is_forced: true,
                 with_volumes: true,

@@ -9,6 +9,7 @@
 //! | [`actors`] | starting, waking and removing processes |
 //! | [`members`] | the members of each Kubernetes |
 //! | `nodes` | the state of nodes in MKE |
+//! | [`etcd`], [`kubelet`], `license` | the answers of `etcdctl`; the containerd task; `ProductLicense` |
 //! | `times` | the durations of operations |
 //! | `view` | the engine state that processes read |
 //! | `act` | the actions that processes perform |
@@ -18,13 +19,18 @@
 
 mod act;
 pub mod actors;
+pub mod etcd;
 pub mod https;
+pub mod kubelet;
 pub mod kubernetes;
+pub(crate) mod license;
 pub mod members;
 mod nodes;
 pub mod serve;
 mod times;
 pub(crate) mod view;
+
+pub use fake_mke::state::MANAGER_VOLUMES;
 
 use std::time::Duration;
 

@@ -268,7 +268,7 @@ fn find_out(
             let ran = act::carry_out(world, host, &listener.container, run, now);
             ran.map_or_else(QueryResult::Refused, |_| QueryResult::Done)
         }
-        Query::Backups(_) => {
+        Query::Backups(_) | Query::Settings => {
             let seen = view::look(world, host, &[ViewSection::Configs], now);
             seen.map_or_else(QueryResult::Refused, |view| {
                 QueryResult::View(Box::new(view))

@@ -10,7 +10,7 @@ use std::time::Duration;
 use fake_mke::command::Operation;
 use fake_mke::engine::Action;
 use fake_mke::msr::task::Task;
-use fake_mke::state::{KUBELET, POD};
+use fake_mke::state::{ETCD, KUBELET, POD, STATE};
 use rand::Rng;
 
 use super::view;
@@ -63,9 +63,11 @@ pub(crate) fn action(
     }
     let is_worker = || !view::swarm(world, host).is_manager;
     let seconds = match (operation, action) {
+        (_, Action::RunContainer(spec)) if spec.name == ETCD => return START,
+        (_, Action::RemoveContainer(name)) if name == ETCD => return START,
         (Operation::Install, Action::MakeAuthority) => 20..35,
         // The key-value store and the database come up.
-        (Operation::Install, Action::CreateConfig { .. }) => 55..85,
+        (Operation::Install, Action::CreateConfig { name, .. }) if name == STATE => 55..85,
         (Operation::Install, Action::CreateService(_)) => 50..75,
         // The components of the managers are replaced, one after the other.
         (Operation::Upgrade, Action::UpdateService(_)) => 280..380,

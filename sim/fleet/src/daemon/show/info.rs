@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::daemon::host_info;
+use crate::daemon::mke::license;
 use crate::daemon::swarm::raft::{self, NO_LEADER};
 use crate::engine::build::{api_version, major};
 use crate::engine::container::Status;
@@ -140,6 +141,10 @@ pub fn info(world: &World, host: HostId, now: Duration) -> Value {
         let members = members.into_iter();
         info.extend(members.map(|(name, value)| (name.to_owned(), Value::from(value))));
         info.extend(rest);
+        info.extend(
+            license::summary(world, host, now)
+                .map(|text| ("ProductLicense".to_owned(), Value::from(text))),
+        );
     }
     info
 }

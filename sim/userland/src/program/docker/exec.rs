@@ -4,6 +4,7 @@ use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, unknown, usage};
 use fake_mke::engine::EngineError;
 use fleet::daemon::container;
+use fleet::daemon::mke::etcd;
 use fleet::daemon::process::{self, ExecOptions};
 use fleet::engine::container::Status;
 use fleet::engine::process::{Attached, Program};
@@ -34,6 +35,12 @@ impl Docker<'_> {
         if program.is_empty() {
             return Err(usage("exec", "requires at least 2 arguments"));
         }
+        if self
+            .invocation
+            .world(|world| etcd::is_etcdctl(world, self.invocation.host, name, &program[0]))
+        {
+            return self.etcdctl(&program[1..].join(" ")).await;
+        }
         let asked = ExecOptions {
             words: program.to_vec(),
             environment: flags.all("env"),
@@ -52,6 +59,15 @@ impl Docker<'_> {
             }
         };
         self.run_program(program, &flags).await
+    }
+
+    async fn etcdctl(&mut self, command: &str) -> Outcome {
+        let answer = self
+            .engine(|world, host, _| Ok(etcd::etcdctl(world, host, command)))
+            .await?;
+        let (output, status) = answer.ok_or_else(|| unknown("this command of etcdctl"))?;
+        self.invocation.print(&output);
+        Ok(status)
     }
 
     /// Resolves the program to execute. Fails if the container is not running.
