@@ -56,6 +56,7 @@ pub use model::host::{HookPair, Hooks, Host, Role, UnknownRole};
 pub use model::labels::is_reserved_label;
 pub use model::mcr::{Mcr, REPO_URL};
 pub use model::mke::{Cloud, Mke};
+pub use model::mke_settings::{Agreement, ComparedSetting, MkeSettings, NotToml};
 pub use model::msr::{Msr, ReplicaIds};
 pub use model::networks::KubernetesNetwork;
 pub use model::update::{Drain, DrainPolicy, Engines, Share, Update, duration};

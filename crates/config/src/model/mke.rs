@@ -8,6 +8,7 @@ use crate::decoding::decode::{Fields, Value};
 use crate::diagnostics::code::Code;
 use crate::model::certificates::{CertificateParts, Certificates, file};
 use crate::model::credentials;
+use crate::model::mke_settings::{MkeSettings, NotToml};
 use crate::parsing::flags::Flags;
 use crate::releases::version::Version;
 use crate::schema;
@@ -63,6 +64,23 @@ impl Mke {
     /// Returns the registry host of the image repository, or `None` for Docker Hub.
     pub fn registry(&self) -> Option<&str> {
         registry_of(&self.image_repo)
+    }
+
+    /// Parses the configured settings, which may be empty.
+    pub fn settings(&self) -> Result<MkeSettings, NotToml> {
+        MkeSettings::parse(
+            self.config_data
+                .as_ref()
+                .map_or("", |text| text.expose_secret()),
+        )
+    }
+
+    /// Returns the path of the key that has the settings.
+    pub fn settings_key(&self) -> &'static str {
+        match self.config_file {
+            Some(_) => "spec.mke.configFile",
+            None => "spec.mke.configData",
+        }
     }
 
     /// Returns the port of the API and the web UI.
@@ -153,6 +171,15 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mke> {
     });
     let data = fields.take("configData").and_then(|value| value.secret());
     let (config_file, read) = file(&mut fields, "configFile").unzip();
+    let key = if read.is_some() {
+        "configFile"
+    } else {
+        "configData"
+    };
+    let config_data = read
+        .or(data)
+        .filter(|text| !text.expose_secret().is_empty());
+    check_settings(config_data.as_ref(), fields.take(key));
     let (license_file_path, license) = file(&mut fields, "licenseFilePath").unzip();
     check_license(license.as_ref(), &mut fields);
     let certificate_parts = CertificateParts::decode(&mut fields);
@@ -169,9 +196,7 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mke> {
         install_flags,
         upgrade_flags,
         config_file,
-        config_data: read
-            .or(data)
-            .filter(|text| !text.expose_secret().is_empty()),
+        config_data,
         license_file_path,
         license,
         certificates: certificate_parts.complete(),
@@ -179,6 +204,15 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mke> {
         cloud,
         nodes_health_retry: retry.unwrap_or(0),
     })
+}
+
+fn check_settings(text: Option<&SecretString>, value: Option<Value<'_>>) {
+    if let Some((text, value)) = text.zip(value)
+        && let Err(error) = MkeSettings::parse(text.expose_secret())
+    {
+        let problem = value.warning(Code::NotToml, error.to_string());
+        value.add(problem.hint("correct the document: MKE cannot be installed with it"));
+    }
 }
 
 /// Warns about a license file that is not JSON, such as an empty file or the wrong one.

@@ -12,6 +12,7 @@ pub(crate) mod host;
 pub(crate) mod labels;
 pub(crate) mod mcr;
 pub(crate) mod mke;
+pub(crate) mod mke_settings;
 pub(crate) mod msr;
 pub(crate) mod networks;
 pub(crate) mod partial;

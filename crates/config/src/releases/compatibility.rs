@@ -252,6 +252,16 @@ impl Compatibility {
         of_mke.chain(of_msr).for_each(|date| *date = None);
     }
 
+    /// Returns the end of life of a release of MKE as `YYYY-MM-DD`, if the vendor has published it.
+    pub fn end_of_life(&self, mke: &Version) -> Option<String> {
+        Some(
+            self.releases
+                .get(&(mke.major(), mke.minor()))?
+                .end_of_life?
+                .to_string(),
+        )
+    }
+
     /// Describes those of the given releases that are past their end of life.
     pub(crate) fn ended(&self, mke: &Version, msr: Option<&Version>, today: Date) -> Vec<String> {
         let of_mke = self

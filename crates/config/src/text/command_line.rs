@@ -20,6 +20,7 @@ pub enum Suggest<'a> {
     /// With a placeholder for the host to download on.
     Bundle,
     CheckPorts,
+    CheckSettings,
     CheckSsh {
         host: &'a str,
     },
@@ -92,6 +93,7 @@ impl Suggest<'_> {
             Self::Backup => ("backup", vec![]),
             Self::BackUpSwarm => ("backup", owned(&["--swarm"])),
             Self::Bundle => ("bundle", option("from", "HOST")),
+            Self::CheckSettings => ("check settings", vec![]),
             Self::CheckPorts => ("check ports", vec![]),
             Self::CheckSsh { host } => ("check ssh", owned(&["-t", host])),
             Self::DescribeMke => ("describe", owned(&["mke"])),

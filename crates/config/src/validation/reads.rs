@@ -26,6 +26,8 @@ pub enum Reads {
     Backups,
     /// The hosts, the MKE endpoint and the MKE credentials: `client-config`.
     Login,
+    /// Like `Login`, with the settings of MKE: `check settings`.
+    Settings,
     /// The hosts and the MCR, MKE and MSR releases to install: `bundle`.
     Supplies,
     /// The hosts and the settings that control the scope of the removal: `reset`.
@@ -60,6 +62,7 @@ impl Reads {
             | Self::Cluster
             | Self::Support
             | Self::Backups
+            | Self::Settings
             | Self::Login
             | Self::Supplies
             | Self::Removal => {}
@@ -78,6 +81,13 @@ impl Reads {
         match keys.collect::<Vec<_>>().as_slice() {
             ["spec", "hosts", "files", ..] | ["spec", "hostDefaults", _, "files", ..] => false,
             _ if self == Self::WithoutFiles => true,
+            ["spec", "mke", key, ..]
+                if self == Self::Settings
+                    && nearest(key, &["configData", "configFile"]).is_some() =>
+            {
+                true
+            }
+            _ if self == Self::Settings => Self::Login.has_path(code, path, root),
             ["spec", "hosts", rest @ ..] | ["spec", "hostDefaults", _, rest @ ..] => {
                 self.has_of_host(code, rest, value(3))
             }
@@ -117,7 +127,9 @@ impl Reads {
         let flag = match self {
             _ if matches!(code, Code::Network | Code::BrokenProvider) => return false,
             Self::Hosts => return false,
-            Self::Everything | Self::WithoutFiles | Self::Shown | Self::Login => return true,
+            Self::Everything | Self::WithoutFiles | Self::Shown | Self::Login | Self::Settings => {
+                return true;
+            }
             Self::Cluster | Self::Support | Self::Backups => "controller-port",
             Self::Supplies => "swarm-only",
             Self::Removal => "unmanaged-cni",

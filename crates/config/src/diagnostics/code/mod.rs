@@ -187,6 +187,7 @@ codes! {
     0114 Error ManagedPath "`dst` is a path that launchpad manages"
     0115 Error UnlikelyMode "an unquoted `perm` gives others more rights than the owner"
     0116 Warning ExecutableSource "an executable `src` has no `perm`"
+    0117 Warning NotToml "the settings of MKE are not valid TOML"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.
