@@ -115,6 +115,11 @@ checks! {
 
     // MKE.
     MkeState "mke-state" Required Run "MKE is missing, partly installed, or its state is unknown"
+    Mke4 "mke4" Skippable Run "a host runs k0s, as after a move to MKE 4"
+    MkeLeftovers "mke-leftovers" Skippable Run "a part of MKE still runs after its removal"
+    MkeSettings "mke-settings" Skippable Run "MKE would be installed with settings that are not valid TOML"
+    Etcd "etcd" Skippable Run "etcd has an alarm, no leader or little space, or a member is down"
+    License "license" Required Run "the license has expired, or expires soon"
     MkeHealth "mke-health" Required Run "MKE does not run or does not serve on a node"
     MkeNodeReady "mke-node-ready" Skippable Run "MKE does not report a node as ready"
     MkeDemotion "mke-demotion" Skippable Run "MKE does not turn a demoted manager into a worker"
@@ -123,6 +128,7 @@ checks! {
     MkeVersion "mke-version" Required Run "the installed release of MKE is unreadable or newer, or differs from the configuration"
     MkeUpgradePath "mke-upgrade-path" Skippable Run "the release table has no direct upgrade path"
     MkeUpgradeChecks "mke-upgrade-checks" Skippable Run "`upgrade checks` of the MKE installer fails"
+    MkeUpgradeFlags "mke-upgrade-flags" Required Run "`--force-minimums` is in `installFlags`, but not in `upgradeFlags`"
     MkeEngineVersion "mke-engine-version" Skippable Run "the engine is too old or too new for MKE"
     MkeWorkers "mke-workers" Required Run "workers still run an earlier release of MKE"
     MkeNames "mke-names" Required Run "no `--san` is given"

@@ -77,14 +77,21 @@ pub const UPGRADE_OPERATION: &str = "upgrade";
 /// The container of the kubelet on Linux nodes.
 pub(crate) const MKE_KUBELET: &str = "ucp-kubelet";
 
+/// The containerd namespace of the kubelet, which [`MKE_KUBELET`] only wraps.
+pub(crate) const MKE_NAMESPACE: &str = "com.docker.ucp";
+
 /// The dry run of an upgrade. Its container counts as ended, so the next operation removes it.
 pub(crate) const CHECKS_OPERATION: &str = "upgrade-checks";
 
 /// The volume with the server certificate, which the user may have supplied.
 pub(crate) const MKE_SERVER_CERTIFICATES: &str = "ucp-controller-server-certs";
 
-/// The volumes of MKE, as listed in `ee/ucp/ucp-architecture.md` of github.com/docker/docs.
-pub(crate) const MKE_VOLUMES: [&str; 14] = [
+/// The container of etcd, and the volume with its data.
+pub(crate) const MKE_ETCD: &str = "ucp-kv";
+
+/// The volumes of MKE that a restore recreates, from the vendor's reference architecture and its guide to
+/// the root CAs. `ucp-backup` and the volumes with logs are not among them.
+pub(crate) const MKE_VOLUMES: [&str; 15] = [
     "ucp-auth-api-certs",
     "ucp-auth-store-certs",
     "ucp-auth-store-data",
@@ -94,7 +101,8 @@ pub(crate) const MKE_VOLUMES: [&str; 14] = [
     "ucp-cluster-root-ca",
     "ucp-controller-client-certs",
     MKE_SERVER_CERTIFICATES,
-    "ucp-kv",
+    "ucp-etcd-root-ca",
+    MKE_ETCD,
     "ucp-kv-certs",
     "ucp-metrics-data",
     "ucp-metrics-inventory",
@@ -102,7 +110,7 @@ pub(crate) const MKE_VOLUMES: [&str; 14] = [
 ];
 
 /// Services and containers that belong to MKE if their image is unknown.
-const MKE_PARTS: [&str; 20] = [
+const MKE_PARTS: [&str; 21] = [
     "ucp-agent",
     "ucp-agent-s390x",
     "ucp-agent-win",
@@ -113,12 +121,13 @@ const MKE_PARTS: [&str; 20] = [
     "ucp-cluster-agent",
     "ucp-cluster-root-ca",
     "ucp-controller",
+    "ucp-hardware-info",
     "ucp-kube-apiserver",
     "ucp-kube-controller-manager",
     "ucp-kube-proxy",
     "ucp-kube-scheduler",
     MKE_KUBELET,
-    "ucp-kv",
+    MKE_ETCD,
     "ucp-manager-agent",
     "ucp-proxy",
     "ucp-swarm-manager",

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rig::hash::sha256;
 use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use serde::{Serialize, Serializer};
 use x509_cert::certificate::{CertificateInner, Raw};
 use x509_cert::der::{DateTime, Decode as _};
@@ -56,6 +57,10 @@ impl Certificate {
             first_day: day(validity.not_before.to_date_time()),
             last_day: day(validity.not_after.to_date_time()),
         })
+    }
+
+    pub(crate) fn from_pem(text: &str) -> Option<Self> {
+        Self::read(&CertificateDer::from_pem_slice(text.as_bytes()).ok()?)
     }
 
     /// Returns the name and the expiry.

@@ -7,7 +7,7 @@
 # $4 where the engine keeps its data; /var/lib/docker unless told
 # $5 names of the containers of installers; what they install has names that begin with them
 # $6 port of a replica of MSR
-# $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the swarm's certificates
+# $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the internal certificates
 #    and IP forwarding.
 #    Or `table`, for `describe hosts`: prints only the name, system, addresses, engine and swarm of the host
 # $8 paths of `files`, one on each line
@@ -186,9 +186,23 @@ if [ -n "$all" ]; then
   for task in /run/containerd/io.containerd.runtime.v2.task/*/*; do
     [ -e "$task" ] || continue
     namespace=${task%/*}
+    # The directory of a task of MKE may outlive its process.
+    case $namespace in */com.docker.ucp) kill -0 "$(cat "$task/init.pid")" || continue ;; esac 2>/dev/null
     text=$text${text:+$nl}${namespace##*/}
   done
   say containerd 0
+  # The services of MKE 4 that are active or enabled.
+  text=
+  for unit in k0scontroller k0sworker; do
+    if [ -z "$systemd" ]; then
+      [ ! -h /run/openrc/started/$unit ] && [ ! -h /etc/runlevels/default/$unit ] || text=$unit
+    elif [ -d /run/k0s ] || [ -e /etc/systemd/system/$unit.service ] || [ -e /usr/lib/systemd/system/$unit.service ]; then
+      case $(timeout -k 2 5 systemctl show $unit.service -p ActiveState -p UnitFileState </dev/null) in
+        *=activ* | *=reloading* | *=enabled*) text=$unit ;;
+      esac
+    fi
+  done
+  [ -z "$text" ] || say k0s 0
 fi
 text=$(command -v dockerd)
 say dockerd $?
@@ -327,6 +341,10 @@ if [ -n "$all" ]; then
   if [ -n "$brief" ]; then
     file swarm-certificate "$root/swarm/certificates/swarm-node.crt"
     file swarm-authority "$root/swarm/certificates/swarm-root-ca.crt"
+    for name in etcd client; do
+      authority=$root/volumes/ucp-$name-root-ca/_data/cert.pem
+      [ ! -e "$authority" ] || file $name-authority "$authority"
+    done
     line forwarding /proc/sys/net/ipv4/ip_forward
   fi
   certificates=$root/volumes/ucp-controller-server-certs/_data

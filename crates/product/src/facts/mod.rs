@@ -6,6 +6,7 @@
 
 mod certificate;
 mod engine;
+pub mod etcd;
 mod health;
 mod notes;
 pub mod parse;
@@ -32,7 +33,7 @@ pub use parse::part::{ParseContext, text_hash};
 pub(crate) use paths::checksum;
 pub use paths::{Account, Attributes, FileState, PathState};
 pub use probed::Probed;
-pub use products::{InstallerContainer, MkeOnHost, MsrOnHost, MsrProblem};
+pub use products::{InstallerContainer, MkeInputs, MkeOnHost, MsrOnHost, MsrProblem};
 pub use script::{Discovery, Sudo};
 pub use swarm::{
     Availability, Node, NodePlatform, NodeRole, NodeState, Reachability, Swarm, SwarmState,

@@ -26,6 +26,9 @@ pub struct Notes {
     /// Whether the hooks that an earlier run left pending have run.
     #[serde(skip)]
     pub has_completed_hooks: bool,
+    /// What the installer of MKE got from this run.
+    #[serde(skip)]
+    pub mke_inputs: Option<super::MkeInputs>,
     /// Whether the host has joined the swarm.
     #[serde(skip)]
     pub has_joined: bool,

@@ -111,6 +111,12 @@ pub struct Probed {
     /// The health of MKE on the managers that the run is not connected to, by node id.
     #[serde(skip)]
     pub other_managers: BTreeMap<String, Health>,
+    /// The answers of etcd. Only probed by `status`, and if the plan stops a manager or upgrades MKE.
+    #[serde(skip)]
+    pub etcd: super::etcd::Reading,
+    /// Only probed on the leader, and only if the records of the install do not show it.
+    #[serde(skip)]
+    pub mke_inputs: Option<super::MkeInputs>,
     /// The address that the SSH connection comes from. Only probed if the plan reboots a node.
     #[serde(skip)]
     pub ssh_client: Option<String>,

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use config::Agreement;
 use phase::Known;
 use serde::{Serialize, Serializer};
 
-use crate::tool::{MKE, MKE_KUBELET};
+use crate::tool::{MKE, MKE_ETCD, MKE_KUBELET};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct MkeOnHost {
@@ -38,9 +39,30 @@ pub struct MkeOnHost {
     /// Whether the port of the controller refused the connection.
     #[serde(skip)]
     pub is_port_closed: bool,
+    /// Whether a containerd task of MKE runs.
+    #[serde(skip)]
+    pub has_task: bool,
+    /// `ProductLicense` of a manager's engine.
+    #[serde(skip)]
+    pub license: Option<String>,
+    /// The certificates of the CAs for etcd and for clients, as PEM. Only read by `status`.
+    #[serde(skip)]
+    pub authorities: [Option<String>; 2],
+}
+
+/// Whether MKE has the configured license and settings.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct MkeInputs {
+    pub license: Agreement,
+    pub settings: Agreement,
 }
 
 impl MkeOnHost {
+    /// Returns whether the host has a container of etcd, even a stopped one.
+    pub(crate) fn has_etcd(&self) -> bool {
+        self.containers.iter().any(|name| name == MKE_ETCD)
+    }
+
     /// Returns whether the host has a kubelet container, even a stopped one.
     pub(crate) fn has_kubelet(&self) -> bool {
         self.containers.iter().any(|name| name == MKE_KUBELET)

@@ -45,6 +45,9 @@ pub struct System {
     /// The containerd namespaces with running tasks, excluding those of the engine.
     #[serde(skip)]
     pub containerd_users: BTreeSet<String>,
+    /// A service of k0s that is active or enabled.
+    #[serde(skip)]
+    pub k0s_unit: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]

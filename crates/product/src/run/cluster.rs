@@ -8,7 +8,8 @@ use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
 use crate::facts::{
-    EngineState, Facts, LABEL_DRAINED, LABEL_PENDING_HOOKS, MsrOnHost, Node, Notes, SwarmState,
+    EngineState, Facts, LABEL_DRAINED, LABEL_PENDING_HOOKS, MkeInputs, MsrOnHost, Node, Notes,
+    SwarmState,
 };
 use crate::run::situation::{OldManagers, Situation};
 use crate::run::standing::{Membership, Standing, Unread};
@@ -43,6 +44,8 @@ pub struct Cluster {
     /// The hash of the flags that MKE was installed with. Only the host that ran the installer has it.
     #[serde(skip)]
     pub mke_install_flags: Option<String>,
+    #[serde(skip)]
+    pub mke_inputs: MkeInputs,
     /// Whether any joining host needs images to be pulled.
     pub hosts_to_join: bool,
     /// The MKE images, once the installer has listed them.
@@ -248,6 +251,10 @@ where
         mke_install_flags: hosts
             .values()
             .find_map(|host| host.facts.files.owned.mke_install_flags.clone()),
+        mke_inputs: hosts
+            .values()
+            .find_map(|host| host.notes.mke_inputs.or(host.facts.probed.mke_inputs))
+            .unwrap_or_default(),
         hosts_to_join: hosts.iter().map(|(id, host)| (id, &**host)).any(joins),
         images: listed(&managers, |notes| &notes.images),
         windows_images: listed(&managers, |notes| &notes.windows_images),

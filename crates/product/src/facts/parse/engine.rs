@@ -174,6 +174,10 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         })
         .collect();
     facts.mke = mke(&responses, &containers, &swarm, &part("ping"));
+    if facts.swarm.is_manager {
+        facts.mke.license = text("/ProductLicense").map(str::to_owned);
+        facts.mke.authorities = ["etcd-authority", "client-authority"].map(pem);
+    }
     facts.msr = match facts.engine.state {
         EngineState::Silent(_) => None,
         EngineState::Absent | EngineState::Running => Some(msr(&containers, &part("replica-ping"))),
@@ -510,6 +514,7 @@ fn mke(
             .good()
             .first()
             .and_then(|line| line.trim().parse().ok()),
+        ..MkeOnHost::default()
     }
 }
 

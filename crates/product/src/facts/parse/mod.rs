@@ -21,6 +21,7 @@ use crate::facts::parse::part::{ParseContext, Part, hashes, os, text_hash, with_
 use crate::facts::{
     Facts, FileHashes, Files, Machine, Network, ObservedLock, Packages, System, Texts,
 };
+use crate::tool::MKE_NAMESPACE;
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum ParseError {
@@ -63,6 +64,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
             machine: machine(&part("machine"), places.first()),
             places,
             containerd_users,
+            k0s_unit: part("k0s").good().first().cloned(),
             ..System::default()
         },
         network: Network {
@@ -110,6 +112,10 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
     facts.system.clock_margin_seconds = question.clock_margin;
     facts.system.clock_skew_seconds = skew(&part("clock"), question.now);
     engine::engine(&mut facts, &part);
+    facts.mke.has_task = part("containerd")
+        .good()
+        .iter()
+        .any(|name| name == MKE_NAMESPACE);
     Ok(facts)
 }
 
@@ -332,9 +338,9 @@ fn has_engine_data(directories: &Part, containerd_users: &BTreeSet<String>) -> b
     has("/var/lib/docker") || has("/var/lib/containerd") && containerd_users.is_empty()
 }
 
-/// Returns the namespaces of all containerd tasks that do not belong to the engine.
+/// Returns the namespaces of all containerd tasks that belong neither to the engine nor to MKE.
 fn containerd_users(part: &Part) -> BTreeSet<String> {
-    let of_engine = |name: &str| matches!(name, "moby" | "plugins.moby");
+    let of_engine = |name: &str| matches!(name, "moby" | "plugins.moby" | MKE_NAMESPACE);
     let namespaces = part.good().iter().filter(|name| !of_engine(name));
     namespaces.cloned().collect()
 }
