@@ -37,6 +37,7 @@ const REMOVE_MKE: &str = include_str!("../scripts/remove_mke_containers.sh");
 
 /// Arguments: volumes (separated by spaces), containers.
 const REMOVE_MKE_PARTS: &str = include_str!("../scripts/remove_mke_parts.sh");
+const STOP_MKE_KUBELET: &str = include_str!("../scripts/stop_mke_kubelet.sh");
 
 const REMOVE_MSR: &str = include_str!("../scripts/remove_msr_containers.sh");
 
@@ -99,6 +100,12 @@ impl DockerOps for Linux {
             .title("remove the containers and volumes of MKE")
             .timeout(Duration::from_secs(300))
             .docker()
+    }
+
+    fn stop_mke_kubelet(&self) -> Option<Command> {
+        let command =
+            Command::script(STOP_MKE_KUBELET, Effect::Change).title("stop the kubelet of MKE");
+        Some(command.timeout(Duration::from_secs(180)).elevated())
     }
 
     fn remove_mke_parts(&self, containers: &[String], volumes: &[&str]) -> Command {

@@ -36,6 +36,11 @@ pub trait DockerOps {
     /// `ucp-*`.
     fn remove_mke(&self) -> Command;
 
+    /// Stops the kubelet and the other containerd tasks of MKE. Returns `None` if the platform has none.
+    fn stop_mke_kubelet(&self) -> Option<Command> {
+        None
+    }
+
     /// Removes the MKE installer, the Kubernetes containers, and the named containers and volumes
     /// of MKE. Missing objects are ignored.
     fn remove_mke_parts(&self, containers: &[String], volumes: &[&str]) -> Command;

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
-use phase::{ConcurrencyClass, Context, Failure, HostId, Resource};
+use phase::{Context, Failure, HostId, Resource};
 use rig::{Command, Effect};
 
 use crate::facts::Facts;
+use crate::mke::parts;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{Hosts, MkeDomain};
@@ -23,37 +24,22 @@ pub(crate) const NAMES: [Resource; 2] = [
     Resource::Prefixed("com.docker.ucp"),
 ];
 
-/// Removes MKE from all hosts with a running engine.
+/// Removes MKE from all hosts.
 ///
 /// # Errors
 ///
-/// Fails if a host's containers cannot be removed. Failure to remove the services is a warning.
+/// Fails if a part remains on a manager. Failure to remove the services is a warning.
 pub(crate) async fn remove(
     cx: &Context<MkeDomain>,
     leader: HostId,
-    hosts: &Hosts,
+    hosts: &mut Hosts,
 ) -> Result<(), Failure> {
     if hosts.facts_of(leader).is_some_and(Facts::engine_runs)
         && let Err(failure) = remove_services(&cx.run.manager(leader)?).await
     {
         cx.warn(Some(leader), failure.to_string(), None);
     }
-    let running = hosts.facts().filter(|(_, facts)| facts.engine_runs());
-    let running: Vec<HostId> = running.map(|(id, _)| id).collect();
-    let results = cx
-        .on_each_host(running, ConcurrencyClass::Own, |id| async move {
-            let platform = hosts[id].facts.platform()?;
-            let host = cx.run.host(id)?;
-            host.run(platform.remove_mke())
-                .await
-                .map(drop)
-                .map_err(|error| {
-                    explain("the containers of MKE cannot be removed", &error)
-                        .on_host(cx.roster.name(id))
-                })
-        })
-        .await;
-    results.into_iter().flatten().collect()
+    parts::remove_from_all(cx, hosts, |platform| platform.remove_mke()).await
 }
 
 async fn remove_services(leader: &LinuxHost) -> Result<(), Failure> {

@@ -10,7 +10,8 @@ use phase::{
 };
 use serde::Serialize;
 
-use crate::facts::{Facts, MkeOnHost};
+use crate::discovery::gather;
+use crate::facts::Facts;
 use crate::installer;
 use crate::installer::operation::Operation;
 use crate::mke::{parts, remains};
@@ -86,15 +87,12 @@ impl Phase<MkeDomain> for UninstallMke {
         let concerned = hosts.facts().filter(|(_, facts)| has_remains(facts));
         let concerned: Vec<HostId> = concerned.map(|(id, _)| id).collect();
         for id in concerned {
-            let facts = &mut hosts[id].facts;
-            facts.mke = MkeOnHost::default();
-            facts.installers.remove(MKE.container);
-            facts.certificates.clear();
+            parts::forget(&mut hosts[id].facts);
         }
     }
 
     fn changes(&self) -> Option<Aspect> {
-        Some(Aspect::Everything)
+        Some(Aspect::Reported)
     }
 
     async fn run(
@@ -153,6 +151,8 @@ pub(crate) async fn run_uninstaller(
         found.is_some_and(|found| found.running)
     };
     let facts = &mut hosts[step.host].facts;
+    // An attempt that has lost its connection may have started the uninstaller.
+    facts.update(gather(&cx.run, step.host).await?);
     let operation = operation(&cx.run, version, id, configs);
     match installer::run(cx, step.host, &operation, facts).await {
         Ok(()) => {}

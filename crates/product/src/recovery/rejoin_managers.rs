@@ -102,7 +102,9 @@ impl Phase<MkeDomain> for LeaveOldSwarm {
         // Leave first: the agent of the old swarm would recreate the containers.
         leave(cx, step.host, &*platform).await?;
         let volumes = Vec::from_iter(stale_volumes());
-        parts::remove_from_host(cx, step.host, facts, &volumes).await
+        parts::stop(cx, step.host, facts).await?;
+        let command = facts.platform()?.remove_mke_parts(&[], &volumes);
+        parts::remove_volumes(cx, step.host, command).await
     }
 }
 
