@@ -212,6 +212,11 @@ fn concurrency(text: &str) -> Result<Bound, String> {
     }
 }
 
+pub(crate) fn skippable_id(text: &str) -> Result<String, String> {
+    let id = Some(check_id(text)?).filter(|id| CheckId::is_skippable_id(id));
+    id.ok_or_else(|| "this check cannot be skipped".to_owned())
+}
+
 /// Parses the id of a check, or the code of a problem in the configuration.
 fn check_id(text: &str) -> Result<String, String> {
     let id = CheckId::parse(text.trim()).map(|id| id.to_string());

@@ -23,7 +23,7 @@ use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::Limits;
 use crate::lock::{LockRecord, LockStore, RunLock};
-use crate::phases::{Blocks, Check, Closing, Observe};
+use crate::phases::{Blocks, Check, Closing, Finding, Observe};
 use crate::plan::PlanReport;
 use crate::roster::{HostId, Roster};
 use crate::stop::{Stop, StopReason};
@@ -45,6 +45,9 @@ pub struct Manager<D: Domain> {
     pub observe: Vec<Box<dyn Observe<D>>>,
     /// The checks of the gathered facts. All findings are reported together.
     pub checks: Vec<Box<dyn Check<D>>>,
+    /// Returns why the command must leave these hosts alone. Unless that check is skipped, no other
+    /// check runs, because their advice would be wrong.
+    pub veto: fn(&Hosts<D>) -> Option<Finding>,
     /// The phases that make changes, in execution order.
     pub list: Vec<Box<dyn AnyPhase<D>>>,
     /// Returns the phases that replace `list` if the cluster is damaged. Pure.
@@ -60,6 +63,7 @@ impl<D: Domain> Default for Manager<D> {
         Self {
             observe: Vec::new(),
             checks: Vec::new(),
+            veto: |_| None,
             list: Vec::new(),
             repair: Box::new(|_| None),
             closing: Vec::new(),

@@ -17,7 +17,7 @@ use crate::backups::{Prompt, Retention, prepare};
 use crate::error::CliError;
 use crate::input::configuration;
 use crate::options::{
-    BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting,
+    BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, skippable_id,
 };
 use crate::run::session::{self, Request};
 use crate::run::{consent, outcome};
@@ -37,6 +37,9 @@ pub(crate) struct BackupArguments {
     /// Skip the confirmation of `--swarm`; required without a terminal
     #[arg(long, short = 'y')]
     pub(crate) yes: bool,
+    /// Turn the errors of this check into warnings (repeatable or comma-separated)
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = skippable_id)]
+    pub(crate) skip_check: Vec<String>,
     /// Show the plan without making a backup, and exit with 3
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -100,6 +103,7 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
         backups: Some(&backups),
         ..Request::observing("backup", &arguments.common, &arguments.cluster)
     };
+    request.inputs.skipped_checks = Some(arguments.skip_check.iter().cloned().collect());
     let has_choice = config.managers().count() > 1;
     request.inputs.optional = optional_hosts(&config, |_, _| has_choice);
     let phases = |connecting| backup(connecting, backups.clone(), arguments.swarm);

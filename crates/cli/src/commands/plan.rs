@@ -182,14 +182,12 @@ fn table(rows: &[HopRow]) -> Table {
 /// Parses a version that must identify a single release.
 fn release(text: &str) -> Result<Version, String> {
     let version = Version::parse(text).map_err(|error| error.to_string())?;
-    if version.major() == 4 {
-        return Err(format!(
-            "launchpad manages only MKE 3; {}",
-            NoPath::MKE4_HINT
-        ));
-    }
     match version.is_release() {
         true => Ok(version),
+        false if version.major() == 4 => Err(format!(
+            "launchpad manages only MKE 3; {}",
+            NoPath::MKE4_HINT
+        )),
         false => Err("specify a full version of MKE 3, such as `3.9.7`".to_owned()),
     }
 }

@@ -106,7 +106,7 @@ async fn habits_from_other_tools_get_a_hint() {
         (&["explain", "no-leder"], "did you mean `no-leader`?"),
         (&["plan", "--path", "3.9"], "of MKE 3, such as `3."),
         (&["plan", "--path", "4"], "docs/mke4.md"),
-        (&["plan", "--path", "4.2.0"], "docs/mke4.md"),
+        (&["plan", "--path", "4.2"], "docs/mke4.md"),
         (&["apply", file], "pass `--plan /"),
         (
             &["roll", "--", "apt-get update && true"],

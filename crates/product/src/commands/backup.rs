@@ -29,6 +29,8 @@ pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Man
     if with_swarm {
         base.observe.push(Box::new(InspectTasks));
         list.push(Box::new(swarm));
+    } else {
+        base.veto = |_| None;
     }
     Manager {
         checks: vec![Box::new(back_up)],

@@ -19,6 +19,7 @@ pub fn collect(connecting: Connecting, draft: &Arc<Mutex<BundleWriter>>) -> Mana
     Manager {
         checks: vec![packages(), images()],
         list: vec![packages(), images()],
+        veto: |_| None,
         ..command(connecting, Use::Report)
     }
 }
