@@ -17,7 +17,7 @@ fn three() -> (Fleet, String) {
     (hosts, config)
 }
 
-fn wall(text: &str, rejects: bool) -> Firewall {
+pub(super) fn wall(text: &str, rejects: bool) -> Firewall {
     let ports = text.split(' ').map(|port| port.parse().unwrap()).collect();
     match rejects {
         true => Firewall {

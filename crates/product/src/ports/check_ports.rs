@@ -1,4 +1,4 @@
-//! Tests the ports between hosts before hosts join the swarm, or become managers.
+//! Tests the ports between hosts before hosts join the swarm or become managers, and before an upgrade of MKE.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use configurer::ports::Protocol;
 use phase::{
     Context, Disruption, Event, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step,
+    StepKind,
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -17,7 +18,7 @@ use tokio::time::Instant;
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::ports::{Closed, Participant, Untested, test};
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, Hosts, Job, MkeDomain, Run};
 
 /// If hosts join, closed ports are retested for this period, so that a brief outage of a host that
 /// has just started is not mistaken for a firewall.
@@ -50,11 +51,14 @@ impl fmt::Display for TestPorts {
     }
 }
 
+/// The installer tests ports, too, but only after the engines have been upgraded.
+fn begins_upgrade(run: &Run, cluster: &Cluster) -> bool {
+    let is_due = cluster.outdated_mke(run).is_some() || run.apply_options().requires_health;
+    matches!(run.inputs.job, Job::Apply(_)) && is_due && !cluster.has_upgrade_under_way
+}
+
 fn is_tested(run: &Run, id: HostId, facts: &Facts) -> bool {
-    run.may_change(id)
-        && run.is_new_in_role(id, facts)
-        && !facts.is_unresponsive()
-        && facts.capabilities().tests_ports
+    run.may_change(id) && !facts.is_unresponsive() && facts.capabilities().tests_ports
 }
 
 #[async_trait]
@@ -69,10 +73,13 @@ impl Phase<MkeDomain> for CheckPorts {
         "Check ports"
     }
 
-    /// The scope is empty if no host joins, so that hosts do not wait for each other.
+    /// The scope is empty if no host is tested, so that hosts do not wait for each other.
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
         Scope::Together(
-            match !cluster.has_swarm() || cluster.hosts_to_join || run.apply_options().changes_roles
+            match !cluster.has_swarm()
+                || cluster.hosts_to_join
+                || run.apply_options().changes_roles
+                || begins_upgrade(run, cluster)
             {
                 true => run.ids().collect(),
                 false => Vec::new(),
@@ -81,9 +88,11 @@ impl Phase<MkeDomain> for CheckPorts {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<TestPorts> {
+        let (run, tests_all) = (&hosts.run, begins_upgrade(&hosts.run, &hosts.cluster));
+        let is_new = |id: &HostId| run.is_new_in_role(*id, &hosts[*id].facts);
         let new = hosts
             .facts()
-            .filter(|(id, facts)| is_tested(&hosts.run, *id, facts));
+            .filter(|(id, facts)| is_tested(run, *id, facts) && (tests_all || is_new(id)));
         let new: BTreeSet<HostId> = new.map(|(id, _)| id).collect();
         let Some(first) = new.first().copied() else {
             return Plan::skip("every host is in the swarm");
@@ -91,12 +100,21 @@ impl Phase<MkeDomain> for CheckPorts {
         if hosts.ids().count() < 2 {
             return Plan::skip("there is one host");
         }
+        // The plans that earlier releases have saved for an upgrade lack this step.
+        let kind = if new.iter().any(is_new) {
+            StepKind::Change
+        } else {
+            StepKind::Recovery
+        };
         let change = TestPorts {
             tested: new.len(),
             hosts: new,
         };
         let why = "all nodes must be able to reach each other";
-        Plan::cluster_step(first, change, why, Disruption::None)
+        Step::new(first, change, why, Disruption::None)
+            .for_cluster()
+            .of_kind(kind)
+            .into()
     }
 
     fn values(&self, _: &Step<&TestPorts>, _: &Hosts) -> Value {
