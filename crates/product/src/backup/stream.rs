@@ -10,6 +10,7 @@ use rig::command::{Command, Effect};
 use crate::archive::stored_backup::Origin;
 use crate::backup::check::BackupCheck;
 use crate::backup::store::{BackupStore, BackupWriter, SavedBackup};
+use crate::installer::log::parse_line;
 use crate::run::MkeDomain;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 
@@ -56,6 +57,9 @@ pub(crate) async fn take(
              an interrupted backup counts as running until it expires",
         );
         return Err(failure.command(ended.as_failed(format!("docker run {image} backup"))));
+    }
+    for line in ended.stderr.lines() {
+        cx.progress(host, format!("MKE backup: {}", parse_line(line).message));
     }
     copy.draft.keep().await.map_err(cannot_write)
 }

@@ -37,7 +37,7 @@ pub(crate) struct Transfer<'s> {
 #[derive(Debug)]
 pub(crate) struct FinishedCommand {
     pub(crate) status: ExitStatus,
-    stderr: String,
+    pub(crate) stderr: String,
 }
 
 impl FinishedCommand {
