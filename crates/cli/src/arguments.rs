@@ -207,6 +207,7 @@ impl Arguments {
             }
             Command::Check(CheckCommand::Ssh(it)) => (&mut it.path, &mut it.cluster),
             Command::Check(CheckCommand::Cluster(it)) => (&mut it.path, &mut it.cluster),
+            Command::Check(CheckCommand::Settings(it)) => (&mut it.path, &mut it.cluster),
             Command::Check(CheckCommand::Ports(it)) => (&mut it.path, &mut it.cluster),
             #[cfg(feature = "fleet")]
             Command::Rehearse(it) => (&mut it.path, &mut it.cluster),

@@ -129,6 +129,9 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         Command::Check(CheckCommand::Cluster(arguments)) => {
             commands::check::cluster::run(&mut world, &arguments).await
         }
+        Command::Check(CheckCommand::Settings(arguments)) => {
+            commands::check::settings::run(&mut world, &arguments).await
+        }
         Command::Check(CheckCommand::Ports(arguments)) => {
             commands::check::ports::run(&mut world, &arguments).await
         }

@@ -10,7 +10,7 @@ use crate::erased::AnyStep;
 use crate::failure::Failure;
 use crate::hosts::{Hosts, States};
 use crate::phases::{Finding, Observe};
-use crate::plan::{PlanReport, PlannedStep};
+use crate::plan::PlanReport;
 use crate::roster::HostId;
 use crate::safety::{Hazard, Verdict};
 
@@ -213,9 +213,9 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// Returns the name and size of each group that requires a quorum, such as the managers.
     fn sizes(hosts: &Hosts<Self>) -> Vec<(&'static str, usize)>;
 
-    /// Adds [`PlannedStep::notices`] to the steps whose effects users of the cluster will notice.
+    /// Adds the notices: effects that users of the cluster will notice, and what is not known.
     /// `start` contains the facts that the plan was based on.
-    fn announce(_start: &Hosts<Self>, _steps: &mut [PlannedStep]) {}
+    fn announce(_start: &Hosts<Self>, _plan: &mut PlanReport) {}
 
     /// Returns whether the run may be split into hops; see [`Domain::route`].
     fn has_route(_run: &Self::Run) -> bool {

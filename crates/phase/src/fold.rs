@@ -100,7 +100,7 @@ pub(crate) fn fold_to_end<D: Domain>(
     }
     folded.plan.skipped = skipped(&folded.plan.steps, reasons);
     folded.plan.sizes = resized(observed, &folding.all);
-    D::announce(observed, &mut folded.plan.steps);
+    D::announce(observed, &mut folded.plan);
     folded.plan.plan_again = course.first().map(|first| first.reason.clone());
     for finding in D::check_plan(observed, &folded.plan) {
         match verdict::<D>(&observed.run, finding.into_failure(roster)) {

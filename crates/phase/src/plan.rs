@@ -277,6 +277,9 @@ pub struct PlanReport {
     /// What the steps may do to each workload. The notices and warnings summarise these.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub risks: Vec<Risk>,
+    /// The notices that belong to no step.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub general_notices: Vec<String>,
 }
 
 /// A predicted outage of a workload, a risk to its data, or a drain that it blocks.
@@ -319,6 +322,9 @@ impl PlanReport {
         self.steps
             .extend(steps.map(|step| PlannedStep { hop, ..step }));
         self.sizes.extend(plan.sizes);
+        if self.general_notices.is_empty() {
+            self.general_notices = plan.general_notices;
+        }
         self.skipped = plan.skipped;
         let busy: BTreeSet<&str> = self.steps.iter().map(|step| step.phase.as_str()).collect();
         self.skipped
@@ -355,7 +361,10 @@ impl PlanReport {
     /// Returns the distinct notices of the steps.
     pub fn notices(&self) -> BTreeSet<&str> {
         let notices = self.steps.iter().flat_map(|step| &step.notices);
-        notices.map(String::as_str).collect()
+        notices
+            .chain(&self.general_notices)
+            .map(String::as_str)
+            .collect()
     }
 
     /// Returns the distinct outages that the plan causes.

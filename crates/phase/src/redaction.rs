@@ -55,6 +55,7 @@ impl Redaction {
     pub fn plan(&self, plan: &mut PlanReport) {
         plan.steps.iter_mut().for_each(|step| self.step(step));
         self.texts(plan.skipped.iter_mut().map(|one| &mut one.reason));
+        self.texts(&mut plan.general_notices);
         self.texts(plan.risks.iter_mut().flat_map(|risk| &mut risk.detail));
         for warning in &mut plan.warnings {
             self.texts([&mut warning.message]);

@@ -143,11 +143,11 @@ fn warn_of_ignored(world: &mut World, arguments: &ClientConfigArguments) {
 }
 
 /// Checks that credentials are configured, before connecting to any host. Returns the user name.
-fn credentials(config: &Config) -> Result<String, CliError> {
+pub(super) fn credentials(config: &Config) -> Result<String, CliError> {
     match Credentials::of(&config.mke) {
         Ok(credentials) => Ok(credentials.username.to_owned()),
         Err(error) => {
-            let message = format!("{error}: downloading a client bundle requires a login");
+            let message = format!("{error}: this command requires a login to MKE");
             let diagnostic = config.problem_at(Code::NoCredentials, "spec.mke", message);
             Err(CliError::Config(vec![diagnostic].into()))
         }

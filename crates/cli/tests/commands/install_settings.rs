@@ -2,10 +2,11 @@
 
 use insta::assert_snapshot;
 
+use super::mke_settings::edit_in_mke;
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, Ran};
 
-const WARNING: &str = "it only takes effect during installation";
+pub(super) const WARNING: &str = "it only takes effect during installation";
 const LABEL: &str = "com.mirantis.launchpad.installed";
 const PLAIN: &str = "adminUsername: admin,";
 const FIRST: &str = r#"adminUsername: admin, configData: "[auth]\nsecret = 'first-s3cret'\n","#;
@@ -19,7 +20,7 @@ async fn accept(site: &Site, warned: &Ran, manager: &str) {
     site.expect("apply", 0).await;
 }
 
-async fn assert_quiet(site: &Site) {
+pub(super) async fn assert_quiet(site: &Site) {
     let ran = site.expect("plan", 0).await;
     assert!(!ran.stderr.contains(WARNING), "{}", ran.stderr);
 }
@@ -30,7 +31,7 @@ async fn installed(names: &[&'static str], spare: &[&'static str]) -> Site {
 }
 
 #[tokio::test(start_paused = true)]
-async fn changed_setting_warns_until_it_is_accepted() {
+async fn changed_setting_warns_until_mke_has_it() {
     let mut site = installed(&["m1", "m2", "m3"], &[]).await;
     assert_quiet(&site).await;
 
@@ -41,8 +42,12 @@ async fn changed_setting_warns_until_it_is_accepted() {
     site.expect("apply", 0).await;
     assert_has(&site.expect("plan", 0).await.stderr, WARNING);
 
-    accept(&site, &warned, "m1").await;
+    edit_in_mke(&site, 1, "auth.secret = 'second-s3cret'").await;
     assert_quiet(&site).await;
+    site.expect("apply", 0).await;
+    edit_in_mke(&site, 2, "auth.secret = 'from-the-web-interface'").await;
+    assert_quiet(&site).await;
+
     site.edits = vec![(PLAIN, FIRST)];
     assert_has(&site.expect("plan", 0).await.stderr, WARNING);
 }
@@ -92,6 +97,7 @@ async fn cluster_without_records_gets_them_with_its_next_change() {
         let remove = format!("docker node update --label-rm {LABEL}.{name} m1");
         site.on("m1", &remove).await;
     }
+    edit_in_mke(&site, 1, "auth.secret = 'second-s3cret'").await;
     site.edits = vec![(PLAIN, SECOND)];
     site.hosts.insert("w1", "");
     assert_quiet(&site).await;

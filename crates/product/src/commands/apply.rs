@@ -21,6 +21,7 @@ use crate::maintenance::upgrade_mcr::UpgradeMcr;
 use crate::maintenance::upgrade_mke_on_workers::UpgradeMkeOnWorkers;
 use crate::maintenance::validate_cluster_health::ValidateClusterHealth;
 use crate::mke::finish_mke_upgrade::FinishMkeUpgrade;
+use crate::mke::inspect_settings::InspectSettings;
 use crate::mke::install_mke::InstallMke;
 use crate::mke::install_mke_certificates::InstallMkeCertificates;
 use crate::mke::upgrade_mke::UpgradeMke;
@@ -49,17 +50,19 @@ pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDom
         Box::new(ValidateBundle),
         Box::new(back_up.clone()),
     ];
+    let mut base = lists::installing(
+        connecting,
+        InspectMsr {
+            members: true,
+            volumes: true,
+        },
+    );
+    base.observe.push(Box::new(InspectSettings));
     Manager {
         checks,
         list: list(&back_up, Damage::default()),
         repair: Box::new(move |hosts| repair(&back_up, hosts)),
-        ..lists::installing(
-            connecting,
-            InspectMsr {
-                members: true,
-                volumes: true,
-            },
-        )
+        ..base
     }
 }
 

@@ -14,13 +14,14 @@ use crate::discovery::{emit_versions, gather, read_membership};
 use crate::drain::workloads;
 use crate::facts::{Facts, LABEL_DOWNTIME, NodeState, Notes};
 use crate::maintenance::hooks;
-use crate::mke::inspect_mke;
+use crate::mke::{inspect_mke, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
 use crate::run::retry::retry;
 use crate::run::standing::Standing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster};
 use crate::safety::{self, needs, preconditions};
+use crate::swarm::install_settings;
 
 #[async_trait]
 impl Domain for MkeDomain {
@@ -105,8 +106,10 @@ impl Domain for MkeDomain {
         hooks::way_back(hosts, down)
     }
 
-    fn announce(start: &Hosts, steps: &mut [phase::PlannedStep]) {
-        safety::notices::announce(start, steps);
+    fn announce(start: &Hosts, plan: &mut PlanReport) {
+        safety::notices::announce(start, &mut plan.steps);
+        plan.general_notices
+            .extend(install_settings::notices(start));
     }
 
     fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
@@ -135,6 +138,7 @@ impl Domain for MkeDomain {
         plan: &mut PlanReport,
     ) -> Result<(), Failure> {
         let kubernetes = needs::check(cx, start, plan).await?;
+        readiness::note_down_nodes(cx, start, plan).await;
         workloads::forecast::announce(cx, start, plan, kubernetes).await
     }
 
@@ -143,10 +147,12 @@ impl Domain for MkeDomain {
         steps: &[AnyStep],
         hosts: &Hosts,
     ) -> Result<Box<dyn phase::Admission<Self>>, Failure> {
-        workloads::downtime::admit(cx, steps, hosts).await
+        let workloads = workloads::downtime::admit(cx, steps, hosts).await?;
+        safety::etcd::admit(cx, steps, hosts, workloads).await
     }
 
     async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
+        install_settings::update_records(cx, hosts).await;
         workloads::unfinished::finish_all(cx, hosts).await
     }
 

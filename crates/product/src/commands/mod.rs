@@ -7,6 +7,7 @@ pub mod apply;
 pub mod backup;
 pub mod bundle;
 pub mod check_cluster;
+pub mod check_settings;
 pub mod client_config;
 pub mod describe;
 pub(crate) mod domain;

@@ -138,6 +138,7 @@ checks! {
     engine::checks::changed_repository:     __         Yes    __          __       __       __       __;
     mke::checks::running_installer:         __         Yes    __          __       __       __       __;
     mke::checks::default_sans:              __         Yes    __          __       __       __       __;
+    mke::checks::invalid_settings:          __         Yes    __          __       __       __       __;
     mke::checks::credentials:               __         Yes    __          __       __       __       __;
     engine::checks::hanging:                __         Yes    __          __       __       __       __;
     engine::checks::foreign_engine:         __         Yes    __          Yes      Yes      __       __;

@@ -106,7 +106,7 @@ impl Phase<MkeDomain> for DemoteNodes {
         demote(cx, leader, node, hosts).await?;
         wait_for_worker(cx, *host).await?;
         health::gate(cx, leader, hosts).await?;
-        readiness::wait_for_node(cx, *host, hosts, None).await
+        readiness::wait_for_node(cx, *host, hosts).await
     }
 }
 

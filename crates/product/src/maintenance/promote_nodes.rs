@@ -96,6 +96,6 @@ impl Phase<MkeDomain> for PromoteNodes {
                  and check `docker ps -a` on it; then run the same command again",
             )
         })?;
-        readiness::wait_for_node(cx, id, hosts, None).await
+        readiness::wait_for_node(cx, id, hosts).await
     }
 }

@@ -107,7 +107,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
                 node.return_to_service(cx, host, hosts).await?;
                 // If only pods moved, the agent of MKE kept running, and `U::wait` has covered the node.
                 if U::SCOPE != DrainScope::Pods {
-                    readiness::wait_for_node(cx, host, hosts, None).await?;
+                    readiness::wait_after_maintenance(cx, host, hosts, None).await?;
                 }
                 Ok(())
             }

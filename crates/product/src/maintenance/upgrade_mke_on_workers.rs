@@ -200,7 +200,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
         upgraded.await.map_err(|failure| {
             failure.or_hint("see `docker ps -a` on the worker, then run the same command again")
         })?;
-        readiness::wait_for_node(cx, id, hosts, Some(&change.to)).await?;
+        readiness::wait_after_maintenance(cx, id, hosts, Some(&change.to)).await?;
         msr::gate_after_restart(cx, id, hosts).await
     }
 }

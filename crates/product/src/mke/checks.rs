@@ -66,6 +66,12 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
     let flags = &hosts.run.config.mke.upgrade_flags;
     let old = old_engines(hosts).into_iter();
     let mut found = Vec::from_iter(old.map(|finding| unless_forced(finding, flags)));
+    if hosts.run.config.mke.install_flags.has("--force-minimums") && !flags.has("--force-minimums")
+    {
+        found.push(CheckId::MkeUpgradeFlags.warning(None,
+        "`--force-minimums` is only in `installFlags`: on small hosts, the installer refuses the upgrade of MKE, after that of the engines",
+        "if a host has less than 8 GB of memory or 40 GB of disk, add the flag to `spec.mke.upgradeFlags`"));
+    }
     if let Some((message, hint)) = upgrade_mke::held_back(hosts) {
         let message = format!("an earlier upgrade of MKE is not finished: {message}");
         found.push(CheckId::MkeWorkers.error(None, message, hint));
@@ -168,6 +174,15 @@ pub(crate) fn installer_other_than(hosts: &Hosts, ours: &[Operation]) -> Vec<Fin
             })
         })
         .collect()
+}
+
+/// Reports settings that the installer would reject after the engines and the swarm were created.
+pub(crate) fn invalid_settings(hosts: &Hosts) -> Option<Finding> {
+    let mke = &hosts.run.config.mke;
+    let installs = hosts.cluster.mke_version().is_none() && hosts.cluster.mke != Mke::Unknown;
+    let error = mke.settings().err().filter(|_| installs)?;
+    let message = format!("cannot install MKE with `{}`: {error}", mke.settings_key());
+    Some(CheckId::MkeSettings.error(None, message, "correct the document"))
 }
 
 /// Reports missing admin credentials if `nodesHealthRetry` needs them.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use config::Suggest;
+use config::{Agreement, Suggest};
 use phase::plan::Edit;
 use phase::{
     Cleanup, Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Scope,
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::catalogue::Catalogue;
 use crate::discovery::poll_facts;
-use crate::facts::{Attempt, Facts, Object};
+use crate::facts::{Attempt, Facts, MkeInputs, Object};
 use crate::host::actions::execute;
 use crate::installer;
 use crate::installer::inventory::{self, Product};
@@ -219,8 +219,21 @@ impl Phase<MkeDomain> for InstallMke {
     }
 
     fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {
+        let has_other_license = hosts.run.config.mke.install_flags.has("--license");
         let leader = &mut hosts[step.host];
         leader.notes.mke_disturbed = true;
+        // The installer of an earlier run may have got other values.
+        if !step.change.is_under_way && step.change.earlier_attempt != Some(Earlier::Keep) {
+            let license = if has_other_license {
+                Agreement::Unknown
+            } else {
+                Agreement::Same
+            };
+            leader.notes.mke_inputs = Some(MkeInputs {
+                license,
+                settings: Agreement::Same,
+            });
+        }
         leader.facts.mke.proxy_version = Some(step.change.version.clone());
         leader.facts.mke.services = vec![phase::plan::KNOWN_AFTER_APPLY.to_owned()];
         leader.facts.installers.remove(MKE.container);

@@ -3,18 +3,19 @@
 //! All waits of a run share one list of nodes, so the number of requests does not depend on the
 //! number of hosts. If MKE cannot be asked, the containers on the host decide.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use config::Version;
-use phase::{Context, Failure, HostId, Polled, Polling};
+use phase::{Context, Effect, Failure, HostId, PlanReport, Polled, Polling};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::check_id::CheckId;
 use crate::discovery::gather;
-use crate::facts::{Availability, Facts, MkeOnHost};
+use crate::facts::{Availability, Facts, Health, MkeOnHost};
 use crate::mke::api::login::Credentials;
 use crate::mke::api::nodes::{self, NodeList};
 use crate::mke::api::session::Session;
@@ -45,6 +46,8 @@ struct Shared {
     /// Locked during a request.
     requests: Mutex<Requests>,
     has_warned: AtomicBool,
+    /// The ids of the workers that MKE has reported as down before the first change.
+    already_down: OnceLock<BTreeSet<String>>,
 }
 
 #[derive(Default)]
@@ -69,8 +72,86 @@ pub(crate) fn is_expected(hosts: &Hosts, facts: &Facts) -> bool {
         && node.is_none_or(|node| chosen_availability(node) == Availability::Active)
 }
 
-/// Waits until the node of a host is ready. After an upgrade to `release`, its kubelet must have
-/// been replaced, too: the old one still reports the node as ready.
+/// Names the workers that only MKE reports as down, if the plan would wait for them. The vendor documents that
+/// this can last, and advises trusting Kubernetes.
+pub(crate) async fn note_down_nodes(cx: &Context<MkeDomain>, hosts: &Hosts, plan: &mut PlanReport) {
+    let returning = plan
+        .steps
+        .iter()
+        .filter(|step| step.has(Effect::ReturnsToService));
+    let returning = BTreeSet::from_iter(returning.map(|step| step.host.as_str()));
+    let is_upgrade = plan.has(Effect::UpgradesMke);
+    let is_due = (is_upgrade || !returning.is_empty()) && !plan.has(Effect::RestoresMke);
+    let is_serving = |id: &HostId| {
+        hosts
+            .facts_of(*id)
+            .is_some_and(|facts| facts.mke_health().is_healthy())
+    };
+    let Some(leader) = hosts.cluster.leader.filter(|id| is_due && is_serving(id)) else {
+        return;
+    };
+    if !ca::load_without_pull(cx, leader, hosts)
+        .await
+        .unwrap_or(false)
+    {
+        return;
+    }
+    let Some(Ok(nodes)) = list_since(cx, hosts, Instant::now()).await else {
+        return;
+    };
+    let down = Vec::from_iter(hosts.facts().filter_map(|(id, facts)| {
+        let (name, node) = (cx.run.name(id), facts.node_id()?);
+        let in_swarm = hosts
+            .cluster
+            .nodes
+            .get(node)
+            .filter(|one| !one.is_manager() && !one.is_down())?;
+        let (is_awaited, in_mke) = (
+            is_upgrade || returning.contains(name),
+            nodes.readiness(node),
+        );
+        // Its own maintenance explains why a drained node is down.
+        let is_active = in_swarm.availability == Availability::Active;
+        (is_awaited && is_active && in_mke.health == Health::Unhealthy).then_some((
+            name,
+            node,
+            in_mke.report,
+        ))
+    }));
+    cx.run
+        .cache::<Shared>()
+        .already_down
+        .get_or_init(|| down.iter().map(|(_, node, _)| (*node).to_owned()).collect());
+    if let Some((.., report)) = down.first() {
+        let names = phase::fold::some(&Vec::from_iter(down.iter().map(|(name, ..)| *name)));
+        let installer = if is_upgrade {
+            " The installer of MKE may refuse the upgrade."
+        } else {
+            ""
+        };
+        plan.general_notices.push(format!("Unknown: {names}: {report}. After a restart, the run relies on the containers and the kubelet instead.{installer}"));
+    }
+}
+
+/// Like [`wait_for_node`], after maintenance. If the node was already down in MKE, its containers decide, and its
+/// return to service waits for a renewed lease.
+pub(crate) async fn wait_after_maintenance(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    release: Option<&str>,
+) -> Result<(), Failure> {
+    let shared = cx.run.cache::<Shared>();
+    let was_down = shared
+        .already_down
+        .get()
+        .zip(hosts[id].facts.node_id())
+        .is_some_and(|(down, node)| down.contains(node));
+    let ready = poll(cx, (id, hosts), release, !was_down).await;
+    ready.or_else(|failure| cx.enforce(id, CheckId::MkeNodeReady.failure(failure)))
+}
+
+/// Waits until the node of a host is ready.
 ///
 /// # Errors
 ///
@@ -79,9 +160,8 @@ pub(crate) async fn wait_for_node(
     cx: &Context<MkeDomain>,
     id: HostId,
     hosts: &Hosts,
-    release: Option<&str>,
 ) -> Result<(), Failure> {
-    let ready = until_ready(cx, id, hosts, release).await;
+    let ready = until_ready(cx, id, hosts).await;
     ready.or_else(|failure| cx.enforce(id, CheckId::MkeNodeReady.failure(failure)))
 }
 
@@ -90,7 +170,16 @@ pub(crate) async fn until_ready(
     cx: &Context<MkeDomain>,
     id: HostId,
     hosts: &Hosts,
+) -> Result<(), Failure> {
+    poll(cx, (id, hosts), None, true).await
+}
+
+/// After an upgrade to `release`, the kubelet must have been replaced, too: the old one still reports the node as ready.
+async fn poll(
+    cx: &Context<MkeDomain>,
+    (id, hosts): (HostId, &Hosts),
     release: Option<&str>,
+    asks_mke: bool,
 ) -> Result<(), Failure> {
     let facts = &hosts[id].facts;
     let Some(node) = facts.node_id().filter(|_| is_expected(hosts, facts)) else {
@@ -106,6 +195,9 @@ pub(crate) async fn until_ready(
     };
     let started = Instant::now();
     let problem = || async {
+        if !asks_mke {
+            return on_host().await;
+        }
         if release.is_some()
             && let Some(problem) = on_host().await
         {

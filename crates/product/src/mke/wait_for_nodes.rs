@@ -54,7 +54,7 @@ impl Phase<MkeDomain> for WaitForNodes {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         // Steps that depend on the node wait for it themselves, so the run can continue.
-        if let Err(failure) = readiness::until_ready(cx, step.host, hosts, None).await {
+        if let Err(failure) = readiness::until_ready(cx, step.host, hosts).await {
             let hint = failure.hint.as_deref();
             cx.warn(Some(step.host), failure.to_string(), hint);
         }

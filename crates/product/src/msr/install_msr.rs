@@ -138,7 +138,7 @@ impl Phase<MkeDomain> for InstallMsr {
     ) -> Result<(), Failure> {
         // The installer places its containers through MKE, and fails if MKE lacks the node.
         if !step.change.is_under_way {
-            readiness::wait_for_node(cx, step.host, hosts, None).await?;
+            readiness::wait_for_node(cx, step.host, hosts).await?;
         }
         lineage_label::record_install(cx, hosts, |it| it.after_msr_install()).await?;
         let node = &hosts[step.host].facts.system.hostname;

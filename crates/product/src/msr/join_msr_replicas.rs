@@ -117,7 +117,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
     ) -> Result<(), Failure> {
         // This host is not an MSR member yet, so `known` always returns a different host.
         let (other, existing) = msr::known(hosts)?;
-        readiness::wait_for_node(cx, step.host, hosts, None).await?;
+        readiness::wait_for_node(cx, step.host, hosts).await?;
         // The installer refuses to join while a replica is unhealthy. Never disable that check.
         msr::gate(cx, other, hosts).await?;
         // Remove the old replica on the first attempt only: the new one may have reused its id.

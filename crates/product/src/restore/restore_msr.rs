@@ -122,7 +122,7 @@ impl Phase<MkeDomain> for RestoreMsr {
         let id = step.host;
         let leader = hosts.cluster.leader;
         let leader = leader.ok_or_else(|| Failure::new("there is no manager"))?;
-        readiness::wait_for_node(cx, id, hosts, None).await?;
+        readiness::wait_for_node(cx, id, hosts).await?;
         let labels = [Marker::RestoringMsr.with(self.0.file_name())];
         mark(cx, leader, &hosts[id].facts, &labels).await?;
         let operation = msr::with_login(cx, hosts, operation(hosts, step)).await?;

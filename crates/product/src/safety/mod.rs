@@ -11,6 +11,7 @@
 //! | data | A step may remove a replica or the engine's data only if it declares that loss. |
 //! | consent to losses | No loss is allowed if the cluster is protected or has a different name. No upgrade is allowed if both apply. |
 
+pub(crate) mod etcd;
 pub(crate) mod needs;
 pub(crate) mod notices;
 pub(crate) mod preconditions;

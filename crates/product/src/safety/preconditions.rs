@@ -8,6 +8,7 @@ use config::{Role, Suggest};
 use phase::phases::Severity;
 use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep};
 
+use super::etcd::{self, InspectEtcd};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::diagnosis::{self, Reader, cluster};
@@ -182,7 +183,11 @@ pub(crate) fn check_plan(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
         }
         _ => Vec::new(),
     };
-    subjects(start, plan).into_iter().flat_map(check).collect()
+    subjects(start, plan)
+        .into_iter()
+        .flat_map(check)
+        .chain(etcd::check_plan(start, plan))
+        .collect()
 }
 
 /// See [`phase::Domain::probes`].
@@ -205,6 +210,7 @@ pub(crate) fn probes(
         Box::new(InspectMke(
             (has_mke && stops(Role::Manager)).then(|| unasked_managers(start)),
         )),
+        Box::new(InspectEtcd::of(start, plan)),
         Box::new(InspectMsr {
             members: stops(Role::Msr),
             volumes: false,
@@ -218,7 +224,7 @@ pub(crate) fn probes(
 }
 
 /// Returns the steps of a plan, each with its host.
-fn steps<'p>(
+pub(super) fn steps<'p>(
     start: &'p Hosts,
     plan: &'p PlanReport,
 ) -> impl Iterator<Item = (HostId, &'p PlannedStep)> {

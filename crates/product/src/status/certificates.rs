@@ -5,8 +5,6 @@ use std::time::Duration;
 
 use config::Suggest;
 use phase::HostId;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 
 use super::problem::Problems;
 use super::survey::Served;
@@ -18,7 +16,10 @@ use crate::mke::api::renewal_hint;
 use crate::mke::certificates::configured;
 use crate::run::Run;
 
-const NOTICE: Duration = Duration::from_secs(30 * 86_400);
+const NOTICE: Duration = Duration::from_secs(86_400).saturating_mul(super::NOTICE_DAYS);
+
+const ROTATE: &str = "make a backup, then rotate the CA with the installer of MKE 3.7 or newer, as in \
+    \"Manage certificate authorities\" in the vendor's manual";
 
 #[derive(Clone, Copy)]
 enum Kind {
@@ -26,6 +27,8 @@ enum Kind {
     Msr,
     SwarmNode,
     SwarmAuthority,
+    EtcdAuthority,
+    ClientAuthority,
 }
 
 impl Kind {
@@ -35,6 +38,8 @@ impl Kind {
             Self::Mke => ("mke", "the certificate of MKE"),
             Self::Msr => ("msr", "the certificate of MSR"),
             Self::SwarmNode => ("swarm_node", "the node's swarm certificate"),
+            Self::EtcdAuthority => ("etcd_ca", "the certificate of the CA of etcd"),
+            Self::ClientAuthority => ("client_ca", "the certificate of the CA for clients"),
             Self::SwarmAuthority => ("swarm_ca", "the certificate of the swarm's CA"),
         }
     }
@@ -50,7 +55,10 @@ impl Kind {
                 "the engine should have renewed it: check the clock, and {}",
                 exec_hint(run, id, "docker info")
             ),
-            Self::SwarmAuthority => "make a backup, then rotate the CA of the cluster".to_owned(),
+            Self::SwarmAuthority => {
+                format!("{ROTATE} (`ca --cluster --rotate`). `docker swarm ca` can break MKE")
+            }
+            Self::EtcdAuthority | Self::ClientAuthority => ROTATE.to_owned(),
         }
     }
 
@@ -63,9 +71,11 @@ impl Kind {
                 let notice = NOTICE.min(certificate.lifetime() / 6);
                 (left < notice).then_some("was not renewed, and expires soon")
             }
-            Self::Mke | Self::Msr | Self::SwarmAuthority => {
-                (left < NOTICE).then_some("expires within 30 days")
-            }
+            Self::Mke
+            | Self::Msr
+            | Self::SwarmAuthority
+            | Self::EtcdAuthority
+            | Self::ClientAuthority => (left < NOTICE).then_some("expires within 30 days"),
         }
     }
 }
@@ -90,6 +100,8 @@ pub(super) fn check(
                     let hint = match kind {
                         Kind::Mke | Kind::Msr => "run again if the server is starting, with a higher `--timeout` if it is slow; otherwise, check that sshd allows TCP forwarding".to_owned(),
                         Kind::SwarmNode | Kind::SwarmAuthority => exec_hint(run, id, "docker info"),
+                        // Only a belief says what these files contain.
+                        Kind::EtcdAuthority | Kind::ClientAuthority => continue,
                     };
                     problems.push(CheckId::Certificate.error(id, &message, &hint));
                     continue;
@@ -147,13 +159,13 @@ fn of_host(survey: &Survey, id: HostId, facts: &Facts) -> impl Iterator<Item = (
     // A server that does not answer at all is reported elsewhere.
     let served = survey.served.get(&id);
     let served = served.filter(|served| answers || served.is_ok()).cloned();
-    let parse = |pem: &String| {
-        let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok();
-        let read = der.as_ref().and_then(Certificate::read);
-        read.ok_or_else(|| "its file is damaged".to_owned())
-    };
+    let parse =
+        |pem: &String| Certificate::from_pem(pem).ok_or_else(|| "its file is damaged".to_owned());
+    let [of_etcd, of_clients] = &facts.mke.authorities;
     let all = [
         (kind, served),
+        (Kind::EtcdAuthority, of_etcd.as_ref().map(parse)),
+        (Kind::ClientAuthority, of_clients.as_ref().map(parse)),
         (Kind::SwarmNode, facts.swarm.certificate.as_ref().map(parse)),
         (
             Kind::SwarmAuthority,

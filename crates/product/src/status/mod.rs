@@ -1,8 +1,8 @@
 //! Judges the health of a cluster, for `launchpad status`.
 //!
 //! [`survey`] asks the hosts within a time limit, and [`Status::of`] judges their answers without
-//! I/O. A missing or unexpected answer is always an error. Messages do not name their host, so
-//! that equal problems of many hosts fold into one.
+//! I/O. A missing or unexpected answer is an error, except for etcd, the license and the CAs of MKE.
+//! Messages do not name their host, so that equal problems of many hosts fold into one.
 //!
 //! | module | contents |
 //! |---|---|
@@ -11,13 +11,16 @@
 //! | `problem` | problems, and how equal ones are folded |
 //! | `nodes` | what the managers say about the nodes |
 //! | `products` | MKE and MSR |
+//! | `etcd`, `license` | alarms, members and size; expiry |
 //! | `services` | services that lack replicas |
 //! | `groups` | how many managers and replicas may fail |
 //! | `versions`, `certificates`, `backups` | version skew, expiry, the age of the last backup |
 
 mod backups;
 mod certificates;
+mod etcd;
 mod groups;
+mod license;
 mod login;
 mod nodes;
 mod problem;
@@ -28,10 +31,12 @@ mod versions;
 
 use std::collections::BTreeMap;
 
+use config::Version;
 use serde::Serialize;
 
 pub use self::backups::Backup;
 pub use self::groups::Group;
+pub use self::license::License;
 pub use self::nodes::Nodes;
 pub use self::problem::{Level, Problem};
 pub use self::survey::{Survey, survey};
@@ -39,8 +44,12 @@ pub use self::survey::{Survey, survey};
 use self::problem::Problems;
 use crate::catalogue::Catalogue;
 use crate::diagnosis::{self, Reader};
+use crate::mke::etcd::Etcd;
 
 const DAY_SECONDS: i64 = 86_400;
+
+/// How long before an expiry the warnings begin.
+const NOTICE_DAYS: u32 = 30;
 
 /// The health of a cluster. The serialised form is documented in docs/formats.md.
 #[derive(Debug, Serialize)]
@@ -58,6 +67,12 @@ pub struct Status {
     /// The days until the first certificate of each kind expires.
     pub certificate_days: BTreeMap<&'static str, i64>,
     pub last_backup: Option<Backup>,
+    /// `None` if no member answers.
+    pub etcd: Option<Etcd>,
+    /// `None` if no manager reports it.
+    pub license: Option<License>,
+    /// Of the oldest running release of MKE, as `YYYY-MM-DD`. `None` if it is not known.
+    pub end_of_life: Option<String>,
     /// Whether the hosts show which swarm they belong to, and so which backups are its own.
     #[serde(skip)]
     pub is_identified: bool,
@@ -74,11 +89,24 @@ impl Status {
         let nodes = nodes::check(survey, &mut problems);
         products::check(hosts, &mut problems);
         products::check_login(survey, &mut problems);
+        let etcd = etcd::check(hosts, &mut problems);
         services::check(survey, &mut problems);
+        let license = license::check(hosts, now, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);
         let last_backup = backups::check(hosts, now, &mut problems);
+        let release = versions
+            .get("mke")
+            .and_then(|all| Version::parse(all.first()?).ok());
+        if let Some(finding) = diagnosis::installation::mke4(hosts) {
+            problems = Problems::new(&hosts.run);
+            problems.push(finding);
+        }
         Self {
+            etcd,
+            license,
+            end_of_life: release
+                .and_then(|release| hosts.run.inputs.compatibility.end_of_life(&release)),
             cluster: hosts.run.config.name.clone(),
             healthy: problems.is_healthy(),
             managers: Group::of_managers(hosts),

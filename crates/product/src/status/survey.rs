@@ -19,10 +19,12 @@ use crate::diagnosis::hint::{TOO_LATE, run_hint};
 use crate::discovery::gather_with;
 use crate::drain::workloads::shortages::{self, Shortages};
 use crate::engine::inspect_engine_storage;
+use crate::facts::etcd::Reading;
 use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::mke::api::handshake;
 use crate::mke::api::login::Credentials;
 use crate::mke::api::nodes::NodeList;
+use crate::mke::etcd;
 use crate::mke::inspect_mke::{ask_others, unasked_managers};
 use crate::msr::{self, Answer};
 use crate::run::connect::Connecting;
@@ -197,11 +199,13 @@ impl Asking<'_> {
         if run.is_manager(id) {
             let certificate = self.certificate(host, run.config.mke.controller_port());
             let (facts, certificate) = tokio::join!(gathering, certificate);
-            let facts = facts?;
-            tokio::join!(
+            let mut facts = facts?;
+            let (etcd, ..) = tokio::join!(
+                self.etcd(id, &facts),
                 self.test_login(id, &facts),
                 self.list_services(host, &facts)
             );
+            facts.probed.etcd = etcd;
             return Ok((facts, Some(certificate)));
         }
         let mut facts = gathering.await?;
@@ -214,6 +218,18 @@ impl Asking<'_> {
             self.certificate(host, port)
         );
         Ok((facts, Some(certificate)))
+    }
+
+    async fn etcd(&self, id: HostId, facts: &Facts) -> Reading {
+        if !facts.mke.has_etcd() {
+            return Reading::default();
+        }
+        let output = timeout_at(
+            self.deadline,
+            etcd::query(self.run, id, &facts.engine_data()),
+        )
+        .await;
+        Reading::parse(&output.unwrap_or_default())
     }
 
     /// Lists the services on a manager that has a leader, unless another manager has done so.

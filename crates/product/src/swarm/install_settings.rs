@@ -1,20 +1,21 @@
 //! Detects changes of the settings that only an install reads.
 //!
 //! A node label holds the digest of each setting. New managers and replicas get a copy, so the record
-//! outlives the host that ran the installer. Without a record, as on a cluster that an earlier release
-//! installed, the configured value counts as the installed one.
+//! outlives the host that ran the installer. Without a record, as on an adopted cluster, configured flags
+//! become the baseline for later changes. The license and the TOML document are recorded only once MKE has them.
 
 use std::collections::BTreeMap;
 
-use config::{Flags, Role, Suggest};
-use phase::{Finding, HostId, Known};
+use config::{Agreement, Flags, Role, Suggest};
+use phase::{Context, Finding, HostId, Known};
 use rig::hash::sha256;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::json;
 
 use crate::check_id::CheckId;
-use crate::facts::Node;
-use crate::run::{Hosts, Run};
+use crate::facts::{MkeInputs, Node};
+use crate::run::{Hosts, Job, MkeDomain, Run};
+use crate::swarm::markers;
 
 /// The label value with which an administrator confirms that the cluster has the configured value.
 const ACCEPT: &str = "accept";
@@ -25,7 +26,7 @@ const NONE: &str = "none";
 /// Number of hexadecimal digits of a digest: enough to detect an edit.
 const DIGITS: usize = 8;
 
-struct Setting {
+pub(crate) struct Setting {
     label: &'static str,
     /// The keys, for messages.
     keys: &'static str,
@@ -35,10 +36,37 @@ struct Setting {
     value: fn(&Run) -> Vec<String>,
     /// How to change the setting in a running cluster.
     procedure: &'static str,
+    /// Returns whether MKE has the configured value, if it can be asked.
+    in_mke: Option<fn(MkeInputs) -> Agreement>,
+    /// The command that compares the value with that of the cluster.
+    comparison: Option<Suggest<'static>>,
 }
 
 /// The label for the flags of MKE, whose hash the install also writes to `owned.json`.
 const MKE_FLAGS: &str = "com.mirantis.launchpad.installed.mke-flags";
+
+pub(crate) const UPLOAD_LICENSE: &str =
+    "upload the license in the web interface of MKE, under Admin Settings > License";
+
+pub(crate) const MKE_LICENSE: Setting = Setting {
+    label: "com.mirantis.launchpad.installed.mke-license",
+    keys: "the license in `spec.mke.licenseFilePath`",
+    role: Role::Manager,
+    value: |run| lines(run.config.mke.license.as_ref()),
+    procedure: UPLOAD_LICENSE,
+    in_mke: Some(|inputs| inputs.license),
+    comparison: None,
+};
+
+pub(crate) const MKE_CONFIG: Setting = Setting {
+    label: "com.mirantis.launchpad.installed.mke-config",
+    keys: "`spec.mke.configData` or `configFile`",
+    role: Role::Manager,
+    value: |run| lines(run.config.mke.config_data.as_ref()),
+    procedure: "make the change in the web interface of MKE, under Admin Settings",
+    in_mke: Some(|inputs| inputs.settings),
+    comparison: Some(Suggest::CheckSettings),
+};
 
 const SETTINGS: [Setting; 6] = [
     Setting {
@@ -46,29 +74,20 @@ const SETTINGS: [Setting; 6] = [
         keys: "`spec.mke.installFlags` (apart from `--san`) or `spec.mke.cloud.provider`",
         role: Role::Manager,
         value: |run| vec![run.install_flags_digest()],
+        in_mke: None,
+        comparison: None,
         procedure: "undo the change, or make it in the web interface of MKE, under Admin Settings; some \
                     settings, such as the network of pods, cannot be changed",
     },
-    Setting {
-        label: "com.mirantis.launchpad.installed.mke-license",
-        keys: "the license in `spec.mke.licenseFilePath`",
-        role: Role::Manager,
-        value: |run| lines(run.config.mke.license.as_ref()),
-        procedure: "upload the license in the web interface of MKE, under Admin Settings > License",
-    },
-    Setting {
-        label: "com.mirantis.launchpad.installed.mke-config",
-        keys: "`spec.mke.configData` or `configFile`",
-        role: Role::Manager,
-        value: |run| lines(run.config.mke.config_data.as_ref()),
-        procedure: "make the change in the web interface of MKE, under Admin Settings, or edit the \
-                    configuration with GET and PUT of `/api/ucp/config-toml`",
-    },
+    MKE_LICENSE,
+    MKE_CONFIG,
     Setting {
         label: "com.mirantis.launchpad.installed.swarm-flags",
         keys: "`spec.mcr.swarmInstallFlags`",
         role: Role::Manager,
         value: |run| sorted(&run.config.mcr.swarm_install_flags),
+        in_mke: None,
+        comparison: None,
         procedure: "make the change with `docker swarm update` on a manager; address pools and the data \
                     path port cannot be changed",
     },
@@ -77,6 +96,8 @@ const SETTINGS: [Setting; 6] = [
         keys: "`spec.mcr.swarmUpdateCommands`",
         role: Role::Manager,
         value: |run| run.config.mcr.swarm_update_commands.clone(),
+        in_mke: None,
+        comparison: None,
         procedure: "run the new commands with `docker` on a manager",
     },
     Setting {
@@ -87,6 +108,8 @@ const SETTINGS: [Setting; 6] = [
             let flags = run.config.msr.as_ref().map(|msr| &msr.install_flags);
             flags.map_or_else(Vec::new, |flags| sorted(&flags.without(&MSR_OTHER_FLAGS)))
         },
+        in_mke: None,
+        comparison: None,
         procedure: "upload a new license in the web interface of MSR, under System > General; make other \
                     changes with `reconfigure` of the MSR installer",
     },
@@ -134,7 +157,34 @@ impl Setting {
         self.digest(hosts, &(self.value)(&hosts.run))
     }
 
-    /// Returns the digest of the installed value. Nodes other than `own` do not count while they are
+    /// Returns `None` if the cluster cannot be asked for this setting.
+    fn agreement(&self, hosts: &Hosts) -> Option<Agreement> {
+        let answer = self.in_mke?(hosts.cluster.mke_inputs);
+        Some(if (self.value)(&hosts.run).is_empty() {
+            Agreement::Same
+        } else {
+            answer
+        })
+    }
+
+    /// Returns whether neither a record nor MKE shows that the configured value is installed.
+    pub(crate) fn is_unconfirmed(&self, hosts: &Hosts) -> bool {
+        self.installed(hosts, None) != self.configured(hosts)
+    }
+
+    /// Returns how an administrator records the configured value as installed.
+    fn acceptance(&self, hosts: &Hosts) -> Option<String> {
+        let (label, node, apply) = (
+            self.label,
+            self.node(hosts)?,
+            hosts.run.config.command_line(Suggest::Apply),
+        );
+        Some(format!(
+            "run `docker node update --label-add {label}={ACCEPT} {node}` on a manager, and `{apply}`"
+        ))
+    }
+
+    /// Returns the digest of the installed value, if it is known. Nodes other than `own` do not count while they are
     /// down: they may have belonged to an earlier installation of MSR.
     fn installed(&self, hosts: &Hosts, own: Option<&str>) -> Option<String> {
         let configured = self.configured(hosts)?;
@@ -142,9 +192,10 @@ impl Setting {
         let nodes = nodes.filter(|(id, node)| !node.is_down() || own == Some(id.as_str()));
         let mut records = nodes.filter_map(|(_, node)| node.labels.get(self.label));
         // Records differ while an accepted value has not reached all nodes.
-        if records
-            .clone()
-            .any(|record| *record == configured || record == ACCEPT)
+        if self.agreement(hosts) == Some(Agreement::Same)
+            || records
+                .clone()
+                .any(|record| *record == configured || record == ACCEPT)
         {
             return Some(configured);
         }
@@ -152,7 +203,7 @@ impl Setting {
         match records.next() {
             Some(record) => Some(record.clone()),
             None if self.label == MKE_FLAGS && !flags.is_empty() => self.digest(hosts, flags),
-            None => Some(configured),
+            None => self.in_mke.is_none().then_some(configured),
         }
     }
 
@@ -202,29 +253,95 @@ pub(crate) fn accepted(labels: &BTreeMap<String, String>) -> impl Iterator<Item 
     all.filter(|label| labels.get(*label).is_some_and(|value| value == ACCEPT))
 }
 
-/// Warns about each setting that has changed since the install.
+/// Warns about each setting that has changed since the install, and about another license.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let warning = |setting: &Setting| {
-        let is_changed = setting.installed(hosts, None) != setting.configured(hosts);
-        let node = setting.node(hosts).filter(|_| is_changed)?;
-        let Setting {
-            label,
-            keys,
-            procedure,
-            ..
-        } = setting;
+        let (
+            Setting {
+                keys, procedure, ..
+            },
+            accept,
+        ) = (setting, setting.acceptance(hosts)?);
+        let differs = setting.agreement(hosts) == Some(Agreement::Differs);
+        let state = match setting.installed(hosts, None) {
+            Some(_) => "has changed",
+            None if differs && setting.comparison.is_none() => "is not that of the cluster",
+            None => return None,
+        };
+        let message = format!(
+            "{keys} {state}, but it only takes effect during installation: this run does not apply the change"
+        );
+        let compare = setting
+            .comparison
+            .map(|command| format!("see `{}`, and ", hosts.run.config.command_line(command)));
+        let end = match differs {
+            true => "The warning then ends by itself".to_owned(),
+            false => format!("Then, to clear this warning, {accept}"),
+        };
         Some(CheckId::InstallSettings.warning(
             None,
-            format!(
-                "{keys} has changed, but it only takes effect during installation: this run does \
-                 not apply the change"
-            ),
-            format!(
-                "{procedure}. Then, to clear this warning, run `docker node update --label-add \
-                 {label}={ACCEPT} {node}` on a manager, and `{}`",
-                hosts.run.config.command_line(Suggest::Apply)
-            ),
+            message,
+            format!("{}{procedure}. {end}", compare.unwrap_or_default()),
         ))
     };
-    SETTINGS.iter().filter_map(warning).collect()
+    SETTINGS
+        .iter()
+        .filter(|setting| setting.is_unconfirmed(hosts))
+        .filter_map(warning)
+        .collect()
+}
+
+/// Names the settings that have no record, and that MKE has not confirmed. A difference may be a deliberate edit
+/// in the web interface.
+pub(crate) fn notices(hosts: &Hosts) -> Vec<String> {
+    let notice = |setting: &Setting| {
+        let accept = setting
+            .acceptance(hosts)
+            .filter(|_| setting.installed(hosts, None).is_none())?;
+        let advice = match (setting.agreement(hosts)?, setting.comparison) {
+            (Agreement::Same, _) | (Agreement::Differs, None) => return None,
+            (_, Some(command)) => format!("See `{}`", hosts.run.config.command_line(command)),
+            (Agreement::Unknown, None) => format!("If it has, {accept}"),
+        };
+        Some(format!(
+            "Unknown: whether MKE has got {}, which this run does not apply. {advice}.",
+            setting.keys
+        ))
+    };
+    let is_apply = matches!(hosts.run.inputs.job, Job::Apply(_));
+    SETTINGS
+        .iter()
+        .filter(|_| is_apply)
+        .filter_map(notice)
+        .collect()
+}
+
+/// Updates the outdated records of values that MKE has confirmed, so that a later edit in the web interface does
+/// not bring the warning back. This is bookkeeping, and no drift.
+pub(crate) async fn update_records(cx: &Context<MkeDomain>, hosts: &Hosts) {
+    let asked = hosts
+        .facts()
+        .filter_map(|(id, facts)| Some((id, facts, facts.probed.mke_inputs?)));
+    for (leader, facts, inputs) in Vec::from_iter(asked) {
+        let confirmed = SETTINGS
+            .iter()
+            .filter(|one| one.in_mke.is_some_and(|of| of(inputs) == Agreement::Same));
+        let records =
+            Vec::from_iter(confirmed.filter_map(|one| Some((one.label, one.configured(hosts)?))));
+        for (id, node) in &facts.nodes {
+            let outdated = records
+                .iter()
+                .filter(|(label, digest)| node.labels.get(*label).is_some_and(|old| old != digest));
+            let labels = Vec::from_iter(outdated.map(|(label, digest)| (*label, digest.as_str())));
+            if !labels.is_empty()
+                && let Err(failure) = markers::set(cx, leader, id, labels).await
+            {
+                cx.warn(
+                    Some(leader),
+                    format!("cannot record the settings of MKE: {failure}"),
+                    None,
+                );
+            }
+        }
+    }
 }

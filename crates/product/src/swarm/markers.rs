@@ -57,7 +57,7 @@ pub(crate) async fn close_downtimes(
     Ok(())
 }
 
-async fn set(
+pub(super) async fn set(
     cx: &Context<MkeDomain>,
     manager: HostId,
     node: &str,

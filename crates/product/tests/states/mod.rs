@@ -6,6 +6,7 @@
 //!
 //! The third contract, **repeatable**, needs hosts, and is tested in the matrix.
 
+mod mke;
 pub(crate) mod recording;
 
 use std::fmt::Write as _;

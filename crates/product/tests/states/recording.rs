@@ -54,6 +54,7 @@ pub(crate) struct Answer {
     pub(crate) discovery: String,
     pub(crate) msr_members: BTreeMap<String, bool>,
     pub(crate) msr_refusal: Option<String>,
+    pub(crate) etcd: product::facts::etcd::Reading,
     pub(crate) rejected_settings: Option<(String, String)>,
     /// The data directories that were read with the service of the engine, and the output.
     pub(crate) storage: Option<(BTreeSet<String>, String)>,
@@ -141,6 +142,7 @@ impl Recording {
                 .probed
                 .rejected_settings
                 .clone_from(&answer.rejected_settings);
+            facts.probed.etcd.clone_from(&answer.etcd);
             facts.probed.layout = answer.storage.clone().map(|(roots, output)| {
                 Layout::parse(
                     &output,
@@ -218,7 +220,14 @@ impl Recording {
 fn findings(manager: &Manager<MkeDomain>, hosts: &Hosts) -> Vec<(Level, Failure)> {
     let roster = Roster::new(hosts.run.names().iter().cloned());
     let (mut all, mut is_refused) = (Vec::new(), false);
-    for finding in manager.checks.iter().flat_map(|check| check.check(hosts)) {
+    let checks = || {
+        manager
+            .checks
+            .iter()
+            .flat_map(|check| check.check(hosts))
+            .collect()
+    };
+    for finding in (manager.veto)(hosts).map_or_else(checks, |veto| vec![veto]) {
         let is_error = finding.severity == Severity::Error;
         is_refused |= is_error && finding.blocks == Blocks::Run;
         let failure = Failure {

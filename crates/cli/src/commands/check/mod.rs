@@ -7,12 +7,14 @@
 //! | `ssh` | `check ssh` |
 //! | `ports` | `check ports` |
 //! | `cluster` | `check cluster` |
+//! | `settings` | `check settings` |
 //! | `show` | table and JSON output |
 
 pub(crate) mod cluster;
 mod judge;
 mod on_host;
 pub(crate) mod ports;
+pub(crate) mod settings;
 mod show;
 pub(crate) mod ssh;
 
@@ -30,4 +32,6 @@ pub(crate) enum CheckCommand {
     Ports(CheckPortsArguments),
     /// Test launchpad's assumptions on an existing cluster, and show which commands work there
     Cluster(CheckClusterArguments),
+    /// Compare `configData` or `configFile` with the settings of MKE
+    Settings(settings::CheckSettingsArguments),
 }

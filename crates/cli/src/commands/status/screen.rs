@@ -1,6 +1,8 @@
 //! Formats the status for one screen.
 
-use product::status::{Group, Level, Problem, Status};
+use product::facts::Health;
+use product::mke::etcd::Etcd;
+use product::status::{Group, Level, License, Problem, Status};
 use report::line::{self, Line};
 use report::phrases::{count, name_hosts, with_id};
 use report::printable::printable;
@@ -74,20 +76,68 @@ fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
     };
     let backup = backup.map_or_else(|| none.to_owned(), |last| age(now - last.created));
     let mut all = vec![("Managers", group(&status.managers))];
+    let has_mke = status.versions.contains_key("mke");
+    all.extend(has_mke.then(|| ("etcd", or_unknown(status.etcd.iter().map(etcd).collect()))));
     let replicas = status.msr_replicas.as_ref();
     all.extend(replicas.map(|replicas| ("MSR replicas", group(replicas))));
     all.extend([
         ("Nodes", or_unknown(nodes.collect())),
         ("Versions", or_unknown(versions.collect())),
         ("Certificates", or_unknown(certificates.collect())),
-        ("Last backup", backup),
     ]);
+    if has_mke {
+        all.extend([
+            (
+                "License",
+                or_unknown(status.license.iter().map(license).collect()),
+            ),
+            (
+                "End of life",
+                or_unknown(status.end_of_life.iter().cloned().collect()),
+            ),
+        ]);
+    }
+    all.push(("Last backup", backup));
     all
+}
+
+fn etcd(etcd: &Etcd) -> String {
+    let [up, unknown] =
+        [Health::Healthy, Health::Unknown].map(|health| etcd.with_health(health).count());
+    let members = match (etcd.is_listed, etcd.members.len(), unknown) {
+        (false, ..) => format!("{up} up"),
+        (true, total, 0) => format!("{up} of {total} up"),
+        (true, total, _) => format!("{up} of {total} up, {unknown} unknown"),
+    };
+    let leader = etcd
+        .leader
+        .as_ref()
+        .map_or_else(|| "no leader".to_owned(), |name| format!("leader {name}"));
+    let quota = etcd
+        .quota_bytes
+        .map(|bytes| format!(" of {}", bytes.div_ceil(1 << 20)));
+    let alarms = match etcd.alarms.is_empty() {
+        true => "no alarm".to_owned(),
+        false => format!("alarm {}", Vec::from_iter(etcd.alarms.clone()).join(", ")),
+    };
+    format!(
+        "{members}; {leader}; {}{} MiB; {alarms}",
+        etcd.size_bytes.div_ceil(1 << 20),
+        quota.unwrap_or_default()
+    )
+}
+
+fn license(license: &License) -> String {
+    match (&license.expires, license.days) {
+        (Some(date), Some(..0)) => format!("expired on {date}"),
+        (Some(date), _) => format!("valid until {date}"),
+        (None, _) => "none".to_owned(),
+    }
 }
 
 fn label(key: &str) -> String {
     match key {
-        "swarm_ca" => "swarm CA".to_owned(),
+        "client_ca" | "etcd_ca" | "swarm_ca" => key.replace("_ca", " CA"),
         "swarm_node" => "nodes".to_owned(),
         product => product.to_uppercase(),
     }

@@ -384,3 +384,28 @@ async fn cluster_is_installed_without_internet_access() {
 
     reader.site.expect("status", 0).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn mke_is_checked_and_a_setting_is_changed() {
+    let mut reader = Reader::of(Site::installed(&["m1"], &[]).await);
+    assert_has(&reader.follow("mke", "Check etcd", &[0]).await, "1 of 1 up");
+    reader.follow("mke", "Renew the license", &[0, 0]).await;
+    reader.site.edits.push((
+        "mke: {",
+        "mke: {configData: 'auth.sessions.lifetime_minutes = 5', ",
+    ));
+    let commands = Reader::read("mke", "Change a setting");
+
+    reader.enter(&commands[..2], &[3, 3]).await;
+    let file = reader
+        .home
+        .as_ref()
+        .unwrap()
+        .path()
+        .join("work/mke-config.toml");
+    crate::mke_settings::edit_in_mke(&reader.site, 1, &std::fs::read_to_string(file).unwrap())
+        .await;
+    let applied = reader.enter(&commands[2..], &[0]).await;
+
+    assert!(!applied.contains("install-settings"), "{applied}");
+}

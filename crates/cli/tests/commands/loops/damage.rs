@@ -257,6 +257,20 @@ pub(crate) fn all() -> Vec<Damage> {
         ),
         state("cloned worker", "m1 w1 w2", "w2", Harm::Clone, &[]),
         state("uninstalled MKE", "m1", "m1", UNINSTALLED, &["restore"]),
+        state(
+            "full etcd",
+            "m1",
+            "m1",
+            Harm::Script(crate::etcd::FILL),
+            &["restore"],
+        ),
+        state(
+            "MKE 4",
+            "m1",
+            "m1",
+            Harm::Script(crate::mke4::ENABLE_K0S),
+            &[],
+        ),
         state("frozen MKE", "m1", "m1", FROZEN, &["restore"]),
         state("MKE removed by hand", "m1", "m1", SWEPT, &["restore"]),
         state(

@@ -130,6 +130,7 @@ async fn record(scene: &Scene<'_>) -> (Recording, Status) {
         host.close().await;
         recording.hosts.push(Ok(Answer {
             discovery: output.stdout_text().into_owned(),
+            etcd: facts.probed.etcd.clone(),
             msr_members: facts.probed.msr_members.clone(),
             msr_refusal: facts.msr_problem.as_ref().map(MsrProblem::to_string),
             rejected_settings: facts.probed.rejected_settings.clone(),

@@ -1,0 +1,92 @@
+//! Tests that runs read etcd before they take down a manager. The decisions are tested on facts, in `product`.
+
+#[cfg(target_os = "linux")]
+mod real;
+
+use super::site::{Site, assert_has};
+
+pub(crate) const FILL: &str = "touch /var/lib/docker/volumes/ucp-kv/_data/NOSPACE";
+
+const MANAGERS: [&str; 3] = ["m1", "m2", "m3"];
+
+#[tokio::test(start_paused = true)]
+async fn an_alarm_stops_an_upgrade_and_a_restart_unless_it_is_skipped() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.on("m1", FILL).await;
+
+    site.expect_refusal("roll --reboot --yes", "--skip-check etcd")
+        .await;
+    site.expect("roll --reboot --yes --skip-check etcd", 0)
+        .await;
+    site.expect_refusal("backup --swarm --yes", "--skip-check etcd")
+        .await;
+    site.expect("backup --swarm --dry-run --skip-check etcd", 3)
+        .await;
+    site.mke = "3.8.12";
+    site.expect_refusal(
+        "apply",
+        "refusing to upgrade MKE: etcd has the alarm NOSPACE",
+    )
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_manager_whose_member_is_down_may_be_taken_down() {
+    let site = Site::installed(&MANAGERS, &[]).await;
+    site.on("m2", "docker pause ucp-kv").await;
+    let (mut pruned, mut demoted) = (site.clone(), site.clone());
+    pruned.hosts.remove("m3");
+    pruned.cluster = "prune: true";
+    demoted
+        .edits
+        .push(("m3, role: manager", "m3, role: worker"));
+
+    site.expect_refusal("roll --reboot --only m1 --yes", "(down: m2)")
+        .await;
+    pruned.expect_refusal("apply", "(down: m2)").await;
+    demoted
+        .expect_refusal("apply --change-roles", "(down: m2)")
+        .await;
+    site.expect("roll --reboot --only m2 --yes", 0).await;
+
+    assert_has(&site.expect("status", 0).await.stdout, "3 of 3 up");
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn etcd_is_read_again_around_each_manager() {
+    for (command, reason) in [
+        (FILL, "has the alarm"),
+        ("docker pause ucp-kv", "has not rejoined"),
+    ] {
+        let site = Site::installed(&MANAGERS, &[]).await;
+
+        let ran = site
+            .expect(&format!("roll --sudo --yes -- {command}"), 1)
+            .await;
+
+        assert_has(&ran.stderr, reason);
+        let mut harmed = 0;
+        for name in MANAGERS {
+            let script =
+                "! docker unpause ucp-kv && ! rm /var/lib/docker/volumes/ucp-kv/_data/NOSPACE";
+            harmed += site.fleet.run_script(site.id(name), script).await;
+        }
+        assert_eq!(harmed, 1, "{command}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answer_that_is_not_understood_blocks_nothing() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let wrapper = r#"printf '%s\n' '#!/bin/sh' '[ "$1" != exec ] || exec echo "[{}]"' 'exec /usr/bin/docker "$@"' \
+        >/usr/local/bin/docker && chmod +x /usr/local/bin/docker"#;
+    site.on("m1", &format!("{FILL} && {wrapper}")).await;
+
+    assert_has(
+        &site.expect("status", 0).await.stdout,
+        "etcd          unknown",
+    );
+    site.expect("check cluster", 0).await;
+    site.expect("roll --reboot --yes", 0).await;
+}

@@ -1,0 +1,50 @@
+//! Tests that what would stop an upgrade late is found before any engine is replaced.
+
+use super::site::{CHANNELS, Site, assert_has};
+
+#[tokio::test(start_paused = true)]
+async fn warns_of_force_minimums_that_only_the_install_has() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.edits.push(("[--san", "[--force-minimums, --san"));
+    let unchanged = site.expect("plan", 0).await;
+    site.mke = "3.8.12";
+
+    let warned = site.expect("plan", 3).await;
+    site.edits
+        .push(("mke: {", "mke: {upgradeFlags: [--force-minimums], "));
+    let corrected = site.expect("plan", 3).await;
+
+    let has_warning =
+        [unchanged, warned, corrected].map(|ran| ran.stderr.contains("[mke-upgrade-flags]"));
+    assert_eq!(has_warning, [false, true, false]);
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_closed_port_of_a_worker_stops_the_run_before_the_engines() {
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    site.fleet
+        .set_firewall(site.id("w1"), crate::ports::wall("12376/tcp", true));
+    (site.mke, site.channel) = ("3.8.12", CHANNELS[1]);
+
+    let ran = site.expect("apply", 1).await;
+
+    assert_has(&ran.stderr, "12376");
+    assert_has(&ran.stderr, "--skip-check closed-port");
+    site.on("m1", "docker version | grep -F ' 25.0.'").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_that_is_already_down_in_mke_is_named_and_not_awaited_there() {
+    const MESSAGE: &str = "Node not yet found in classic node inventory";
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    site.fleet.set_down_in_mke(site.id("w1"), Some(MESSAGE));
+
+    let plan = site.expect("roll --reboot --only w1 --dry-run", 3).await;
+    site.expect("roll --reboot --only w1 --yes", 0).await;
+
+    assert_has(
+        &plan.stdout,
+        &format!("Unknown: w1: MKE reports the node as down: {MESSAGE}"),
+    );
+}

@@ -1,0 +1,337 @@
+//! Keeps a step from taking down a member that etcd needs.
+//!
+//! The rule rests on beliefs about MKE, so it can be skipped, and an unknown state blocks nothing. It applies
+//! to the plan, and again before each step, with fresh answers.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use config::Suggest;
+use futures_util::future::join_all;
+use phase::{
+    Admission, AnyStep, Context, Disruption, Effect, Failure, Finding, HostId, Observe, PlanReport,
+    Polled, Polling, Target,
+};
+
+use super::may_run_manager;
+use super::preconditions::steps;
+use crate::check_id::CheckId;
+use crate::facts::etcd::Reading;
+use crate::facts::{Facts, Health};
+use crate::mke::etcd::{Etcd, Member, alarm_hint, query};
+use crate::run::{Hosts, Job, MkeDomain, Run};
+
+/// Time for an election, or for MKE to add or remove a member.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
+const REJOIN_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The member that a step takes down.
+#[derive(Clone, Copy)]
+enum Subject<'s> {
+    Restarted(HostId),
+    /// The node with this id is demoted or removed.
+    Removed(&'s str),
+    /// An upgrade of MKE restarts one after the other.
+    Each,
+}
+
+impl<'s> Subject<'s> {
+    fn of(
+        hosts: &Hosts,
+        (host, node): (HostId, Option<&'s str>),
+        effects: &[Effect],
+        disruption: Disruption,
+    ) -> Option<Self> {
+        let is_rescue = matches!(hosts.run.inputs.job, Job::Restore(_) | Job::Recover { .. });
+        if is_rescue || hosts.cluster.mke_version().is_none() {
+            return None;
+        }
+        if effects.contains(&Effect::UpgradesMke) {
+            return (!hosts.cluster.has_upgrade_under_way).then_some(Self::Each);
+        }
+        if let Some(id) = node {
+            let node = hosts.cluster.nodes.get(id)?;
+            return (disruption >= Disruption::Restart && node.is_manager() && !node.is_down())
+                .then_some(Self::Removed(id));
+        }
+        let stops =
+            effects.contains(&Effect::StopsEngine) || effects.contains(&Effect::RunsCommand);
+        (stops && may_run_manager(hosts, hosts.facts_of(host)?)).then_some(Self::Restarted(host))
+    }
+
+    fn of_step(hosts: &Hosts, step: &'s AnyStep) -> Option<Self> {
+        let node = match &step.target {
+            Target::Node(id) => Some(id.as_str()),
+            Target::Host | Target::Cluster => None,
+        };
+        Self::of(hosts, (step.host, node), &step.effects, step.disruption)
+    }
+
+    /// Returns the first subject of a plan, and whether earlier steps may change the members.
+    fn of_plan(hosts: &'s Hosts, plan: &'s PlanReport) -> Option<(Self, bool)> {
+        let mut is_outdated = hosts.cluster.has_upgrade_under_way;
+        steps(hosts, plan).find_map(|(host, step)| {
+            let found = Self::of(hosts, (host, step.node()), &step.effects, step.disruption)
+                .map(|subject| (subject, is_outdated));
+            let node = step.node().and_then(|id| hosts.cluster.nodes.get(id));
+            let adds = [
+                Effect::Joins,
+                Effect::Promotes,
+                Effect::StartsEngine,
+                Effect::StopsEngine,
+            ]
+            .into_iter()
+            .any(|effect| step.has(effect));
+            is_outdated |=
+                adds && hosts.run.is_manager(host) || node.is_some_and(|node| node.is_manager());
+            found
+        })
+    }
+
+    fn is(self, member: &Member, hosts: &Hosts) -> bool {
+        match self {
+            Self::Restarted(id) => member.is_on(hosts, id),
+            Self::Removed(node) => member.is_node(hosts, node),
+            Self::Each => false,
+        }
+    }
+
+    /// Returns why the member must stay up, and a hint.
+    fn objection(self, etcd: &Etcd, hosts: &Hosts) -> Option<(String, String)> {
+        let down = Vec::from_iter(etcd.with_health(Health::Unhealthy));
+        if down.iter().any(|member| self.is(member, hosts)) {
+            return None;
+        }
+        let status = hosts.run.config.command_line(Suggest::Status);
+        let repair = format!("repair etcd first: see `{status}`");
+        let size = etcd.members.len();
+        let left = size.saturating_sub(down.len() + 1);
+        let (reason, hint) = match etcd.alarms.first() {
+            Some(alarm) => (
+                format!("etcd has the alarm {alarm}"),
+                alarm_hint(alarm).to_owned(),
+            ),
+            None if etcd.is_listed && size < 3 => return None,
+            None if etcd.leader.is_none() => ("etcd has no leader".to_owned(), repair),
+            None if !etcd.is_listed || left > size / 2 => return None,
+            None => {
+                let names =
+                    Vec::from_iter(down.iter().map(|member| member.name.as_str())).join(", ");
+                let reason =
+                    format!("only {left} of {size} members of etcd would be up (down: {names})");
+                (
+                    reason,
+                    format!(
+                        "{repair}. A manager whose own member is down can be restarted with `--only`"
+                    ),
+                )
+            }
+        };
+        let action = match self {
+            Self::Restarted(id) => format!("take down the manager {}", hosts.run.name(id)),
+            Self::Removed(id) => format!(
+                "demote or remove the manager {}",
+                hosts
+                    .cluster
+                    .nodes
+                    .get(id)
+                    .map_or(id, |node| &node.hostname)
+            ),
+            Self::Each => "upgrade MKE".to_owned(),
+        };
+        Some((format!("refusing to {action}: {reason}"), hint))
+    }
+}
+
+/// Judges the first step of a plan that takes down a member. It may repair etcd for the later ones.
+pub(super) fn check_plan(start: &Hosts, plan: &PlanReport) -> Option<Finding> {
+    let (subject, is_outdated) = Subject::of_plan(start, plan)?;
+    let etcd = Etcd::probed(start).filter(|etcd| {
+        !is_outdated || !etcd.alarms.is_empty() && !start.cluster.has_upgrade_under_way
+    })?;
+    let (message, hint) = subject.objection(&etcd, start)?;
+    Some(CheckId::Etcd.error(None, message, hint))
+}
+
+/// Reads etcd for [`check_plan`].
+pub(super) struct InspectEtcd(bool);
+
+impl InspectEtcd {
+    pub(super) fn of(start: &Hosts, plan: &PlanReport) -> Self {
+        Self(Subject::of_plan(start, plan).is_some())
+    }
+}
+
+#[async_trait]
+impl Observe<MkeDomain> for InspectEtcd {
+    fn id(&self) -> &'static str {
+        "inspect-etcd"
+    }
+
+    fn title(&self) -> &'static str {
+        "Inspect etcd"
+    }
+
+    fn is_needed(&self, _: &Run, _: HostId, facts: &Facts) -> bool {
+        self.0 && facts.mke.has_etcd()
+    }
+
+    async fn observe(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        facts.probed.etcd = Reading::parse(&query(&cx.run, id, "").await);
+        Ok(())
+    }
+}
+
+/// Adds the rule to the admission of a sequence of steps.
+pub(crate) async fn admit(
+    cx: &Context<MkeDomain>,
+    steps: &[AnyStep],
+    hosts: &Hosts,
+    inner: Box<dyn Admission<MkeDomain>>,
+) -> Result<Box<dyn Admission<MkeDomain>>, Failure> {
+    let is_skipped = cx
+        .run
+        .inputs
+        .skipped_checks
+        .iter()
+        .flatten()
+        .any(|id| id == CheckId::Etcd.as_str());
+    let subjects = Vec::from_iter(
+        steps
+            .iter()
+            .filter_map(|step| Subject::of_step(hosts, step)),
+    );
+    let Some(&first) = subjects.first().filter(|_| !is_skipped) else {
+        return Ok(inner);
+    };
+    let mut guard = Guard {
+        inner,
+        hosts: hosts.clone(),
+        steps_left: subjects.len(),
+        awaited: BTreeSet::new(),
+    };
+    if Subject::of_step(hosts, &steps[0]).is_none() {
+        // Refuse before hooks take the host out of service.
+        guard.require(cx, steps[0].host, first).await?;
+    }
+    Ok(Box::new(guard))
+}
+
+struct Guard {
+    inner: Box<dyn Admission<MkeDomain>>,
+    hosts: Hosts,
+    /// The number of remaining steps with a subject. A command may stop the engine before a reboot.
+    steps_left: usize,
+    /// The ids of the restarted members that were up.
+    awaited: BTreeSet<u64>,
+}
+
+impl Guard {
+    async fn read(&self, run: &Run) -> Option<Etcd> {
+        let read = |id| async move { (id, Reading::parse(&query(run, id, "").await)) };
+        let readings = join_all(run.managers().into_iter().map(read)).await;
+        Etcd::in_cluster(
+            &self.hosts,
+            readings.iter().map(|(id, reading)| (*id, reading)),
+        )
+    }
+
+    /// Polls etcd until `problem` returns no message and hint, or until its state is unknown.
+    async fn wait(
+        &self,
+        (cx, host): (&Context<MkeDomain>, HostId),
+        timeout: Duration,
+        problem: impl Fn(&Etcd) -> Option<(String, String)>,
+    ) -> Result<Option<Etcd>, Failure> {
+        let last = Mutex::new(None);
+        let waited = cx.wait_until(host, "etcd", Polling::until(timeout), || async {
+            let etcd = self.read(&cx.run).await;
+            let Some((message, hint)) = etcd.as_ref().and_then(&problem) else {
+                return Ok(Polled::Done(etcd));
+            };
+            *last.lock().unwrap_or_else(PoisonError::into_inner) =
+                Some(Failure::new(&message).hint(hint));
+            Ok(Polled::NotYet(message))
+        });
+        waited.await.or_else(|timeout| {
+            let failure = last
+                .into_inner()
+                .unwrap_or_else(PoisonError::into_inner)
+                .unwrap_or(timeout);
+            cx.enforce(host, CheckId::Etcd.failure(failure.stopping_run()))
+                .map(|()| None)
+        })
+    }
+
+    async fn require(
+        &mut self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        subject: Subject<'_>,
+    ) -> Result<(), Failure> {
+        let etcd = self
+            .wait((cx, host), SETTLE_TIMEOUT, |etcd| {
+                subject.objection(etcd, &self.hosts)
+            })
+            .await?;
+        let up = etcd
+            .iter()
+            .filter(|etcd| etcd.leader.is_some())
+            .flat_map(|etcd| etcd.with_health(Health::Healthy));
+        let restarted = up.filter(|member| match subject {
+            Subject::Restarted(_) => subject.is(member, &self.hosts),
+            Subject::Removed(_) => false,
+            Subject::Each => true,
+        });
+        self.awaited.extend(restarted.map(|member| member.id));
+        Ok(())
+    }
+
+    fn absence(&self, etcd: &Etcd) -> Option<(String, String)> {
+        let message = match etcd
+            .with_health(Health::Unhealthy)
+            .find(|member| self.awaited.contains(&member.id))
+        {
+            Some(member) => format!("the member of etcd on {} has not rejoined", member.name),
+            None if etcd.leader.is_none() => "etcd has no leader after the restart".to_owned(),
+            None => return None,
+        };
+        let status = self.hosts.run.config.command_line(Suggest::Status);
+        Some((
+            message,
+            format!("see `{status}`, and repair etcd before you restart another manager"),
+        ))
+    }
+}
+
+#[async_trait]
+impl Admission<MkeDomain> for Guard {
+    async fn before(
+        &mut self,
+        cx: &Context<MkeDomain>,
+        step: &AnyStep,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        if let Some(subject) = Subject::of_step(&self.hosts, step) {
+            self.steps_left -= 1;
+            self.require(cx, step.host, subject).await?;
+        }
+        self.inner.before(cx, step, hosts).await
+    }
+
+    async fn after(&mut self, cx: &Context<MkeDomain>, step: &AnyStep) -> Result<(), Failure> {
+        if self.steps_left == 0 && !self.awaited.is_empty() {
+            self.wait((cx, step.host), REJOIN_TIMEOUT, |etcd| self.absence(etcd))
+                .await?;
+            self.awaited.clear();
+        }
+        self.inner.after(cx, step).await
+    }
+}

@@ -1,0 +1,60 @@
+//! Reports the alarms of etcd, a missing leader or member, and a size near the quota.
+
+use super::problem::Problems;
+use crate::check_id::CheckId;
+use crate::diagnosis::hint::exec_hint;
+use crate::facts::Health;
+use crate::mke::etcd::{Etcd, alarm_hint};
+use crate::run::Hosts;
+
+/// The vendor's own monitoring warns at this share of the quota.
+const FULL_PERCENT: u64 = 85;
+
+pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Etcd> {
+    let etcd = Etcd::probed(hosts)?;
+    let log = |id| exec_hint(&hosts.run, id, "docker logs --tail 50 ucp-kv");
+    for alarm in &etcd.alarms {
+        problems.push(CheckId::Etcd.error(
+            None,
+            format!("etcd has the alarm {alarm}"),
+            alarm_hint(alarm),
+        ));
+    }
+    if etcd.leader.is_none() {
+        let hint = "start the managers and the containers `ucp-kv` that are down. If a majority of them is lost, the \
+            vendor's procedure is to restore a backup of MKE";
+        problems.push(CheckId::Etcd.error(None, "etcd has no leader", hint));
+    }
+    for member in etcd.with_health(Health::Unhealthy) {
+        // A manager that is down has its own problem.
+        if hosts
+            .cluster
+            .nodes
+            .iter()
+            .any(|(id, node)| node.is_down() && member.is_node(hosts, id))
+        {
+            continue;
+        }
+        let hint = match hosts.ids().find(|id| member.is_on(hosts, *id)) {
+            Some(id) => log(id),
+            None => "start that manager. If it was removed, follow \"Troubleshoot cluster configurations\" in the vendor's manual".to_owned(),
+        };
+        problems.add(
+            Some(&member.name),
+            CheckId::Etcd.error(None, "the member of etcd is down", hint),
+        );
+    }
+    let percent = etcd
+        .quota_bytes
+        .and_then(|quota| etcd.size_bytes.saturating_mul(100).checked_div(quota));
+    if let Some(percent @ FULL_PERCENT..) = percent.filter(|_| etcd.alarms.is_empty()) {
+        let hint = "a full etcd refuses all writes. Follow \"Manage etcd\" in the vendor's manual: delete Kubernetes events \
+            and defragment, or raise `etcd_storage_quota`";
+        problems.push(CheckId::Etcd.warning(
+            None,
+            format!("etcd uses {percent}% of its quota"),
+            hint,
+        ));
+    }
+    Some(etcd)
+}
