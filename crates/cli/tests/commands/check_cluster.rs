@@ -52,7 +52,9 @@ async fn tests_a_cluster_without_changes_and_saves_no_secrets() {
         assert!(!saved.contains(secret), "{secret}");
     }
     for (id, verdict) in replay(&saved) {
-        assert_eq!(verdict, Verdict::Holds, "{id}");
+        // This cluster has no license, and the simulated etcd has no metrics.
+        let is_absent = id.starts_with("license-") || id == "etcd-quota";
+        assert_eq!(verdict == Verdict::Holds, !is_absent, "{id}: {verdict:?}");
     }
 }
 

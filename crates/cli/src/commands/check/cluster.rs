@@ -7,7 +7,7 @@ use config::{Reads, Suggest};
 use phase::Ending;
 use product::commands::check_cluster::check_cluster;
 use product::vendor::record_answers::RecordAnswers;
-use product::vendor::{Assessment, Assumption, Support, Task, Verdict};
+use product::vendor::{ASSUMPTIONS, Assessment, Assumption, Support, Task, Verdict};
 use report::Table;
 use report::phrases::count;
 use report::printable::printable;
@@ -64,7 +64,7 @@ pub(crate) async fn run(
     let recording = answers.take(&finished.run);
     let mut assessment = Assessment::of(&recording);
     for (_, verdict) in &mut assessment.0 {
-        if let Verdict::Fails(reason) = verdict {
+        if let Verdict::Fails(reason) | Verdict::Untested(reason) = verdict {
             *reason = redact(reason);
         }
     }
@@ -150,8 +150,16 @@ fn text(world: &World, assessment: &Assessment, missing: usize) -> String {
         table.row([task.names().1.to_owned(), result.to_owned(), reason].map(Some));
     }
     let table = world.table(&table);
+    let is_way_back = |task: &Task| matches!(task, Task::Backup | Task::Restore | Task::Recover);
+    let untestable = ASSUMPTIONS
+        .iter()
+        .filter(|one| !one.is_readable() && one.tasks.iter().any(is_way_back));
+    let untestable: String = untestable
+        .map(|one| format!("  {}: {}\n", one.id, one.statement))
+        .collect();
     format!(
-        "{text}\n{table}\nThis tests launchpad's assumptions, not the health of the cluster or the configuration.\n"
+        "{text}\n{table}\nOnly a real backup, restore or recovery can test the following. Try them on spare hosts.\n{untestable}\n\
+         This tests launchpad's assumptions, not the health of the cluster or the configuration.\n"
     )
 }
 
