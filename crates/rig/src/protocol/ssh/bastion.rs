@@ -16,6 +16,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
 
+use super::channel::NESTED_BUFFER;
 use super::connection::{DialFault, SshConnection};
 use super::hop::Hop;
 use crate::connection::{ByteStream, ConnectError};
@@ -102,7 +103,7 @@ impl Bastion {
                 .await
                 .map_err(BastionError::Unreachable)?;
             let permit = permit().await;
-            let opening = slot.pooled.connection.dial_from(host, port);
+            let opening = slot.pooled.connection.dial_from(host, port, NESTED_BUFFER);
             let fault = match tokio::time::timeout(limit, opening).await {
                 Ok(Ok(stream)) => return Ok((Box::new(Held::new(stream, slot)), permit)),
                 Ok(Err(DialFault::Full)) if self.mark_full(&slot) => continue,

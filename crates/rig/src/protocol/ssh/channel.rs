@@ -15,7 +15,9 @@ use bytes::{Bytes, BytesMut};
 use futures_util::FutureExt as _;
 use russh::client::Msg;
 use russh::{Channel, ChannelMsg, ChannelReadHalf, ChannelWriteHalf, Sig};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, ReadBuf};
+use tokio::io::{
+    AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, DuplexStream, ReadBuf,
+};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::wire::CloseGuard;
@@ -23,7 +25,11 @@ use crate::connection::{ByteStream, ConnectionError, ExitStatus, Process, Termin
 use crate::protocol::held::Held;
 
 /// Buffer size for unread data on each output stream.
-const OUTPUT_BUFFER: usize = 256 << 10;
+pub(super) const OUTPUT_BUFFER: usize = 256 << 10;
+/// Limit for unread data of an SSH connection inside a channel. russh does not read while it writes,
+/// so a full buffer would block the window adjustment that the write waits for. The buffer grows on
+/// demand, and the inner connection's flow control limits it to 2 MiB for each busy channel.
+pub(super) const NESTED_BUFFER: usize = 64 << 20;
 /// Buffer size for input. Writes block once the server's window and this buffer are full.
 const INPUT_BUFFER: usize = 64 << 10;
 /// The extended data type code for stderr.
@@ -150,10 +156,14 @@ pub(super) fn process(
     }
 }
 
-/// Wraps a `direct-tcpip` channel as a byte stream.
-pub(super) fn stream(channel: Channel<Msg>, resources: ChannelResources) -> Box<dyn ByteStream> {
+/// Wraps a `direct-tcpip` channel as a byte stream that holds up to `buffer` unread bytes.
+pub(super) fn stream(
+    channel: Channel<Msg>,
+    resources: ChannelResources,
+    buffer: usize,
+) -> Box<dyn ByteStream> {
     let (input, input_far) = tokio::io::duplex(INPUT_BUFFER);
-    let (output, output_far) = tokio::io::duplex(OUTPUT_BUFFER);
+    let (output, output_far) = tokio::io::duplex(buffer);
     let (hold, released) = mpsc::channel(1);
     let broken = Arc::new(OnceLock::new());
     let told = Arc::clone(&broken);
@@ -179,7 +189,7 @@ pub(super) fn stream(channel: Channel<Msg>, resources: ChannelResources) -> Box<
         drop(outputs);
     });
     // The channel is closed once all its parts are dropped.
-    let both = tokio::io::join(Output { output, broken }, input);
+    let both = tokio::io::join(Output { output, broken }, Draining(input));
     Box::new(Held::new(both, hold))
 }
 
@@ -258,6 +268,8 @@ async fn feed_bytes(mut stdin: DuplexStream, write: &ChannelWriteHalf<Msg>) {
     drop(buffer);
     // Ignore errors: the read half detects a broken channel.
     let _ = write.eof().await;
+    // `Draining` waits for this.
+    let _ = stdin.shutdown().await;
     std::future::pending::<()>().await;
 }
 
@@ -324,6 +336,29 @@ fn name(signal: Sig) -> String {
     match signal {
         Sig::Custom(name) => name,
         known => format!("{known:?}"),
+    }
+}
+
+/// The write half of a forwarded stream. Its shutdown waits until the buffer is empty, because
+/// dropping the stream discards the buffer.
+struct Draining(DuplexStream);
+
+impl AsyncWrite for Draining {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(Pin::new(&mut self.0).poll_shutdown(context))?;
+        Pin::new(&mut self.0).poll_read(context, &mut ReadBuf::new(&mut [0]))
     }
 }
 

@@ -71,15 +71,16 @@ impl SshConnection {
         self
     }
 
-    /// Opens a stream from the remote host to an address.
+    /// Opens a stream from the remote host to an address. It holds up to `buffer` unread bytes.
     pub(super) async fn dial_from(
         &self,
         host: &str,
         port: u16,
+        buffer: usize,
     ) -> Result<Box<dyn ByteStream>, DialFault> {
         let resources = self.resources();
         let failure = match self.open(Purpose::Dial(host.to_owned(), port)).await {
-            Ok(channel) => return Ok(channel::stream(channel, resources)),
+            Ok(channel) => return Ok(channel::stream(channel, resources, buffer)),
             Err(russh::Error::ChannelOpenFailure(failure)) => failure,
             Err(_disconnected) => return Err(DialFault::Lost(self.shared.lost().to_string())),
         };
@@ -186,7 +187,7 @@ impl Connection for SshConnection {
             target: target(host, port),
             reason,
         };
-        self.dial_from(host, port)
+        self.dial_from(host, port, channel::OUTPUT_BUFFER)
             .await
             .map_err(|fault| match fault {
                 DialFault::Forbidden(reason) => ConnectionError::DialForbidden {

@@ -111,7 +111,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Wire<S> {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().stream).poll_shutdown(context)
+        let this = self.get_mut();
+        match Pin::new(&mut this.stream).poll_shutdown(context) {
+            // A stream through a bastion sends its remaining data first.
+            Poll::Pending => {
+                this.check(context)?;
+                this.wait(context).map(Err)
+            }
+            done @ Poll::Ready(_) => done,
+        }
     }
 }
 
