@@ -44,6 +44,7 @@ use crate::commands::roll::RollArguments;
 use crate::commands::runs::RunsArguments;
 use crate::commands::status::StatusArguments;
 use crate::commands::support_bundle::SupportBundleArguments;
+use crate::commands::tunnel::TunnelArguments;
 use crate::commands::upload::UploadArguments;
 use crate::commands::validate::ValidateArguments;
 #[cfg(feature = "fleet")]
@@ -180,6 +181,9 @@ pub(crate) enum Command {
     /// Download a client bundle for `kubectl` and `docker`
     #[command(after_help = "Example: launchpad client-config --merge")]
     ClientConfig(ClientConfigArguments),
+    /// Reach MKE and Kubernetes through the SSH connections
+    #[command(after_help = "Example: launchpad tunnel prod.yaml -- kubectl get nodes")]
+    Tunnel(TunnelArguments),
     /// Legacy alias for `client-config`
     #[command(hide = true)]
     DownloadBundle(ClientConfigArguments),
@@ -202,6 +206,7 @@ impl Arguments {
             Command::Status(it) => (&mut it.path, &mut it.cluster),
             Command::Describe(it) => (&mut it.path, &mut it.cluster),
             Command::SupportBundle(it) => (&mut it.path, &mut it.cluster),
+            Command::Tunnel(it) => (&mut it.path, &mut it.cluster),
             Command::ClientConfig(it) | Command::DownloadBundle(it) => {
                 (&mut it.path, &mut it.cluster)
             }

@@ -138,6 +138,7 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         Command::Check(CheckCommand::Ssh(arguments)) => {
             commands::check::ssh::run(&mut world, &arguments).await
         }
+        Command::Tunnel(arguments) => commands::tunnel::run(&mut world, &arguments).await,
         Command::Upload(arguments) => commands::upload::run(&mut world, &arguments).await,
         Command::Download(arguments) => commands::download::run(&mut world, &arguments).await,
         #[cfg(feature = "fleet")]

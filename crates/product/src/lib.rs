@@ -26,6 +26,7 @@
 //! | [`client_bundle`] | client bundles and kubeconfig files |
 //! | [`msr`] | MSR: replicas, install, upgrade, repair, removal |
 //! | [`drain`] | drains nodes, and returns them to service |
+//! | [`tunnel`] | the manager and the credentials for forwarded connections |
 //! | [`maintenance`] | rolling restarts and upgrades, and the removal of nodes |
 //! | `diagnosis` | the finding for each situation and standing, and the table of checks |
 //! | `recovery` | recovers a swarm that has lost its majority |
@@ -66,4 +67,5 @@ pub mod status;
 pub mod support_bundle;
 pub mod swarm;
 pub mod tool;
+pub mod tunnel;
 pub mod vendor;

@@ -22,6 +22,9 @@ mod reference;
 mod run;
 mod simulated;
 mod ssh;
+#[path = "../../tests/processes/sshd/stored_bundle.rs"]
+mod stored_bundle;
+mod tunnel;
 
 use std::process::{Command, ExitCode};
 

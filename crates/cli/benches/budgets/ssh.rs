@@ -27,10 +27,10 @@ const HOSTS: usize = 500;
 const BASTION_HOSTS: usize = 200;
 /// Maximum number of concurrent connections of the plain `russh` client.
 const BASELINE_CONCURRENCY: usize = 64;
-/// Size of the uploaded file in bytes.
-const FILE_SIZE: u64 = 1 << 30;
+/// Size of a transfer in bytes.
+pub(crate) const FILE_SIZE: u64 = 1 << 30;
 /// Number of samples per measurement.
-const ROUNDS: usize = 3;
+pub(crate) const ROUNDS: usize = 3;
 
 /// A private sshd process.
 struct Sshd {
@@ -147,7 +147,7 @@ fn user() -> String {
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-fn config(prefix: &str, count: usize) -> String {
+pub(crate) fn config(prefix: &str, count: usize) -> String {
     let hosts: String = (0..count)
         .map(|number| {
             let role = if number == 0 { "manager" } else { "worker" };
@@ -328,5 +328,6 @@ pub(crate) fn benchmark() -> ExitCode {
     commands(&bench, &mut figures);
     files(&bench, &mut figures);
     bastion(&bench, &mut figures);
+    crate::tunnel::measure(bench.home.path(), &mut figures);
     report("Over SSH", &figures)
 }

@@ -70,35 +70,20 @@ pub(crate) async fn run(
         // Older scripts pass the password as an argument, so do not record the command line.
         world.command_line = None;
     }
-    let mut config = configuration::load(world, &arguments.cluster, Reads::Login).await?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Login).await?;
     let user = credentials(&config)?;
-    let Some(home) = world.home.clone() else {
-        return Err(CliError::Usage(
-            "no home directory to store the bundle in: set `HOME`".to_owned(),
-        ));
-    };
+    let home = home(world)?;
     // Report local problems before requesting a bundle.
     let kubeconfigs = arguments.merge.as_ref();
     let kubeconfigs = kubeconfigs.map(|given| Kubeconfigs::locate(world, &home, given.as_deref()));
     kubeconfigs.iter().try_for_each(Kubeconfigs::check)?;
-    let id = (world.run_id)();
     let target = bundle_directory(&home, &config.name, &user);
-    let staging = Staging::create(&target, &id, SystemTime::from((world.now)()))?;
-    config.hosts.retain(|host| host.role == Role::Manager);
-
-    let request = Request::observing("client-config", &arguments.common, &arguments.cluster);
-    let download = Arc::new(Download::default());
-    let phases = |connecting| client_config(connecting, Arc::clone(&download));
-    let finished = session::run(world, &request, config, phases).await?;
-    let status = exit_status(&finished.report);
-    let bundle = match download.bundle() {
-        Some(bundle) if status == error::DONE => bundle,
-        Some(_) | None => return Ok(status),
+    let download = Arc::default();
+    let flags = (&arguments.common, &arguments.cluster);
+    let status = store(world, flags, config, &target, &download).await?;
+    let Some(bundle) = download.bundle().filter(|_| status == error::DONE) else {
+        return Ok(status);
     };
-    for file in &bundle.files {
-        staging.add(&file.path, file.content.expose_secret())?;
-    }
-    staging.swap()?;
     let merged = match &kubeconfigs {
         None => None,
         Some(files) => Some(merge_into(world, files, bundle).await.inspect_err(|_| {
@@ -124,6 +109,40 @@ pub(crate) async fn run(
     };
     world.print(&text)?;
     Ok(error::DONE)
+}
+
+/// Returns the home directory, below which bundles are stored.
+pub(super) fn home(world: &World) -> Result<PathBuf, CliError> {
+    let message = "no home directory to store the bundle in: set `HOME`";
+    world
+        .home
+        .clone()
+        .ok_or_else(|| CliError::Usage(message.to_owned()))
+}
+
+/// Downloads a bundle, and replaces the directory `target` with it. Returns the status of the run.
+pub(super) async fn store(
+    world: &mut World,
+    (common, cluster): (&Common, &ClusterOptions),
+    mut config: Config,
+    target: &Path,
+    download: &Arc<Download>,
+) -> Result<u8, CliError> {
+    let id = (world.run_id)();
+    let staging = Staging::create(target, &id, SystemTime::from((world.now)()))?;
+    config.hosts.retain(|host| host.role == Role::Manager);
+
+    let request = Request::observing("client-config", common, cluster);
+    let phases = |connecting| client_config(connecting, Arc::clone(download));
+    let finished = session::run(world, &request, config, phases).await?;
+    let status = exit_status(&finished.report);
+    if let Some(bundle) = download.bundle().filter(|_| status == error::DONE) {
+        for file in &bundle.files {
+            staging.add(&file.path, file.content.expose_secret())?;
+        }
+        staging.swap()?;
+    }
+    Ok(status)
 }
 
 fn warn_of_ignored(world: &mut World, arguments: &ClientConfigArguments) {

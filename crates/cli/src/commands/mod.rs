@@ -24,6 +24,7 @@ pub(crate) mod runs;
 pub(crate) mod schema;
 pub(crate) mod status;
 pub(crate) mod support_bundle;
+pub(crate) mod tunnel;
 pub(crate) mod upload;
 pub(crate) mod validate;
 pub(crate) mod version;

@@ -76,7 +76,7 @@ fn usage_error(text: String) -> CliError {
     CliError::Usage(text)
 }
 
-fn all(config: &Config) -> Vec<SelectedHost> {
+pub(crate) fn all(config: &Config) -> Vec<SelectedHost> {
     let names = config.host_names().into_iter().zip(config.host_addresses());
     let hosts = names.zip(&config.hosts);
     hosts

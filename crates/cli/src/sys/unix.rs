@@ -4,7 +4,7 @@ pub(crate) use std::os::fd::AsFd as Descriptor;
 use std::path::Path;
 
 use rustix::fs::{FileType, Stat, fstat, stat};
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
 /// The file behind a standard stream.
 #[derive(Clone, Copy)]
@@ -27,6 +27,15 @@ pub(crate) fn kill_group(leader: u32) {
     if let Some(group) = i32::try_from(leader).ok().and_then(Pid::from_raw) {
         // This fails if the group has already exited.
         let _ = kill_process_group(group, Signal::KILL);
+    }
+}
+
+/// Passes a signal that this process has received on to a child.
+pub(crate) fn pass_signal(child: u32, signal: i32) {
+    let child = i32::try_from(child).ok().and_then(Pid::from_raw);
+    if let Some((child, signal)) = child.zip(Signal::from_named_raw(signal)) {
+        // This fails if the child has already exited.
+        let _ = kill_process(child, signal);
     }
 }
 

@@ -29,3 +29,6 @@ pub(crate) fn kill_group(leader: u32) {
         .args(["/t", "/f", "/pid", &leader.to_string()])
         .output();
 }
+
+/// Does nothing: the console sends its events to all its processes.
+pub(crate) fn pass_signal(_child: u32, _signal: i32) {}

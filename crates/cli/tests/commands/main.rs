@@ -108,6 +108,7 @@ mod status;
 mod sudo_password;
 mod support_bundle;
 mod tidy;
+mod tunnel;
 mod undo;
 mod unread;
 mod unusual;

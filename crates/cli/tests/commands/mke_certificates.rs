@@ -87,6 +87,14 @@ async fn an_installed_certificate_need_not_have_a_configured_name() {
         assert_eq!(ran.status, 0, "{command}: {}", ran.stderr);
         assert!(!ran.stdout.contains("not valid for"), "{}", ran.stdout);
     }
+    let script = "grep -q 'tls-server-name: console.lab' \"$KUBECONFIG\" && test $DOCKER_HOST";
+    let words = ["tunnel", "--", "/bin/sh", "-c", script];
+    let ran = run_words(&fleet, &changed, &words, Given::default()).await;
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    assert_has(
+        &ran.stderr,
+        "MKE's certificate: it is not valid for 127.0.0.1",
+    );
 }
 
 #[tokio::test(start_paused = true)]

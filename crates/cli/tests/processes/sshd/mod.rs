@@ -8,7 +8,9 @@ mod logins;
 mod port;
 mod server;
 mod ssh_config;
+mod stored_bundle;
 mod terminal;
+mod tunnel;
 
 use std::time::Duration;
 

@@ -42,6 +42,7 @@ impl KubeconfigError {
 }
 
 /// The kubeconfig entries for one cluster: its server, user and context.
+#[derive(Clone)]
 pub struct Access {
     /// The name of both the context and the cluster entry.
     pub name: String,
@@ -123,6 +124,21 @@ impl Access {
             ("users", list(self.user_entry())),
         ]);
         tree::document(&root).into()
+    }
+
+    /// Returns the entries for another address, whose certificate must be valid for `name`.
+    pub(crate) fn redirected(&self, server: String, name: &str) -> Self {
+        let mut cluster = without(
+            Some(&self.cluster),
+            &["proxy-url", "insecure-skip-tls-verify"],
+        );
+        cluster.set("server", Node::text(&server));
+        cluster.set("tls-server-name", Node::text(name));
+        Self {
+            server,
+            cluster,
+            ..self.clone()
+        }
     }
 
     /// Returns the cluster entry. Keeps settings of the `old` one, such as `proxy-url`.

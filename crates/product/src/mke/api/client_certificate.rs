@@ -1,5 +1,6 @@
 //! Authenticates requests with a client certificate instead of a token.
 
+use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,16 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use super::{Answer, Api, ApiError};
+
+impl ApiError {
+    /// Returns whether the server has ended the connection with a TLS alert, as it does for a client
+    /// certificate of another CA. With TLS 1.3, the alert arrives after the handshake.
+    pub(crate) fn is_alert(&self) -> bool {
+        std::iter::successors(self.source(), |&error| error.source())
+            .filter_map(|error| error.downcast_ref::<std::io::Error>()?.get_ref())
+            .any(|error| matches!(error.downcast_ref(), Some(rustls::Error::AlertReceived(_))))
+    }
+}
 
 impl Api {
     /// Returns a client that presents this certificate chain. Both arguments are PEM.

@@ -1,19 +1,26 @@
-//! Reads the certificate that a server on a host presents.
+//! Probes that need no CA, because they send no credentials: the certificate of a server, and its health.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use phase::Failure;
 use rig::Host;
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{CertificateDer, ServerName};
 
-use crate::facts::Certificate;
+use super::Api;
+use crate::facts::{Certificate, Health};
 use crate::run::failure::Classify as _;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Returns the certificate that a port of a host serves, or the reason why it cannot be read.
 pub(crate) async fn served(host: &Host, port: u16) -> Result<Certificate, Failure> {
+    let read = Certificate::read(&served_der(host, port).await?);
+    read.ok_or_else(|| Failure::new("the certificate cannot be read"))
+}
+
+/// Like [`served`], without parsing the certificate.
+pub(crate) async fn served_der(host: &Host, port: u16) -> Result<CertificateDer<'static>, Failure> {
     let shown = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake(host, port)).await;
     shown.unwrap_or_else(|_| {
         let seconds = HANDSHAKE_TIMEOUT.as_secs();
@@ -21,7 +28,21 @@ pub(crate) async fn served(host: &Host, port: u16) -> Result<Certificate, Failur
     })
 }
 
-async fn handshake(host: &Host, port: u16) -> Result<Certificate, Failure> {
+/// Returns whether the controller on a host reports within `limit` that it is healthy.
+pub(crate) async fn is_healthy(host: &Host, port: u16, limit: Duration) -> bool {
+    let Ok(tls) = rig::tls::unverified() else {
+        return false;
+    };
+    let api = Api {
+        tls: Arc::new(tls),
+        port,
+        authority: format!("127.0.0.1:{port}"),
+    };
+    let answer = api.get(host, "/_ping", None, limit).await;
+    Health::of_ping(answer.ok().map(|answer| answer.status.as_u16())).is_healthy()
+}
+
+async fn handshake(host: &Host, port: u16) -> Result<CertificateDer<'static>, Failure> {
     let dialed = host.dial("127.0.0.1", port).await;
     let stream = dialed.map_err(|error| error.failure())?.stream;
     // Verification is unnecessary: no data is sent, and the connection closes after the handshake.
@@ -31,6 +52,6 @@ async fn handshake(host: &Host, port: u16) -> Result<Certificate, Failure> {
     let stream = connector.connect(name, stream).await;
     let stream = stream.map_err(|error| Failure::of(&error))?;
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-    let read = chain.first().and_then(Certificate::read);
-    read.ok_or_else(|| Failure::new("the certificate cannot be read"))
+    let read = chain.first().cloned();
+    read.ok_or_else(|| Failure::new("the server presents no certificate"))
 }

@@ -2,7 +2,7 @@
 //! connection, so the API is reachable whenever the host is.
 //!
 //! The server is always verified with the cluster CA, or with the CA of the external server
-//! certificate. Verification cannot be disabled.
+//! certificate. Only the probes in `handshake`, which send no credentials, skip that.
 //!
 //! Each request opens its own connection, except for the reads that go through `pool`.
 
