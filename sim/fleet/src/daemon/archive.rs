@@ -198,7 +198,7 @@ fn put_index(put: &mut impl FnMut(Member), chosen: &Chosen) {
 ///
 /// # Errors
 ///
-/// Before version 29, fails if the disk is full.
+/// With the classic store, fails if the disk is full.
 pub fn load(
     world: &mut World,
     host: HostId,
@@ -215,7 +215,7 @@ pub fn load(
         let problem = match keep(world, host, &image, now) {
             // With the image store of containerd, the engine keeps the name and reports success
             // (`daemon/containerd/image_exporter.go` of moby).
-            Err(problem) if major(&world.engine(host).version) >= 29 => {
+            Err(problem) if world.engine(host).settings.uses_snapshotter => {
                 world.engine_mut(host).images.loaded(&image);
                 Some(problem)
             }

@@ -15,9 +15,7 @@ use crate::world::World;
 const DIRECTORIES: &[&str] = &[
     "buildkit",
     "containers",
-    "image/overlay2",
     "network/files",
-    "overlay2/l",
     "plugins",
     "runtimes",
     "swarm",
@@ -31,6 +29,9 @@ const CONTAINERD: &[&str] = &[
     "/run/containerd/io.containerd.runtime.v2.task/moby",
 ];
 
+/// The layers of the containerd image store.
+const SNAPSHOTS: &str = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots";
+
 /// Root access to the files of a host, with a fixed timestamp for changes.
 pub struct Disk<'a> {
     files: &'a mut Files,
@@ -38,6 +39,7 @@ pub struct Disk<'a> {
     root: String,
     who: Credentials,
     is_windows: bool,
+    uses_snapshotter: bool,
 }
 
 /// Opens the disk of a host. `now` is the time since the start of the fleet.
@@ -46,6 +48,7 @@ pub fn disk(world: &mut World, host: HostId, now: Duration) -> Disk<'_> {
     let host = &mut world.hosts[host.0];
     Disk {
         root: host.engine.settings.data_root.clone(),
+        uses_snapshotter: host.engine.settings.uses_snapshotter && host.windows.is_none(),
         files: &mut host.files,
         now,
         who: Credentials::root(),
@@ -69,10 +72,30 @@ impl Disk<'_> {
         self.files.exists(&self.path(inside))
     }
 
+    /// Returns whether the image store exists.
+    pub(crate) fn has_images(&self) -> bool {
+        match self.uses_snapshotter {
+            true => self.files.exists(SNAPSHOTS),
+            false => self.has("image/overlay2"),
+        }
+    }
+
+    fn layer_directory(&self, layer: &Layer) -> String {
+        let digits = names::short(&layer.digest);
+        match self.uses_snapshotter {
+            true => format!("{SNAPSHOTS}/{digits}"),
+            false => self.path(&format!("overlay2/{digits}")),
+        }
+    }
+
     /// Creates the directories and files that an engine creates at startup.
     pub(crate) fn lay_out(&mut self, is_old: bool) -> Result<(), Errno> {
-        for directory in DIRECTORIES {
-            let path = self.path(directory);
+        let mut paths = Vec::from_iter(DIRECTORIES.iter().map(|name| self.path(name)));
+        paths.extend(match self.uses_snapshotter {
+            true => [self.path("rootfs"), SNAPSHOTS.to_owned()],
+            false => [self.path("image/overlay2"), self.path("overlay2/l")],
+        });
+        for path in paths {
             self.files.make_dirs(&path, 0o710, &self.who, self.now)?;
         }
         if self.is_windows {
@@ -130,8 +153,8 @@ impl Disk<'_> {
     /// Writes layers, which use disk space according to their size.
     pub(crate) fn keep_layers(&mut self, layers: &[Layer]) -> Result<(), Errno> {
         for layer in layers {
-            let digits = names::short(&layer.digest);
-            let directory = self.path(&format!("overlay2/{digits}/diff"));
+            let files = if self.uses_snapshotter { "fs" } else { "diff" };
+            let directory = format!("{}/{files}", self.layer_directory(layer));
             self.files
                 .make_dirs(&directory, 0o755, &self.who, self.now)?;
             let content = Content::Large {
@@ -142,6 +165,9 @@ impl Disk<'_> {
             self.files
                 .write(&path, content, 0o644, &self.who, self.now)?;
         }
+        if self.uses_snapshotter {
+            return Ok(());
+        }
         let marker = self.path("image/overlay2/repositories.json");
         self.write(&marker, b"{}\n")
     }
@@ -149,8 +175,7 @@ impl Disk<'_> {
     /// Removes the directories of layers.
     pub fn forget_layers(&mut self, layers: &[Layer]) {
         for layer in layers {
-            let digits = names::short(&layer.digest);
-            let directory = self.path(&format!("overlay2/{digits}"));
+            let directory = self.layer_directory(layer);
             self.remove(&directory);
         }
     }

@@ -54,11 +54,14 @@ pub fn start(
     let mut settings = Settings::read(files.read(&file, &Credentials::root()), &flags)?;
     if is_windows {
         settings.move_to_windows(files);
+    } else {
+        settings.default_store(version, files);
     }
     let root = settings.data_root.clone();
     let fits_swarm = settings.fit_swarm();
     let engine = world.engine_mut(host);
     let has_new_store = engine.settings.storage_driver != settings.storage_driver;
+    engine.images.is_containerd_store = settings.uses_snapshotter;
     engine.settings = settings;
     version.clone_into(&mut engine.version);
     forget_what_is_gone(world, host, has_new_store, now);
@@ -113,7 +116,7 @@ pub fn start(
 fn forget_what_is_gone(world: &mut World, host: HostId, has_new_store: bool, now: Duration) {
     let found = disk(world, host, now);
     let has = |part: &str| found.has(part);
-    let (has_images, has_swarm) = (has("image/overlay2"), has("swarm/docker-state.json"));
+    let (has_images, has_swarm) = (found.has_images(), has("swarm/docker-state.json"));
     let (has_networks, volumes) = (has("network/files"), found.volumes());
     let containers = &world.engine(host).containers;
     let gone: Vec<String> = {

@@ -37,6 +37,10 @@ impl Plan {
 pub fn plan(world: &mut World, host: HostId, reference: &Reference, login: Option<&Login>) -> Plan {
     let caller = host_info::caller(world, host, &reference.domain, login);
     let image = world.engines.registries.manifest(reference, &caller);
+    let image = match world.engine(host).settings.uses_snapshotter {
+        true => image.map_err(|trouble| in_words_of_containerd(reference, trouble)),
+        false => image,
+    };
     let image = image.and_then(|image| fits(world, host, reference).map(|()| image));
     let image = image.map_err(|trouble| told(world, host, trouble));
     let layers = image
@@ -51,6 +55,29 @@ pub fn plan(world: &mut World, host: HostId, reference: &Reference, login: Optio
         layers,
         transfer: transfer.unwrap_or_default(),
     }
+}
+
+/// Rewords the refusal of a registry, as recorded with engine 28.5.2 and the containerd store.
+fn in_words_of_containerd(reference: &Reference, trouble: RegistryError) -> RegistryError {
+    let Reference { domain, path, .. } = reference;
+    let tag = reference.tag.as_deref().unwrap_or("latest");
+    let name = format!("{domain}/{path}:{tag}");
+    let failed = format!("failed to resolve reference \"{name}\"");
+    let status = |status: &str| {
+        let url = format!("https://{domain}/v2/{path}/manifests/{tag}");
+        format!("unknown: {failed}: unexpected status from HEAD request to {url}: {status}")
+    };
+    let message = match trouble.message {
+        text if text.contains("toomanyrequests") => status("429 Too Many Requests"),
+        text if text.contains("unauthorized") => status("401 Unauthorized"),
+        text if text.contains("manifest unknown") => format!("{failed}: {name}: not found"),
+        text if text.contains("no basic auth") => format!(
+            "{failed}: pull access denied, repository does not exist or may require authorization: \
+             authorization failed: no basic auth credentials"
+        ),
+        text => text,
+    };
+    RegistryError { message, ..trouble }
 }
 
 /// Fails if the image is for a different operating system than the host's.

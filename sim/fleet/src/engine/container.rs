@@ -71,6 +71,8 @@ pub struct Spec {
     pub has_input: bool,
     /// The input from a client that attached nothing else. Only installers read it.
     pub input: Vec<u8>,
+    /// Whether a client has yet to attach, and to close the input.
+    pub awaits_input: bool,
     /// Whether it is removed when it exits (`--rm`).
     pub removes_itself: bool,
     /// The published ports, as (host port, container port).

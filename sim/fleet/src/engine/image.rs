@@ -145,6 +145,8 @@ impl Image {
 /// An image on a host, with its local tags.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocalImage {
+    /// The id that the engine reports: with the containerd store, the digest of the manifest.
+    pub shown_id: String,
     /// The image.
     pub image: Arc<Image>,
     /// The fully qualified tags, such as `docker.io/mirantis/ucp:3.8.8`.
@@ -298,6 +300,7 @@ fn is_path(path: &str) -> bool {
 pub struct Images {
     /// By id.
     all: BTreeMap<String, LocalImage>,
+    pub(crate) is_containerd_store: bool,
 }
 
 impl Images {
@@ -345,9 +348,11 @@ impl Images {
         if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return None;
         }
-        let mut found = self
-            .iter()
-            .filter(|one| one.image.id["sha256:".len()..].starts_with(digits));
+        let mut found = self.iter().filter(|one| {
+            [&one.image.id, &one.shown_id]
+                .iter()
+                .any(|id| id["sha256:".len()..].starts_with(digits))
+        });
         let first = found.next();
         first.filter(|_| found.next().is_none())
     }
@@ -378,6 +383,10 @@ impl Images {
         self.all
             .entry(image.id.clone())
             .or_insert_with(|| LocalImage {
+                shown_id: match self.is_containerd_store {
+                    true => image.digest.clone(),
+                    false => image.id.clone(),
+                },
                 image: Arc::clone(image),
                 tags: BTreeSet::new(),
                 repositories: BTreeSet::new(),

@@ -46,6 +46,8 @@ pub struct Settings {
     pub storage_driver: String,
     /// Whether containerd stores its images (`features.containerd-snapshotter`).
     pub uses_snapshotter: bool,
+    /// Whether a setting decides which image store it uses.
+    pub is_store_chosen: bool,
     /// Whether its containers run in a user namespace (`userns-remap`).
     pub remaps_users: bool,
     /// The cgroup driver. If empty, the host's default applies.
@@ -71,6 +73,7 @@ impl Default for Settings {
             downloads: 3,
             storage_driver: "overlay2".to_owned(),
             uses_snapshotter: false,
+            is_store_chosen: false,
             remaps_users: false,
             cgroup_driver: String::new(),
             address_pools: Vec::new(),
@@ -86,6 +89,15 @@ impl Settings {
         pairs
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect()
+    }
+
+    /// Applies the default of Linux engines since 29: the containerd store, unless the classic one has data.
+    pub fn default_store(&mut self, version: &str, files: &Files) {
+        let has_classic = files.exists(&format!("{}/image", self.data_root));
+        if super::build::major(version) >= 29 && !self.is_store_chosen && !has_classic {
+            self.uses_snapshotter = true;
+            "overlayfs".clone_into(&mut self.storage_driver);
+        }
     }
 
     /// Adapts the data root and the storage driver to Windows.
@@ -196,6 +208,9 @@ impl Settings {
                 false => root,
             },
             uses_snapshotter,
+            is_store_chosen: snapshotter.is_some()
+                || remaps_users
+                || text("storage-driver").is_some(),
             remaps_users,
             labels: list("labels"),
             mirrors: list("registry-mirrors"),

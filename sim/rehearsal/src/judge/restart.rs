@@ -41,6 +41,8 @@ pub(super) fn check(world: &World, id: HostId) -> Result<(), String> {
         };
         next.data_root = windows::place_of(&host.files, root);
         "windowsfilter".clone_into(&mut next.storage_driver);
+    } else {
+        next.default_store(&version, &host.files);
     }
     if next.live_restore {
         return Err("`live-restore` is incompatible with swarm mode".to_owned());

@@ -20,6 +20,7 @@ struct Args {
     block: usize,
     count: Option<usize>,
     is_quiet: bool,
+    fills_blocks: bool,
 }
 
 /// Counts of the full blocks, partial blocks and bytes copied.
@@ -60,9 +61,9 @@ async fn dd(invocation: &mut Invocation) -> u8 {
     let mut moved = Moved::default();
     let mut status = 0;
     while let Some(wanted) = next(&args, &moved) {
-        let piece = match args.source {
-            Some(_) => read_block(&source, wanted).await,
-            None => source.read(wanted).await,
+        let piece = match args.source.is_some() || args.fills_blocks {
+            true => read_block(&source, wanted).await,
+            false => source.read(wanted).await,
         };
         let Ok(piece) = piece else {
             status = 1;
@@ -182,6 +183,7 @@ fn read(invocation: &mut Invocation) -> Result<Args, u8> {
         block: 512,
         count: None,
         is_quiet: false,
+        fills_blocks: false,
     };
     for argument in invocation.arguments.clone() {
         let Some((name, value)) = argument.split_once('=') else {
@@ -201,6 +203,7 @@ fn read(invocation: &mut Invocation) -> Result<Args, u8> {
                 }
             },
             "status" => args.is_quiet = value == "none",
+            "iflag" if value == "fullblock" => args.fills_blocks = true,
             _ if OTHER.contains(&name) => return Err(invocation.not_simulated(&argument)),
             _ => return Err(strange(invocation, &argument)),
         }

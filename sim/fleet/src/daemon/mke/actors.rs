@@ -161,6 +161,15 @@ pub(crate) fn resume(world: &mut World, host: HostId, id: &str, now: Duration) {
     }
 }
 
+/// Passes the whole input to a process, which may be waiting for it.
+pub fn give_input(world: &mut World, host: HostId, id: &str, input: Vec<u8>, now: Duration) {
+    if let Some(container) = world.engine_mut(host).containers.get_mut(id) {
+        container.spec.input = input;
+        container.spec.awaits_input = false;
+    }
+    wake(world, host, now);
+}
+
 /// Wakes the dormant agents of a host after a change.
 pub(crate) fn wake(world: &mut World, host: HostId, now: Duration) {
     let first = (host, String::new());

@@ -55,6 +55,7 @@ pub(crate) fn step(world: &mut World, host: HostId, id: &str, run: u32, now: Dur
     let key = (host, id.to_owned());
     let container = world.engine(host).containers.get(id);
     let status = container.map(|one| one.state.status);
+    let awaits_input = container.is_some_and(|one| one.spec.awaits_input);
     let Some(mut actor) = world.engines.actors.all.remove(&key) else {
         return;
     };
@@ -64,7 +65,9 @@ pub(crate) fn step(world: &mut World, host: HostId, id: &str, run: u32, now: Dur
         world.engines.actors.all.insert(key, actor);
         return;
     }
-    if is_idle(world, host, &mut actor, now) {
+    let reads_input =
+        matches!(&actor.pending, Pending::Do(Action::ReadFile(path)) if path == "/dev/stdin");
+    if reads_input && awaits_input || is_idle(world, host, &mut actor, now) {
         actor.is_dormant = true;
         world.engines.actors.all.insert(key, actor);
         return;

@@ -41,7 +41,7 @@ pub fn image(local: &LocalImage) -> Value {
         .map(|layer| layer.digest.clone())
         .collect();
     map! {
-        "Id": &image.id,
+        "Id": &local.shown_id,
         "RepoTags": tags(local),
         "RepoDigests": digests(local),
         "Parent": "",
@@ -72,7 +72,7 @@ pub(crate) fn image_summary(local: &LocalImage) -> Value {
     map! {
         "Containers": -1,
         "Created": local.image.created.as_secs(),
-        "Id": &local.image.id,
+        "Id": &local.shown_id,
         "Labels": &local.image.labels,
         "ParentId": "",
         "RepoDigests": digests(local),

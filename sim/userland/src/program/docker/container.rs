@@ -12,7 +12,6 @@ use fleet::process::Signal;
 
 /// Commands of the real CLI that are not simulated.
 const UNKNOWN: &[&str] = &[
-    "attach",
     "build",
     "builder",
     "buildx",
@@ -44,6 +43,7 @@ impl Docker<'_> {
             "ps" | "ls" | "list" => self.list_containers(rest).await,
             "run" => self.run(rest).await,
             "create" => self.create(rest).await,
+            "attach" => self.attach_input(rest).await,
             "start" => self.start(rest).await,
             "stop" | "restart" => self.stop(word, rest).await,
             "kill" => self.kill(rest).await,

@@ -405,7 +405,7 @@ fn rows(local: &LocalImage, wall: Duration, is_whole: bool) -> Vec<Value> {
         map! {
             "Repository": repository,
             "Tag": tag,
-            "ID": if is_whole { image.id.clone() } else { names::short(&image.id) },
+            "ID": if is_whole { local.shown_id.clone() } else { names::short(&local.shown_id) },
             "Digest": &image.digest,
             "CreatedSince": if image.created.is_zero() {
                 "N/A".to_owned()

@@ -261,6 +261,9 @@ impl Docker<'_> {
     /// Waits while the engine hangs or is starting. Fails if access is denied or the engine is not running.
     async fn reach(&mut self) -> Result<(), Failure> {
         if !self.may_reach() {
+            if build::major(&self.client_version()) >= 29 {
+                return Err(said(NO_PERMISSION));
+            }
             return Err(said(format!(
                 "permission denied while trying to connect to the Docker daemon socket at \
                  unix:///var/run/docker.sock: Get \
@@ -280,6 +283,12 @@ impl Docker<'_> {
         }
         if fleet.world(|world| world.engine(host).is_running) {
             Ok(())
+        } else if build::major(&self.client_version()) >= 29
+            && !self
+                .invocation
+                .host(|host| host.files.exists("/run/docker.sock"))
+        {
+            Err(said(NO_SOCKET))
         } else {
             Err(said(CANNOT_CONNECT))
         }
@@ -420,6 +429,13 @@ fn is_on_its_way(host: &mut Host) -> bool {
 
 const CANNOT_CONNECT: &str = "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. \
                               Is the docker daemon running?";
+
+/// Recorded with client 29.5.2, like [`NO_PERMISSION`].
+const NO_SOCKET: &str = "failed to connect to the docker API at unix:///var/run/docker.sock; check if the path is \
+    correct and if the daemon is running: dial unix /var/run/docker.sock: connect: no such file or directory";
+
+const NO_PERMISSION: &str =
+    "permission denied while trying to connect to the docker API at unix:///var/run/docker.sock";
 
 /// The name, synopsis and summary of commands, as printed after a usage error.
 const SYNOPSES: &[(&str, &str, &str)] = &[

@@ -1,14 +1,15 @@
-//! `docker run` and `docker create`.
+//! `docker run`, `docker create` and `docker attach`.
 
 use std::collections::BTreeMap;
 
 use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, said, unknown, usage};
 use fleet::daemon::disk::cannot;
-use fleet::daemon::{clock, container, lifecycle};
+use fleet::daemon::mke::actors;
+use fleet::daemon::{clock, container, lifecycle, process};
 use fleet::engine::container::{Mount, MountKind, Restart, Spec, Status};
 use fleet::engine::image::Reference;
-use fleet::engine::names;
+use fleet::engine::{build, names};
 use fleet::{Fleet, HostId};
 
 const RUN: &[Flag] = &[
@@ -109,6 +110,10 @@ impl Docker<'_> {
                 .engine(|world, host, now| lifecycle::start(world, host, &id, now))
                 .await;
             self.or_unstarted(&id, started).await?;
+            // Recorded with client 29.5.2: it waits for the container, and prints no id (docker/cli#5662).
+            if flags.has("attach") && build::major(&self.client_version()) >= 28 {
+                return self.until_ended(&id).await;
+            }
             self.invocation.print(&format!("{id}\n"));
             return Ok(0);
         }
@@ -174,10 +179,41 @@ impl Docker<'_> {
 
     /// `docker create`.
     pub(super) async fn create(&mut self, words: &[&str]) -> Outcome {
-        let (flags, spec) = self.read_run("create", words).await?;
+        let (flags, mut spec) = self.read_run("create", words).await?;
+        spec.awaits_input = spec.has_input;
         let id = self.make(&flags, spec).await?;
         self.invocation.print(&format!("{id}\n"));
         Ok(0)
+    }
+
+    /// `docker attach`, for an installer that waits for its input.
+    pub(super) async fn attach_input(&mut self, words: &[&str]) -> Outcome {
+        let flags = Flags::parse(&[Flag::switch("sig-proxy")], words)?;
+        let [name] = flags.rest.as_slice() else {
+            return Err(usage("attach", "requires exactly 1 argument"));
+        };
+        let (id, is_alive, is_program) = self
+            .engine(|world, host, _| {
+                let one = container::find(world, host, name)?;
+                let is_program = process::is_program(world, host, &one.id);
+                Ok((one.id.clone(), one.state.status.is_alive(), is_program))
+            })
+            .await?;
+        if is_program {
+            return Err(unknown("attaching to other containers than installers"));
+        }
+        if !is_alive {
+            return Err(said(
+                "You cannot attach to a stopped container, start it first",
+            ));
+        }
+        let input = self.invocation.read_input().await.to_vec();
+        self.engine(|world, host, now| {
+            actors::give_input(world, host, &id, input, now);
+            Ok(())
+        })
+        .await?;
+        self.until_ended(&id).await
     }
 
     async fn read_run(&mut self, command: &str, words: &[&str]) -> Result<(Flags, Spec), Failure> {
@@ -224,6 +260,7 @@ impl Docker<'_> {
             has_terminal: flags.has("tty"),
             has_input: flags.has("interactive"),
             input: Vec::new(),
+            awaits_input: false,
             removes_itself: flags.has("rm"),
             ports: published(&flags)?,
         };
