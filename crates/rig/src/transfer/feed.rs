@@ -103,15 +103,16 @@ impl Host {
             let _ = stdin.shutdown().await;
             io::Result::Ok(())
         };
-        let (was_sent, printed, errors) = tokio::join!(send, read_text(stdout), read_text(stderr));
-        if let Err(error) = was_sent {
-            ending.end().await;
-            let path = name.to_owned();
-            return Err(TransferError::Local {
-                path,
-                source: error,
-            });
-        }
+        let receive = async { Ok(tokio::join!(read_text(stdout), read_text(stderr))) };
+        let (printed, errors) = match tokio::try_join!(send, receive) {
+            Ok(((), output)) => output,
+            Err(source) => {
+                // The input is still open, so the command cannot take it for complete.
+                ending.end().await;
+                let path = name.to_owned();
+                return Err(TransferError::Local { path, source });
+            }
+        };
         let status = ending.wait().await.map_err(failed)?;
         match status.success() {
             true => Ok(printed),

@@ -208,3 +208,19 @@ pub(crate) async fn expect_ctrl_c_to_interrupt(host: &Host) {
     );
     assert_eq!(process.exit.await.unwrap(), ExitStatus::Code(9));
 }
+
+#[tokio::test]
+async fn input_that_cannot_be_read_ends_the_command() {
+    let server = Server::start();
+    let host = server.host();
+    // A directory can be opened, but not read.
+    let unreadable = std::fs::File::open("/").unwrap();
+
+    let fed = host.feed_from(raw("cat"), "cat", "backup", unreadable, &|_| ());
+    let error = timeout(TEST_TIMEOUT, fed).await.unwrap().unwrap_err();
+
+    assert!(
+        matches!(error, rig::transfer::TransferError::Local { .. }),
+        "{error}"
+    );
+}
