@@ -5,6 +5,7 @@ use std::time::Duration;
 use fleet::fault::{Fault, Trigger};
 use fleet::{Fleet, HostId};
 
+use crate::site::{Site, assert_has};
 use crate::{CONFIG, bare, installed, run, sent};
 
 const WORKER: HostId = HostId(1);
@@ -119,4 +120,38 @@ async fn warns_before_an_install_with_different_data_roots() {
 
     let text = format!("{}{}", ran.stdout, ran.stderr);
     assert!(text.contains("the same `data-root`"), "{text}");
+}
+
+const STORE: (&str, &str) = (
+    "user: lab}, ",
+    "user: lab}, mcrConfig: {features: {containerd-snapshotter: true}}",
+);
+
+/// Makes the last directory that `df` measures on `w1` a small file system. Simulated hosts have one disk.
+async fn leave_free(site: &Site, kib: u64) {
+    let script = format!(
+        r#"printf '%s\n' '#!/bin/sh' '/usr/bin/df "$@" | sed \$d' 'for last; do :; done' \
+        'echo /dev/vdb 900000 1 {kib} 50% 99 99 $last' >/usr/local/bin/df; chmod +x /usr/local/bin/df"#
+    );
+    site.on("w1", &script).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_containerd_store_is_checked_like_the_data_directory() {
+    let site = Site::installed_with(&["m1", "w1"], &[], &[STORE]).await;
+    leave_free(&site, 0).await;
+    let full = "`/var/lib/containerd` is full";
+    assert_has(&site.expect("status", 1).await.transcript(), full);
+    site.expect_refusal("roll --reboot --dry-run", full).await;
+
+    let moved = r#"mkdir -p /srv/images /etc/containerd
+        printf '%s\n' '#root = "/a"' 'root = "/srv/images"' '[plugins]' 'root = "/b"' >/etc/containerd/config.toml"#;
+    site.on("w1", moved).await;
+    leave_free(&site, 400_000).await;
+    let low = run(&site.fleet, &site.config(), "status").await;
+    assert_has(&low.transcript(), "`/srv/images` is nearly full");
+
+    site.on("w1", "docker swarm leave").await;
+    site.expect_refusal("plan", "its images in /srv/images")
+        .await;
 }

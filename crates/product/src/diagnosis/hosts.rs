@@ -17,7 +17,7 @@ use crate::swarm::unlisted_nodes::node_of;
 
 const NEARLY_FULL_PERCENT: u8 = 85;
 
-/// The least free space in the engine's data directory. Windows hosts report no percentage.
+/// The least free space in the engine's directories. Windows hosts report no percentage.
 const MIN_FREE_BYTES: u64 = 2_000_000_000;
 
 /// Reports the hosts that were not read for a cause on our side. Their messages are equal if they
@@ -160,13 +160,14 @@ fn disks(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         found.push(CheckId::DiskSpace.error(id, "the free disk space cannot be read", hint()));
     }
     let needed_kib = min_disk(run.role(id)).max(MIN_FREE_BYTES) / 1024;
-    let is_low = |(index, place): &(usize, &Place)| {
-        let lacks_space = *index == 0 && place.free_kib.is_some_and(|free| free < needed_kib);
+    let is_low = |place: &&Place| {
+        let is_engines = facts.engine_places().any(|one| one.path == place.path);
+        let lacks_space = is_engines && place.free_kib.is_some_and(|free| free < needed_kib);
         let is_filled = place.used_percent >= Some(NEARLY_FULL_PERCENT);
         (lacks_space || is_filled) && place.trouble().is_none()
     };
-    let low = places.iter().enumerate().filter(is_low);
-    let mounts: BTreeSet<&str> = low.map(|(_, place)| place.file_system()).collect();
+    let low = places.iter().filter(is_low);
+    let mounts: BTreeSet<&str> = low.map(Place::file_system).collect();
     for mount in mounts {
         found.push(CheckId::DiskSpace.warning(id, format!("`{mount}` is nearly full"), hint()));
     }

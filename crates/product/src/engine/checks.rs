@@ -22,7 +22,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let mut found = installed_engines(hosts);
     for (id, facts) in hosts.facts() {
         found.extend(package_checks::findings(&hosts.run, id, facts));
-        found.extend(disk_checks::image_store(&hosts.run, id, facts));
+        found.extend(disk_checks::image_store(hosts, id, facts));
     }
     found.extend(disk_checks::data_roots(hosts));
     found

@@ -11,32 +11,48 @@ use crate::engine::configure_mcr::{self, WriteDaemonJson};
 use crate::engine::storage::CONTAINERD_STORE_SINCE;
 use crate::facts::{EngineState, Facts};
 use crate::host::checks::{gigabytes, min_disk};
+use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
 
-/// The directory of containerd's image store. `data-root` does not move it.
+/// The default directory of containerd's image store. `data-root` does not move it.
 const STORE: &str = "/var/lib/containerd";
 
-/// Reports a new engine whose images would be on another file system than its data directory.
-pub(crate) fn image_store(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
-    if facts.engine.state != EngineState::Absent || !uses_containerd_store(run, id, facts) {
-        return None;
-    }
+/// Reports a new engine or node whose images would be on another file system than its data directory.
+pub(crate) fn image_store(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
+    let run = &hosts.run;
+    let is_installed = facts.engine.state != EngineState::Absent;
+    let is_new = hosts.cluster.mke == Mke::Absent || run.is_new_in_role(id, facts);
     let (data, others) = facts.system.places.split_first()?;
-    let find = |path: &str| others.iter().find(|place| place.path == path);
-    let store = find(STORE).or_else(|| find("/var/lib"))?;
+    let own = facts.containerd_place();
+    let store = match is_installed {
+        true => own.filter(|_| is_new && facts.engine.has_containerd_store),
+        false => own
+            .or_else(|| others.iter().find(|place| place.path == "/var/lib"))
+            .filter(|_| uses_containerd_store(run, id, facts)),
+    }?;
     let free = store.free_kib?.saturating_mul(1024);
-    if store.mount == data.mount {
+    // Unwritable file systems are reported separately.
+    if store.mount == data.mount || store.trouble().is_some() {
         return None;
     }
+    let path = own.map_or(STORE, |place| &place.path);
+    let (root, hint) = match is_installed {
+        true => (
+            facts.engine_data(),
+            format!("make sure that {path} is on a large disk"),
+        ),
+        false => (
+            run.data_root(id).to_owned(),
+            format!(
+                "mount a large disk at {path}, or set `features: {{containerd-snapshotter: false}}` in \
+                 `mcrConfig` of this host"
+            ),
+        ),
+    };
     let message = format!(
-        "the engine will store its images in {STORE}, on `{}` with {} free, instead of under {}",
+        "the engine will store its images in {path}, on `{}` with {} free, instead of under {root}",
         store.mount,
         gigabytes(free),
-        run.data_root(id)
-    );
-    let hint = format!(
-        "mount a large disk at {STORE}, or set `features: {{containerd-snapshotter: false}}` in \
-         `mcrConfig` of this host"
     );
     let needed = min_disk(run.role(id));
     Some(match free < needed {

@@ -245,7 +245,7 @@ impl Change {
         let way = match *key {
             DATA_ROOT => format!(
                 "first move the data, on one host at a time: run `{}`, move `{from}` to `{to}`, set the new \
-                 value in {}, and run `{}`; then run again. Or {REPLACE}",
+                 value in {}, and run `{}`; then run again{}. Or {REPLACE}",
                 match facts.system.init {
                     // Stop the socket too, or socket activation would restart the engine.
                     Init::Systemd => "systemctl stop docker.socket docker".to_owned(),
@@ -253,6 +253,10 @@ impl Change {
                 },
                 facts.paths().daemon_json,
                 facts.engine_command("start"),
+                match facts.engine.has_containerd_store {
+                    true => ". The images stay in the directory of containerd",
+                    false => "",
+                },
             ),
             USERNS_REMAP => REPLACE.to_owned(),
             _ => switch_image_store(facts, key, to),

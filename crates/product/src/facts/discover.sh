@@ -110,8 +110,12 @@ if [ -n "$all" ]; then
   done
   set -- "$data"
   for place in /var/lib /etc /tmp /; do [ ! -d $place ] || set -- "$@" $place; done
-  # A new engine may store its images there.
-  if [ -d /var/lib/containerd ] && ! command -v dockerd >/dev/null; then set -- "$@" /var/lib/containerd; fi
+  # The directory of containerd, which may store the images, follows `/`.
+  place=
+  [ ! -r /etc/containerd/config.toml ] ||
+    place=$(sed -n "/^ *\[/q; s|^ *root *= *[\"']\(/[^\"']*\).*|\1|p" /etc/containerd/config.toml)
+  [ -n "$place" ] || place=/var/lib/containerd
+  [ ! -d "$place" ] || set -- "$@" "$place"
   text=
   for place; do
     if [ -w "$place" ]; then access=rw; else access=ro; fi

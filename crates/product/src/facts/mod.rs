@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 use configurer::paths::Paths;
 use configurer::{Platform, daemon_json};
 use phase::{Failure, Known};
+use rig::access::Place;
 use serde::Serialize;
 
 pub use certificate::Certificate;
@@ -98,10 +99,22 @@ pub struct ObservedLock {
 }
 
 impl Facts {
-    /// Returns whether the engine's file system is full or read-only, so that no container starts.
+    /// Returns whether a file system of the engine is full or read-only, so that no container starts.
     pub(crate) fn is_unwritable(&self) -> bool {
-        let data = self.system.places.first();
-        data.is_some_and(|place| place.trouble().is_some())
+        self.engine_places().any(|place| place.trouble().is_some())
+    }
+
+    /// Returns the engine's data directory, and that of containerd if it stores the images.
+    pub(crate) fn engine_places(&self) -> impl Iterator<Item = &Place> {
+        let store = self.containerd_place();
+        let store = store.filter(|_| self.engine.has_containerd_store);
+        self.system.places.first().into_iter().chain(store)
+    }
+
+    /// Returns the directory of containerd, if it exists. Facts of earlier releases may lack it.
+    pub(crate) fn containerd_place(&self) -> Option<&Place> {
+        let others = self.system.places.iter().skip(1);
+        others.skip_while(|place| place.path != "/").nth(1)
     }
 
     /// Replaces the facts from the discovery script with `seen`, preserving the probed facts.

@@ -273,7 +273,7 @@ fn unsound(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec<
         .facts()
         .filter(|(id, facts)| stopped.contains(id) && facts.has_swarm_state())
     {
-        let data = facts.system.places.first();
+        let data = facts.engine_places();
         found.extend(file_systems(
             id,
             data.filter(|place| !(reboots && place.is_read_only())),
