@@ -80,7 +80,13 @@ async fn credentials_may_contain_special_characters() {
 
 #[tokio::test(start_paused = true)]
 async fn rate_limited_pulls_are_retried_for_a_limited_time() {
-    for (minutes, status) in [(4, 0), (60, 1)] {
+    let store = "user: lab}\n    mcrConfig: {features: {containerd-snapshotter: true}}\n";
+    let store = config().replace("user: lab}\n", store);
+    for (config, error, minutes, status) in [
+        (config(), "toomanyrequests", 4, 0),
+        (config(), "toomanyrequests", 60, 1),
+        (store, "429 Too Many Requests", 60, 1),
+    ] {
         let hosts = bare();
         hosts.add_registry(REGISTRY);
         let time = Duration::from_secs(minutes * 60);
@@ -88,12 +94,11 @@ async fn rate_limited_pulls_are_retried_for_a_limited_time() {
         let limits = hosts.clone();
         let limited = tokio::spawn(async move { limits.inject(HostId(0), limit).await });
 
-        let ran = run(&hosts, &config(), "apply").await;
+        let ran = run(&hosts, &config, "apply").await;
 
         limited.abort();
         assert_eq!(ran.status, status, "{}", ran.stderr);
-        let is_told =
-            ran.stderr.contains("toomanyrequests") && ran.stderr.contains("run again later");
+        let is_told = ran.stderr.contains(error) && ran.stderr.contains("run again later");
         assert_eq!(is_told, status == 1, "{}", ran.stderr);
     }
 }

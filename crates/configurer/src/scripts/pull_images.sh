@@ -14,7 +14,7 @@ printf '%s\n' "$@" | xargs -P 5 -n 1 sh -c '
         if [ $limited -le 8 ]; then sleep $((limited * 15 + $$ % 15)); continue; fi
         tries=9 ;;
       # The image store of containerd, the default since engine 29, has words of its own.
-      *"failed to resolve reference"*": not found") tries=9 ;;
+      *"failed to resolve reference"*": not found"|*"401 Unauthorized"*) tries=9 ;;
       *"pull access"*|*"manifest unknown"*|*unauthorized*|*"no basic auth"*) tries=9 ;;
       *"no space left"*|*"docker: not found"*) tries=9 ;;
     esac

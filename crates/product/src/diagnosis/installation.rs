@@ -28,9 +28,10 @@ pub(super) fn finding(hosts: &Hosts) -> Vec<Finding> {
             "MKE is partly installed on the managers, but is not running: the install was \
              interrupted, or the cluster is unhealthy",
             format!(
-                "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
+                "{}see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
                  stopped. If it has worked before, {}. Only if this is a failed first install, run `{}`: it \
                  destroys the cluster, with the swarm, MKE's data and MSR's images",
+                load_images(hosts).unwrap_or_default(),
                 way_back(hosts),
                 run.config.command_line(Suggest::Reset)
             ),
@@ -86,6 +87,17 @@ pub(crate) fn mke4(hosts: &Hosts) -> Option<Finding> {
     );
     let hint = "manage it with `mkectl` (see docs/mke4.md). If a host belongs to another cluster, remove it from `spec.hosts`";
     (!names.is_empty()).then(|| CheckId::Mke4.error(None, message, hint))
+}
+
+/// Returns the start of a hint if a manager has lost the images of MKE, as after a change of its image store.
+fn load_images(hosts: &Hosts) -> Option<String> {
+    let (id, _) = hosts
+        .facts()
+        .find(|(_, facts)| facts.swarm.is_manager && facts.probed.lacks_mke_images)?;
+    let name = hosts.run.name(id);
+    Some(format!(
+        "{name} lacks images of MKE: load their archives there with `docker load`. Then "
+    ))
 }
 
 /// Returns a message and a hint if a cluster without MKE had it before. Its name is recorded only

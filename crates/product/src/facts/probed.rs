@@ -43,6 +43,9 @@ pub struct Probed {
     /// The ids of the engine's images, by name. Only probed if the host needs images.
     #[serde(skip)]
     pub images: BTreeMap<String, String>,
+    /// Whether the host is a node that runs no MKE, and lacks images of MKE that its archives have.
+    #[serde(skip)]
+    pub lacks_mke_images: bool,
     /// The local image archives that can be uploaded to the host. Probed together with `images`.
     #[serde(skip)]
     pub image_files: Arc<Vec<ImageFile>>,

@@ -15,8 +15,8 @@ use crate::run::Run;
 use crate::run::failure::{explain, explain_or};
 use crate::tool::Tool;
 
-/// The error code that an engine reports if a registry limits the request rate.
-const RATE_LIMIT_ERROR: &str = "toomanyrequests";
+/// What an engine reports if a registry limits the request rate, with the classic and the containerd store.
+const RATE_LIMIT_ERRORS: [&str; 2] = ["toomanyrequests", "429 Too Many Requests"];
 
 /// Timeout for pulling the image of an installer.
 const INSTALLER_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -66,7 +66,7 @@ pub(crate) async fn run_command(host: &Host, tool: &Tool, pull: Command) -> Resu
     let (product, key) = (tool.product, tool.product.to_lowercase());
     host.run(pull).await.map(drop).map_err(|error| {
         let stderr = error.exited().map_or("", |(_, _, stderr)| stderr);
-        let hint = match stderr.contains(RATE_LIMIT_ERROR) {
+        let hint = match RATE_LIMIT_ERRORS.iter().any(|words| stderr.contains(words)) {
             true => format!(
                 "log in (`REGISTRY_USERNAME`, `REGISTRY_PASSWORD`), pull from a registry of your own \
                  (`spec.{key}.imageRepo`), or run again later"

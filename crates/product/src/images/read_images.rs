@@ -80,9 +80,14 @@ impl Observe<MkeDomain> for ReadImages {
         if needs_all {
             files.extend(bundled(run, id, facts));
         }
-        if facts.engine_runs() && (needs_new_images(run, id, facts) || has_new) {
+        let may_be_emptied = facts.swarm.is_member()
+            && facts.engine_runs()
+            && facts.mke.proxy_version.is_none()
+            && !files.is_empty();
+        if may_be_emptied || facts.engine_runs() && (needs_new_images(run, id, facts) || has_new) {
             facts.probed.images = list_images(run.host(id)?).await?;
         }
+        facts.probed.lacks_mke_images = may_be_emptied && lacks_mke_images(run, facts, &files);
         facts.probed.image_files = Arc::new(files);
         facts.probed.foreign_image_files = foreign;
         facts.probed.image_directory = listing;
@@ -95,6 +100,16 @@ impl Observe<MkeDomain> for ReadImages {
 fn may_need_all(run: &Run, id: HostId, facts: &Facts) -> bool {
     // A node that has just joined does not run MKE yet, so its release is unknown.
     needs_new_images(run, id, facts) || facts.mke.proxy_version.is_none()
+}
+
+/// Returns whether `files` have an image of the configured MKE that the host lacks.
+fn lacks_mke_images(run: &Run, facts: &Facts, files: &[ImageFile]) -> bool {
+    let tag = format!(":{}", run.config.mke.version);
+    let images = files.iter().flat_map(|file| &file.images);
+    images
+        .flat_map(|image| &image.names)
+        .filter(|name| name.contains("/ucp-") && name.ends_with(&tag))
+        .any(|name| !facts.probed.images.contains_key(name))
 }
 
 /// Returns whether a worker needs images only for another release of MKE. Only the managers know
@@ -168,7 +183,14 @@ fn other_platform(file: &ImageFile, platforms: &BTreeSet<String>) -> Finding {
         theirs.unwrap_or("no platform"),
         ours.join(", ")
     );
-    let hint = "pull the images with `docker pull --platform` for these hosts, and save them again";
+    // With the containerd store, a plain `docker save` lists only the platform of its own machine
+    // in `manifest.json`, and an engine with the classic store would load that one.
+    let wanted = ours.first().unwrap_or(&"PLATFORM");
+    let hint = format!(
+        "pull the images with `docker pull --platform {wanted}`, and save them with \
+         `docker save --platform {wanted}`; before Docker 28, use `docker save` on an engine without \
+         the containerd image store"
+    );
     CheckId::ImageDirectory.warning(None, message, hint)
 }
 

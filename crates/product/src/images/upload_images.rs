@@ -50,7 +50,7 @@ impl fmt::Display for LoadImages {
 
 /// Engines that use the containerd image store report other image ids than archives do.
 fn knows_ids(facts: &Facts) -> bool {
-    facts.engine.storage_driver.as_deref() != Some("overlayfs")
+    !facts.engine.has_containerd_store
 }
 
 fn has_image(facts: &Facts, image: &SavedImage) -> bool {
@@ -66,7 +66,8 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
     // A node whose engine has just started does not run MKE yet, so its release is unknown.
     let is_upgraded = facts.mke.proxy_version.is_none()
         && (cluster.holds_workers || cluster.outdated_mke(run).is_some());
-    let needs_all = is_upgraded || needs_new_images(run, id, facts);
+    let needs_all =
+        is_upgraded || facts.probed.lacks_mke_images || needs_new_images(run, id, facts);
     let is_due = |file: &&ImageFile| {
         let mut lacked = file.images.iter().filter(|image| !has_image(facts, image));
         let lacks_some = lacked.clone().next().is_some();
@@ -280,7 +281,7 @@ mod tests {
         assert!(!has_image(&facts, &image));
         facts.probed.images.insert(name, "other".to_owned());
         assert!(!has_image(&facts, &image));
-        facts.engine.storage_driver = Some("overlayfs".to_owned());
+        facts.engine.has_containerd_store = true;
         assert!(has_image(&facts, &image));
     }
 }

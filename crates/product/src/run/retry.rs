@@ -20,6 +20,7 @@ const TEMPORARY: &[&str] = &[
     "code = Unavailable",
     "code = DeadlineExceeded",
     "Cannot connect to the Docker daemon",
+    "failed to connect to the docker API",
     "error during connect",
 ];
 

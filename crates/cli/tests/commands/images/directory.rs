@@ -1,6 +1,9 @@
 //! Tests which files of `imageDir` are loaded into which hosts, and when.
 
+use fleet::fault::{Fault, Trigger};
+
 use super::*;
+use crate::site::assert_has;
 use crate::windows::{mixed, with_windows};
 
 const WORKER: HostId = HostId(1);
@@ -151,7 +154,7 @@ async fn a_load_that_cannot_unpack_an_image_fails_and_is_repeated() {
     let hosts = settled(hosts, &config).await;
     let images = shop();
     let config = with_directory(&config, &images);
-    let mount = "mount -t tmpfs -o ro none /var/lib/docker/overlay2";
+    let mount = "mount -t tmpfs -o ro none /var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots";
     assert_eq!(hosts.run_script(WORKER, mount).await, 0);
 
     let failed = run(&hosts, &config, "apply").await;
@@ -161,6 +164,36 @@ async fn a_load_that_cannot_unpack_an_image_fails_and_is_repeated() {
     assert!(failed.stderr.contains(told), "{}", failed.stderr);
     assert!(!has(&hosts, WORKER, "shop/web:1"));
     assert_eq!(run(&hosts, &config, "plan").await.status, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_without_mke_and_its_images_gets_known_archives_again() {
+    let (images, image) = (shop(), "mirantis/ucp-pause:3.8.8");
+    write_archive(&images.path().join("mke.tar"), image, "linux/amd64");
+    let config = with_directory(CONFIG, &images);
+    let hosts = settled(crate::installed().await, &config).await;
+    let offline = Fault::SiteDown("registry-1.docker.io".to_owned(), None);
+    hosts.schedule_fault(WORKER, Trigger::At(hosts.elapsed()), offline);
+    let empty = "sleep 1; docker rm -f $(docker ps -aq); docker image rm -f $(docker image ls -q)";
+    assert_eq!(hosts.run_script(WORKER, empty).await, 0);
+
+    apply(&hosts, &config).await;
+
+    assert!(has(&hosts, WORKER, image) && has(&hosts, WORKER, "shop/web:1"));
+    assert_eq!(run(&hosts, &config, "plan").await.status, 0);
+    assert_eq!(hosts.run_script(HostId(0), empty).await, 0);
+    let without_mke = run(&hosts, &config, "plan").await;
+    assert_has(&without_mke.stderr, "lacks images of MKE: load");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_hint_for_another_platform_works_with_the_containerd_store() {
+    let images = shop();
+    write_archive(&images.path().join("arm.tar"), "shop/db:1", "linux/arm64");
+
+    let ran = run(&bare(), &with_directory(CONFIG, &images), "plan").await;
+
+    assert_has(&ran.transcript(), "`docker save --platform linux/amd64`");
 }
 
 /// Returns a cluster whose paused worker has missed an upgrade of MKE, and its configuration.
