@@ -49,6 +49,7 @@ mod diagnosis;
 mod disks;
 mod docs;
 mod drains;
+mod engine_29;
 mod engine_storage;
 mod etcd;
 mod exec;

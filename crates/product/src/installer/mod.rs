@@ -5,6 +5,7 @@
 //! connection is lost, the next run does this instead. All installers share this code.
 
 pub(crate) mod help;
+mod input;
 pub(crate) mod inventory;
 pub mod log;
 pub mod operation;
@@ -23,7 +24,7 @@ use secrecy::SecretString;
 
 use crate::discovery::gather;
 use crate::facts::{Facts, InstallerContainer};
-use crate::host::upload::{Input, UploadProgress, upload};
+use crate::installer::input::Abandoned;
 use crate::installer::log::{Level, parse_line};
 use crate::installer::operation::{Found, Operation};
 use crate::run::failure::{Classify as _, explain};
@@ -100,7 +101,8 @@ pub async fn run(
 }
 
 /// Like [`run`], for an operation that reads `input` from its standard input. A container that has
-/// failed is replaced, because its input may have been cut off.
+/// failed is replaced, because its input may have been cut off. Until the input is complete, Ctrl-C
+/// kills the installer.
 pub(crate) async fn run_with_input(
     cx: &Context<MkeDomain>,
     host_id: HostId,
@@ -119,11 +121,22 @@ pub(crate) async fn run_with_input(
     }
     help::check_flags(cx, (host_id, cx.run.host(host_id)?), operation).await;
     let command = operation.start_command_with_input(facts.system.selinux_enforcing);
-    let (title, failed) = (format!("start {tool}"), format!("cannot start {tool}"));
-    let (input, sent) = (Input::Reader(input), UploadProgress::new(0));
-    upload(cx, host_id, command, &title, input, &sent, &failed).await?;
+    let abandoned = input::send(cx, host_id, operation, command, input).await?;
     facts.installers.insert(tool.container, operation.started());
-    finish(cx, host_id, operation, facts).await
+    let Some(reason) = abandoned else {
+        return finish(cx, host_id, operation, facts).await;
+    };
+    let mut failure = Failure::new(format!("{tool} has not received the whole backup"));
+    if let Abandoned::Stalled = reason {
+        let minutes = operation.deadline.as_secs() / 60;
+        failure
+            .causes
+            .push(format!("it has read nothing for {minutes} minutes"));
+        // Only the log is of interest: the installer was killed.
+        let ended = finish(cx, host_id, operation, facts).await;
+        failure.command = ended.err().and_then(|mut ended| ended.command.take());
+    }
+    Err(failure.hint("run the same command again to send it from the start"))
 }
 
 /// Reads the log of an operation that has ended, and removes its container. Returns the failure of
