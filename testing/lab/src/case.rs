@@ -6,6 +6,7 @@ mod again;
 mod air_gap;
 mod change;
 mod converged;
+mod current_engine;
 mod diagnosis;
 mod engine;
 mod fault;
@@ -290,6 +291,15 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(images::run(test)),
+    },
+    Case {
+        name: "hard/current-engine",
+        about: "with the containerd store: restores, an upgrade to the newest engine and client, archives and a reset",
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(current_engine::run(test)),
     },
     Case {
         name: "hard/ways",

@@ -412,6 +412,20 @@ END
         },
     },
     Fault {
+        name: "reason-lost",
+        case: "hard/current-engine",
+        moment: "before-restore",
+        about: "a failed restore does not show its reason",
+        sign: "`etcd-did-not-start` is missing",
+        plant: |lab| {
+            Box::pin(on(
+                lab,
+                "m1",
+                "sed -i s/etcd-did-not-start/other/ /usr/local/bin/docker",
+            ))
+        },
+    },
+    Fault {
         name: "no-ssh",
         case: "hard/images",
         moment: "before-apply",

@@ -1,5 +1,7 @@
 //! A stand-in for the Mirantis apt repository: Debian's real engines, repackaged with MCR's names and version format.
 
+pub(crate) mod current;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -156,26 +158,21 @@ async fn make(packages: &Packages, paths: &Paths, keys: &Keys) -> Result<()> {
         names.dedup();
         debs.push((suite, download(&work.join(suite), suite, &names).await?));
     }
-    let deb = |suite: &str, package: &str| -> Result<PathBuf> {
-        let dir = debs
-            .iter()
-            .find(|(found, _)| *found == suite)
-            .map(|(_, dir)| dir);
-        one_deb(dir.context("a suite that was not downloaded")?, package)
+    let downloads = |suite: &str| {
+        let found = debs.iter().find(|(found, _)| *found == suite);
+        let dir = found.map(|(_, dir)| dir);
+        dir.context("a suite that was not downloaded")
     };
+    let deb = |suite: &str, package: &str| one_deb(downloads(suite)?, package);
     for engine in ENGINES {
         let tree = work.join(engine.channel);
         for (suite, package) in engine.sources {
             unpack(&deb(suite, package)?, &tree.join("unpacked")).await?;
         }
-        let suite = engine.sources[0].0;
-        let versions = Versions {
-            engine: upstream_version(&version_of(&deb(suite, "docker.io")?).await?).to_owned(),
-            containerd: upstream_version(&version_of(&deb(suite, "containerd")?).await?).to_owned(),
-        };
+        let versions = Versions::of(downloads(engine.sources[0].0)?).await?;
         lay_out(&tree)?;
         pack(
-            engine,
+            engine.library,
             &tree,
             &versions,
             &packages.of_channel(engine.channel),
@@ -276,6 +273,18 @@ struct Versions {
     containerd: String,
 }
 
+impl Versions {
+    /// Reads the versions of the packages in a directory.
+    async fn of(debs: &Path) -> Result<Self> {
+        let engine = version_of(&one_deb(debs, "docker.io")?).await?;
+        let containerd = version_of(&one_deb(debs, "containerd")?).await?;
+        Ok(Self {
+            engine: upstream_version(&engine).to_owned(),
+            containerd: upstream_version(&containerd).to_owned(),
+        })
+    }
+}
+
 pub(super) async fn version_of(deb: &Path) -> Result<String> {
     let field = Cmd::new("dpkg-deb")
         .arg("-f")
@@ -337,9 +346,8 @@ fn copy_first(root: &Path, sources: &[&str], to: &Path) -> Result<()> {
         .with_context(|| format!("cannot change the mode of `{}`", to.display()))
 }
 
-async fn pack(engine: &Engine, tree: &Path, versions: &Versions, pool: &Path) -> Result<()> {
+async fn pack(library: &str, tree: &Path, versions: &Versions, pool: &Path) -> Result<()> {
     let version = format!("5:{}-1~ubuntu-{SUITE}", versions.engine);
-    let library = engine.library;
     let debs = [
         Deb {
             name: "containerd.io",
