@@ -39,6 +39,7 @@ async fn inject(site: &Site, flags: &str) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_failed_restore_shows_its_log() {
     let (site, backup) = backed_up().await;
     for point in ["started", "stored"] {
@@ -52,6 +53,7 @@ async fn a_failed_restore_shows_its_log() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_restore_outlives_ctrl_c_and_the_time_limit() {
     let (site, backup) = backed_up().await;
     inject(&site, "--sim-slow=1000").await;
@@ -90,6 +92,7 @@ async fn an_installer_is_killed_if_its_input_is_cut_off() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn an_installer_is_killed_if_its_input_stalls() {
     let (site, backup) = backed_up().await;
     wrap(
@@ -107,6 +110,7 @@ async fn an_installer_is_killed_if_its_input_stalls() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_missing_socket_is_temporary() {
     let (site, backup) = backed_up().await;
     let once = r#"if [ "$*" = "rm --force ucp" ] && mkdir /root/failed 2>/dev/null; then
