@@ -53,6 +53,7 @@ fn every_kind_of_suggestion_parses_and_keeps_its_values() {
         BackUpSwarm,
         Bundle,
         CheckPorts,
+        CheckSettings,
         CheckSsh { host },
         DescribeMke,
         DescribeMsr,

@@ -70,7 +70,9 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         }
         let mut unhealthy =
             managers(hosts).filter(|id| !hosts[*id].facts.mke_health().is_healthy());
-        let restarts = unhealthy.any(|id| starting(&hosts[id].facts).is_some());
+        let restarts = unhealthy.any(|id| {
+            starting(&hosts[id].facts).is_some() || hosts[id].facts.probed.lacks_mke_images
+        });
         let change = WaitForMke {
             node_rounds: hosts.run.config.mke.nodes_health_retry,
             limit: match cluster.is_disturbed || restarts {
