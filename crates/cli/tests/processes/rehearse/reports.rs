@@ -111,7 +111,7 @@ fn report_of(home: &TempDir, command: &str) -> String {
 fn rehearse_tutorial(command: &str) -> (TempDir, String) {
     let home = home("hostname");
     let config =
-        include_str!("../../../../docs/tutorial.yaml").replace("name: tutorial", "name: mine");
+        include_str!("../../../../../docs/tutorial.yaml").replace("name: tutorial", "name: mine");
     std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
     let (out, error, status) = rehearse(&home, &["--command", command]);
     assert_eq!(status, 0, "{out}{error}");
@@ -175,7 +175,7 @@ fn reports_of_recover_and_reset_do_not_imply_that_mke_is_up() {
 fn phase_is_done_before_the_next_one_on_its_hosts_is_announced() {
     let home = home("hostname");
     // A host without settings could begin with the installation before any other is configured.
-    let config = include_str!("../../../../docs/tutorial.yaml").replace("worker:", "all:");
+    let config = include_str!("../../../../../docs/tutorial.yaml").replace("worker:", "all:");
     std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
 
     let (_, log, _) = rehearse(&home, &["--log"]);
