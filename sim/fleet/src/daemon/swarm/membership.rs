@@ -81,6 +81,7 @@ pub fn init(
         election: None,
         had_quorum: true,
         forced: None,
+        erased_nodes: BTreeMap::new(),
         tokens,
         services: BTreeMap::new(),
         tasks: BTreeMap::new(),
@@ -420,7 +421,7 @@ pub fn leave(
     }
     let was_last = state.managers().all(|manager| manager.has_left);
     if was_last {
-        state.nodes.clear();
+        state.erased_nodes = std::mem::take(&mut state.nodes);
         state.leader = None;
     }
     world.touch(host);

@@ -136,12 +136,16 @@ pub(crate) fn adopt(world: &mut World, host: HostId, now: Duration) {
     let state = String::from_utf8_lossy(&state);
     let id = state.split('"').nth(3).unwrap_or_default();
     let mut swarms = world.engines.swarms.iter();
-    let Some(swarm) = swarms.position(|swarm| swarm.nodes.contains_key(id)) else {
+    let Some(swarm) = swarms
+        .position(|swarm| swarm.nodes.contains_key(id) || swarm.erased_nodes.contains_key(id))
+    else {
         return;
     };
     tasks::clear_host(world, host, swarm, now);
-    if let Some(node) = world.swarm_mut(swarm).nodes.get_mut(id) {
-        node.host = host;
+    let restored = world.swarm_mut(swarm);
+    restored.nodes.append(&mut restored.erased_nodes);
+    if let Some(node) = restored.nodes.get_mut(id) {
+        (node.host, node.has_left) = (host, false);
     }
     world.engine_mut(host).membership = Some(Membership {
         swarm,

@@ -32,6 +32,8 @@ pub struct Swarm {
     pub(crate) updated: Duration,
     /// Its nodes, by their ids.
     pub nodes: BTreeMap<String, Node>,
+    /// Its nodes when the last manager left. A copy of the files of a manager brings them back.
+    pub(crate) erased_nodes: BTreeMap<String, Node>,
     /// The node id of the leader.
     pub leader: Option<String>,
     /// When the current leader election ends.

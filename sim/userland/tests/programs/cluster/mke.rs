@@ -144,7 +144,12 @@ async fn mke_lifecycle_succeeds_from_install_to_uninstall() {
     cluster.wait(120).await;
     for host in 0..3 {
         assert_eq!(cluster.ping(host).await, Ok(200), "host {host}");
-        let wanted = ["ucp-agent 3.8.8", "ucp-controller 3.8.8", "ucp-proxy 3.8.8"];
+        let wanted = [
+            "ucp-agent 3.8.8",
+            "ucp-controller 3.8.8",
+            "ucp-kv 3.8.8",
+            "ucp-proxy 3.8.8",
+        ];
         assert_eq!(cluster.containers(host), wanted);
     }
     assert_eq!(
