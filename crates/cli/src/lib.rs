@@ -40,6 +40,7 @@ pub mod world;
 
 use std::ffi::OsString;
 use std::io::Write as _;
+use std::pin::Pin;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ColorChoice, FromArgMatches as _};
@@ -106,45 +107,59 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         world.color = parsed.color;
     }
     let result = match parsed.command {
-        Command::Init(arguments) => commands::init::run(&mut world, &arguments).await,
-        Command::Apply(arguments) => commands::apply::run(&mut world, &arguments).await,
-        Command::Plan(arguments) => commands::plan::run(&mut world, &arguments).await,
-        Command::Roll(arguments) => commands::roll::run(&mut world, &arguments).await,
-        Command::Backup(arguments) => commands::backup::run(&mut world, &arguments).await,
-        Command::Restore(arguments) => commands::restore::run(&mut world, &arguments).await,
-        Command::Recover(arguments) => commands::recover::run(&mut world, &arguments).await,
-        Command::Bundle(arguments) => commands::bundle::run(&mut world, &arguments).await,
-        Command::Reset(arguments) => commands::reset::run(&mut world, &arguments).await,
-        Command::Migrate(arguments) => commands::migrate::run(&mut world, &arguments).await,
-        Command::Status(arguments) => commands::status::run(&mut world, &arguments).await,
-        Command::Describe(arguments) => commands::describe::run(&mut world, &arguments).await,
-        Command::Runs(arguments) => commands::runs::run(&mut world, &arguments).await,
-        Command::Report(arguments) => commands::report::run(&mut world, &arguments).await,
-        Command::SupportBundle(arguments) => {
-            commands::support_bundle::run(&mut world, &arguments).await
+        Command::Init(arguments) => boxed(|| commands::init::run(&mut world, &arguments)).await,
+        Command::Apply(arguments) => boxed(|| commands::apply::run(&mut world, &arguments)).await,
+        Command::Plan(arguments) => boxed(|| commands::plan::run(&mut world, &arguments)).await,
+        Command::Roll(arguments) => boxed(|| commands::roll::run(&mut world, &arguments)).await,
+        Command::Backup(arguments) => boxed(|| commands::backup::run(&mut world, &arguments)).await,
+        Command::Restore(arguments) => {
+            boxed(|| commands::restore::run(&mut world, &arguments)).await
         }
-        Command::Validate(arguments) => commands::validate::run(&mut world, &arguments).await,
+        Command::Recover(arguments) => {
+            boxed(|| commands::recover::run(&mut world, &arguments)).await
+        }
+        Command::Bundle(arguments) => boxed(|| commands::bundle::run(&mut world, &arguments)).await,
+        Command::Reset(arguments) => boxed(|| commands::reset::run(&mut world, &arguments)).await,
+        Command::Migrate(arguments) => {
+            boxed(|| commands::migrate::run(&mut world, &arguments)).await
+        }
+        Command::Status(arguments) => boxed(|| commands::status::run(&mut world, &arguments)).await,
+        Command::Describe(arguments) => {
+            boxed(|| commands::describe::run(&mut world, &arguments)).await
+        }
+        Command::Runs(arguments) => boxed(|| commands::runs::run(&mut world, &arguments)).await,
+        Command::Report(arguments) => boxed(|| commands::report::run(&mut world, &arguments)).await,
+        Command::SupportBundle(arguments) => {
+            boxed(|| commands::support_bundle::run(&mut world, &arguments)).await
+        }
+        Command::Validate(arguments) => {
+            boxed(|| commands::validate::run(&mut world, &arguments)).await
+        }
         Command::Explain(arguments) => commands::explain::run(&mut world, &arguments),
-        Command::Exec(arguments) => commands::exec::run(&mut world, &arguments).await,
+        Command::Exec(arguments) => boxed(|| commands::exec::run(&mut world, &arguments)).await,
         Command::Check(CheckCommand::Cluster(arguments)) => {
-            commands::check::cluster::run(&mut world, &arguments).await
+            boxed(|| commands::check::cluster::run(&mut world, &arguments)).await
         }
         Command::Check(CheckCommand::Settings(arguments)) => {
-            commands::check::settings::run(&mut world, &arguments).await
+            boxed(|| commands::check::settings::run(&mut world, &arguments)).await
         }
         Command::Check(CheckCommand::Ports(arguments)) => {
-            commands::check::ports::run(&mut world, &arguments).await
+            boxed(|| commands::check::ports::run(&mut world, &arguments)).await
         }
         Command::Check(CheckCommand::Ssh(arguments)) => {
-            commands::check::ssh::run(&mut world, &arguments).await
+            boxed(|| commands::check::ssh::run(&mut world, &arguments)).await
         }
-        Command::Tunnel(arguments) => commands::tunnel::run(&mut world, &arguments).await,
-        Command::Upload(arguments) => commands::upload::run(&mut world, &arguments).await,
-        Command::Download(arguments) => commands::download::run(&mut world, &arguments).await,
+        Command::Tunnel(arguments) => boxed(|| commands::tunnel::run(&mut world, &arguments)).await,
+        Command::Upload(arguments) => boxed(|| commands::upload::run(&mut world, &arguments)).await,
+        Command::Download(arguments) => {
+            boxed(|| commands::download::run(&mut world, &arguments)).await
+        }
         #[cfg(feature = "fleet")]
-        Command::Fleet(command) => simulate::fleet::run(&mut world, &command).await,
+        Command::Fleet(command) => boxed(|| simulate::fleet::run(&mut world, &command)).await,
         #[cfg(feature = "fleet")]
-        Command::Rehearse(arguments) => simulate::rehearse::run(&mut world, &arguments).await,
+        Command::Rehearse(arguments) => {
+            boxed(|| simulate::rehearse::run(&mut world, &arguments)).await
+        }
         Command::Register(arguments) => commands::register::run(&mut world, &arguments),
         Command::Completion(arguments) => {
             commands::completion::run(&mut world, &arguments, definition())
@@ -153,11 +168,11 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         Command::Schema => commands::schema::run(&mut world),
         Command::Version => commands::version::run(&mut world),
         Command::ClientConfig(arguments) => {
-            commands::client_config::run(&mut world, &arguments).await
+            boxed(|| commands::client_config::run(&mut world, &arguments)).await
         }
         Command::DownloadBundle(arguments) => {
             world.say("warning: `download-bundle` was renamed to `client-config`");
-            commands::client_config::run(&mut world, &arguments).await
+            boxed(|| commands::client_config::run(&mut world, &arguments)).await
         }
         Command::DownloadLaunchpad => Err(CliError::NoDownload),
     };
@@ -171,6 +186,12 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
             report_error(&mut world, &recipients, &error).await
         }
     }
+}
+
+/// Creates a future in its own stack frame. Without optimisation, the frame of [`dispatch`] would have room for those
+/// of all commands: 500 KiB.
+fn boxed<F: Future>(create: impl FnOnce() -> F) -> Pin<Box<F>> {
+    Box::pin(create())
 }
 
 /// Prints help to stdout or a usage error to stderr, and returns the exit status.
