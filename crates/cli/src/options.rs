@@ -68,7 +68,7 @@ pub(crate) struct ClusterOptions {
 }
 
 /// Concurrency, timeouts and failure handling of a run.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Run options")]
 pub(crate) struct RunOptions {
     /// Maximum unavailable workers (`5` or `10%`), including any that are already down
@@ -212,13 +212,8 @@ fn concurrency(text: &str) -> Result<Bound, String> {
     }
 }
 
-pub(crate) fn skippable_id(text: &str) -> Result<String, String> {
-    let id = Some(check_id(text)?).filter(|id| CheckId::is_skippable_id(id));
-    id.ok_or_else(|| "this check cannot be skipped".to_owned())
-}
-
 /// Parses the id of a check, or the code of a problem in the configuration.
-fn check_id(text: &str) -> Result<String, String> {
+pub(crate) fn check_id(text: &str) -> Result<String, String> {
     let id = CheckId::parse(text.trim()).map(|id| id.to_string());
     id.or_else(|| Some(config::Code::parse(text).ok()?.to_string()))
         .ok_or_else(|| format!("no check has this id; {}", skippable_checks()))

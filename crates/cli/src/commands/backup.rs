@@ -4,6 +4,7 @@ mod stored;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use config::{Config, Host, Reads, Role};
@@ -17,7 +18,8 @@ use crate::backups::{Prompt, Retention, prepare};
 use crate::error::CliError;
 use crate::input::configuration;
 use crate::options::{
-    BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, skippable_id,
+    BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, RunOptions,
+    check_id, duration,
 };
 use crate::run::session::{self, Request};
 use crate::run::{consent, outcome};
@@ -37,9 +39,15 @@ pub(crate) struct BackupArguments {
     /// Skip the confirmation of `--swarm`; required without a terminal
     #[arg(long, short = 'y')]
     pub(crate) yes: bool,
+    /// Timeout for the whole run (`90s`, `30m`, `1h30m`; 0 for no limit)
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    timeout: Option<Duration>,
     /// Turn the errors of this check into warnings (repeatable or comma-separated)
-    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = skippable_id)]
-    pub(crate) skip_check: Vec<String>,
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = check_id)]
+    skip_check: Vec<String>,
+    /// Stop before the backup if the plan has a warning
+    #[arg(long)]
+    fail_on_warning: bool,
     /// Show the plan without making a backup, and exit with 3
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -95,7 +103,14 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
     };
     let backups = prepare(world, &config, &arguments.backup, prompt).await?;
     let retention = Retention::of(world, &config, &arguments.backup, arguments.keep);
+    let options = RunOptions {
+        timeout: arguments.timeout,
+        skip_check: arguments.skip_check.clone(),
+        fail_on_warning: arguments.fail_on_warning,
+        ..RunOptions::default()
+    };
     let mut request = Request {
+        run: Some(&options),
         mode,
         confirm_policy,
         clean_up: true,
@@ -103,7 +118,7 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
         backups: Some(&backups),
         ..Request::observing("backup", &arguments.common, &arguments.cluster)
     };
-    request.inputs.skipped_checks = Some(arguments.skip_check.iter().cloned().collect());
+
     let has_choice = config.managers().count() > 1;
     request.inputs.optional = optional_hosts(&config, |_, _| has_choice);
     let phases = |connecting| backup(connecting, backups.clone(), arguments.swarm);

@@ -143,13 +143,10 @@ pub(crate) async fn run_with_prompts(
         ignored_workloads: request
             .run
             .map_or_else(Vec::new, |flags| flags.ignore_workload.clone()),
-        skipped_checks: request
-            .run
-            .map(|flags| {
-                let reviewed = request.reviewed.iter().flat_map(Reviewed::skipped_checks);
-                flags.skip_check.iter().chain(reviewed).cloned().collect()
-            })
-            .or_else(|| request.inputs.skipped_checks.clone()),
+        skipped_checks: request.run.map(|flags| {
+            let reviewed = request.reviewed.iter().flat_map(Reviewed::skipped_checks);
+            flags.skip_check.iter().chain(reviewed).cloned().collect()
+        }),
         is_dry_run: request.mode == Mode::Plan,
         debug,
         stores_backups: request.backups.is_some(),
