@@ -125,7 +125,12 @@ pub(crate) async fn install(fleet: &Fleet, setting: Setting, words: &[&str]) -> 
     };
     let mut world = world(fleet, setting);
     world.stores_runs = false;
-    let words = words.iter().map(OsString::from).collect();
+    // An existing cluster may have been installed with another document.
+    let words = words
+        .iter()
+        .chain(&["--skip-check=mke-settings"])
+        .map(OsString::from)
+        .collect();
     if crate::run(world, words).await != error::DONE {
         return Err(first_error(&stderr.text()));
     }

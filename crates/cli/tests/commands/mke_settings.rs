@@ -57,12 +57,16 @@ async fn shows_the_differences_and_saves_a_document_that_ends_them() {
     assert!(!ran.log().contains("s3cret"));
     let path = ran.home.path().join("work/mke.toml");
     assert!(localfile::mode(&path.metadata().unwrap()).is_none_or(|mode| mode & 0o777 == 0o600));
+    assert_eq!(site.expect("check settings --out -", 2).await.stdout, "");
     let saved = std::fs::read_to_string(path).unwrap();
     assert_has(&saved, "[[registries]]");
     edit_in_mke(&site, 2, &saved).await;
     site.fleet.power_off(site.id("m3"));
     site::settle().await;
-    assert_has(&site.expect("check settings", 0).await.stdout, "3 equal");
+    site.edits.push(("1400", r"1400\n[[registries]]"));
+    let ran = site.expect("check settings", 0).await;
+    assert_has(&ran.stdout, "3 equal");
+    assert_has(&ran.stderr, "`registries` is neither compared nor merged");
 }
 
 #[tokio::test(start_paused = true)]
@@ -94,6 +98,7 @@ async fn invalid_toml_stops_only_the_commands_that_use_it() {
     bare.expect_refusal("apply", "[mke-settings]").await;
     installed.expect("apply", 0).await;
     installed.expect("check settings", 2).await;
+    installed.expect("rehearse --command reset", 0).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -135,4 +140,8 @@ async fn the_license_of_an_adopted_cluster_is_compared_with_the_file() {
         &checked.stdout,
         "holds       license-expiry\nholds       license-config",
     );
+
+    site.expect("apply", 0).await;
+    create_config(&site, "com.docker.license-11", &license(800)).await;
+    assert_quiet(&site).await;
 }

@@ -65,6 +65,10 @@ impl MkeSettings {
         self.0.is_empty()
     }
 
+    pub fn has_registries(&self) -> bool {
+        get(&self.0, REGISTRIES).is_some()
+    }
+
     /// Compares each key with the settings of a cluster, if they are known.
     pub fn compare(&self, actual: Option<&Self>) -> Vec<ComparedSetting> {
         let compare = |(path, wanted): (Vec<&str>, &Value)| {

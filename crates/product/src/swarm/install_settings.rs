@@ -275,7 +275,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             .comparison
             .map(|command| format!("see `{}`, and ", hosts.run.config.command_line(command)));
         let end = match differs {
-            true => "The warning then ends by itself".to_owned(),
+            true => "Or, if MKE has the right value, correct the configuration. The warning ends once MKE confirms that they agree".to_owned(),
             false => format!("Then, to clear this warning, {accept}"),
         };
         Some(CheckId::InstallSettings.warning(
@@ -316,7 +316,7 @@ pub(crate) fn notices(hosts: &Hosts) -> Vec<String> {
         .collect()
 }
 
-/// Updates the outdated records of values that MKE has confirmed, so that a later edit in the web interface does
+/// Records the values that MKE has confirmed, so that a later edit in the web interface does
 /// not bring the warning back. This is bookkeeping, and no drift.
 pub(crate) async fn update_records(cx: &Context<MkeDomain>, hosts: &Hosts) {
     let asked = hosts
@@ -328,10 +328,10 @@ pub(crate) async fn update_records(cx: &Context<MkeDomain>, hosts: &Hosts) {
             .filter(|one| one.in_mke.is_some_and(|of| of(inputs) == Agreement::Same));
         let records =
             Vec::from_iter(confirmed.filter_map(|one| Some((one.label, one.configured(hosts)?))));
-        for (id, node) in &facts.nodes {
+        for (id, node) in facts.nodes.iter().filter(|(_, node)| node.is_manager()) {
             let outdated = records
                 .iter()
-                .filter(|(label, digest)| node.labels.get(*label).is_some_and(|old| old != digest));
+                .filter(|(label, digest)| node.labels.get(*label) != Some(digest));
             let labels = Vec::from_iter(outdated.map(|(label, digest)| (*label, digest.as_str())));
             if !labels.is_empty()
                 && let Err(failure) = markers::set(cx, leader, id, labels).await

@@ -58,6 +58,14 @@ pub(crate) async fn run(
         .as_deref()
         .map(|path| Destination::open(world, path))
         .transpose()?;
+    if out.as_ref().is_some_and(Destination::is_stdout) {
+        let error =
+            CliError::Usage("the settings contain secrets, so they are not printed".to_owned());
+        return Err(error.hint("name a file, as in `--out mke-config.toml`"));
+    }
+    if configured.has_registries() {
+        world.say("warning: `registries` is neither compared nor merged, because MSR registers itself there");
+    }
 
     config.hosts.retain(|host| host.role == Role::Manager);
     let mut request = Request::observing("check", &arguments.common, &arguments.cluster);
@@ -93,13 +101,12 @@ pub(crate) async fn run(
         one.actual = one.actual.as_ref().map(|value| config.masked(value));
     }
     let differs = compared.iter().any(|one| one.result == Agreement::Differs);
-    if !out.as_ref().is_some_and(Destination::is_stdout) {
-        let text = match arguments.output {
-            OutputFormat::Table => text(world, &compared),
-            OutputFormat::Json => output::pretty(&json!({ "settings": compared })),
-        };
-        world.print(&text)?;
-    }
+
+    let text = match arguments.output {
+        OutputFormat::Table => text(world, &compared),
+        OutputFormat::Json => output::pretty(&json!({ "settings": compared })),
+    };
+    world.print(&text)?;
     if let Some((out, actual)) = out.zip(actual) {
         save(world, out, &actual, &configured).await?;
     } else if differs {
