@@ -132,8 +132,11 @@ async fn a_worker_that_is_down_after_its_upgrade_stops_the_rollout() {
     for (mke, channel) in [("3.8.12", "stable-25.0"), ("3.8.8", "stable-26.1")] {
         let mut site = Site::installed(&["m1", "w1"], &[]).await;
         (site.mke, site.channel) = (mke, channel);
+        site.fleet.forget_counts();
         let fail_after_planning = async {
-            settle().await;
+            while sent(&site.fleet).1 == 0 {
+                tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+            }
             site.fleet.set_down_in_mke(site.id("w1"), Some(MESSAGE));
         };
 

@@ -37,7 +37,7 @@ async fn a_closed_port_of_a_worker_stops_the_run_before_the_engines() {
 #[tokio::test(start_paused = true)]
 async fn a_worker_that_is_already_down_in_mke_is_named_and_not_awaited_there() {
     const MESSAGE: &str = "Node not yet found in classic node inventory";
-    let site = Site::installed(&["m1", "w1"], &[]).await;
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
     site.fleet.set_down_in_mke(site.id("w1"), Some(MESSAGE));
 
     let plan = site.expect("roll --reboot --only w1 --dry-run", 3).await;
@@ -47,4 +47,6 @@ async fn a_worker_that_is_already_down_in_mke_is_named_and_not_awaited_there() {
         &plan.stdout,
         &format!("Unknown: w1: MKE reports the node as down: {MESSAGE}"),
     );
+    site.mke = "3.8.12";
+    assert_has(&site.expect("plan", 3).await.stderr, "[mke-node-ready]");
 }

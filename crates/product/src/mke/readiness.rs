@@ -124,12 +124,13 @@ pub(crate) async fn note_down_nodes(cx: &Context<MkeDomain>, hosts: &Hosts, plan
         .get_or_init(|| down.iter().map(|(_, node, _)| (*node).to_owned()).collect());
     if let Some((.., report)) = down.first() {
         let names = phase::fold::some(&Vec::from_iter(down.iter().map(|(name, ..)| *name)));
-        let installer = if is_upgrade {
-            " The installer of MKE may refuse the upgrade."
+        let message = format!("{names}: {report}");
+        if is_upgrade && !hosts.cluster.has_upgrade_under_way {
+            let hint = "the installer may refuse the upgrade, so first see the node in the web interface of MKE";
+            cx.warn_of(CheckId::MkeNodeReady.as_str(), None, message, Some(hint));
         } else {
-            ""
-        };
-        plan.general_notices.push(format!("Unknown: {names}: {report}. After a restart, the run relies on the containers and the kubelet instead.{installer}"));
+            plan.general_notices.push(format!("Unknown: {message}. After a restart, the run relies on the containers and the kubelet instead."));
+        }
     }
 }
 
