@@ -3,7 +3,7 @@
 
 use async_trait::async_trait;
 use phase::plan::Edit;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde_json::Value;
 
 use crate::drain::workloads::unfinished;
@@ -59,7 +59,7 @@ impl Phase<MkeDomain> for RunPendingHooks {
         let steps = pending.filter(|id| is_due(hosts, *id)).filter_map(|id| {
             let why = "an earlier run has not completed them";
             let change = Side::After.of(&hosts.run, id)?;
-            Some(Step::new(id, change, why, Disruption::Live))
+            Some(Step::new(id, change, why, Disruption::Live).doing([Effect::RunsHooks]))
         });
         Plan::steps_or_skip(steps.collect(), "no hooks are left from an earlier run")
     }

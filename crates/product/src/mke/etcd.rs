@@ -223,6 +223,15 @@ impl Member {
         )
     }
 
+    /// Returns whether the swarm reports the member's manager as down, which has its own findings.
+    pub(crate) fn is_node_down(&self, hosts: &Hosts) -> bool {
+        hosts
+            .cluster
+            .nodes
+            .iter()
+            .any(|(id, node)| node.is_down() && self.is_node(hosts, id))
+    }
+
     pub(crate) fn is_node(&self, hosts: &Hosts, node: &str) -> bool {
         // The list of nodes may have 0.0.0.0 for the leader.
         let listed = hosts.cluster.nodes.get(node).map(|node| &node.address);

@@ -27,6 +27,11 @@ use crate::run::{Hosts, Job, MkeDomain, Run};
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 const REJOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
+fn applies(hosts: &Hosts) -> bool {
+    let is_rescue = matches!(hosts.run.inputs.job, Job::Restore(_) | Job::Recover { .. });
+    !is_rescue && hosts.cluster.mke_version().is_some()
+}
+
 /// The member that a step takes down.
 #[derive(Clone, Copy)]
 enum Subject<'s> {
@@ -44,8 +49,7 @@ impl<'s> Subject<'s> {
         effects: &[Effect],
         disruption: Disruption,
     ) -> Option<Self> {
-        let is_rescue = matches!(hosts.run.inputs.job, Job::Restore(_) | Job::Recover { .. });
-        if is_rescue || hosts.cluster.mke_version().is_none() {
+        if !applies(hosts) {
             return None;
         }
         if effects.contains(&Effect::UpgradesMke) {
@@ -121,12 +125,18 @@ impl<'s> Subject<'s> {
                     Vec::from_iter(down.iter().map(|member| member.name.as_str())).join(", ");
                 let reason =
                     format!("only {left} of {size} members of etcd would be up (down: {names})");
-                (
-                    reason,
-                    format!(
-                        "{repair}. A manager whose own member is down can be restarted with `--only`"
-                    ),
-                )
+                let host = hosts
+                    .ids()
+                    .find(|id| down.iter().any(|member| member.is_on(hosts, *id)));
+                let reboot = host.map(|id| {
+                    let (only, options) = (&[hosts.run.name(id)], &["--reboot".to_owned()]);
+                    let roll = hosts
+                        .run
+                        .config
+                        .command_line(Suggest::Roll { only, options });
+                    format!(". A manager whose own member is down may be restarted: `{roll}`")
+                });
+                (reason, repair + &reboot.unwrap_or_default())
             }
         };
         let action = match self {
@@ -141,7 +151,7 @@ impl<'s> Subject<'s> {
             ),
             Self::Each => "upgrade MKE".to_owned(),
         };
-        Some((format!("refusing to {action}: {reason}"), hint))
+        Some((format!("it is not safe to {action}: {reason}"), hint))
     }
 }
 
@@ -151,6 +161,14 @@ pub(super) fn check_plan(start: &Hosts, plan: &PlanReport) -> Option<Finding> {
     let etcd = Etcd::probed(start).filter(|etcd| {
         !is_outdated || !etcd.alarms.is_empty() && !start.cluster.has_upgrade_under_way
     })?;
+    let mut down = etcd.with_health(Health::Unhealthy);
+    if etcd.alarms.is_empty()
+        && etcd.leader.is_some()
+        && down.all(|member| member.is_node_down(start))
+    {
+        // The rule for the quorum of the swarm counts the same managers.
+        return None;
+    }
     let (message, hint) = subject.objection(&etcd, start)?;
     Some(CheckId::Etcd.error(None, message, hint))
 }
@@ -208,16 +226,24 @@ pub(crate) async fn admit(
             .iter()
             .filter_map(|step| Subject::of_step(hosts, step)),
     );
-    let Some(&first) = subjects.first().filter(|_| !is_skipped) else {
+    let ends_with_pending_hooks = steps.last().is_some_and(|last| {
+        last.has(Effect::RunsHooks)
+            && hosts.cluster.pending_hooks.contains(&last.host)
+            && cx.run.is_manager(last.host)
+    });
+    if is_skipped || !applies(hosts) || subjects.is_empty() && !ends_with_pending_hooks {
         return Ok(inner);
-    };
+    }
     let mut guard = Guard {
         inner,
         hosts: hosts.clone(),
         steps_left: subjects.len(),
         awaited: BTreeSet::new(),
+        steps_before_pending_hooks: ends_with_pending_hooks.then(|| steps.len() - 1),
     };
-    if Subject::of_step(hosts, &steps[0]).is_none() {
+    if let Some(&first) = subjects.first()
+        && Subject::of_step(hosts, &steps[0]).is_none()
+    {
         // Refuse before hooks take the host out of service.
         guard.require(cx, steps[0].host, first).await?;
     }
@@ -231,6 +257,8 @@ struct Guard {
     steps_left: usize,
     /// The ids of the restarted members that were up.
     awaited: BTreeSet<u64>,
+    /// Hooks that an earlier run has left pending return the manager to service, so they wait for its member.
+    steps_before_pending_hooks: Option<usize>,
 }
 
 impl Guard {
@@ -294,10 +322,14 @@ impl Guard {
         Ok(())
     }
 
-    fn absence(&self, etcd: &Etcd) -> Option<(String, String)> {
+    fn absence(
+        &self,
+        etcd: &Etcd,
+        is_awaited: impl Fn(&Member) -> bool,
+    ) -> Option<(String, String)> {
         let message = match etcd
             .with_health(Health::Unhealthy)
-            .find(|member| self.awaited.contains(&member.id))
+            .find(|member| is_awaited(member))
         {
             Some(member) => format!("the member of etcd on {} has not rejoined", member.name),
             None if etcd.leader.is_none() => "etcd has no leader after the restart".to_owned(),
@@ -323,13 +355,22 @@ impl Admission<MkeDomain> for Guard {
             self.steps_left -= 1;
             self.require(cx, step.host, subject).await?;
         }
+        if self.steps_before_pending_hooks == Some(0) {
+            let absence =
+                |etcd: &Etcd| self.absence(etcd, |member| member.is_on(&self.hosts, step.host));
+            self.wait((cx, step.host), REJOIN_TIMEOUT, absence).await?;
+        }
+        self.steps_before_pending_hooks = self
+            .steps_before_pending_hooks
+            .and_then(|left| left.checked_sub(1));
         self.inner.before(cx, step, hosts).await
     }
 
     async fn after(&mut self, cx: &Context<MkeDomain>, step: &AnyStep) -> Result<(), Failure> {
         if self.steps_left == 0 && !self.awaited.is_empty() {
-            self.wait((cx, step.host), REJOIN_TIMEOUT, |etcd| self.absence(etcd))
-                .await?;
+            let absence =
+                |etcd: &Etcd| self.absence(etcd, |member| self.awaited.contains(&member.id));
+            self.wait((cx, step.host), REJOIN_TIMEOUT, absence).await?;
             self.awaited.clear();
         }
         self.inner.after(cx, step).await

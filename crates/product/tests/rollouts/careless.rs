@@ -141,6 +141,14 @@ async fn a_node_that_loses_its_id_stops_the_run() {
 async fn refuses_to_stop_two_of_three_managers() {
     let cluster = installed(&["manager"; 3]).await;
 
+    // Without a known state of etcd, the quorum of the swarm decides.
+    for host in (0..3).map(fleet::HostId) {
+        assert_eq!(
+            cluster.fleet.run_script(host, "docker pause ucp-kv").await,
+            0
+        );
+    }
+
     let started = stopped(&cluster, careless(&[2, 1], STOP), "only 1 of 3 managers").await;
 
     assert_eq!(started, 1);
