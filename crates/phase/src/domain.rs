@@ -77,6 +77,11 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// The id of the check for a host that a run leaves out.
     const HOST_LOST: &'static str = "host-lost";
 
+    /// The default of [`Manager::veto`](crate::Manager::veto), so that a command has to opt out. Pure.
+    fn veto(_hosts: &Hosts<Self>) -> Option<Finding> {
+        None
+    }
+
     /// Returns the warnings about the facts that apply to every command with a plan. Pure.
     fn cautions(_hosts: &Hosts<Self>) -> Vec<Finding> {
         Vec::new()

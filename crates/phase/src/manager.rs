@@ -46,7 +46,7 @@ pub struct Manager<D: Domain> {
     /// The checks of the gathered facts. All findings are reported together.
     pub checks: Vec<Box<dyn Check<D>>>,
     /// Returns why the command must leave these hosts alone. Unless that check is skipped, no other
-    /// check runs, because their advice would be wrong.
+    /// check runs, because their advice would be wrong. A command that only observes warns instead.
     pub veto: fn(&Hosts<D>) -> Option<Finding>,
     /// The phases that make changes, in execution order.
     pub list: Vec<Box<dyn AnyPhase<D>>>,
@@ -63,7 +63,7 @@ impl<D: Domain> Default for Manager<D> {
         Self {
             observe: Vec::new(),
             checks: Vec::new(),
-            veto: |_| None,
+            veto: D::veto,
             list: Vec::new(),
             repair: Box::new(|_| None),
             closing: Vec::new(),

@@ -25,7 +25,7 @@ async fn an_alarm_stops_an_upgrade_and_a_restart_unless_it_is_skipped() {
     site.mke = "3.8.12";
     site.expect_refusal(
         "apply",
-        "refusing to upgrade MKE: etcd has the alarm NOSPACE",
+        "not safe to upgrade MKE: etcd has the alarm NOSPACE",
     )
     .await;
 }
@@ -41,7 +41,7 @@ async fn only_the_manager_whose_member_is_down_may_be_taken_down() {
         .edits
         .push(("m3, role: manager", "m3, role: worker"));
 
-    site.expect_refusal("roll --reboot --only m1 --yes", "(down: m2)")
+    site.expect_refusal("roll --reboot --only m1 --yes", "--only m2")
         .await;
     pruned.expect_refusal("apply", "(down: m2)").await;
     demoted
@@ -89,4 +89,37 @@ async fn an_answer_that_is_not_understood_blocks_nothing() {
     );
     site.expect("check cluster", 0).await;
     site.expect("roll --reboot --yes", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_container_is_an_error_even_if_no_peer_reports_it() {
+    let site = Site::installed(&["m1"], &[]).await;
+    site.on("m1", "docker pause ucp-kv").await;
+
+    assert_has(
+        &site.expect("status", 1).await.stdout,
+        "m1: the container of etcd does not run",
+    );
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn hooks_stay_pending_until_the_member_has_rejoined() {
+    let mut site = Site::installed(&MANAGERS, &[]).await;
+    site.hosts
+        .insert("m2", "hooks: {maintenance: {after: [touch /tmp/back]}}");
+    let roll = "roll --sudo --yes --only m2 --";
+
+    for line in [
+        &format!("{roll} docker pause ucp-kv"),
+        &format!("{roll} true"),
+        "apply",
+    ] {
+        assert_has(&site.expect(line, 1).await.stderr, "m2 has not rejoined");
+    }
+    site.on("m2", "test ! -e /tmp/back").await;
+
+    site.expect(&format!("{roll} docker unpause ucp-kv"), 0)
+        .await;
+    site.on("m2", "test -e /tmp/back").await;
 }

@@ -70,8 +70,8 @@ async fn healthy_cluster_needs_one_command_per_host_replica_and_manager() {
     let ran = status(&site, 0).await;
 
     // The managers are asked for the CA of MKE until one has the image of the installer, and one
-    // lists the services.
-    assert_eq!(sent(&site.fleet), (14, 0));
+    // lists the services. Each manager reads etcd.
+    assert_eq!(sent(&site.fleet), (17, 0));
     assert_snapshot!(ran.transcript());
     assert_snapshot!(site.expect("status --output json", 0).await.stdout);
 }
@@ -125,7 +125,7 @@ async fn lost_replicas_use_up_the_margin() {
     inject(&site, "r3", Fault::PowerOff(None)).await;
     let one = report(&site, 1).await;
     inject(&site, "r2", Fault::PowerOff(None)).await;
-    let two = status(&site, 1).await;
+    let two = site.expect("status --all", 1).await;
 
     assert_eq!(
         one["msr_replicas"],
@@ -176,7 +176,7 @@ async fn warnings_leave_the_cluster_healthy() {
     site.hosts.remove("w3");
     site.mke = "3.8.12";
 
-    assert_snapshot!(status(&site, 0).await.transcript());
+    assert_snapshot!(site.expect("status --all", 0).await.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -192,10 +192,10 @@ async fn certificates_warn_before_they_expire_and_fail_afterwards() {
     let (overdue, _) = certificate(&site, Duration::from_secs(600));
     write_certificate(&site, "w1", "swarm-node.crt", &overdue).await;
 
-    let soon = status(&site, 0).await;
+    let soon = site.expect("status --all", 0).await;
     tokio::time::sleep(Duration::from_secs(600)).await;
     write_certificate(&site, "w2", "swarm-node.crt", "damaged").await;
-    let late = status(&site, 1).await;
+    let late = site.expect("status --all", 1).await;
 
     assert_snapshot!(soon.transcript() + &late.transcript());
 }
@@ -314,7 +314,7 @@ async fn rejected_password_is_sent_to_only_one_replica() {
     let ran = status(&site, 1).await;
 
     assert_has(&ran.stdout, "MSR refuses the login");
-    assert_eq!(sent(&site.fleet), (7, 0));
+    assert_eq!(sent(&site.fleet), (8, 0));
 }
 
 #[tokio::test(start_paused = true)]

@@ -50,10 +50,13 @@ impl<D: Domain> Manager<D> {
         let cx = &cx.with_run(run);
         let facts = self.observe_all(cx, options, &source, outcome).await;
         outcome.report.hosts = Hosts::new(Arc::clone(&cx.run), facts);
-        if options.mode != Mode::Observe
-            && let Some(finding) = (self.veto)(&outcome.report.hosts)
-        {
-            self.enforce(cx, outcome, finding.into_failure(&cx.roster));
+        if let Some(finding) = (self.veto)(&outcome.report.hosts) {
+            let failure = finding.into_failure(&cx.roster);
+            if options.mode == Mode::Observe {
+                warn_once(cx, outcome, failure);
+            } else {
+                self.enforce(cx, outcome, failure);
+            }
         }
         if matches!(source, Source::Hosts) && outcome.may_continue(cx) {
             self.enter_route(cx, options, outcome).await;

@@ -20,6 +20,7 @@ use crate::catalogue::Catalogue;
 use crate::catalogue::lineage::RESTORED_FROM;
 use crate::check_id::CheckId;
 use crate::host::checks::privilege;
+use crate::mke::mke4;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::cluster_name;
 use crate::swarm::majority::stale_copy;
@@ -285,10 +286,17 @@ fn nothing_to_back_up(hosts: &Hosts) -> Vec<Finding> {
     let managers = hosts.facts().filter(|(id, _)| hosts.run.is_manager(*id));
     let mut found = Vec::from_iter(managers.flat_map(|(id, facts)| privilege(id, facts)));
     if found.is_empty() {
+        let (reason, hint) = match mke4::finding(hosts) {
+            Some(finding) => (finding.message, mke4::HINT.to_owned()),
+            None => (
+                "MKE is not installed, or the swarm has no leader".to_owned(),
+                format!("see `{}`", hosts.run.config.command_line(Suggest::Status)),
+            ),
+        };
         found.push(CheckId::MkeState.error(
             None,
-            "there is nothing to back up: MKE is not installed, or the swarm has no leader",
-            format!("see `{}`", hosts.run.config.command_line(Suggest::Status)),
+            format!("there is nothing to back up: {reason}"),
+            hint,
         ));
     }
     found

@@ -25,6 +25,7 @@ use crate::installer;
 use crate::mke::api::ca::client_with;
 use crate::mke::api::login::{Credentials, ErrorResponse, LoginError, log_in, log_out};
 use crate::mke::api::{Api, ApiError};
+use crate::mke::mke4;
 use crate::run::Run;
 use crate::run::connect::Connecting;
 use crate::tool::MKE;
@@ -267,6 +268,9 @@ struct NoImage(String);
 fn installed<'f>(facts: &'f Facts, config: &Config) -> Result<&'f str, Failure> {
     if let Some(version) = &facts.mke.proxy_version {
         return Ok(version);
+    }
+    if facts.system.k0s_unit.is_some() {
+        return Err(Failure::new("the cluster seems to have moved to MKE 4").hint(mke4::HINT));
     }
     if let EngineState::Silent(said) = &facts.engine.state {
         let mut failure = Failure::new("the engine does not answer, so MKE is unavailable").hint(

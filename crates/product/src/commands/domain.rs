@@ -14,7 +14,7 @@ use crate::discovery::{emit_versions, gather, read_membership};
 use crate::drain::workloads;
 use crate::facts::{Facts, LABEL_DOWNTIME, NodeState, Notes};
 use crate::maintenance::hooks;
-use crate::mke::{inspect_mke, readiness};
+use crate::mke::{inspect_mke, mke4, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
 use crate::run::retry::retry;
@@ -45,6 +45,10 @@ impl Domain for MkeDomain {
     fn skipped_checks(run: &Run) -> Vec<String> {
         let all = run.inputs.skipped_checks.iter().flatten();
         all.cloned().collect()
+    }
+
+    fn veto(hosts: &Hosts) -> Option<Finding> {
+        mke4::finding(hosts)
     }
 
     /// Warns if another run holds the lock, because the plan then describes a passing state.

@@ -1,6 +1,5 @@
 //! The lists of phases that several commands share.
 
-use crate::diagnosis::installation;
 use crate::discovery::gather_facts::{GatherFacts, Use};
 use crate::engine::configure_mcr::ConfigureMcr;
 use crate::engine::disable_old_sources::DisableOldSources;
@@ -58,7 +57,6 @@ pub fn command(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
             Box::new(CloseConnection),
             Box::new(LogOut),
         ],
-        veto: installation::mke4,
         ..Manager::default()
     }
 }

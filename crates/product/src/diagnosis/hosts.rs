@@ -59,6 +59,18 @@ pub(super) fn silent(hosts: &Hosts) -> Vec<Finding> {
     run.ids().filter_map(finding).collect()
 }
 
+/// Returns the findings that hold whichever cluster the hosts belong to.
+pub(crate) fn apart_from_cluster(hosts: &Hosts) -> Vec<Finding> {
+    let (run, mut found) = (&hosts.run, unknown(hosts));
+    found.extend(silent(hosts).into_iter().map(|finding| Finding {
+        hint: finding.host.map(|id| check_ssh(run, id)),
+        ..finding
+    }));
+    let read = hosts.facts().filter(|(_, facts)| facts.has_root());
+    found.extend(read.flat_map(|(id, facts)| disks(run, id, facts)));
+    found
+}
+
 fn check_ssh(run: &Run, id: HostId) -> String {
     run_hint(run, Suggest::CheckSsh { host: run.name(id) })
 }

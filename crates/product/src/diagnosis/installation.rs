@@ -2,7 +2,6 @@
 
 use config::Suggest;
 use phase::Finding;
-use std::collections::BTreeSet;
 
 use super::cluster::way_back;
 use super::hint::exec_hint;
@@ -70,23 +69,6 @@ pub(super) fn finding(hosts: &Hosts) -> Vec<Finding> {
         ),
         Mke::Absent | Mke::Installed(_) | Mke::Partial | Mke::Unknown => Vec::new(),
     }
-}
-
-/// Reports hosts that run k0s. All other findings would take their cluster for a broken MKE 3.
-pub(crate) fn mke4(hosts: &Hosts) -> Option<Finding> {
-    let found = hosts
-        .facts()
-        .filter_map(|(id, facts)| Some((hosts.run.name(id), facts.system.k0s_unit.as_ref()?)));
-    let (names, units): (Vec<_>, BTreeSet<_>) = found
-        .map(|(name, unit)| (name, format!("`{unit}`")))
-        .unzip();
-    let message = format!(
-        "the cluster seems to have moved to MKE 4: {} is active or enabled on {}",
-        Vec::from_iter(units).join(" or "),
-        phase::fold::some(&names)
-    );
-    let hint = "manage it with `mkectl` (see docs/mke4.md). If a host belongs to another cluster, remove it from `spec.hosts`";
-    (!names.is_empty()).then(|| CheckId::Mke4.error(None, message, hint))
 }
 
 /// Returns the start of a hint if a manager has lost the images of MKE, as after a change of its image store.

@@ -13,7 +13,7 @@
 
 pub(crate) mod cluster;
 pub(crate) mod hint;
-mod hosts;
+pub(crate) mod hosts;
 pub(crate) mod installation;
 pub(crate) mod members;
 

@@ -42,6 +42,9 @@ pub struct MkeOnHost {
     /// Whether a containerd task of MKE runs.
     #[serde(skip)]
     pub has_task: bool,
+    /// Whether the container of etcd exists, but is stopped or paused.
+    #[serde(skip)]
+    pub is_etcd_stopped: bool,
     /// `ProductLicense` of a manager's engine.
     #[serde(skip)]
     pub license: Option<String>,

@@ -15,6 +15,7 @@ pub mod install_mke;
 pub mod install_mke_certificates;
 pub(crate) mod installer_config;
 pub(crate) mod license;
+pub(crate) mod mke4;
 pub(crate) mod parts;
 pub(crate) mod readiness;
 pub(crate) mod remains;

@@ -11,8 +11,19 @@ use crate::run::Hosts;
 const FULL_PERCENT: u64 = 85;
 
 pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Etcd> {
-    let etcd = Etcd::probed(hosts)?;
     let log = |id| exec_hint(&hosts.run, id, "docker logs --tail 50 ucp-kv");
+    let Some(etcd) = Etcd::probed(hosts) else {
+        // A manager on which MKE is unhealthy has its own problem.
+        let stopped = hosts
+            .facts()
+            .filter(|(_, facts)| facts.mke.is_etcd_stopped && facts.mke_health().is_healthy());
+        problems.extend(
+            stopped.map(|(id, _)| {
+                CheckId::Etcd.error(id, "the container of etcd does not run", log(id))
+            }),
+        );
+        return None;
+    };
     for alarm in &etcd.alarms {
         problems.push(CheckId::Etcd.error(
             None,
@@ -26,13 +37,8 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Etcd> 
         problems.push(CheckId::Etcd.error(None, "etcd has no leader", hint));
     }
     for member in etcd.with_health(Health::Unhealthy) {
-        // A manager that is down has its own problem.
-        if hosts
-            .cluster
-            .nodes
-            .iter()
-            .any(|(id, node)| node.is_down() && member.is_node(hosts, id))
-        {
+        // Without a leader, the swarm lists no nodes, and has the findings for its managers.
+        if member.is_node_down(hosts) || hosts.cluster.nodes.is_empty() {
             continue;
         }
         let hint = match hosts.ids().find(|id| member.is_on(hosts, *id)) {

@@ -3,7 +3,8 @@
 use phase::HostId;
 use serde::Serialize;
 
-use crate::facts::Facts;
+use crate::facts::{Facts, Health};
+use crate::mke::etcd::Etcd;
 use crate::run::Hosts;
 use crate::safety::quorum::Quorum;
 use crate::swarm::majority::Leaderless;
@@ -25,7 +26,7 @@ fn is_zero(count: &usize) -> bool {
 }
 
 impl Group {
-    pub(super) fn of_managers(hosts: &Hosts) -> Self {
+    pub(super) fn of_managers(hosts: &Hosts, etcd: Option<&Etcd>) -> Self {
         let configured = hosts.run.managers();
         if hosts.cluster.nodes.is_empty() {
             let known = Leaderless::of(hosts).map(|swarm| swarm.managers.len());
@@ -33,7 +34,15 @@ impl Group {
         }
         // MKE's store needs a majority of the managers, too.
         let quorum = Quorum::of_swarm(hosts, hosts).and(&Quorum::of_mke(hosts, hosts));
-        Self::of(&quorum, hosts, &configured)
+        let Self { healthy, total, .. } = Self::of(&quorum, hosts, &configured);
+        let in_etcd = etcd.map_or(total, |etcd| {
+            match etcd.with_health(Health::Unhealthy).count() {
+                _ if etcd.leader.is_none() => 0,
+                0 => total,
+                down => etcd.members.len() - down,
+            }
+        });
+        Self::new(healthy.min(in_etcd), total, hosts, &configured)
     }
 
     pub(super) fn of_replicas(hosts: &Hosts) -> Option<Self> {

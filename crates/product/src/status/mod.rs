@@ -45,6 +45,7 @@ use self::problem::Problems;
 use crate::catalogue::Catalogue;
 use crate::diagnosis::{self, Reader};
 use crate::mke::etcd::Etcd;
+use crate::mke::mke4;
 
 const DAY_SECONDS: i64 = 86_400;
 
@@ -98,18 +99,20 @@ impl Status {
         let release = versions
             .get("mke")
             .and_then(|all| Version::parse(all.first()?).ok());
-        if let Some(finding) = diagnosis::installation::mke4(hosts) {
+        if let Some(finding) = mke4::finding(hosts) {
             problems = Problems::new(&hosts.run);
             problems.push(finding);
+            problems.extend(diagnosis::hosts::apart_from_cluster(hosts));
         }
         Self {
+            managers: Group::of_managers(hosts, etcd.as_ref()),
             etcd,
             license,
             end_of_life: release
                 .and_then(|release| hosts.run.inputs.compatibility.end_of_life(&release)),
             cluster: hosts.run.config.name.clone(),
             healthy: problems.is_healthy(),
-            managers: Group::of_managers(hosts),
+
             msr_replicas: Group::of_replicas(hosts),
             nodes,
             versions,

@@ -1,5 +1,6 @@
 //! Formats the status for one screen.
 
+use product::check_id::CheckId;
 use product::facts::Health;
 use product::mke::etcd::Etcd;
 use product::status::{Group, Level, License, Problem, Status};
@@ -75,8 +76,17 @@ fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
         "unknown"
     };
     let backup = backup.map_or_else(|| none.to_owned(), |last| age(now - last.created));
-    let mut all = vec![("Managers", group(&status.managers))];
     let has_mke = status.versions.contains_key("mke");
+    if !has_mke
+        && status
+            .problems
+            .iter()
+            .any(|one| one.id == CheckId::Mke4.as_str())
+    {
+        // The figures describe MKE 3.
+        return Vec::new();
+    }
+    let mut all = vec![("Managers", group(&status.managers))];
     all.extend(has_mke.then(|| ("etcd", or_unknown(status.etcd.iter().map(etcd).collect()))));
     let replicas = status.msr_replicas.as_ref();
     all.extend(replicas.map(|replicas| ("MSR replicas", group(replicas))));

@@ -12,7 +12,7 @@ use crate::facts::{
     Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, NodePlatform,
     Swarm, UnitState,
 };
-use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION, MKE_KUBELET, TOOLS, is_mke_part};
+use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION, MKE_ETCD, MKE_KUBELET, TOOLS, is_mke_part};
 
 /// The API responses in one part of the output. Each body is followed by its HTTP status and URL.
 struct Responses {
@@ -500,6 +500,9 @@ fn mke(
         is_port_closed: ping.status == 7,
         proxy_version: proxy.map(|one| tag(named.unwrap_or(&one.image))),
         kubelet_version: kubelet.map(|one| tag(&one.image)),
+        is_etcd_stopped: containers
+            .iter()
+            .any(|one| one.name() == MKE_ETCD && !one.is_running()),
         deployed_version,
         agent_service,
         agents,
