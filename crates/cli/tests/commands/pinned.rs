@@ -258,3 +258,15 @@ async fn plans_and_labels_of_0_3_0_still_work() {
     )
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn plans_and_labels_of_0_4_0_still_work() {
+    let (site, config) = apply_plans_of("0.4.0").await;
+    assert_labels_are_read(
+        &site,
+        &config,
+        include_str!("data/released-plans/0.4.0/labels.json"),
+    )
+    .await;
+}
