@@ -123,3 +123,16 @@ async fn hooks_stay_pending_until_the_member_has_rejoined() {
         .await;
     site.on("m2", "test -e /tmp/back").await;
 }
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn the_plan_refuses_a_demotion_that_only_etcd_cannot_afford() {
+    let mut site = Site::installed(&["m1", "m2", "m3", "m4"], &[]).await;
+    site.fleet.power_off(site.id("m4"));
+    super::site::settle().await;
+    site.hosts.remove("m4");
+    site.edits.push(("m3, role: manager", "m3, role: worker"));
+
+    site.expect_refusal("plan --change-roles", "only 2 of 4 members of etcd")
+        .await;
+}

@@ -162,11 +162,12 @@ pub(super) fn check_plan(start: &Hosts, plan: &PlanReport) -> Option<Finding> {
         !is_outdated || !etcd.alarms.is_empty() && !start.cluster.has_upgrade_under_way
     })?;
     let mut down = etcd.with_health(Health::Unhealthy);
-    if etcd.alarms.is_empty()
+    if !matches!(subject, Subject::Removed(_))
+        && etcd.alarms.is_empty()
         && etcd.leader.is_some()
         && down.all(|member| member.is_node_down(start))
     {
-        // The rule for the quorum of the swarm counts the same managers.
+        // For a restart, the rule for the quorum of the swarm counts the same managers.
         return None;
     }
     let (message, hint) = subject.objection(&etcd, start)?;
