@@ -196,6 +196,22 @@ fn connections_share_a_login_if_no_further_one_is_accepted() {
     assert!(tunnel.wait().unwrap().success());
 }
 
+/// Follows the manual's guide for labels and taints, and prints both after each block of commands.
+fn labelling_script() -> String {
+    const CREATE: &str = r#"echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "w1"}}' | kubectl create -f - >&2"#;
+    const SHOW: &str = r#"kubectl get node w1 -o 'jsonpath=[{.metadata.labels.*} {.spec.taints[?(@.key=="dedicated")].value}]'"#;
+    let mut sections = include_str!("../../../../../docs/change.md").split("\n## ");
+    let guide = sections
+        .find(|text| text.starts_with("Set Kubernetes labels"))
+        .unwrap();
+    let blocks = guide
+        .split("```")
+        .filter_map(|block| block.strip_prefix("sh\n"));
+    blocks.fold(CREATE.to_owned(), |script, block| {
+        format!("{script}; ({block}) >&2; {SHOW}")
+    })
+}
+
 #[test]
 #[ignore = "needs real Kubernetes and root: ./dev kubernetes"]
 fn real_kubectl_and_docker_verify_their_servers_through_a_bastion() {
@@ -225,6 +241,7 @@ fn real_kubectl_and_docker_verify_their_servers_through_a_bastion() {
     site.manager
         .write(".docker/config.json", r#"{"currentContext": "other"}"#);
     let proxy = format!("http://127.0.0.1:{closed}");
+    let labelling = labelling_script();
     let run = |client, ports, script| {
         let variables = [
             ("PATH", &*path),
@@ -262,6 +279,9 @@ fn real_kubectl_and_docker_verify_their_servers_through_a_bastion() {
             .count(),
         2
     );
+
+    let (_, stdout, stderr) = run("ssh", [engine, api], &labelling);
+    assert_eq!(stdout, "[east gpu][ ]", "{stderr}");
 
     // The certificate of the API server is not valid for loopback.
     let (status, _, stderr) = run("ssh", [api, closed], "docker ps");
