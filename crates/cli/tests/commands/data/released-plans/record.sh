@@ -29,6 +29,8 @@ jq -c . answers.json >"$samples/../clusters/$2.json"
 export MKE_BACKUP_PASSPHRASE=released
 "$launchpad" restore "$("$launchpad" backup)" --yes
 "$launchpad" backup --swarm --yes --backup-dir "$samples/../../../data/backups/$2"
+# `./dev check` runs the tests as another user.
+chmod -R a+rX "$samples/../../../data/backups/$2"
 sed -i 's|hooks: {|&maintenance: {after: [test -e /ready]}, |' launchpad.yaml
 "$launchpad" roll --yes --skip-check clock-skew --only w1 -- true || [ $? = 1 ]
 "$launchpad" fleet exec --directory fleet m1 -- docker node inspect m1 r1 w1 |
