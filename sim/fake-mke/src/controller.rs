@@ -66,7 +66,7 @@ pub enum Query {
     Backup(String, Box<ContainerSpec>),
     /// Reads [`ViewSection::Configs`], for all backups or the one with this id: [`QueryResult::View`].
     ///
-    /// [`ViewSection::Configs`]: crate::engine::Part::Configs
+    /// [`ViewSection::Configs`]: crate::engine::ViewSection::Configs
     Backups(Option<String>),
     /// Reads the configs, for the settings: [`QueryResult::View`].
     Settings,
