@@ -3,9 +3,9 @@
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 
+use super::refusal::Baseline;
 use super::{TestContext, adopted, converged};
 use crate::lab::config::NAME;
-use crate::lab::inventory::{Compare, VOLATILE, listed};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Host, cluster};
 use crate::recipe::host::USER;
@@ -72,8 +72,7 @@ async fn make_cluster(test: &mut TestContext) -> Result<()> {
 
 /// Runs `init --from-cluster`, checks the configuration written to `path`, and checks that no host has changed.
 async fn adopt(test: &mut TestContext, path: &str) -> Result<()> {
-    let hosts = test.lab.hosts.clone();
-    let before = try_join_all(hosts.iter().map(Host::inventory)).await?;
+    let before = Baseline::of(&test.lab.hosts).await?;
     let manager = format!("{USER}@{}", test.lab.host("m1")?.ip);
     let key = test.lab.key().display().to_string();
     let words = [
@@ -87,14 +86,7 @@ async fn adopt(test: &mut TestContext, path: &str) -> Result<()> {
     ];
     let words = [&words[..], &["--output", path, "--force"]].concat();
     let run = test.launchpad()?.run(&words).await?.expect(0)?;
-    for (host, before) in hosts.iter().zip(before) {
-        let after = host.inventory().await?;
-        let differences = before.differences(&after, Compare::Writes, &[VOLATILE]);
-        test.check(differences.is_empty(), || {
-            let list = listed(&differences).unwrap_or_default();
-            format!("`init` changed {}:\n{list}", host.name)
-        });
-    }
+    before.check_unchanged(test, "during `init`").await?;
     let file = std::fs::read_to_string(path).context("cannot read the configuration")?;
     for part in [
         "max-size: 10m",

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use super::TestContext;
+use super::interrupted::wait_for;
 use crate::https::TrustedCa;
 use crate::lab::Host;
 use crate::lab::cluster::{self, SANS};
@@ -143,7 +144,7 @@ fn names(list: &str) -> BTreeSet<String> {
     list.split(',').map(str::to_owned).collect()
 }
 
-/// Checks that the MCR packages are installed, that the engine is enabled and active, and that MKE's proxy runs.
+/// Checks that the MCR packages are installed, that the engine is enabled and active, and that MKE's proxy and agent run.
 async fn check_engine(test: &mut TestContext, host: &Host, version: &str) -> Result<()> {
     let script = r#"
         if command -v dpkg-query >/dev/null; then
@@ -172,7 +173,11 @@ async fn check_engine(test: &mut TestContext, host: &Host, version: &str) -> Res
         proxy,
         wanted,
     );
-    Ok(())
+    // The proxy starts with the engine, but the swarm replaces the agent's task only after its restart delay.
+    let agent = "docker ps --format '{{.Names}}' | grep -E '^ucp-(worker-)?agent'";
+    wait_for(host, agent)
+        .await
+        .with_context(|| format!("MKE's agent does not run on {}", host.name))
 }
 
 /// Waits for `ucp-proxy`, which the agent starts asynchronously after a node joins.

@@ -69,13 +69,13 @@ fn node(value: &Value) -> Node {
 /// Waits up to 60 s for MKE to add each manager's host name to its SANs, which happens some time after the join.
 pub(crate) async fn wait_named(manager: &Host) -> Result<()> {
     let started = Instant::now();
-    while started.elapsed() < Duration::from_secs(60) {
-        let is_named = |node: &Node| {
-            let names = node.labels.get(SANS);
-            names.is_none_or(|names| names.split(',').any(|name| name == node.hostname))
-        };
-        if nodes(manager).await?.iter().all(is_named) {
-            break;
+    let is_unnamed = |node: &Node| {
+        let names = node.labels.get(SANS);
+        names.is_some_and(|names| names.split(',').all(|name| name != node.hostname))
+    };
+    while let Some(node) = nodes(manager).await?.into_iter().find(is_unnamed) {
+        if started.elapsed() > Duration::from_secs(60) {
+            bail!("MKE has not added {} to its SANs after 60 s", node.hostname);
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
