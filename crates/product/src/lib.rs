@@ -25,6 +25,7 @@
 //! | [`backup`] | backups of MKE, and the interface of the backup store |
 //! | [`client_bundle`] | client bundles and kubeconfig files |
 //! | [`msr`] | MSR: replicas, install, upgrade, repair, removal |
+//! | `kubernetes` | the client for the Kubernetes API |
 //! | [`drain`] | drains nodes, and returns them to service |
 //! | [`tunnel`] | the manager and the credentials for forwarded connections |
 //! | [`maintenance`] | rolling restarts and upgrades, and the removal of nodes |
@@ -54,6 +55,7 @@ pub mod facts;
 pub mod host;
 pub mod images;
 pub mod installer;
+mod kubernetes;
 pub mod maintenance;
 pub mod mke;
 pub mod msr;

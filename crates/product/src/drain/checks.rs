@@ -5,9 +5,9 @@ use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
 use crate::drain::RETURN_HINT;
-use crate::drain::kubernetes::Kubernetes;
 use crate::engine::versions::outdated;
 use crate::facts::{Availability, Facts, LABEL_DRAINED, NodeState};
+use crate::kubernetes::Kubernetes;
 use crate::mke::api::login::Credentials;
 use crate::mke::upgrade_mke;
 use crate::run::Hosts;

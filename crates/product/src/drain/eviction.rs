@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use phase::{Context, HostId};
 
-use crate::drain::kubernetes::{Kubernetes, KubernetesError};
-use crate::drain::objects::Pod;
 use crate::drain::workloads::Pace;
 use crate::drain::{DrainScope, Node};
+use crate::kubernetes::objects::Pod;
+use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::MkeDomain;
 
 const ENDING: &str = "is terminating";

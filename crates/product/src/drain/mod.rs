@@ -1,21 +1,14 @@
 //! Drains nodes in the swarm and in Kubernetes, and returns them to service.
 //!
-//! This file coordinates both orchestrators. `eviction` evicts the pods of a node, `kubernetes` is
-//! the API client, `connect` and `client` authenticate it, and `objects` and `container_status` have its
-//! nodes and pods. The [`return_nodes`] phase recovers nodes
+//! This file coordinates both orchestrators. `eviction` evicts the pods of a node.
+//! The [`return_nodes`] phase recovers nodes
 //! that an interrupted run left drained. `checks` and `preflight` find problems before any change.
 //! `workloads` keeps services, pods and containers available across any downtime of a host.
 //! `swarm/node_changes.rs` updates the swarm node and its drain label.
 //! `maintenance/rolling_upgrade.rs` defines the sequence: cordon, drain, upgrade, wait, return.
 
 pub(crate) mod checks;
-mod client;
-pub(crate) mod connect;
-mod container_status;
 mod eviction;
-pub(crate) mod kubernetes;
-mod objects;
-mod placement;
 pub(crate) mod preflight;
 pub mod return_nodes;
 pub(crate) mod workloads;
@@ -31,10 +24,10 @@ use rig::{Command, Effect};
 pub use self::workloads::unfinished::unfinished_notice;
 use crate::check_id::CheckId;
 use crate::drain::eviction::Eviction;
-use crate::drain::kubernetes::{Kubernetes, KubernetesError};
-use crate::drain::objects::KubeNode;
 use crate::drain::workloads::Pace;
 use crate::facts;
+use crate::kubernetes::objects::KubeNode;
+use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};

@@ -7,9 +7,9 @@ use phase::fold::some;
 use phase::{Context, Failure, HostId, Polled, Polling};
 
 use crate::check_id::CheckId;
-use crate::drain::kubernetes::{Kubernetes, KubernetesError};
-use crate::drain::objects::KubeNode;
 use crate::drain::{DrainScope, Node};
+use crate::kubernetes::objects::KubeNode;
+use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::MkeDomain;
 use crate::run::failure::Classify as _;
 

@@ -11,8 +11,8 @@ use phase::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
+use crate::kubernetes::Kubernetes;
 use crate::maintenance::demotion::demote;
 use crate::run::marker::Marker;
 use crate::run::situation::{Data, Swarm};

@@ -14,10 +14,10 @@ use phase::{
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
-use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT, workloads};
 use crate::engine::restart;
 use crate::host::run_hooks;
+use crate::kubernetes::Kubernetes;
 use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::msr;

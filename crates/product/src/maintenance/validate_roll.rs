@@ -7,9 +7,9 @@ use configurer::Boot;
 use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
-use crate::drain::kubernetes::Kubernetes;
 use crate::facts::Facts;
 use crate::host;
+use crate::kubernetes::Kubernetes;
 use crate::maintenance::shutdown_words;
 use crate::run::Hosts;
 

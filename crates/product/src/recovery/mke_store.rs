@@ -8,7 +8,7 @@ use hyper::Method;
 use phase::{Context, Failure, HostId, Polled, Polling};
 
 use crate::check_id::CheckId;
-use crate::drain::kubernetes::{Kubernetes, NODES, ports};
+use crate::kubernetes::{Kubernetes, NODES, ports};
 use crate::mke::api::ca;
 use crate::mke::api::login::ErrorResponse;
 use crate::mke::api::session::{Session, SessionError};

@@ -7,9 +7,9 @@ use phase::{Context, Effect, Failure, HostId, Need, PlanReport, PlannedStep, Pol
 use secrecy::ExposeSecret;
 
 use crate::check_id::CheckId;
-use crate::drain::connect::responding_manager;
-use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, DrainScope};
+use crate::kubernetes::Kubernetes;
+use crate::kubernetes::connect::responding_manager;
 use crate::mke::api::ca;
 use crate::mke::api::login::{Credentials, LoginError, verify};
 use crate::mke::api::session::Session;

@@ -7,9 +7,9 @@ use config::{Drain, Role};
 use phase::{Effect, HostId, PlannedStep, StepKind};
 
 use crate::backup::back_up_mke::reuse_notice;
-use crate::drain::kubernetes::Kubernetes;
 use crate::engine::{repeat_probes, service};
 use crate::facts::{Facts, Health, Init};
+use crate::kubernetes::Kubernetes;
 use crate::mke::install_mke_certificates::clients_notice;
 use crate::mke::upgrade_mke::releases_workers;
 use crate::run::{DrainSettings, Hosts};

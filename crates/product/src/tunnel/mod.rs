@@ -19,7 +19,7 @@ pub struct Ports {
 
 impl Ports {
     pub fn of(config: &config::Mke) -> Self {
-        let [mke, kubernetes] = crate::drain::kubernetes::ports(config);
+        let [mke, kubernetes] = crate::kubernetes::ports(config);
         let kubernetes = (!config.install_flags.has("--swarm-only")).then_some(kubernetes);
         Self { mke, kubernetes }
     }

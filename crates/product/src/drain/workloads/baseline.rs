@@ -11,7 +11,7 @@ use super::probation::Relapse;
 use super::services::{self, Detail, Services};
 use super::tracker::Tracker;
 use super::{Workloads, pods};
-use crate::drain::objects::Pod;
+use crate::kubernetes::objects::Pod;
 use crate::run::{MkeDomain, Run};
 
 /// Reads the history that the plan has not read. Without it, a wait only lacks causes and exemptions.

@@ -17,8 +17,8 @@ use super::{
 };
 use crate::check_id::CheckId;
 use crate::drain::Node;
-use crate::drain::connect::responding_manager;
-use crate::drain::kubernetes::Kubernetes;
+use crate::kubernetes::Kubernetes;
+use crate::kubernetes::connect::responding_manager;
 use crate::run::retry::retry;
 use crate::run::{Hosts, MkeDomain, Run};
 

@@ -53,7 +53,7 @@ use self::observer::Observer;
 use self::tracker::Tracker;
 use crate::check_id::CheckId;
 use crate::drain::Node;
-use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::MkeDomain;
 
 /// Timeout for reading workloads if the run can continue without them.

@@ -11,8 +11,8 @@ use tokio::sync::MutexGuard;
 use super::census::{Census, Kind, Place, Workload, discount};
 use super::services::{self, Detail, Services};
 use super::{Workloads, lock, pods};
-use crate::drain::connect::responding_manager;
-use crate::drain::kubernetes::Kubernetes;
+use crate::kubernetes::Kubernetes;
+use crate::kubernetes::connect::responding_manager;
 use crate::run::{Hosts, MkeDomain};
 
 #[derive(Default)]

@@ -6,8 +6,8 @@ use phase::Failure;
 
 use super::census::{Census, Controller, CrashLoops, Kind, Label, Place, Slot, Workload};
 use crate::drain::Node;
-use crate::drain::kubernetes::{Kubernetes, KubernetesError};
-use crate::drain::objects::{Owner, Pod};
+use crate::kubernetes::objects::{Owner, Pod};
+use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::failure::Classify as _;
 
 /// The label that a Deployment gives to the pods of each of its ReplicaSets.

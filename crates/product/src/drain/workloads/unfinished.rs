@@ -17,8 +17,8 @@ use super::record::{DowntimeRecord, Entry};
 use super::services::{self, Detail};
 use super::{Workloads, baseline, list, pods, postcondition, relapses, warn_unknown};
 use crate::drain::Node;
-use crate::drain::kubernetes::Kubernetes;
 use crate::facts::{Availability, LABEL_DOWNTIME, LABEL_DRAINED, NodeState};
+use crate::kubernetes::Kubernetes;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::{Change, chosen_availability};
 

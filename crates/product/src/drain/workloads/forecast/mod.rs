@@ -17,7 +17,7 @@ use super::tracker::Tracker;
 use super::{Interruption, Workloads, list, unfinished, warn_unknown};
 use crate::check_id::CheckId;
 use crate::drain::Node;
-use crate::drain::kubernetes::Kubernetes;
+use crate::kubernetes::Kubernetes;
 use crate::run::{Hosts, MkeDomain, Run};
 
 pub(super) const MAKE_ROOM: &str = "add a node, or relax their constraints";

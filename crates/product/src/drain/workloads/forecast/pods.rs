@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::cause::Cause;
 use super::{Forecast, Interruptions};
-use crate::drain::kubernetes::{Kubernetes, KubernetesError};
-use crate::drain::objects::{Budget, KubeNode, Pod};
 use crate::drain::workloads::census::{Census, Workload};
 use crate::drain::workloads::{Interruption, Workloads, pods};
+use crate::kubernetes::objects::{Budget, KubeNode, Pod};
+use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::Run;
 
 /// The nodes of Kubernetes, and the names of those that a plan takes down.

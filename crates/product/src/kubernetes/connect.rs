@@ -12,8 +12,8 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::sync::OnceCell;
 
 use crate::check_id::CheckId;
-use crate::drain::client::{Client, download_bundle, open_bundle};
-use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::kubernetes::client::{Client, download_bundle, open_bundle};
+use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::mke::api::session::Session;
 use crate::mke::api::{Api, ca};
 use crate::run::failure::Classify as _;
@@ -96,7 +96,7 @@ impl Kubernetes {
     }
 
     /// Connects only to read pods, which justifies neither a wait, an image pull nor a client bundle.
-    pub(super) async fn connect_to_observe(
+    pub(crate) async fn connect_to_observe(
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
     ) -> Result<Self, Failure> {

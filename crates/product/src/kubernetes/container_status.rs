@@ -16,11 +16,11 @@ const SLACK: u64 = 30;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct ContainerStatus {
+pub(crate) struct ContainerStatus {
     /// `RUNTIME://ID`.
     #[serde(rename = "containerID")]
-    pub(super) container_id: String,
-    pub(super) restart_count: usize,
+    pub(crate) container_id: String,
+    pub(crate) restart_count: usize,
     state: State,
     last_state: State,
 }
@@ -44,7 +44,7 @@ struct Details {
 
 impl ContainerStatus {
     /// Returns whether the kubelet waits before it tries again to start the container, or to pull its image.
-    pub(super) fn is_backing_off(&self) -> bool {
+    pub(crate) fn is_backing_off(&self) -> bool {
         self.state
             .waiting
             .as_ref()
@@ -53,13 +53,13 @@ impl ContainerStatus {
 
     /// Returns whether the container has crashed repeatedly, and has not outlived that pattern at `now`,
     /// in Unix seconds.
-    pub(super) fn is_crash_loop(&self, now: u64) -> bool {
+    pub(crate) fn is_crash_loop(&self, now: u64) -> bool {
         self.restart_count >= RESTARTS
             && (self.is_backing_off() || self.crashed_after(now).is_some())
     }
 
     /// Returns how long the last run has lasted, if it has crashed, and the current one has not outlived it.
-    pub(super) fn crashed_after(&self, now: u64) -> Option<Duration> {
+    pub(crate) fn crashed_after(&self, now: u64) -> Option<Duration> {
         let last = self.last_exit().filter(|one| one.has_crashed())?;
         let lasted = last.lasted()?;
         let age = self
@@ -71,7 +71,7 @@ impl ContainerStatus {
     }
 
     /// Returns whether the container runs, but not yet for longer than it can in a loop.
-    pub(super) fn is_recent(&self, now: u64) -> bool {
+    pub(crate) fn is_recent(&self, now: u64) -> bool {
         let running = self.state.running.as_ref();
         running
             .and_then(|one| one.age(now))
@@ -79,14 +79,14 @@ impl ContainerStatus {
     }
 
     /// Returns whether the last run was short, and has ended with 0.
-    pub(super) fn recycles(&self) -> bool {
+    pub(crate) fn recycles(&self) -> bool {
         self.last_exit().is_some_and(|one| {
             one.exit_code == 0 && one.lasted().is_some_and(|lasted| lasted <= 2 * SHORT_RUN)
         })
     }
 
     /// Returns why the container does not run.
-    pub(super) fn problem(&self) -> Option<String> {
+    pub(crate) fn problem(&self) -> Option<String> {
         let reason = &self
             .state
             .waiting

@@ -1,4 +1,13 @@
-//! A client for the parts of MKE's Kubernetes API that a drain needs.
+//! A client for the parts of MKE's Kubernetes API that launchpad needs.
+//!
+//! `connect` and `client` authenticate it. `objects`, `container_status` and `placement` interpret
+//! its nodes and pods.
+
+mod client;
+pub(crate) mod connect;
+pub(crate) mod container_status;
+pub(crate) mod objects;
+mod placement;
 
 use std::collections::BTreeMap;
 
@@ -7,8 +16,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::drain::client::Client;
-use crate::drain::objects::{Budget, CORDONED, KubeNode, Metadata, Pod};
+use crate::kubernetes::client::Client;
+use crate::kubernetes::objects::{Budget, CORDONED, KubeNode, Metadata, Pod};
 use crate::mke::api::Answer;
 use crate::mke::api::login::Credentials;
 use crate::mke::api::session::SessionError;
@@ -50,7 +59,7 @@ pub(crate) enum KubernetesError {
 
 impl KubernetesError {
     /// Returns whether the server rejects the credentials, or launchpad rejects its certificate.
-    pub(super) fn is_rejection(&self) -> bool {
+    fn is_rejection(&self) -> bool {
         match self {
             Self::Refused { status, .. } => matches!(status, 401 | 403),
             Self::Session(SessionError::Api(error)) => error.is_untrusted(),
@@ -117,7 +126,7 @@ impl Kubernetes {
     }
 
     /// Returns a client for the first port that serves Kubernetes: the controller's, or its own.
-    pub(super) async fn on_any_port(
+    async fn on_any_port(
         mke: &config::Mke,
         client: Client,
     ) -> Result<Self, Vec<(u16, KubernetesError)>> {
@@ -142,7 +151,7 @@ impl Kubernetes {
     }
 
     /// Returns the node of a host.
-    pub(super) async fn find(
+    pub(crate) async fn find(
         &self,
         hostname: &str,
         addresses: &[String],
@@ -160,26 +169,26 @@ impl Kubernetes {
         Ok(all.swap_remove(found))
     }
 
-    pub(super) async fn nodes(&self) -> Result<Vec<KubeNode>, KubernetesError> {
+    pub(crate) async fn nodes(&self) -> Result<Vec<KubeNode>, KubernetesError> {
         Ok(self.get::<List<_>>(NODES).await?.items)
     }
 
     /// Returns the pods of a node, except those that a drain ignores.
-    pub(super) async fn pods(&self, node: &KubeNode) -> Result<Vec<Pod>, KubernetesError> {
+    pub(crate) async fn pods(&self, node: &KubeNode) -> Result<Vec<Pod>, KubernetesError> {
         let mut pods = self.pods_on(&node.metadata.name).await?;
         pods.retain(|pod| !pod.is_ignored());
         Ok(pods)
     }
 
     /// Returns all pods of the node with this name.
-    pub(super) async fn pods_on(&self, name: &str) -> Result<Vec<Pod>, KubernetesError> {
+    pub(crate) async fn pods_on(&self, name: &str) -> Result<Vec<Pod>, KubernetesError> {
         let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{name}");
         Ok(self.get::<List<Pod>>(&path).await?.items)
     }
 
     /// Returns the pods that match a URL-encoded label selector, in one namespace or in all, except
     /// those that a drain ignores.
-    pub(super) async fn pods_with(
+    pub(crate) async fn pods_with(
         &self,
         namespace: Option<&str>,
         selector: &str,
@@ -192,7 +201,7 @@ impl Kubernetes {
         Ok(pods)
     }
 
-    pub(super) async fn budgets(&self) -> Result<Vec<Budget>, KubernetesError> {
+    pub(crate) async fn budgets(&self) -> Result<Vec<Budget>, KubernetesError> {
         let path = format!(
             "/apis/policy/{}/poddisruptionbudgets",
             self.eviction_version
@@ -201,7 +210,7 @@ impl Kubernetes {
     }
 
     /// Returns the desired number of pods of each ReplicaSet and StatefulSet, by its uid.
-    pub(super) async fn controller_sizes(
+    pub(crate) async fn controller_sizes(
         &self,
     ) -> Result<BTreeMap<String, usize>, KubernetesError> {
         let mut all: Vec<Controller> = self.list("/apis/apps/v1/replicasets", "").await?;
@@ -211,14 +220,14 @@ impl Kubernetes {
     }
 
     /// Returns when the kubelet last renewed the lease of a node. It does so every 10 s.
-    pub(super) async fn heartbeat(&self, node: &KubeNode) -> Result<String, KubernetesError> {
+    pub(crate) async fn heartbeat(&self, node: &KubeNode) -> Result<String, KubernetesError> {
         let path = format!("{LEASES}/{}", node.metadata.name);
         renewal(&self.client.read(self.port, &path).await?)
     }
 
     /// Cordons a node. A node that an administrator has cordoned is not annotated, so it stays
     /// cordoned afterwards.
-    pub(super) async fn cordon(&self, node: &KubeNode) -> Result<(), KubernetesError> {
+    pub(crate) async fn cordon(&self, node: &KubeNode) -> Result<(), KubernetesError> {
         if node.is_cordoned() {
             return Ok(());
         }
@@ -226,7 +235,7 @@ impl Kubernetes {
     }
 
     /// Uncordons a node if launchpad cordoned it.
-    pub(super) async fn uncordon(&self, node: &KubeNode) -> Result<(), KubernetesError> {
+    pub(crate) async fn uncordon(&self, node: &KubeNode) -> Result<(), KubernetesError> {
         if !node.is_cordoned_by_launchpad() {
             return Ok(());
         }
@@ -234,7 +243,7 @@ impl Kubernetes {
     }
 
     /// Requests the eviction of a pod. The precondition protects a newer pod of the same name.
-    pub(super) async fn evict(&self, pod: &Pod) -> Result<(), KubernetesError> {
+    pub(crate) async fn evict(&self, pod: &Pod) -> Result<(), KubernetesError> {
         let (space, name) = (&pod.metadata.namespace, &pod.metadata.name);
         let path = format!("/api/v1/namespaces/{space}/pods/{name}/eviction");
         let eviction = json!({
@@ -248,7 +257,7 @@ impl Kubernetes {
     }
 
     /// Deletes a node. Succeeds if it is already gone.
-    pub(super) async fn delete(&self, node: &KubeNode) -> Result<(), KubernetesError> {
+    pub(crate) async fn delete(&self, node: &KubeNode) -> Result<(), KubernetesError> {
         let path = format!("/api/v1/nodes/{}", node.metadata.name);
         let options = json!({ "preconditions": { "uid": node.metadata.uid } });
         let deleted = self.send(Method::DELETE, &path, "application/json", &options);

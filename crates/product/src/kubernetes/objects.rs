@@ -6,15 +6,15 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::drain::container_status::ContainerStatus;
-use crate::drain::placement::{LabelSelector, Placement, Taint};
+use crate::kubernetes::container_status::ContainerStatus;
+use crate::kubernetes::placement::{LabelSelector, Placement, Taint};
 
 /// The annotation on nodes that launchpad has cordoned, and must uncordon later.
-pub(super) const CORDONED: &str = "com.mirantis.launchpad.cordoned";
+pub(crate) const CORDONED: &str = "com.mirantis.launchpad.cordoned";
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct KubeNode {
-    pub(super) metadata: Metadata,
+    pub(crate) metadata: Metadata,
     #[serde(default)]
     spec: NodeSpec,
     #[serde(default)]
@@ -22,8 +22,8 @@ pub(crate) struct KubeNode {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Pod {
-    pub(super) metadata: Metadata,
+pub(crate) struct Pod {
+    pub(crate) metadata: Metadata,
     #[serde(default)]
     spec: PodSpec,
     #[serde(default)]
@@ -31,8 +31,8 @@ pub(super) struct Pod {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Budget {
-    pub(super) metadata: Metadata,
+pub(crate) struct Budget {
+    pub(crate) metadata: Metadata,
     spec: BudgetSpec,
     #[serde(default)]
     status: Status,
@@ -45,13 +45,13 @@ struct BudgetSpec {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Metadata {
-    pub(super) name: String,
-    pub(super) uid: String,
+pub(crate) struct Metadata {
+    pub(crate) name: String,
+    pub(crate) uid: String,
     #[serde(default)]
-    pub(super) namespace: String,
+    pub(crate) namespace: String,
     #[serde(default)]
-    pub(super) labels: BTreeMap<String, String>,
+    pub(crate) labels: BTreeMap<String, String>,
     #[serde(default)]
     annotations: BTreeMap<String, IgnoredAny>,
     #[serde(default)]
@@ -60,12 +60,12 @@ pub(super) struct Metadata {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Owner {
-    pub(super) kind: String,
+pub(crate) struct Owner {
+    pub(crate) kind: String,
     #[serde(default)]
-    pub(super) name: String,
+    pub(crate) name: String,
     #[serde(default)]
-    pub(super) uid: String,
+    pub(crate) uid: String,
     controller: Option<bool>,
 }
 
@@ -121,7 +121,7 @@ impl KubeNode {
     ///
     /// Addresses count most, because a cloud provider can name nodes, and hosts can be renamed. A
     /// renamed host leaves its old node behind, so a ready node is preferred.
-    pub(super) fn position(all: &[Self], hostname: &str, addresses: &[String]) -> Option<usize> {
+    pub(crate) fn position(all: &[Self], hostname: &str, addresses: &[String]) -> Option<usize> {
         let rank = |node: &Self| {
             let (has_address, has_name) = (node.has_address(addresses), node.has_name(hostname));
             (has_address || has_name).then_some((has_address, node.is_ready(), has_name))
@@ -131,52 +131,52 @@ impl KubeNode {
         found.next().filter(|_| found.next().is_none())
     }
 
-    pub(super) fn has_name(&self, hostname: &str) -> bool {
+    pub(crate) fn has_name(&self, hostname: &str) -> bool {
         self.metadata.name.eq_ignore_ascii_case(hostname)
     }
 
-    pub(super) fn has_address(&self, addresses: &[String]) -> bool {
+    pub(crate) fn has_address(&self, addresses: &[String]) -> bool {
         let mut own = self.status.addresses.iter();
         own.any(|one| addresses.contains(&one.address))
     }
 
     /// Returns the `Ready` condition. It stays true for up to 50 s after the kubelet has died.
-    pub(super) fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         self.status.is_ready()
     }
 
     /// Returns whether the scheduler may place a pod here, given enough resources.
-    pub(super) fn accepts(&self, pod: &Pod) -> bool {
+    pub(crate) fn accepts(&self, pod: &Pod) -> bool {
         let (name, labels) = (&self.metadata.name, &self.metadata.labels);
         // An earlier run has left this node cordoned, and this one returns it to service.
         let is_open = !self.is_cordoned() || self.is_cordoned_by_launchpad();
         is_open && self.is_ready() && pod.spec.placement.allows(name, labels, &self.spec.taints)
     }
 
-    pub(super) fn is_cordoned(&self) -> bool {
+    pub(crate) fn is_cordoned(&self) -> bool {
         self.spec.unschedulable
     }
 
-    pub(super) fn is_cordoned_by_launchpad(&self) -> bool {
+    pub(crate) fn is_cordoned_by_launchpad(&self) -> bool {
         self.metadata.annotations.contains_key(CORDONED)
     }
 }
 
 impl Budget {
-    pub(super) fn covers(&self, pod: &Pod) -> bool {
+    pub(crate) fn covers(&self, pod: &Pod) -> bool {
         let selector = self.spec.selector.as_ref();
         self.metadata.namespace == pod.metadata.namespace
             && selector.is_some_and(|one| one.matches(&pod.metadata.labels))
     }
 
-    pub(super) fn allows_eviction(&self) -> bool {
+    pub(crate) fn allows_eviction(&self) -> bool {
         self.status.disruptions_allowed > 0
     }
 }
 
 impl Pod {
     /// Returns whether a drain ignores the pod: it has finished, or belongs to its node.
-    pub(super) fn is_ignored(&self) -> bool {
+    pub(crate) fn is_ignored(&self) -> bool {
         let annotations = &self.metadata.annotations;
         matches!(self.status.phase.as_str(), "Succeeded" | "Failed")
             || annotations.contains_key("kubernetes.io/config.mirror")
@@ -184,30 +184,30 @@ impl Pod {
     }
 
     /// Returns the kind of the controller. A pod without one is not recreated after an eviction.
-    pub(super) fn controller(&self) -> Option<&str> {
+    pub(crate) fn controller(&self) -> Option<&str> {
         self.owner().map(|owner| owner.kind.as_str())
     }
 
     /// Returns the controller, unless the pod runs to completion, as that of a Job does, or is static.
-    pub(super) fn replicator(&self) -> Option<&Owner> {
+    pub(crate) fn replicator(&self) -> Option<&Owner> {
         let policy = self.spec.restart_policy.as_deref().unwrap_or("Always");
         self.owner()
             .filter(|owner| policy == "Always" && !matches!(owner.kind.as_str(), "Job" | "Node"))
     }
 
-    pub(super) fn owner(&self) -> Option<&Owner> {
+    pub(crate) fn owner(&self) -> Option<&Owner> {
         let mut owners = self.metadata.owner_references.iter();
         owners.find(|owner| owner.controller == Some(true))
     }
 
     /// Returns the node of the pod, if the pod is ready and not ending.
-    pub(super) fn serves_on(&self) -> Option<&str> {
+    pub(crate) fn serves_on(&self) -> Option<&str> {
         let node = self.spec.node_name.as_deref();
         node.filter(|_| self.status.is_ready() && !self.is_terminating())
     }
 
     /// Returns whether the pod has a node and is not ready, unless a container crashes or has no image.
-    pub(super) fn is_starting(&self) -> bool {
+    pub(crate) fn is_starting(&self) -> bool {
         let is_failing = self
             .containers()
             .iter()
@@ -216,12 +216,12 @@ impl Pod {
         is_waiting && !is_failing && !self.is_terminating()
     }
 
-    pub(super) fn is_terminating(&self) -> bool {
+    pub(crate) fn is_terminating(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
     }
 
     /// Returns whether the pod is a part of MKE. Users also install add-ons in `kube-system`.
-    pub(super) fn is_vendor(&self) -> bool {
+    pub(crate) fn is_vendor(&self) -> bool {
         let Metadata {
             name, namespace, ..
         } = &self.metadata;
@@ -231,19 +231,19 @@ impl Pod {
     }
 
     /// Returns the node of the pod, unless the pod is ending.
-    pub(super) fn node(&self) -> Option<&str> {
+    pub(crate) fn node(&self) -> Option<&str> {
         self.spec
             .node_name
             .as_deref()
             .filter(|_| !self.is_terminating())
     }
 
-    pub(super) fn containers(&self) -> &[ContainerStatus] {
+    pub(crate) fn containers(&self) -> &[ContainerStatus] {
         &self.status.container_statuses
     }
 
     /// Returns the id of its first container, or an empty string.
-    pub(super) fn container(&self) -> &str {
+    pub(crate) fn container(&self) -> &str {
         let first = self.status.container_statuses.first();
         first
             .and_then(|one| one.container_id.rsplit('/').next())
@@ -251,7 +251,7 @@ impl Pod {
     }
 
     /// Returns why the pod has no node, or why one of its containers does not run.
-    pub(super) fn problem(&self) -> Option<String> {
+    pub(crate) fn problem(&self) -> Option<String> {
         let mut conditions = self.status.conditions.iter();
         let unscheduled =
             conditions.find(|one| one.kind == "PodScheduled" && one.status == "False");
@@ -261,15 +261,15 @@ impl Pod {
             .or_else(failure)
     }
 
-    pub(super) fn unknown_rule(&self) -> Option<&'static str> {
+    pub(crate) fn unknown_rule(&self) -> Option<&'static str> {
         self.spec.placement.unknown_rule()
     }
 
-    pub(super) fn has_empty_dir(&self) -> bool {
+    pub(crate) fn has_empty_dir(&self) -> bool {
         self.has_volume("emptyDir")
     }
 
-    pub(super) fn has_claim(&self) -> bool {
+    pub(crate) fn has_claim(&self) -> bool {
         self.has_volume("persistentVolumeClaim")
     }
 
