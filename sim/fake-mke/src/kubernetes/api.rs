@@ -194,7 +194,7 @@ impl Kubernetes {
                 json!({
                     "metadata": {
                         "name": one.name, "namespace": one.namespace,
-                        "uid": super::pod::uid(name, &one.name, std::time::Duration::ZERO),
+                        "uid": super::pod::uid(name, &one.name, one.created),
                     },
                     "spec": { "replicas": one.replicas },
                 })
@@ -239,7 +239,7 @@ impl Kubernetes {
         let workload = self.workloads.get(&pod.workload)?;
         let mut document = pod.document(workload, self.is_ready(pod));
         if let Some(cycle) = self.cycle(pod) {
-            document["status"]["containerStatuses"] = vec![cycle.status(&workload.name)].into();
+            cycle.describe(&workload.name, &mut document["status"]);
         }
         Some(document)
     }

@@ -80,7 +80,7 @@ impl Kubernetes {
     }
 
     /// Returns whether a pod's kubelet is running, or the pod is unscheduled.
-    fn is_cared_for(&self, pod: &Pod) -> bool {
+    pub(super) fn is_cared_for(&self, pod: &Pod) -> bool {
         let node = pod.node.as_ref().map(|name| self.nodes.get(name));
         node.is_none_or(|node| node.is_some_and(|node| node.silent_since.is_none()))
     }
@@ -344,9 +344,8 @@ impl Kubernetes {
     }
 
     pub(super) fn cycle(&self, pod: &Pod) -> Option<Cycle> {
-        self.workloads
-            .get(&pod.workload)?
-            .crashes?
-            .cycle(pod.ready_at?, self.now)
+        let broken_since = self.broken.get(pod.node.as_ref()?).copied();
+        let workload = self.workloads.get(&pod.workload)?;
+        workload.cycle(pod.ready_at?, broken_since, self.now)
     }
 }

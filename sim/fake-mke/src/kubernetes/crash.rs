@@ -1,10 +1,11 @@
-//! Pods whose container keeps crashing, and the back-off of the kubelet.
+//! Pods whose container keeps failing, and the back-off of the kubelet.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::Workload;
 use crate::log::timestamp;
 
 /// The fault of a workload.
@@ -16,64 +17,119 @@ pub struct Crashes {
     pub since: Duration,
 }
 
+/// How the pods of a workload fail if they start on a broken node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Breakage {
+    /// The container exits.
+    Exits {
+        /// Its exit status.
+        status: u8,
+        /// How long it is ready before that.
+        after: Duration,
+    },
+    /// The container runs, but its readiness probe fails.
+    Unready,
+    /// An init container exits with 1, so the pod stays `Pending`.
+    InitFails,
+}
+
 /// The container of an affected pod at one moment.
 pub struct Cycle {
-    restarts: u32,
-    /// The start and the end of the latest run that has ended.
-    ended: Option<(Duration, Duration)>,
+    breakage: Breakage,
+    /// The start and the end of each run that has ended.
+    ended: Vec<(Duration, Duration)>,
     /// The start of the current run, or `None` during the back-off.
     running: Option<Duration>,
 }
 
-impl Crashes {
-    /// Returns the state at `now` of a container that first became ready at `start`, if it is affected.
-    pub fn cycle(self, mut start: Duration, now: Duration) -> Option<Cycle> {
-        if !(self.since..=now).contains(&start) {
-            return None;
-        }
-        let (mut restarts, mut ended, mut delay) = (0, None, Duration::ZERO);
-        while start + self.after <= now {
-            ended = Some((start, start + self.after));
-            start += self.after + delay;
-            if now < start {
-                return Some(Cycle {
-                    restarts,
-                    ended,
-                    running: None,
-                });
-            }
-            restarts += 1;
-            delay = (delay * 2).clamp(Duration::from_secs(10), Duration::from_secs(300));
-        }
-        Some(Cycle {
-            restarts,
-            ended,
-            running: Some(start),
-        })
+impl Workload {
+    /// Returns the state at `now` of a pod that was due to be ready at `start`, if it is affected by a
+    /// fault. `broken_since` is that of its node.
+    pub fn cycle(
+        &self,
+        start: Duration,
+        broken_since: Option<Duration>,
+        now: Duration,
+    ) -> Option<Cycle> {
+        let crashes = self
+            .crashes
+            .map(|Crashes { after, since }| (Breakage::Exits { status: 1, after }, since));
+        let (breakage, since) = self.on_broken_node.zip(broken_since).or(crashes)?;
+        (since..=now)
+            .contains(&start)
+            .then(|| Cycle::new(breakage, start, now))
     }
 }
 
 impl Cycle {
-    /// Returns whether the container runs.
-    pub fn is_up(&self) -> bool {
-        self.running.is_some()
+    fn new(breakage: Breakage, mut start: Duration, now: Duration) -> Self {
+        let lasts = match breakage {
+            Breakage::Exits { after, .. } => after,
+            Breakage::Unready => Duration::MAX,
+            Breakage::InitFails => Duration::ZERO,
+        };
+        let mut ended = Vec::new();
+        let mut delay = Duration::ZERO;
+        while start.saturating_add(lasts) <= now {
+            ended.push((start, start + lasts));
+            start += lasts + delay;
+            delay = (delay * 2).clamp(Duration::from_secs(10), Duration::from_secs(300));
+        }
+        Self {
+            breakage,
+            ended,
+            running: (start <= now).then_some(start),
+        }
     }
 
-    /// Returns the entry of `containerStatuses`.
-    pub fn status(&self, name: &str) -> Value {
+    /// Returns whether the pod is ready.
+    pub fn is_up(&self) -> bool {
+        self.running.is_some() && self.breakage != Breakage::Unready
+    }
+
+    /// Returns when the pod has failed.
+    pub(super) fn failures(&self) -> Vec<Duration> {
+        if self.breakage == Breakage::Unready {
+            return Vec::from_iter(self.running);
+        }
+        self.ended.iter().map(|(_, end)| *end).collect()
+    }
+
+    /// Writes the phase and the containers into the `status` of a pod.
+    pub fn describe(&self, name: &str, status: &mut Value) {
+        if self.breakage == Breakage::InitFails {
+            status["phase"] = json!("Pending");
+            status["initContainerStatuses"] = json!([self.container("init")]);
+            status["containerStatuses"] = json!([{
+                "name": name, "image": name, "imageID": "", "ready": false, "restartCount": 0,
+                "state": { "waiting": { "reason": "PodInitializing" } }, "lastState": {},
+            }]);
+        } else {
+            status["phase"] = json!("Running");
+            status["containerStatuses"] = json!([self.container(name)]);
+        }
+    }
+
+    fn container(&self, name: &str) -> Value {
         let time = |at: Duration| timestamp(at.as_secs());
         let state = match self.running {
             Some(start) => json!({ "running": { "startedAt": time(start) } }),
             None => json!({ "waiting": { "reason": "CrashLoopBackOff" } }),
         };
-        let last = self.ended.map_or(json!({}), |(start, end)| {
+        let (status, reason) = match self.breakage {
+            Breakage::Exits { status: 0, .. } => (0, "Completed"),
+            Breakage::Exits { status, .. } => (status, "Error"),
+            Breakage::Unready | Breakage::InitFails => (1, "Error"),
+        };
+        let last = self.ended.last().map_or(json!({}), |(start, end)| {
             json!({ "terminated": {
-                "exitCode": 1, "reason": "Error", "startedAt": time(start), "finishedAt": time(end),
+                "exitCode": status, "reason": reason, "startedAt": time(*start), "finishedAt": time(*end),
             } })
         });
+        let restarts = self.ended.len() - usize::from(self.running.is_none());
         json!({
             "name": name, "image": name, "imageID": "", "ready": self.is_up(),
-            "restartCount": self.restarts, "state": state, "lastState": last,
+            "restartCount": restarts, "state": state, "lastState": last,
         })
     }
 }

@@ -26,6 +26,8 @@ pub struct Kubelet {
     pub is_ready: bool,
     /// The `renewTime` of the lease.
     pub renewed: String,
+    /// The Unix time of [`Kubernetes::break_node`].
+    pub broken_since: Option<Duration>,
 }
 
 impl Kubernetes {
@@ -40,6 +42,16 @@ impl Kubernetes {
         self.deleted.remove(node);
     }
 
+    /// Makes the pods that start on a node from now on fail, as their workload says. Running pods stay ready.
+    pub fn break_node(&mut self, node: &str) {
+        self.broken.entry(node.to_owned()).or_insert(self.now);
+    }
+
+    /// Undoes [`Kubernetes::break_node`]. The pods recover at once.
+    pub fn repair_node(&mut self, node: &str) {
+        self.broken.remove(node);
+    }
+
     /// Returns the kubelets of all nodes.
     pub fn kubelets(&self) -> Vec<Kubelet> {
         let kubelet = |node: &Node| Kubelet {
@@ -49,6 +61,7 @@ impl Kubernetes {
             is_running: node.silent_since.is_none(),
             is_ready: node.is_ready,
             renewed: node.renewed(self.now),
+            broken_since: self.broken.get(&node.name).copied(),
         };
         self.nodes.values().map(kubelet).collect()
     }

@@ -10,6 +10,7 @@
 //! | `api` | paths and methods |
 //! | `budget` | disruption budgets |
 //! | `controllers` | the control loops |
+//! | `crash` | pods that fail |
 //! | `eviction` | evicting and deleting pods |
 //! | `kubelet` | kubelets and their leases |
 //! | `list` | selectors and pagination |
@@ -66,7 +67,7 @@ use serde::{Deserialize, Serialize};
 
 pub use api::{Call, is_path};
 pub use budget::{Budget, Limit};
-pub use crash::{Crashes, Cycle};
+pub use crash::{Breakage, Crashes, Cycle};
 pub use kubelet::Kubelet;
 pub use node::Member;
 pub use store::{Exchange, exchange};
@@ -99,10 +100,24 @@ pub struct Kubernetes {
     ending: BTreeSet<String>,
     /// The nodes whose kubelets a test has stopped, and when.
     stopped: BTreeMap<String, Duration>,
+    /// The nodes that a test has broken, and when.
+    #[serde(default)]
+    broken: BTreeMap<String, Duration>,
     /// The swarm ids of deleted nodes, by name. A kubelet registers only when it starts.
     deleted: BTreeMap<String, String>,
     #[serde(skip)]
     upstream: Option<Upstream>,
+}
+
+/// What a pod really does, regardless of what the API server knows.
+#[derive(Debug)]
+pub struct Replica {
+    /// The name of its node.
+    pub node: String,
+    /// Whether it serves clients.
+    pub is_ready: bool,
+    /// The Unix times at which it has failed.
+    pub failures: Vec<Duration>,
 }
 
 impl Kubernetes {
@@ -119,6 +134,7 @@ impl Kubernetes {
             budgets: BTreeMap::new(),
             ending: BTreeSet::new(),
             stopped: BTreeMap::new(),
+            broken: BTreeMap::new(),
             deleted: BTreeMap::new(),
             upstream: None,
         }
@@ -140,6 +156,39 @@ impl Kubernetes {
         self.start(&workload);
         self.workloads.insert(key, workload);
         self.reconcile();
+    }
+
+    /// Deletes a workload and its pods, without a grace period.
+    pub fn remove(&mut self, namespace: &str, name: &str) {
+        let key = key(namespace, name);
+        self.workloads.remove(&key);
+        self.pods.retain(|_, pod| pod.workload != key);
+        self.next_revision();
+    }
+
+    /// Returns the workloads.
+    pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
+        self.workloads.values()
+    }
+
+    /// Returns the pods of a workload that have a node, and are not terminating.
+    pub fn pods_of(&self, workload: &Workload) -> Vec<Replica> {
+        let key = workload.key();
+        let replica = |pod: &Pod| {
+            Some(Replica {
+                node: pod.node.clone()?,
+                is_ready: self.is_ready(pod) && self.is_cared_for(pod),
+                failures: self
+                    .cycle(pod)
+                    .map(|one| one.failures())
+                    .unwrap_or_default(),
+            })
+        };
+        let own = self
+            .pods
+            .values()
+            .filter(|pod| pod.workload == key && pod.end.is_none());
+        own.filter_map(replica).collect()
     }
 
     /// Changes the number of replicas of a ReplicaSet. The newest pods end first.

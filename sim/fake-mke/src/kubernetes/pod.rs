@@ -146,7 +146,7 @@ impl Pod {
         };
         Some(json!({
             "apiVersion": version, "kind": kind, "name": name, "controller": true,
-            "uid": uid(kind, name, Duration::ZERO),
+            "uid": uid(kind, name, workload.created),
         }))
     }
 }

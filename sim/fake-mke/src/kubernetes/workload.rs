@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Crashes, SYSTEM, key};
+use super::{Breakage, Crashes, SYSTEM, key};
 
 /// The kind of a pod's owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +59,12 @@ pub struct Workload {
     /// Set if its containers crash.
     #[serde(default)]
     pub crashes: Option<Crashes>,
+    /// Set if its pods fail after [`Kubernetes::break_node`](super::Kubernetes::break_node).
+    #[serde(default)]
+    pub on_broken_node: Option<Breakage>,
+    /// The Unix time of its creation. It gives a new uid to a workload that is deployed again.
+    #[serde(default)]
+    pub created: Duration,
     /// Which nodes its pods may run on.
     pub place: Place,
 }
@@ -92,6 +98,8 @@ impl Workload {
             ends_in: Duration::from_secs(2),
             starts_in: Duration::from_secs(3),
             crashes: None,
+            on_broken_node: None,
+            created: Duration::ZERO,
             place: Place::Workers,
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::mke::{self, actors};
 use super::swarm::{membership, raft, reconcile, tasks};
-use super::{lifecycle, links};
+use super::{health, lifecycle, links};
 use crate::engine::container::{Status, Stream};
 use crate::engine::process::{Attached, PendingProcess};
 use crate::engine::queue::Event;
@@ -51,7 +51,11 @@ fn close(fleet: &Fleet, mut world: MutexGuard<'_, World>, now: Duration) {
         });
     }
     for birth in pending_processes {
-        begin(fleet, birth);
+        if birth.is_probe {
+            begin_probe(fleet, birth);
+        } else {
+            begin(fleet, birth);
+        }
     }
 }
 
@@ -91,6 +95,11 @@ fn happen(world: &mut World, event: Event, now: Duration) {
             container,
             run,
         } => restart(world, host, &container, run, now),
+        Event::Probe {
+            host,
+            container,
+            run,
+        } => health::probe(world, host, &container, run, now),
         Event::Gone { host, container } => {
             let how = lifecycle::Removal {
                 is_forced: true,
@@ -115,6 +124,23 @@ fn restart(world: &mut World, host: HostId, id: &str, run: u32, now: Duration) {
         // There is no client to report a failed restart to.
         let _ = lifecycle::start(world, host, id, now);
     }
+}
+
+/// Spawns a probe of a health check. The world must not be locked.
+fn begin_probe(fleet: &Fleet, probe: PendingProcess) {
+    let streams = Attached {
+        stdin: Reader::null(),
+        stdout: Writer::null(),
+        stderr: Writer::null(),
+    };
+    let launch = probe.program.launch(fleet, Pid(0), streams);
+    let fleet = fleet.clone();
+    tokio::spawn(async move {
+        let status = launch.finish().await.status();
+        enter(&fleet, |world, now| {
+            health::probed(world, probe.host, &probe.container, probe.run, status, now);
+        });
+    });
 }
 
 /// Spawns the main process of a container. The world must not be locked.

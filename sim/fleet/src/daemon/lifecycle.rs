@@ -9,7 +9,7 @@ use super::container::{change, find};
 use super::disk::{cannot, disk};
 use super::mke::{actors, serve};
 use super::swarm::service;
-use super::{process, volume};
+use super::{health, process, volume};
 use crate::daemon::mke::{etcd, kubelet};
 use crate::engine::container::{Container, MountKind, Restart, Spec, State, Status, Stream};
 use crate::engine::image::{Behaviour, Reference};
@@ -43,7 +43,12 @@ pub fn create(
     let image_id = local.image.id.clone();
     let mut labels = local.image.labels.clone();
     labels.extend(spec.labels);
-    let spec = Spec { labels, ..spec };
+    let health = spec.health.or(&local.image.health);
+    let spec = Spec {
+        labels,
+        health,
+        ..spec
+    };
     let id = names::hex(&mut world.rng, 32);
     let name = match name {
         Some(name) => check_name(world, host, name)?,
@@ -150,6 +155,7 @@ pub fn start(
     let image = container.image_id.clone();
     let planned =
         attach(world, host, container, now).and_then(|()| free_ports(world, host, &id, now));
+    process::renew_names(world, host, &id, now);
     let planned = planned.and_then(|()| process::plan(world, host, &id, now));
     let program = planned.inspect_err(|refusal| {
         change(world, host, &id, |container| {
@@ -175,6 +181,7 @@ pub fn start(
         Some(program) => process::launch(world, host, &id, program),
         None => run(world, host, &id, behaviour, now),
     }
+    health::start(world, host, &id, now);
     Ok(())
 }
 
@@ -329,6 +336,10 @@ pub(crate) fn ended(
         world.engines.queue.put(now + Duration::from_secs(1), event);
         return;
     }
+    if !container.state.was_stopped {
+        world.engine_mut(host).note_failure(id, now);
+    }
+    process::kill_all(world, host, id);
     if status == 0 {
         kubelet::stop(world, host, id, now);
     }
@@ -411,7 +422,6 @@ pub fn end(
         }
     });
     if is_alive {
-        process::kill_all(world, host, &id);
         ended(world, host, &id, run, status, now);
     }
     Ok(())

@@ -15,6 +15,7 @@
 //! | [`show`] | the JSON documents of `inspect` and the API |
 //! | [`process`] | processes of containers |
 //! | [`lifecycle`] | creating, starting, stopping and removing containers |
+//! | `health` | health checks |
 //! | [`swarm`] | swarms: raft, nodes, services, tasks |
 //! | [`api`] | the HTTP API |
 //! | [`mke`] | the processes and the HTTPS API of MKE |
@@ -31,6 +32,7 @@ pub mod clock;
 pub mod container;
 pub mod disk;
 pub(crate) mod firewall;
+mod health;
 pub mod host_info;
 pub mod lifecycle;
 pub(crate) mod links;

@@ -271,7 +271,7 @@ pub fn inside(
     let address = show::container::own_address(world, host, id);
     let mut machine = machine(world, host, &image, &name);
     connect(&mut machine, &world.hosts[host.0], &spec, address);
-    write_names(&mut machine, &world.hosts[host.0].files, wall);
+    write_names(&mut machine, resolver(world, host), wall);
     let shared = mount_all(world, host, &mut machine, &spec, wall);
     let inside = world.nested_hosts.add(host, machine, shared);
     container::change(world, host, id, |one| one.inside = Some(inside));
@@ -345,8 +345,35 @@ fn connect(machine: &mut Host, outer: &Host, spec: &Spec, address: Option<IpAddr
     }
 }
 
+/// Returns the `/etc/resolv.conf` of the containers that start on a host.
+fn resolver(world: &World, host: HostId) -> String {
+    match world.engine(host).name_servers() {
+        [] => world.hosts[host.0]
+            .files
+            .text("/etc/resolv.conf")
+            .unwrap_or_default(),
+        servers => servers
+            .iter()
+            .map(|one| format!("nameserver {one}\n"))
+            .collect(),
+    }
+}
+
+/// Gives a container that starts again the current name servers.
+pub(super) fn renew_names(world: &mut World, host: HostId, id: &str, now: Duration) {
+    let container = world.engine(host).containers.get(id);
+    // The files may be those of the host.
+    let covers_names = |mount: &Mount| mount.target.starts_with("/etc");
+    let container = container.filter(|one| !one.spec.mounts.iter().any(covers_names));
+    if let Some(inside) = container.and_then(|one| one.inside) {
+        let resolver = resolver(world, host);
+        let wall = world.wall(host, now);
+        world.with_host(inside, |machine| write_names(machine, resolver, wall));
+    }
+}
+
 /// Writes `/etc/hostname`, `/etc/hosts` and `/etc/resolv.conf`, as the engine does for each container.
-fn write_names(machine: &mut Host, outer: &Files, wall: Duration) {
+fn write_names(machine: &mut Host, resolver: String, wall: Duration) {
     let root = Credentials::root();
     let name = machine.host_name().to_owned();
     let own = machine
@@ -357,7 +384,6 @@ fn write_names(machine: &mut Host, outer: &Files, wall: Duration) {
          ff00::0\tip6-mcastprefix\nff02::1\tip6-allnodes\nff02::2\tip6-allrouters\n{}",
         own.unwrap_or_default()
     );
-    let resolver = outer.text("/etc/resolv.conf").unwrap_or_default();
     for (path, text) in [
         ("/etc/hostname", format!("{name}\n")),
         ("/etc/hosts", hosts),
@@ -461,6 +487,7 @@ pub(crate) fn launch(world: &mut World, host: HostId, id: &str, program: Program
         container: id.to_owned(),
         run,
         program,
+        is_probe: false,
         is_open: has_input && attached.is_none(),
         attached,
     });

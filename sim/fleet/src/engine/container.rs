@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use regex::bytes::Regex;
 
+use super::health::{Health, HealthCheck};
 use super::names;
 use crate::ids::HostId;
 
@@ -77,6 +78,8 @@ pub struct Spec {
     pub removes_itself: bool,
     /// The published ports, as (host port, container port).
     pub ports: Vec<(String, String)>,
+    /// The health check.
+    pub health: HealthCheck,
 }
 
 /// A mount of a container.
@@ -181,6 +184,8 @@ pub struct State {
     pub restarts: u32,
     /// A counter that identifies the current run, so that events of earlier runs can be ignored.
     pub(crate) run: u32,
+    /// The results of its health check, once it has started.
+    pub(crate) health: Option<Health>,
 }
 
 /// The lifecycle status of a container.
@@ -240,6 +245,12 @@ pub struct Line {
 }
 
 impl Container {
+    /// Returns the name of its service, or else its own.
+    pub fn workload(&self) -> &str {
+        let service = self.spec.labels.get("com.docker.swarm.service.name");
+        service.unwrap_or(&self.name)
+    }
+
     /// Returns whether a `name` filter matches. Engines try the name with and without the leading slash.
     pub fn is_named(&self, name: &Regex) -> bool {
         let with_slash = format!("/{}", self.name);
@@ -312,6 +323,9 @@ impl Container {
 
 /// Returns the health status of a container, or `none` if it has no health check.
 pub fn health(container: &Container, now: Duration) -> &'static str {
+    if let Some(health) = &container.state.health {
+        return health.status(container.state.status == Status::Running);
+    }
     let is_checked = container.name.starts_with("dtr-nginx-");
     match (is_checked, container.state.status, container.state.started) {
         (false, ..) => "none",

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use super::health::HealthCheck;
 use super::names;
 use super::root::System;
 use crate::files::{Archive, Content, Member};
@@ -36,6 +37,7 @@ pub struct Image {
     /// The environment.
     pub environment: Vec<String>,
     pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) health: HealthCheck,
     /// The creation time, since the Unix epoch.
     pub created: Duration,
     /// The behaviour of its containers.
@@ -116,6 +118,7 @@ impl Image {
             created: Duration::from_secs(1_735_689_600),
             behaviour,
             system: None,
+            health: HealthCheck::default(),
             description: None,
         }
         .sealed()
@@ -126,6 +129,12 @@ impl Image {
         self.id = digest(&config(&self));
         self.digest = digest(&manifest(&self));
         self
+    }
+
+    /// Adds a health check, as `HEALTHCHECK` in a Dockerfile does.
+    #[must_use]
+    pub fn with_health_check(self, health: HealthCheck) -> Self {
+        Self { health, ..self }.sealed()
     }
 
     /// Sets the base system.
@@ -432,7 +441,7 @@ pub(crate) fn config(image: &Image) -> Vec<u8> {
         return description.clone();
     }
     let layers: Vec<&str> = image.layers.iter().map(|one| one.digest.as_str()).collect();
-    let config = json!({
+    let mut config = json!({
         "architecture": "amd64",
         "config": {
             "Env": &image.environment,
@@ -444,6 +453,10 @@ pub(crate) fn config(image: &Image) -> Vec<u8> {
         "os": "linux",
         "rootfs": { "type": "layers", "diff_ids": layers },
     });
+    if image.health != HealthCheck::default() {
+        let check = image.health.document().json();
+        config["config"]["Healthcheck"] = serde_json::from_str(&check).unwrap_or_default();
+    }
     config.to_string().into_bytes()
 }
 

@@ -5,6 +5,7 @@
 //! | [`build`] | versions and build information |
 //! | [`certificate`] | CAs and certificates |
 //! | [`container`] | containers, their states and logs |
+//! | [`health`] | health checks and their results |
 //! | [`image`] | images and their names |
 //! | `json` | Go's JSON error messages |
 //! | [`mke`] | the processes of MKE, and the Kubernetes of each cluster |
@@ -22,6 +23,7 @@
 pub mod build;
 pub mod certificate;
 pub mod container;
+pub mod health;
 pub mod image;
 pub(crate) mod json;
 pub mod mke;
@@ -51,7 +53,7 @@ use settings::Settings;
 #[derive(Debug, Default)]
 pub struct Engines {
     /// The start time of the fleet, since the Unix epoch.
-    pub(crate) epoch: Duration,
+    pub epoch: Duration,
     /// All registries.
     pub registries: registry::Registries,
     /// The TLS certificates that registries present to real clients.
@@ -114,6 +116,9 @@ pub struct Engine {
     pub membership: Option<Membership>,
     /// A swarm join that continues in the background.
     pub(crate) attempt: Option<swarm::JoinAttempt>,
+    /// For assertions: when containers have exited by themselves or become unhealthy, by
+    /// [`Container::workload`]. Unlike the history of tasks, this is never pruned.
+    pub failures: BTreeMap<String, Vec<Duration>>,
 }
 
 /// The swarm membership of an engine.
@@ -148,6 +153,18 @@ impl Engine {
     /// Returns whether the engine responds to requests.
     pub(crate) fn is_answering(&self) -> bool {
         self.is_running && !self.hangs
+    }
+
+    /// Returns the name servers that the engine was started with.
+    pub fn name_servers(&self) -> &[String] {
+        &self.settings.name_servers
+    }
+
+    pub(crate) fn note_failure(&mut self, id: &str, now: Duration) {
+        if let Some(container) = self.containers.get(id) {
+            let name = container.workload().to_owned();
+            self.failures.entry(name).or_default().push(now);
+        }
     }
 
     /// Finds a container by name, id or id prefix.

@@ -26,6 +26,8 @@ pub(crate) struct PendingProcess {
     pub(crate) attached: Option<Attached>,
     /// Whether stdin stays open although no client is attached.
     pub(crate) is_open: bool,
+    /// Whether it is a probe of the health check, instead of the main process.
+    pub(crate) is_probe: bool,
 }
 
 /// A program in a container, with everything that it is started with.

@@ -23,6 +23,13 @@ pub(crate) enum Event {
         run: u32,
         status: u8,
     },
+    /// A probe of a health check is due.
+    Probe {
+        host: HostId,
+        container: String,
+        /// The run of the container.
+        run: u32,
+    },
     /// The grace period of a stopping container expires, and the container is removed.
     Gone { host: HostId, container: String },
     /// The restart policy restarts a container.

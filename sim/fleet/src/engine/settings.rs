@@ -26,6 +26,8 @@ pub struct Settings {
     pub data_root: String,
     /// Its labels.
     pub labels: Vec<String>,
+    /// The name servers of containers. If empty, those of the host apply.
+    pub name_servers: Vec<String>,
     /// Mirrors of Docker Hub.
     pub mirrors: Vec<String>,
     /// Registries that need no certificate.
@@ -63,6 +65,7 @@ impl Default for Settings {
         Self {
             data_root: DATA_ROOT.to_owned(),
             labels: Vec::new(),
+            name_servers: Vec::new(),
             mirrors: Vec::new(),
             insecure_registries: Vec::new(),
             log_driver: "json-file".to_owned(),
@@ -213,6 +216,7 @@ impl Settings {
                 || text("storage-driver").is_some(),
             remaps_users,
             labels: list("labels"),
+            name_servers: list("dns"),
             mirrors: list("registry-mirrors"),
             insecure_registries: list("insecure-registries"),
             log_driver: text("log-driver").unwrap_or(plain.log_driver),

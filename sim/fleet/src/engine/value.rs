@@ -51,6 +51,7 @@ pub const OMITTED_WHEN_EMPTY: &[&str] = &[
     "Leader",
     "ServerErrors",
     "Health",
+    "Healthcheck",
     "Constraints",
     "MaxReplicas",
     "Err",

@@ -21,7 +21,9 @@ const STABLE: Duration = Duration::from_secs(5);
 pub(super) fn count(world: &mut World, now: Duration, excuses_stops: bool) -> Replicas {
     let mut all = Replicas::new();
     for swarm in 0..world.engines.swarms.len() {
-        all.extend(kubernetes::replicas(world, swarm, now));
+        if let Some(kubernetes) = kubernetes::of_swarm(world, swarm, now) {
+            all.extend(kubernetes.replicas());
+        }
         all.extend(services(world.swarm(swarm), now));
     }
     for (index, host) in world.hosts.iter().enumerate() {

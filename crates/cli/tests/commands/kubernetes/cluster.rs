@@ -224,16 +224,22 @@ impl Cluster {
         let (namespace, name) = (text("namespace"), text("name"));
         let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
         if let Some(cycle) = self
-            .cycle(pod)
+            .cycle(pod, kubelet)
             .filter(|_| pod["metadata"]["deletionTimestamp"].is_null())
         {
-            let container = cycle.status(pod["spec"]["containers"][0]["name"].as_str().unwrap());
-            if pod["status"]["containerStatuses"][0]["state"] == container["state"] {
-                return false;
-            }
             let ready =
                 json!({ "type": "Ready", "status": if cycle.is_up() { "True" } else { "False" } });
-            let status = json!({ "phase": "Running", "conditions": [ready], "containerStatuses": [container] });
+            let mut status = json!({ "conditions": [ready] });
+            cycle.describe(
+                pod["spec"]["containers"][0]["name"].as_str().unwrap(),
+                &mut status,
+            );
+            let is_reported = |key: &str| {
+                pod["status"]["containerStatuses"][0][key] == status["containerStatuses"][0][key]
+            };
+            if is_reported("state") && is_reported("restartCount") {
+                return false;
+            }
             self.try_send(
                 "PATCH",
                 &format!("{path}/status"),
@@ -264,18 +270,21 @@ impl Cluster {
     }
 
     /// Returns the state of a pod whose container crashes.
-    fn cycle(&self, pod: &Value) -> Option<Cycle> {
+    fn cycle(&self, pod: &Value, kubelet: &Kubelet) -> Option<Cycle> {
         let workload = self
             .workloads
             .iter()
             .find(|one| pod["metadata"]["labels"]["app"] == *one.name)?;
-        let (crashes, now) = (workload.crashes?, self.clock.1 + self.clock.0.elapsed());
+        if workload.crashes.is_none() && workload.on_broken_node.is_none() {
+            return None;
+        }
+        let now = self.clock.1 + self.clock.0.elapsed();
         let created = *self
             .created
             .borrow_mut()
             .entry(pod["metadata"]["uid"].to_string())
             .or_insert(now);
-        crashes.cycle(created + workload.starts_in, now)
+        workload.cycle(created + workload.starts_in, kubelet.broken_since, now)
     }
 
     fn create_workload(&self, workload: &Workload, first: &str) {

@@ -432,6 +432,7 @@ fn image(
         created: moment(described["created"].as_str().unwrap_or_default()),
         behaviour: behaviour.unwrap_or(guessed),
         system: programs.or(system),
+        health: Default::default(),
         description: Some(config),
     }
     .sealed()

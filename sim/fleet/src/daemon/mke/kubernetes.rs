@@ -1,6 +1,6 @@
 //! The Kubernetes of each cluster. `fake-mke` implements it, and the swarm supplies its nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fake_mke::engine::EngineError;
@@ -15,7 +15,9 @@ use crate::engine::mke::Cluster;
 use crate::engine::swarm::history::SwarmEvent;
 use crate::ids::HostId;
 use crate::world::World;
-pub use fake_mke::kubernetes::{Budget, Crashes, Kind, Kubernetes, Limit, Place, Workload};
+pub use fake_mke::kubernetes::{
+    Breakage, Budget, Crashes, Kind, Kubernetes, Limit, Place, Workload,
+};
 
 /// Runs `work` on the Kubernetes of the cluster that `host` manages. Its state is created on first use.
 ///
@@ -57,15 +59,10 @@ pub fn objects(world: &World, swarm: usize) -> Vec<String> {
     cluster.map_or_else(Vec::new, |cluster| cluster.kubernetes.objects())
 }
 
-/// Returns [`Kubernetes::replicas`] for the Kubernetes of a swarm.
-pub fn replicas(
-    world: &mut World,
-    swarm: usize,
-    now: Duration,
-) -> BTreeMap<String, (Vec<String>, usize)> {
+/// Returns the current state of the Kubernetes of a swarm, if it has been used.
+pub fn of_swarm(world: &mut World, swarm: usize, now: Duration) -> Option<&Kubernetes> {
     members_changed(world, swarm, now);
-    let cluster = world.engines.clusters.all.get(&swarm);
-    cluster.map_or_else(BTreeMap::new, |cluster| cluster.kubernetes.replicas())
+    Some(&world.engines.clusters.all.get(&swarm)?.kubernetes)
 }
 
 /// Makes sure that the installation of MKE on a swarm has its own Kubernetes.

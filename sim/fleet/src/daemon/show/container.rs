@@ -61,6 +61,16 @@ pub fn pid(container: &Container) -> u32 {
 fn state(container: &Container, when: &impl Fn(Option<Duration>) -> String) -> Value {
     let state = &container.state;
     let is_alive = state.status.is_alive();
+    let probe = |(at, status): &(Duration, u8)| {
+        map! { "Start": when(Some(*at)), "End": when(Some(*at)), "ExitCode": *status, "Output": "" }
+    };
+    let health = state.health.as_ref().map(|health| {
+        map! {
+            "Status": health.status(state.status == Status::Running),
+            "FailingStreak": health.failing_streak,
+            "Log": health.log.iter().map(probe).collect::<Value>(),
+        }
+    });
     map! {
         "Status": state.status.name(),
         "Running": is_alive,
@@ -73,6 +83,7 @@ fn state(container: &Container, when: &impl Fn(Option<Duration>) -> String) -> V
         "Error": &state.error,
         "StartedAt": when(state.started),
         "FinishedAt": when(state.finished),
+        "Health": health,
     }
 }
 
@@ -195,6 +206,7 @@ fn config(world: &World, host: HostId, container: &Container) -> Value {
         "StdinOnce": spec.has_input,
         "Env": environment,
         "Cmd": if command.is_empty() { Value::Null } else { Value::from(command) },
+        "Healthcheck": spec.health.document(),
         "Image": &spec.image,
         "Volumes": Value::Null,
         "WorkingDir": &spec.directory,

@@ -54,6 +54,7 @@ pub fn image(local: &LocalImage) -> Value {
             "User": "",
             "Env": image.environment.clone(),
             "Cmd": words(&image.command),
+            "Healthcheck": image.health.document(),
             "Entrypoint": words(&image.entrypoint),
             "WorkingDir": "",
             "Labels": &image.labels,

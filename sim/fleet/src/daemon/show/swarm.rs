@@ -115,6 +115,7 @@ fn spec(spec: &service::Spec) -> Value {
     if !spec.mounts.is_empty() {
         container.push(("Mounts".to_owned(), mounts));
     }
+    container.push(("Healthcheck".to_owned(), spec.health.document()));
     container.push(("Isolation".to_owned(), Value::from("default")));
     let mode = match spec.replicas {
         Some(count) if spec.is_job => {

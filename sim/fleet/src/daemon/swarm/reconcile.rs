@@ -239,30 +239,34 @@ fn forget_old(world: &mut World, swarm: usize) -> Vec<(HostId, String)> {
     let mut containers = Vec::new();
     let state = world.swarm_mut(swarm);
     let limit = usize::try_from(state.settings.history_limit).unwrap_or(usize::MAX);
-    let mut over: BTreeMap<_, Vec<(Duration, String)>> = BTreeMap::new();
-    for task in state.tasks.values().filter(|task| task.state.is_over()) {
-        let node = task.node.clone().filter(|_| task.slot.is_none());
-        let place = (task.service.clone(), node, task.slot);
-        over.entry(place)
+    let mut slots: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
+    for task in state.tasks.values() {
+        let node = task.node.as_ref().filter(|_| task.slot.is_none());
+        slots
+            .entry((&task.service, node, task.slot))
             .or_default()
-            .push((task.created, task.id.clone()));
+            .push(task);
     }
-    for ((service, ..), mut tasks) in over {
-        let keeps = if state.services.contains_key(&service) {
-            limit.saturating_sub(1).max(1)
+    let mut pruned = Vec::new();
+    for ((service, ..), mut tasks) in slots {
+        // The last task of a slot shows that it must not be replaced.
+        let keeps = if state.services.contains_key(service) {
+            limit.max(1)
         } else {
             0
         };
-        tasks.sort();
         let surplus = tasks.len().saturating_sub(keeps);
-        for (_, id) in tasks.into_iter().take(surplus) {
-            let task = state.tasks.remove(&id);
-            let node = task
-                .as_ref()
-                .and_then(|task| state.nodes.get(task.node.as_ref()?));
-            let container = task.as_ref().and_then(|task| task.container.clone());
-            containers.extend(node.map(|node| node.host).zip(container));
-        }
+        tasks.retain(|task| task.state.is_over());
+        tasks.sort_by_key(|task| task.created);
+        pruned.extend(tasks.iter().take(surplus).map(|task| task.id.clone()));
+    }
+    for id in pruned {
+        let task = state.tasks.remove(&id);
+        let node = task
+            .as_ref()
+            .and_then(|task| state.nodes.get(task.node.as_ref()?));
+        let container = task.as_ref().and_then(|task| task.container.clone());
+        containers.extend(node.map(|node| node.host).zip(container));
     }
     containers
 }

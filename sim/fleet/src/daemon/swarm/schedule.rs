@@ -13,6 +13,24 @@ use crate::engine::swarm::node::{Availability, Node};
 use crate::engine::swarm::service::{Restart, Service, Task, TaskState};
 use crate::world::World;
 
+/// The scheduler prefers other nodes to one on which so many tasks of a service have recently failed.
+const MAX_FAILURES: usize = 5;
+
+/// How long a failure counts (swarmkit's `monitorFailures`).
+const RECENT: Duration = Duration::from_secs(300);
+
+/// Counts a failed or rejected task against its node. A task that exits with 0 never counts.
+pub(super) fn note_failure(state: &mut Swarm, id: &str, now: Duration) {
+    if let Some(task) = state.tasks.get(id)
+        && let Some(node) = &task.node
+        && let Some(service) = state.services.get_mut(&task.service)
+    {
+        let failures = service.failures.entry(node.clone()).or_default();
+        failures.retain(|at| now < *at + RECENT);
+        failures.push(now);
+    }
+}
+
 /// Gives each slot of each service a task, unless its restart policy forbids that.
 pub(super) fn fill(world: &mut World, swarm: usize, now: Duration) {
     let state = world.swarm(swarm);
@@ -150,7 +168,7 @@ fn assign(world: &mut World, swarm: usize, mut task: Task, now: Duration) {
 }
 
 /// Returns the nodes that have room for a task: first those with the fewest tasks of its service,
-/// and among these, those with the fewest tasks.
+/// and among these, those with the fewest tasks. Nodes on which the service keeps failing come last.
 fn ranked<'s>(state: &'s Swarm, task: &Task, now: Duration) -> Vec<&'s Node> {
     let Some(service) = state.services.get(&task.service) else {
         return Vec::new();
@@ -182,6 +200,10 @@ fn ranked<'s>(state: &'s Swarm, task: &Task, now: Duration) -> Vec<&'s Node> {
         !is_port_taken && (spec.max_per_node == 0 || own < spec.max_per_node)
     };
     let mut nodes = Vec::from_iter(candidates(state, service, now).filter(has_room));
-    nodes.sort_by_cached_key(load_of);
+    nodes.sort_by_cached_key(|node| {
+        let failures = service.failures.get(&node.id).into_iter().flatten();
+        let recent = failures.filter(|at| now < **at + RECENT).count();
+        (recent.checked_sub(MAX_FAILURES), load_of(node))
+    });
     nodes
 }

@@ -1,5 +1,6 @@
 //! Creates, updates and removes swarm services, and records the exits of their tasks.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fake_mke::engine::EngineError;
@@ -41,6 +42,10 @@ pub(crate) fn container_ended(
     let Some(swarm) = world.engine(host).membership.as_ref().map(|one| one.swarm) else {
         return;
     };
+    let mut containers = world.engine(host).containers.values();
+    let container = containers.find(|one| one.task.as_deref() == Some(id));
+    let health = container.and_then(|one| one.state.health.as_ref());
+    let is_unhealthy = health.is_some_and(|one| one.is_unhealthy);
     let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) else {
         return;
     };
@@ -55,10 +60,14 @@ pub(crate) fn container_ended(
         (true, 0) => TaskState::Complete,
         (true, _) => TaskState::Failed,
     };
+    let service = task.service.clone();
     if task.state == TaskState::Failed {
         task.error = format!("task: non-zero exit ({status})");
+        if is_unhealthy {
+            task.error += ": dockerexec: unhealthy container";
+        }
+        swarm::schedule::note_failure(world.swarm_mut(swarm), id, now);
     }
-    let service = task.service.clone();
     swarm::tasks::wake_at(world, swarm, &service, now + swarm::SOON);
     swarm::soon(world, swarm, now);
 }
@@ -94,6 +103,7 @@ pub fn create(
         updated: now,
         version,
         update: None,
+        failures: BTreeMap::new(),
     };
     state.services.insert(id.clone(), service);
     swarm::tasks::wake_at(world, swarm, &id, now + swarm::SOON);
@@ -128,10 +138,16 @@ pub fn update(
             ..service.spec.clone()
         };
         let replaces = only_count != spec;
+        let only_placement = Spec {
+            constraints: spec.constraints.clone(),
+            ..only_count
+        };
+        let keeps_fitting_tasks = replaces && only_placement == spec;
         let previous = std::mem::replace(&mut service.spec, spec);
         service.previous = Some(Box::new(previous));
         service.version = version;
         service.updated = now;
+        service.failures.clear();
         if replaces {
             service.generation += 1;
             service.update = Some(Update {
@@ -141,7 +157,17 @@ pub fn update(
                 is_paused: false,
             });
         }
+        if keeps_fitting_tasks {
+            for task in state.tasks.values_mut().filter(|task| task.service == id) {
+                let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
+                let is_current = task.generation + 1 == service.generation && !task.state.is_over();
+                if is_current && node.is_some_and(|node| service.fits(node)) {
+                    task.generation = service.generation;
+                }
+            }
+        }
     }
+    swarm::tasks::wake_at(world, swarm, &id, now + swarm::SOON);
     swarm::soon(world, swarm, now);
     Ok(id)
 }

@@ -51,25 +51,66 @@ pub(crate) fn go_on(world: &mut World, swarm: usize, id: &str, now: Duration) {
     match task.state {
         TaskState::Assigned => prepare(world, swarm, host, &task, now),
         TaskState::Preparing => make(world, swarm, host, &task, &service, now),
-        TaskState::Starting => {
-            change(world, swarm, id, TaskState::Running, now);
-            if let Some(container) = task.container.as_deref() {
-                // The task fails if its container has been removed in the meantime.
-                let started = lifecycle::start(world, host, container, now);
-                if let Err(refusal) = started {
-                    fail(world, swarm, id, TaskState::Failed, &refusal, now);
-                }
-            }
-            if service
-                .update
-                .as_ref()
-                .is_some_and(|one| one.completed.is_none())
-            {
-                swarm::at(world, swarm, now + service.spec.update.monitor);
-            }
-        }
+        TaskState::Starting => start(world, swarm, host, &task, now),
         _ => {}
     }
+}
+
+/// Starts the container of a task. With a health check, the task stays `starting`.
+fn start(world: &mut World, swarm: usize, host: HostId, task: &Task, now: Duration) {
+    let id = task.container.as_deref().unwrap_or_default();
+    // The task fails if its container has been removed in the meantime.
+    if let Err(refusal) = lifecycle::start(world, host, id, now) {
+        return fail(world, swarm, &task.id, TaskState::Failed, &refusal, now);
+    }
+    let container = world.engine(host).containers.get(id);
+    if container.is_some_and(|one| one.state.health.is_none()) {
+        passed_check(world, host, &task.id, now);
+    }
+}
+
+/// Moves a task from `starting` to `running`.
+pub(crate) fn passed_check(world: &mut World, host: HostId, id: &str, now: Duration) {
+    let Some(swarm) = world.engine(host).membership.as_ref().map(|one| one.swarm) else {
+        return;
+    };
+    let state = world.swarm(swarm);
+    let task = state
+        .tasks
+        .get(id)
+        .filter(|one| one.state == TaskState::Starting);
+    let Some(service) = task.and_then(|one| state.services.get(&one.service)) else {
+        return;
+    };
+    if service
+        .update
+        .as_ref()
+        .is_some_and(|one| one.completed.is_none())
+    {
+        let monitored = now + service.spec.update.monitor;
+        swarm::at(world, swarm, monitored);
+    }
+    change(world, swarm, id, TaskState::Running, now);
+}
+
+/// Stops the container of a task that has become unhealthy. Its exit status decides the state of the
+/// task, so a server that handles SIGTERM ends as `complete`, without an error.
+pub(crate) fn stop_unhealthy(world: &mut World, host: HostId, id: &str, run: u32, now: Duration) {
+    let (wait, status) = if process::is_program(world, host, id) {
+        process::signal(world, host, id, Signal::TERM.0);
+        (lifecycle::GRACE, 137)
+    } else {
+        (lifecycle::time_to_end(world, host, id, lifecycle::GRACE), 0)
+    };
+    let container = id.to_owned();
+    let event = Event::Ended {
+        host,
+        container,
+        run,
+        status,
+    };
+    world.engines.queue.put(now + wait, event);
+    world.engines.alarms.push(now + wait);
 }
 
 pub(super) fn later(world: &mut World, swarm: usize, id: &str, at: Duration) {
@@ -92,7 +133,10 @@ pub(super) fn wake_at(world: &mut World, swarm: usize, service: &str, at: Durati
         .services
         .get(service)
         .map(|one| &one.spec);
-    if spec.is_some_and(|spec| !spec.arguments.is_empty() && !spec.image.contains("/ucp")) {
+    if let Some(spec) = spec
+        && (!spec.arguments.is_empty() || spec.health.can_fail())
+        && !spec.image.contains("/ucp")
+    {
         world.engines.alarms.push(at);
     }
 }
@@ -141,8 +185,7 @@ fn make(
             }
             change(world, swarm, &task.id, TaskState::Starting, now);
             let wait = Duration::from_millis(world.rng.random_range(400..1_200));
-            let running = now + wait + service.spec.healthy_after;
-            later(world, swarm, &task.id, running);
+            later(world, swarm, &task.id, now + wait);
         }
         Err(refusal) => {
             fail(world, swarm, &task.id, TaskState::Rejected, &refusal, now);
@@ -162,6 +205,7 @@ fn fail(
     if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) {
         task.error.clone_from(&refusal.message);
     }
+    swarm::schedule::note_failure(world.swarm_mut(swarm), id, now);
     swarm::soon(world, swarm, now);
 }
 
@@ -207,6 +251,7 @@ fn container_spec(world: &World, swarm: usize, task: &Task, service: &Service) -
             .cloned()
             .unwrap_or_else(|| "default".to_owned()),
         restart: Restart::No,
+        health: spec.health.clone(),
         ..Spec::default()
     }
 }

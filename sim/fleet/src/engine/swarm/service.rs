@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::node::Node;
 use crate::engine::container::Mount;
+use crate::engine::health::HealthCheck;
 
 /// The specification of a service.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -43,8 +44,8 @@ pub struct Spec {
     pub restart_delay: Duration,
     /// The maximum number of replacements in a slot, or 0 for no limit.
     pub max_attempts: u64,
-    /// The time until the first health check. A task is `starting` until then.
-    pub healthy_after: Duration,
+    /// The health check. A task is `starting` until it has passed this one, or that of its image.
+    pub health: HealthCheck,
     /// The settings for rolling updates.
     pub update: UpdateConfig,
     /// The number of forced updates (`ForceUpdate`).
@@ -114,6 +115,8 @@ pub struct Service {
     pub(crate) version: u64,
     /// The current or most recent update.
     pub update: Option<Update>,
+    /// When tasks of the current specification have failed, by the id of their node.
+    pub(crate) failures: BTreeMap<String, Vec<Duration>>,
 }
 
 /// An update of a service.
@@ -246,7 +249,7 @@ impl Service {
     }
 
     /// Returns whether a node may have tasks once it is ready.
-    pub(crate) fn fits(&self, node: &Node) -> bool {
+    pub fn fits(&self, node: &Node) -> bool {
         node.availability != super::node::Availability::Drain
             && self.spec.constraints.iter().all(|one| node.fits(one))
     }

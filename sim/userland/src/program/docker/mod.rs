@@ -6,6 +6,7 @@
 //! | [`container`] | `rm`, `stop`, `wait`, … |
 //! | [`exec`] | `exec` |
 //! | [`flags`] | the flag parser |
+//! | [`health`] | the flags for health checks |
 //! | [`image`] | `pull`, `images`, `login`, … |
 //! | [`info`] | the plain-text output of `info` |
 //! | [`inspect`] | `inspect`, for all object types |
@@ -24,6 +25,7 @@ mod archive;
 mod container;
 mod exec;
 mod flags;
+mod health;
 mod image;
 mod info;
 mod inspect;

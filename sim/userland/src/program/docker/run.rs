@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::flags::{Flag, Flags};
+use super::health::health_check;
 use super::{Docker, Failure, Outcome, said, unknown, usage};
 use fleet::daemon::disk::cannot;
 use fleet::daemon::mke::actors;
@@ -42,6 +43,11 @@ const RUN: &[Flag] = &[
     Flag::value("memory").short('m'),
     Flag::switch("quiet").short('q'),
     Flag::switch("init"),
+    Flag::value("health-cmd"),
+    Flag::value("health-interval"),
+    Flag::value("health-retries"),
+    Flag::value("health-start-period"),
+    Flag::switch("no-healthcheck"),
 ];
 
 /// Rewords an error from before the container starts, and changes its exit status to 125.
@@ -263,6 +269,7 @@ impl Docker<'_> {
             awaits_input: false,
             removes_itself: flags.has("rm"),
             ports: published(&flags)?,
+            health: health_check(&flags)?,
         };
         Ok((flags, spec))
     }

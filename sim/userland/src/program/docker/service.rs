@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::flags::{Flag, Flags};
+use super::health::health_check;
 use super::listing::{Listing, capital, has_label};
 use super::run::mount;
 use super::{Docker, Failure, Outcome, only, said, some, unknown, usage};
@@ -55,6 +56,9 @@ const CREATE: &[Flag] = &[
     Flag::value("publish").short('p'),
     Flag::value("health-cmd"),
     Flag::value("health-interval"),
+    Flag::value("health-retries"),
+    Flag::value("health-start-period"),
+    Flag::switch("no-healthcheck"),
     Flag::value("update-parallelism"),
     Flag::value("update-delay"),
     Flag::value("update-order"),
@@ -265,11 +269,7 @@ impl Docker<'_> {
                 Some(text) => span(text)?,
                 None => Duration::from_secs(5),
             },
-            // The check is assumed to pass.
-            healthy_after: match flags.value("health-cmd") {
-                Some(_) => span(flags.value("health-interval").unwrap_or("30s"))?,
-                None => Duration::ZERO,
-            },
+            health: health_check(flags)?,
             update: rolling(flags, UpdateConfig::default())?,
             force: 0,
         })
@@ -463,7 +463,7 @@ fn rolling(flags: &Flags, old: UpdateConfig) -> Result<UpdateConfig, Failure> {
     })
 }
 
-fn number(text: &str) -> Result<u64, Failure> {
+pub(super) fn number(text: &str) -> Result<u64, Failure> {
     let parsed = text.parse();
     parsed
         .ok()
@@ -471,7 +471,7 @@ fn number(text: &str) -> Result<u64, Failure> {
 }
 
 /// Parses a duration such as `10s`, `1m30s` or `500ms`.
-fn span(text: &str) -> Result<Duration, Failure> {
+pub(super) fn span(text: &str) -> Result<Duration, Failure> {
     let bad = || Failure::Said(format!("invalid duration {text:?}"), 125);
     let mut total = Duration::ZERO;
     let mut rest = text;
