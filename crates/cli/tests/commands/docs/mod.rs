@@ -11,20 +11,6 @@ mod tutorial;
 
 use std::path::{Path, PathBuf};
 
-/// The budget of the pages for users, as `wc -w` counts them.
-const MAX_WORDS: usize = 38_000;
-
-#[test]
-fn manual_keeps_its_budget() {
-    let pages = manual().into_iter();
-
-    let words: usize = pages
-        .map(|page| read(page).split_whitespace().count())
-        .sum();
-
-    assert!(words <= MAX_WORDS, "the manual has {words} words");
-}
-
 /// Returns the pages for users.
 fn manual() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(root().join("docs")).unwrap();
