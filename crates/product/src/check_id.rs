@@ -196,7 +196,7 @@ checks! {
     ScheduledShutdown "scheduled-shutdown" Skippable Run "the command of `roll` may shut its host down, or a shutdown is scheduled"
     EngineChannel "engine-channel" Skippable Run "the command of `roll` has taken an engine out of the channel"
     IgnoredErrors "ignored-errors" Required Run "the configuration has errors in settings that the command can run without"
-    OtherRun "other-run" Required Run "another run holds the lock while a plan is made"
+    OtherRun "other-run" Required Run "another run holds the lock during `plan` or `status`"
     SshSetup "ssh-setup" Required Run "a local key or setting of SSH is ignored, or the limit of open files is too low"
     UnpinnedPlan "unpinned-plan" Required Run "a saved plan of an earlier version does not pin values and hooks"
     PlanChanged "plan-changed" Required Run "a step is not in the saved plan"

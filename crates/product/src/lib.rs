@@ -26,6 +26,7 @@
 //! | [`client_bundle`] | client bundles and kubeconfig files |
 //! | [`msr`] | MSR: replicas, install, upgrade, repair, removal |
 //! | `kubernetes` | the client for the Kubernetes API |
+//! | [`workloads`] | keeps services, pods and containers available while their hosts are down |
 //! | [`drain`] | drains nodes, and returns them to service |
 //! | [`tunnel`] | the manager and the credentials for forwarded connections |
 //! | [`maintenance`] | rolling restarts and upgrades, and the removal of nodes |
@@ -71,3 +72,4 @@ pub mod swarm;
 pub mod tool;
 pub mod tunnel;
 pub mod vendor;
+pub mod workloads;

@@ -323,7 +323,13 @@ impl Fold {
                 host,
                 message,
             } => self.take_progress(phase, host, message),
-            Event::Warning { .. } => self.counts.warnings += 1,
+            Event::Warning { host, id, .. } => {
+                self.counts.warnings += 1;
+                // A host is not reported as back without its workloads.
+                if let (Some(host), Some(WORKLOAD_DOWN)) = (host, id.as_deref()) {
+                    self.down_since_ms.remove(host);
+                }
+            }
             Event::Failed { failure } => {
                 if let (Some(host), Some(WORKLOAD_DOWN)) = (&failure.host, failure.id.as_deref()) {
                     self.drained.remove(host);
@@ -544,9 +550,11 @@ impl Fold {
     fn take_progress(&mut self, phase: &str, host: &str, message: &str) {
         let steps = self.phase(phase).and_then(|phase| phase.hosts.get(host));
         let has_next_step = steps.is_some_and(|steps| !steps.failed && steps.done < steps.planned);
+        // The wait at the end of a run belongs to no phase.
+        let is_final_wait = phase.is_empty();
         if let Some(running) = self.steps.get_mut(&(phase.to_owned(), host.to_owned())) {
             running.progress = Some(message.to_owned());
-        } else if has_next_step && self.stopping.is_none() {
+        } else if (has_next_step || is_final_wait) && self.stopping.is_none() {
             let since_ms = self.held.get(host).map_or(self.at_ms, |held| held.since_ms);
             let progress = message.to_owned();
             self.held
@@ -679,7 +687,7 @@ impl<'a> Busy<'a> {
     fn held(host: &'a str, held: &'a Held) -> Self {
         Self {
             host,
-            what: "wait before the next step",
+            what: "wait before continuing",
             progress: Some(&held.progress),
             since_ms: held.since_ms,
         }

@@ -480,6 +480,47 @@ mod tests {
     }
 
     #[test]
+    fn a_host_is_not_back_without_its_workloads() {
+        let mut step = step("w1");
+        step.target = "host:w1".to_owned();
+        step.effects.push(phase::Effect::StopsEngine);
+        for (id, is_back) in [("other", true), (phase::domain::WORKLOAD_DOWN, false)] {
+            let plan = PlanReport {
+                steps: vec![step.clone()],
+                ..PlanReport::default()
+            };
+            let events = [
+                Event::Planned { plan },
+                Event::StepStarted { step: step.clone() },
+                Event::Warning {
+                    host: Some(step.host.clone()),
+                    message: String::new(),
+                    hint: None,
+                    id: Some(id.to_owned()),
+                },
+                Event::StepFinished {
+                    phase: step.phase.clone(),
+                    host: step.host.clone(),
+                    ok: true,
+                    duration_ms: 0,
+                },
+            ];
+            let mut fold = Fold::default();
+
+            for (index, event) in (0..).zip(events) {
+                fold.apply(&Envelope {
+                    index,
+                    at_ms: 0,
+                    event,
+                    annotations: phase::event::Annotations::default(),
+                });
+            }
+
+            assert_eq!(fold.transition.is_some(), is_back, "{id}");
+        }
+    }
+
+    #[test]
     fn finished_phase_reports_host_counts() {
         let hosts = ["a", "b", "c"];
         let plan = PlanReport {

@@ -12,6 +12,7 @@ use product::maintenance::hooks::IDLE_COMMAND;
 use product::maintenance::roll::Remaining;
 use product::maintenance::shutdown_words;
 use product::run::{Job, RollJob, Run, RunInputs};
+use product::workloads::{self, Hold};
 use rig::redact::Redactor;
 
 use crate::error::CliError;
@@ -194,7 +195,7 @@ fn check_program(words: &[String], redactor: &Redactor) -> Result<(), CliError> 
 
 /// Returns the commands that complete an incomplete run.
 fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
-    let remaining = Remaining::of(run);
+    let mut remaining = Remaining::of(run);
     let selected = run.ids().filter(|id| run.may_change(*id));
     let mut next = Vec::new();
     if remaining.untouched.len() == selected.count() {
@@ -228,6 +229,37 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
         });
         return next;
     }
+    // The remaining hosts get no command of their own if it would be refused.
+    let mut retry =
+        "The command has not succeeded on these hosts. Check them; to run it there again"
+            .to_owned();
+    match workloads::hold(run) {
+        None => {}
+        Some(Hold::NeedsHost(_)) if remaining.untouched.is_empty() => {}
+        Some(Hold::NeedsHost(workloads)) if !remaining.failed.is_empty() => {
+            let failed = names(&remaining.failed);
+            retry = format!(
+                "The command has not succeeded on {failed}, which these workloads need: {workloads}. \
+                 Check {failed}; to run it there again, and then on the remaining hosts"
+            );
+            remaining.failed.append(&mut remaining.untouched);
+        }
+        Some(Hold::Down(workloads) | Hold::NeedsHost(workloads)) => {
+            let mut why = format!("These workloads must be back first: {workloads}. ");
+            let untouched = Vec::from_iter(remaining.untouched.drain(..).map(|id| run.name(id)));
+            if !untouched.is_empty() {
+                why += &format!(
+                    "Then roll the remaining hosts, with `--only {}`. ",
+                    untouched.join(",")
+                );
+            }
+            remaining.out_of_service.clear();
+            next.push(NextCommand {
+                why: format!("{why}To check"),
+                command: run.config.command_line(Suggest::Status),
+            });
+        }
+    }
     let work = RollWork {
         reboot: arguments.work.reboot || remaining.needs_reboots,
         ..arguments.work.clone()
@@ -253,11 +285,7 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
             &rolled,
             &idle,
         ),
-        (
-            "The command has not succeeded on these hosts. Check them; to run it there again",
-            &remaining.failed,
-            &work,
-        ),
+        (retry.as_str(), &remaining.failed, &work),
         (
             "The command has succeeded on these hosts, but no reboot was seen. To reboot them",
             &remaining.unrebooted,

@@ -140,7 +140,7 @@ pub(crate) fn print_plan(
     output::print_steps(world, &plan, finished.titles(), print)?;
     // A plan with steps has this among its notices.
     if plan.steps.is_empty()
-        && let Some(notice) = product::drain::unfinished_notice(&finished.report.hosts)
+        && let Some(notice) = product::workloads::unfinished_notice(&finished.report.hosts)
     {
         world.inform(&notice);
     }

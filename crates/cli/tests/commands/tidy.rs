@@ -158,16 +158,19 @@ fn crates_use_only_allowed_dependencies() {
 
 #[test]
 fn modules_use_only_lower_layers() {
-    assert_layered("sim/fleet/src");
-    assert_layered("crates/product/src");
-    assert_layered("crates/config/src");
-    assert_layered("crates/cli/src");
+    for name in ["sim/fleet", "crates/product", "crates/config", "crates/cli"] {
+        assert_layered(&format!("{name}/src/lib.rs"), "crate::");
+    }
+    assert_layered("crates/product/src/workloads/mod.rs", "crate::workloads::");
+    assert_layered("crates/product/src/workloads/decide/mod.rs", "super::");
+    assert_layered("crates/product/src/workloads/wait/mod.rs", "super::");
 }
 
-/// Checks a crate's imports against the module table in its `lib.rs`, which lists the lowest layer
-/// first.
-fn assert_layered(sources: &str) {
-    let page = std::fs::read_to_string(root().join(sources).join("lib.rs")).unwrap();
+/// Checks the paths that start with `prefix` against the module table on a front page, which lists
+/// the lowest layer first.
+fn assert_layered(front_page: &str, prefix: &str) {
+    let sources = Path::new(front_page).parent().unwrap();
+    let page = std::fs::read_to_string(root().join(front_page)).unwrap();
     let rows = page.lines().filter_map(|line| line.strip_prefix("//! | "));
     let names = rows.filter_map(|row| row.split(" | ").next());
     let order: Vec<&str> = names
@@ -183,12 +186,12 @@ fn assert_layered(sources: &str) {
         let own = inner.iter().next().unwrap().to_str().unwrap();
         let own = own.trim_end_matches(".rs");
         // Unit tests may use any layer, whether they are inline or in a file of their own.
-        if own == "lib" || is_test(&path) {
+        if path == Path::new(front_page) || is_test(&path) {
             continue;
         }
-        let own_place = place(own).unwrap_or_else(|| panic!("lib.rs does not list `{own}`"));
+        let own_place = place(own).unwrap_or_else(|| panic!("{front_page} does not list `{own}`"));
         for (number, line) in code(&text).filter(|(_, line)| !line.trim().starts_with("//")) {
-            for used in line.split("crate::").skip(1) {
+            for used in line.split(prefix).skip(1) {
                 let (names, count) = match used.strip_prefix('{') {
                     Some(group) => (group, usize::MAX),
                     None => (used, 1),

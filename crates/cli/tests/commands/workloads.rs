@@ -1,6 +1,7 @@
 //! Tests that rollouts keep services and pods available. The judge fails any run that causes an
 //! outage which its plan does not name, or that succeeds while a workload is down.
 
+mod breaking;
 mod containers;
 mod forecast;
 mod history;

@@ -8,12 +8,12 @@ use crate::backup::store::Backups;
 use crate::backup::swarm::BackUpSwarm;
 use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
-use crate::drain::workloads::inspect_tasks::InspectTasks;
 use crate::msr::back_up_msr::BackUpMsr;
 use crate::run::connect::Connecting;
 use crate::run::situation::Data;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::cluster_name;
+use crate::workloads::inspect_tasks::InspectTasks;
 
 pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Manager<MkeDomain> {
     let swarm = BackUpSwarm(backups.clone());

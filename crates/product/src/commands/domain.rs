@@ -2,7 +2,6 @@
 
 use async_trait::async_trait;
 use config::{Role, Suggest};
-use phase::lock::STALE_AFTER;
 use phase::{
     AnyStep, Context, Domain, Failure, Finding, Hazard, Hop, HostId, Observe, PlanReport, States,
     Verdict,
@@ -11,17 +10,17 @@ use phase::{
 use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::discovery::{emit_versions, gather, read_membership};
-use crate::drain::workloads;
-use crate::facts::{Facts, LABEL_DOWNTIME, NodeState, Notes};
+use crate::facts::{Facts, NodeState, Notes};
 use crate::maintenance::hooks;
 use crate::mke::{inspect_mke, mke4, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
 use crate::run::retry::retry;
 use crate::run::standing::Standing;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster, lock};
 use crate::safety::{self, needs, preconditions};
 use crate::swarm::install_settings;
+use crate::workloads;
 
 #[async_trait]
 impl Domain for MkeDomain {
@@ -53,11 +52,10 @@ impl Domain for MkeDomain {
 
     /// Warns if another run holds the lock, because the plan then describes a passing state.
     fn cautions(hosts: &Hosts) -> Vec<Finding> {
-        let mut locks = hosts.facts().filter_map(|(_, facts)| facts.lock.as_ref());
-        let held = locks.find(|lock| lock.age_seconds < STALE_AFTER.as_secs());
-        let held = held.filter(|_| hosts.run.inputs.is_dry_run);
-        Vec::from_iter(held.map(|lock| {
-            let by = &lock.record;
+        if !hosts.run.inputs.is_dry_run {
+            return Vec::new();
+        }
+        Vec::from_iter(lock::holder(hosts).map(|by| {
             let message = format!(
                 "`{}` is running `launchpad {}` on this cluster since {}, so the plan may already \
                  be out of date",
@@ -99,11 +97,7 @@ impl Domain for MkeDomain {
 
     /// The change may be the cure for the workloads that the other hosts would wait for.
     fn goes_first(hosts: &Hosts, host: HostId) -> bool {
-        let node = hosts[host]
-            .facts
-            .node_id()
-            .and_then(|id| hosts.cluster.nodes.get(id));
-        node.is_some_and(|node| node.labels.contains_key(LABEL_DOWNTIME))
+        workloads::wait::downtime::goes_first(hosts, host)
     }
 
     fn way_back(hosts: &Hosts, down: &[HostId]) -> Option<String> {
@@ -151,17 +145,17 @@ impl Domain for MkeDomain {
         steps: &[AnyStep],
         hosts: &Hosts,
     ) -> Result<Box<dyn phase::Admission<Self>>, Failure> {
-        let workloads = workloads::downtime::admit(cx, steps, hosts).await?;
+        let workloads = workloads::wait::downtime::admit(cx, steps, hosts).await?;
         safety::etcd::admit(cx, steps, hosts, workloads).await
     }
 
     async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
         install_settings::update_records(cx, hosts).await;
-        workloads::unfinished::finish_all(cx, hosts).await
+        workloads::wait::conclusion::finish_all(cx, hosts).await
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
-        workloads::conclusion::conclude(cx, hosts).await
+        workloads::wait::conclusion::conclude(cx, hosts).await
     }
 
     fn runs_alone(step: &AnyStep, start: &Hosts) -> bool {

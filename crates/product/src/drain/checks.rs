@@ -14,6 +14,7 @@ use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::node_changes::chosen_availability;
 use crate::swarm::prune;
+use crate::workloads::has_unfinished_command;
 
 /// Warns if workers will be upgraded without admin credentials, which are needed to evict pods.
 pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
@@ -85,7 +86,7 @@ pub(crate) fn inactive(hosts: &Hosts) -> Vec<Finding> {
     hosts.facts().filter_map(finding).collect()
 }
 
-/// Warns about nodes that an earlier run drained and that this run does not return to service.
+/// Warns about nodes that an earlier run drained, if they stay drained, or may be half changed.
 pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
     let nodes = hosts.cluster.nodes.iter();
     let drained = nodes.filter(|(_, node)| node.labels.contains_key(LABEL_DRAINED));
@@ -96,6 +97,10 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
             let why = ", because `--only` excludes it; workloads have one node fewer to run on";
             let hint = "check the host; an `apply` or `roll` that selects it returns it to service";
             (why.to_owned(), hint)
+        } else if has_unfinished_command(node) && hosts.run.roll().command.is_empty() {
+            let message = format!("the node `{}` returns to service, although the command of an earlier `roll` may have stopped halfway there", node.hostname);
+            let hint = "check on the host what the command has changed, and roll it again if necessary";
+            return Some(CheckId::LeftDrained.warning(None, message, hint));
         } else {
             return None;
         };

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use phase::{Context, HostId};
 
-use crate::drain::workloads::Pace;
 use crate::drain::{DrainScope, Node};
 use crate::kubernetes::objects::Pod;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::MkeDomain;
+use crate::workloads::wait::moves::Pace;
 
 const ENDING: &str = "is terminating";
 const WAITS: &str = "stays until another pod of its workload has moved and is ready";
@@ -69,11 +69,10 @@ impl<'a> Eviction<'a> {
             pods.iter().map(|pod| pod.metadata.uid.clone()).collect()
         });
         let mut left = Vec::new();
-        let mut recovered = self.pace.recovered(self.kubernetes).await?;
+        let mut recovered = self.pace.recovered(&cx.run, self.kubernetes).await?;
         for pod in pods.iter().filter(|pod| due.contains(&pod.metadata.uid)) {
-            let owner = pod.replicator().filter(|_| pod.serves_on().is_some());
-            let paced = owner.filter(|owner| self.pace.applies_to(&owner.uid));
-            if paced.is_some_and(|owner| !recovered.remove(&owner.uid)) {
+            let paced = self.pace.key(pod);
+            if paced.as_ref().is_some_and(|key| !recovered.remove(key)) {
                 left.push(format!("the pod {pod} {WAITS}"));
                 continue;
             }

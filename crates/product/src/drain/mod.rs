@@ -1,9 +1,8 @@
 //! Drains nodes in the swarm and in Kubernetes, and returns them to service.
 //!
 //! This file coordinates both orchestrators. `eviction` evicts the pods of a node.
-//! The [`return_nodes`] phase recovers nodes
-//! that an interrupted run left drained. `checks` and `preflight` find problems before any change.
-//! `workloads` keeps services, pods and containers available across any downtime of a host.
+//! The [`return_nodes`] phase recovers nodes that an interrupted run left drained. `checks` and
+//! `preflight` find problems before any change.
 //! `swarm/node_changes.rs` updates the swarm node and its drain label.
 //! `maintenance/rolling_upgrade.rs` defines the sequence: cordon, drain, upgrade, wait, return.
 
@@ -11,7 +10,6 @@ pub(crate) mod checks;
 mod eviction;
 pub(crate) mod preflight;
 pub mod return_nodes;
-pub(crate) mod workloads;
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -21,24 +19,20 @@ use config::DrainPolicy;
 use phase::{Cleanup, Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
-pub use self::workloads::unfinished::unfinished_notice;
 use crate::check_id::CheckId;
 use crate::drain::eviction::Eviction;
-use crate::drain::workloads::Pace;
-use crate::facts;
 use crate::kubernetes::objects::KubeNode;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
+pub(crate) use crate::swarm::node::Node;
 use crate::swarm::node_changes::Change;
-use crate::swarm::nodes;
+use crate::workloads::text::summarise;
+use crate::workloads::wait::moves::{self, Pace};
 
 /// Prints the tasks that still run on a node.
 const TASKS: &str = include_str!("scripts/read_running_tasks.sh");
-
-/// Maximum number of tasks and pods to list in a message.
-const MAX_LISTED: usize = 3;
 
 /// Timeout for Kubernetes to report a node as ready after its engine starts. The status is updated
 /// every 10 s, and the networks must come up first.
@@ -65,44 +59,7 @@ pub enum DrainScope {
     Removal,
 }
 
-pub(crate) struct Node {
-    /// The manager that runs the commands for this node.
-    pub(crate) leader: HostId,
-    /// The swarm node id.
-    pub(crate) id: String,
-    pub(crate) hostname: String,
-    /// The addresses that identify the node in Kubernetes.
-    addresses: Vec<String>,
-    /// Whether it is no fault if Kubernetes does not list the node.
-    may_lack_kubelet: bool,
-}
-
 impl Node {
-    /// Returns the node of a host. Fails if there is no swarm, or the host is not a member.
-    pub(crate) fn of(host: HostId, hosts: &Hosts) -> Result<Self, Failure> {
-        let facts = &hosts[host].facts;
-        let leader = hosts.cluster.leader;
-        let leader = leader.ok_or_else(|| Failure::new("there is no swarm"))?;
-        let name = hosts.run.name(host);
-        let id = facts.node_id();
-        let id = id.ok_or_else(|| Failure::new(format!("{name} is not a node of the swarm")))?;
-        let mut node = Self::listed(leader, id, &facts.system.hostname, hosts);
-        node.addresses.push(facts.network.internal_address.clone());
-        Ok(node)
-    }
-
-    /// Returns a node that the managers list. Its host need not be in the configuration.
-    pub(crate) fn listed(leader: HostId, id: &str, hostname: &str, hosts: &Hosts) -> Self {
-        let listed = hosts.cluster.nodes.get(id);
-        Self {
-            leader,
-            id: id.to_owned(),
-            hostname: hostname.to_owned(),
-            addresses: listed.iter().map(|node| node.address.clone()).collect(),
-            may_lack_kubelet: listed.is_some_and(facts::Node::may_lack_kubelet),
-        }
-    }
-
     /// Stops scheduling on the node, and marks it so that a later run can return it to service.
     pub(crate) async fn cordon(
         &self,
@@ -122,7 +79,7 @@ impl Node {
     /// # Errors
     ///
     /// Fails if workloads remain after the timeout, unless the drain is forced. The error lists
-    /// some of the workloads.
+    /// some of the workloads. Also fails if the last replicas of a workload do not start elsewhere.
     pub(crate) async fn drain(
         &self,
         cx: &Context<MkeDomain>,
@@ -163,7 +120,7 @@ impl Node {
                 },
                 None => Vec::new(),
             };
-            has_job.store(workloads::has_job(cx, &tasks), Relaxed);
+            has_job.store(moves::has_job(cx, &tasks), Relaxed);
             let tasks = tasks.into_iter();
             left.extend(tasks.map(|task| format!("the task {task} still runs")));
             Ok(match left.as_slice() {
@@ -188,7 +145,8 @@ impl Node {
                 return Err(Failure::new("not drained: the run is stopping").excluding_host());
             }
         };
-        emptied.or_else(|failure| not_emptied(cx, host, failure, has_job.load(Relaxed)))
+        emptied.or_else(|failure| not_emptied(cx, host, failure, has_job.load(Relaxed)))?;
+        Box::pin(moves::wait_for_last_replicas(cx, host, self)).await
     }
 
     /// Returns a changed node to service, once its kubelet has shown that it still runs.
@@ -312,7 +270,9 @@ impl Node {
             });
             uncordoned.await?;
         }
-        self.change(cx, host, &Change::Return).await
+        self.change(cx, host, &Change::Return).await?;
+        moves::note_return(&cx.run, self);
+        Ok(())
     }
 
     fn not_returned(&self, mut failure: Failure) -> Failure {
@@ -320,16 +280,6 @@ impl Node {
         let cause = std::mem::replace(&mut failure.message, message);
         failure.causes.insert(0, cause);
         failure.or_hint(RETURN_HINT)
-    }
-
-    /// Updates the swarm node. Events are attributed to `host`.
-    pub(crate) async fn change(
-        &self,
-        cx: &Context<MkeDomain>,
-        host: HostId,
-        change: &Change,
-    ) -> Result<(), Failure> {
-        nodes::change(cx, host, &self.id, &cx.run.manager(self.leader)?, change).await
     }
 
     async fn find(&self, kubernetes: &Kubernetes) -> Result<KubeNode, KubernetesError> {
@@ -383,26 +333,5 @@ fn done_or_unknown(result: Result<(), KubernetesError>) -> Polled<()> {
     match result {
         Ok(()) | Err(KubernetesError::UnknownNode(_)) => Polled::Done(()),
         Err(error) => error.polled(),
-    }
-}
-
-fn summarise(left: &[String]) -> String {
-    let mut text = left[..left.len().min(MAX_LISTED)].join("; ");
-    if left.len() > MAX_LISTED {
-        text.push_str(&format!("; and {} more", left.len() - MAX_LISTED));
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn truncates_a_long_list_of_workloads() {
-        let left = ["a runs", "b runs", "c runs", "d runs", "e runs"].map(str::to_owned);
-
-        assert_eq!(summarise(&left[..1]), "a runs");
-        assert_eq!(summarise(&left), "a runs; b runs; c runs; and 2 more");
     }
 }

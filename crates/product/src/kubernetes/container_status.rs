@@ -70,19 +70,32 @@ impl ContainerStatus {
         (lasted <= SHORT_RUN && age <= 2 * lasted + SLACK).then(|| Duration::from_secs(lasted + 1))
     }
 
-    /// Returns whether the container runs, but not yet for longer than it can in a loop.
-    pub(crate) fn is_recent(&self, now: u64) -> bool {
-        let running = self.state.running.as_ref();
-        running
-            .and_then(|one| one.age(now))
-            .is_some_and(|age| age <= SHORT_RUN)
+    /// Returns for how long the container has been running.
+    pub(crate) fn age(&self, now: u64) -> Option<Duration> {
+        self.state
+            .running
+            .as_ref()?
+            .age(now)
+            .map(Duration::from_secs)
     }
 
-    /// Returns whether the last run was short, and has ended with 0.
-    pub(crate) fn recycles(&self) -> bool {
-        self.last_exit().is_some_and(|one| {
-            one.exit_code == 0 && one.lasted().is_some_and(|lasted| lasted <= 2 * SHORT_RUN)
-        })
+    pub(crate) fn has_succeeded(&self) -> bool {
+        self.state
+            .terminated
+            .as_ref()
+            .is_some_and(|one| one.exit_code == 0)
+    }
+
+    pub(crate) fn last_status(&self) -> Option<i64> {
+        self.last_exit().map(|one| one.exit_code)
+    }
+
+    /// Returns whether the last run was short and has ended with 0, and the current one has not outlived it.
+    pub(crate) fn recycles(&self, now: u64) -> bool {
+        let age = self.age(now).unwrap_or_default().as_secs();
+        let last = self.last_exit().filter(|one| one.exit_code == 0);
+        last.and_then(Details::lasted)
+            .is_some_and(|lasted| lasted <= 2 * SHORT_RUN && age <= 2 * lasted + SLACK)
     }
 
     /// Returns why the container does not run.

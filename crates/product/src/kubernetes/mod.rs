@@ -209,13 +209,18 @@ impl Kubernetes {
         self.list(&path, "").await
     }
 
-    /// Returns the desired number of pods of each ReplicaSet and StatefulSet, by its uid.
+    /// Returns the desired number of pods of all `replicasets` or `statefulsets`, by `NAMESPACE/NAME`.
     pub(crate) async fn controller_sizes(
         &self,
+        resource: &str,
     ) -> Result<BTreeMap<String, usize>, KubernetesError> {
-        let mut all: Vec<Controller> = self.list("/apis/apps/v1/replicasets", "").await?;
-        all.extend(self.list("/apis/apps/v1/statefulsets", "").await?);
-        let size = |one: Controller| (one.metadata.uid, one.spec.replicas);
+        let all: Vec<Controller> = self.list(&format!("/apis/apps/v1/{resource}"), "").await?;
+        let size = |Controller { metadata, spec }| {
+            (
+                format!("{}/{}", metadata.namespace, metadata.name),
+                spec.replicas,
+            )
+        };
         Ok(all.into_iter().map(size).collect())
     }
 

@@ -92,6 +92,7 @@ struct Status {
     phase: String,
     addresses: Vec<Address>,
     conditions: Vec<Condition>,
+    init_container_statuses: Vec<ContainerStatus>,
     container_statuses: Vec<ContainerStatus>,
     disruptions_allowed: usize,
 }
@@ -208,10 +209,7 @@ impl Pod {
 
     /// Returns whether the pod has a node and is not ready, unless a container crashes or has no image.
     pub(crate) fn is_starting(&self) -> bool {
-        let is_failing = self
-            .containers()
-            .iter()
-            .any(ContainerStatus::is_backing_off);
+        let is_failing = self.containers().any(ContainerStatus::is_backing_off);
         let is_waiting = self.spec.node_name.is_some() && !self.status.is_ready();
         is_waiting && !is_failing && !self.is_terminating()
     }
@@ -238,8 +236,11 @@ impl Pod {
             .filter(|_| !self.is_terminating())
     }
 
-    pub(crate) fn containers(&self) -> &[ContainerStatus] {
-        &self.status.container_statuses
+    /// Returns the containers, including sidecars, and init containers that have not succeeded.
+    pub(crate) fn containers(&self) -> impl Iterator<Item = &ContainerStatus> {
+        let init = self.status.init_container_statuses.iter();
+        init.filter(|one| !one.has_succeeded())
+            .chain(&self.status.container_statuses)
     }
 
     /// Returns the id of its first container, or an empty string.
@@ -255,7 +256,7 @@ impl Pod {
         let mut conditions = self.status.conditions.iter();
         let unscheduled =
             conditions.find(|one| one.kind == "PodScheduled" && one.status == "False");
-        let failure = || self.containers().iter().find_map(ContainerStatus::problem);
+        let failure = || self.containers().find_map(ContainerStatus::problem);
         unscheduled
             .and_then(|one| one.message.clone())
             .or_else(failure)
@@ -330,6 +331,24 @@ mod tests {
 
             assert_eq!(pod.is_starting(), is_starting, "{reason}");
         }
+    }
+
+    #[test]
+    fn a_crashing_init_container_is_the_problem_of_its_pod() {
+        let waiting = |reason| json!({ "state": { "waiting": { "reason": reason } } });
+        let done = json!({ "state": { "terminated": { "reason": "Completed" } } });
+        let pod = json!({
+            "metadata": { "name": "p", "uid": "1" }, "spec": { "nodeName": "w1" },
+            "status": {
+                "initContainerStatuses": [done, waiting("CrashLoopBackOff")],
+                "containerStatuses": [waiting("PodInitializing")],
+            },
+        });
+
+        let pod: Pod = serde_json::from_value(pod).unwrap();
+
+        assert!(!pod.is_starting());
+        assert_eq!(pod.problem().unwrap(), "CrashLoopBackOff");
     }
 
     #[test]

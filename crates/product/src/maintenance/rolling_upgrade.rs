@@ -14,7 +14,7 @@ use phase::{
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
-use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT, workloads};
+use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT};
 use crate::engine::restart;
 use crate::host::run_hooks;
 use crate::kubernetes::Kubernetes;
@@ -22,6 +22,7 @@ use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::msr;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::workloads::wait::stranded;
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
 const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
@@ -200,7 +201,7 @@ pub(super) async fn wait_for_replica(
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
-    workloads::containers::start_replica(cx, id, hosts).await?;
+    stranded::start_replica(cx, id, hosts).await?;
     msr::gate_after_restart(cx, id, hosts).await
 }
 

@@ -6,7 +6,6 @@ use phase::plan::Edit;
 use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde_json::Value;
 
-use crate::drain::workloads::unfinished;
 use crate::facts::NodeState;
 use crate::host::run_hooks;
 use crate::maintenance::hooks::{self, Hooks, Side};
@@ -15,6 +14,7 @@ use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::maintenance::upgrade_mcr::UpgradeMcr;
 use crate::maintenance::upgrade_mke_on_workers::UpgradeMkeOnWorkers;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::workloads::wait::conclusion;
 
 /// The phase `run-pending-hooks`.
 pub struct RunPendingHooks;
@@ -88,7 +88,7 @@ impl Phase<MkeDomain> for RunPendingHooks {
         step: &Step<&Hooks>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        unfinished::finish_host(cx, step.host, hosts).await?;
+        conclusion::finish_host(cx, step.host, hosts).await?;
         hooks::run(cx, step.host, Side::After, hosts).await
     }
 }

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::facts::Facts;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
-use crate::run::{MkeDomain, Run};
+use crate::run::{Hosts, MkeDomain, Run};
 
 /// Arguments: the record, its run id, `break` or `keep`, the seconds after which a lock is stale,
 /// and optionally the id of a run that has ended. Prints `ours <last run>` or `held <age> <record>`.
@@ -382,6 +382,16 @@ pub(crate) fn record(run: &Run, id: HostId, facts: &Facts) {
     let observed = run.cache::<Observed>();
     let mut observed = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
     observed.insert(id, seen);
+}
+
+/// Returns the run that held the lock during discovery, unless its heartbeat had stopped.
+pub(crate) fn holder(hosts: &Hosts) -> Option<&LockRecord> {
+    let mut locks = hosts.facts().filter_map(|(_, facts)| facts.lock.as_ref());
+    Some(
+        &locks
+            .find(|lock| lock.age_seconds < STALE_AFTER.as_secs())?
+            .record,
+    )
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@
 //! | `products` | MKE and MSR |
 //! | `etcd`, `license` | alarms, members and size; expiry |
 //! | `services` | services that lack replicas |
+//! | `other_run` | a run that holds the lock |
 //! | `groups` | how many managers and replicas may fail |
 //! | `versions`, `certificates`, `backups` | version skew, expiry, the age of the last backup |
 
@@ -23,6 +24,7 @@ mod groups;
 mod license;
 mod login;
 mod nodes;
+mod other_run;
 mod problem;
 mod products;
 mod services;
@@ -92,6 +94,7 @@ impl Status {
         products::check_login(survey, &mut problems);
         let etcd = etcd::check(hosts, &mut problems);
         services::check(survey, &mut problems);
+        other_run::check(hosts, &mut problems);
         let license = license::check(hosts, now, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);

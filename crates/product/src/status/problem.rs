@@ -69,6 +69,10 @@ impl<'r> Problems<'r> {
         self.all[index].hosts.extend(name.map(str::to_owned));
     }
 
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Problem> {
+        self.all.iter_mut()
+    }
+
     /// Returns whether there is no error so far.
     pub(super) fn is_healthy(&self) -> bool {
         self.all.iter().all(|one| one.level == Level::Warning)

@@ -6,7 +6,8 @@ use config::Suggest;
 use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
-use crate::drain::workloads::list;
+use crate::workloads::shortages::Unfinished;
+use crate::workloads::text::list;
 
 const HINT: &str = "see `docker service ps --no-trunc NAME` on a manager; \
     `docker service update --force NAME` replaces tasks that the swarm has given up on";
@@ -21,13 +22,21 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
             return problems.push(CheckId::WorkloadsUnknown.warning(None, message, hint));
         }
     };
-    for (node, workloads) in &found.unfinished {
+    for Unfinished {
+        node,
+        workloads,
+        down,
+    } in &found.unfinished
+    {
         let message = format!(
             "no run has seen these workloads return since the node was down: {}",
             list(workloads.iter(), ", ")
         );
         let apply = survey.hosts.run.config.command_line(Suggest::Apply);
-        let hint = format!("repair those that are down, then run `{apply}`, which waits for them");
+        let hint = match down {
+            Some(down) => format!("{down}; {}", down.hint.as_deref().unwrap_or_default()),
+            None => format!("repair those that are down, then run `{apply}`, which waits for them"),
+        };
         problems.add(
             Some(node),
             CheckId::UnfinishedDowntime.warning(None, message, hint),

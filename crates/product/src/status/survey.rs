@@ -17,7 +17,6 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::login::{self, Login};
 use crate::diagnosis::hint::{TOO_LATE, run_hint};
 use crate::discovery::gather_with;
-use crate::drain::workloads::shortages::{self, Shortages};
 use crate::engine::inspect_engine_storage;
 use crate::facts::etcd::Reading;
 use crate::facts::{Certificate, Facts, MsrProblem};
@@ -30,6 +29,7 @@ use crate::msr::{self, Answer};
 use crate::run::connect::Connecting;
 use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
+use crate::workloads::shortages::{self, Shortages, Unfinished};
 
 /// Keeps the deadline within the range of the clock.
 const MAX_LIMIT: Duration = Duration::from_secs(86_400);
@@ -53,6 +53,12 @@ impl Survey {
     /// Returns a survey of recorded facts, without certificates and without a login.
     pub fn of_facts(hosts: Hosts, unfinished: Vec<(String, Vec<String>)>) -> Self {
         let lacking = Vec::new();
+        let unfinished =
+            Vec::from_iter(unfinished.into_iter().map(|(node, workloads)| Unfinished {
+                node,
+                workloads,
+                down: None,
+            }));
         Self {
             hosts,
             served: BTreeMap::new(),
@@ -67,7 +73,10 @@ impl Survey {
     /// Returns the name of each node with an unfinished downtime, and the workloads that it awaits.
     pub fn unfinished_downtimes(&self) -> Vec<(String, Vec<String>)> {
         let found = self.services.iter().flatten();
-        found.flat_map(|found| found.unfinished.clone()).collect()
+        found
+            .flat_map(|found| &found.unfinished)
+            .map(|one| (one.node.clone(), one.workloads.clone()))
+            .collect()
     }
 
     /// Returns the nodes that MKE has listed.
@@ -236,7 +245,10 @@ impl Asking<'_> {
     async fn list_services(&self, host: &Host, facts: &Facts) {
         let mut found = self.services.lock().await;
         if found.is_none() && !facts.nodes.is_empty() {
-            *found = Some(self.in_time(shortages::read(host, &facts.nodes)).await);
+            *found = Some(
+                self.in_time(shortages::read(self.run, host, &facts.nodes))
+                    .await,
+            );
         }
     }
 

@@ -70,10 +70,10 @@ async fn the_damaged_nodes_are_cured_first_and_one_at_a_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_record_closes_after_a_repair_a_scale_down_or_an_override() {
+async fn a_record_closes_after_a_repair_a_stop_or_an_override() {
     for (host, script, line) in [
         ("w2", "rm /tmp/broken", "apply"),
-        ("m1", "docker service scale --detach web=1", "apply"),
+        ("m1", "docker service scale --detach web=0", "apply"),
         ("m1", "docker service rm web", "apply"),
         ("m1", "true", "apply --ignore-workload web"),
         ("m1", "true", "apply --force-drain --drain-timeout 10s"),
@@ -169,7 +169,11 @@ async fn after_ctrl_c_the_hook_stays_pending_until_the_workloads_are_back() {
         sender.send(2).unwrap();
     };
 
-    tokio::join!(site.expect_with(given, "apply", 130), interrupt);
+    let (ran, ()) = tokio::join!(site.expect_with(given, "apply", 130), interrupt);
+    assert_has(
+        &ran.stderr,
+        "w1: the run is stopping, and the workloads are not back yet [workload-down]",
+    );
     site.expect("apply --drain-timeout 10s", 1).await;
     site.on("w1", "test ! -e /tmp/joined").await;
     site.expect("apply", 0).await;

@@ -1,0 +1,105 @@
+//! Judges the history of a workload, once, before its first downtime.
+
+use std::collections::BTreeSet;
+use std::ops::Not;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::workloads::census::{Kind, Pattern, Slot, Workload};
+use crate::workloads::rules::{Condition, Rules};
+
+/// A replica that has run for so long has left an earlier crash loop.
+const OUTLIVED: Duration = Duration::from_mins(5);
+
+/// What a workload does by itself. Records store this.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Baseline {
+    /// The slots in a crash loop. They were already down, although they run at times.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) looping: BTreeSet<String>,
+    /// Whether an exit with 0 can be the end of its work.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub(crate) may_finish: bool,
+    /// Whether its restart delay exceeds the timeout. The plan says that it is not awaited.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub(crate) is_slow: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub(crate) has_health_check: bool,
+}
+
+impl Baseline {
+    /// `was_crashing` is whether an open record says that all its replicas were in a crash loop.
+    pub(crate) fn of(now: &Workload, timeout: Duration, was_crashing: bool) -> Self {
+        let mut baseline = Self::without_history(now, timeout);
+        baseline.may_finish |= now.is_periodic && !is_server(now);
+        let is_looping = |slot: &Slot| match slot.pattern {
+            Pattern::CrashLoop => true,
+            // The run could not wait for the next attempt.
+            Pattern::Crash | Pattern::EarlyCrash if baseline.is_slow => true,
+            Pattern::Completes(_) if !baseline.may_finish && slot.ready.is_none() => true,
+            _ => {
+                was_crashing
+                    && (slot.ready.is_none() || slot.age.is_some_and(|age| age <= OUTLIVED))
+            }
+        };
+        let looping = now.slots.iter().filter(|(_, slot)| is_looping(slot));
+        baseline.looping = looping.map(|(name, _)| name.clone()).collect();
+        baseline
+    }
+
+    /// Returns the baseline of a workload whose history a run may already have caused.
+    pub(crate) fn without_history(now: &Workload, timeout: Duration) -> Self {
+        let rules = now.rules.as_deref();
+        let is_slow = rules.is_some_and(|one| one.restart_delay() > timeout);
+        let runs_once = rules.is_some_and(|one| one.restart_policy().condition != Condition::Any);
+        Self {
+            looping: BTreeSet::new(),
+            may_finish: (is_slow || runs_once) && !is_server(now),
+            is_slow,
+            has_health_check: now.has_health_check,
+        }
+    }
+
+    pub(crate) fn all_crash(&self, now: &Workload) -> bool {
+        self.looping.len() >= now.desired.max(1)
+    }
+
+    /// Counts the replicas that were already down as not ready. That excuses none of their siblings.
+    pub(crate) fn excuse(&self, now: &mut Workload) {
+        if self.looping.is_empty() {
+            return;
+        }
+        // An evicted pod is replaced in a new slot.
+        let is_total = matches!(now.kind, Kind::Pods(_)) && self.all_crash(now);
+        for (name, slot) in &mut now.slots {
+            if is_total || self.looping.contains(name) {
+                slot.is_excused = true;
+                slot.ready = None;
+            }
+        }
+        now.count_ready();
+    }
+
+    /// Returns whether the latest task of a slot has done its work. Those that a downtime has `stopped`
+    /// have not, even if they have exited with 0.
+    pub(crate) fn has_finished(&self, slot: &Slot, stopped: &BTreeSet<String>) -> bool {
+        self.may_finish
+            && slot
+                .completed
+                .as_ref()
+                .is_some_and(|task| !stopped.contains(task))
+    }
+
+    /// Returns whether a slot is not expected to run now.
+    pub(crate) fn is_idle(&self, slot: &Slot, stopped: &BTreeSet<String>) -> bool {
+        slot.ready.is_none()
+            && (self.has_finished(slot, stopped) || self.is_slow && slot.is_delayed)
+    }
+}
+
+/// A server exits with 0 when the swarm stops it for a failing health check.
+fn is_server(now: &Workload) -> bool {
+    now.has_health_check || now.rules.as_deref().is_some_and(Rules::publishes_ports)
+}

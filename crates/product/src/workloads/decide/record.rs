@@ -1,0 +1,250 @@
+//! The node label that lists what must return after a downtime, so that a later run can wait for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::baseline::Baseline;
+use crate::facts::{LABEL_DOWNTIME, Node};
+use crate::workloads::census::{Kind, Place, Workload};
+
+/// Maximum size of the label in bytes. Every discovery reads it.
+const MAX_SIZE: usize = 32 << 10;
+
+/// Maximum numbers of ids in [`Record::crashing`] and [`Record::earlier`] in a label.
+const MAX_CRASHING: usize = 100;
+const MAX_EARLIER: usize = 300;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub(crate) kubernetes_name: Option<String>,
+    /// By the key of the workload. Release 0.4.0 has stored ids instead.
+    pub(crate) workloads: BTreeMap<String, Entry>,
+    /// Whether entries are missing. Every incomplete workload may then be one of them.
+    pub(crate) is_partial: bool,
+    /// The ids of the workloads whose replicas were all in a crash loop. A downtime erases that history.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) crashing: BTreeSet<String>,
+    /// The attempts on the node that had ended or were starting before the downtime. Unlike times, ids
+    /// do not depend on clocks. `None` if they are not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) earlier: Option<BTreeSet<String>>,
+    /// A digest of the change that the node gets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) change: Option<String>,
+    /// Whether the node was drained for a command of `roll` that has not succeeded yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_unfinished_command: bool,
+}
+
+/// A workload as it was before the downtime, and its failures on the node since.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) name: String,
+    pub(crate) kind: Kind,
+    /// The number of ready replicas on all nodes.
+    pub(crate) ready: usize,
+    /// One item for each replica on this node: the id of a task that the downtime has stopped, or else empty.
+    pub(crate) replicas: Vec<String>,
+    /// `None` in a record of release 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) baseline: Option<Baseline>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) relapse: Option<Relapse>,
+}
+
+/// The failures of new replicas, and what their successors must show.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Relapse {
+    /// The nodes of the failed replicas. Only release 0.4.0 has listed others than that of the record.
+    pub(crate) nodes: BTreeSet<String>,
+    /// How long the replicas there must stay ready.
+    pub(crate) seconds: u16,
+    /// The first attempts that have failed with the current change.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) attempts: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<String>,
+}
+
+/// Returns whether a node was drained for a command of `roll` that was not seen to succeed.
+pub(crate) fn has_unfinished_command(node: &Node) -> bool {
+    Record::of(node).is_some_and(|record| record.has_unfinished_command)
+}
+
+impl Record {
+    pub(crate) fn of(node: &Node) -> Option<Self> {
+        node.labels
+            .get(LABEL_DOWNTIME)
+            .map(|text| Self::parse(text))
+    }
+
+    pub(super) fn parse(text: &str) -> Self {
+        let damaged = Self {
+            is_partial: true,
+            ..Self::default()
+        };
+        let mut record = serde_json::from_str(text).unwrap_or(damaged);
+        for entry in std::mem::take(&mut record.workloads).into_values() {
+            record.add(entry);
+        }
+        record
+    }
+
+    /// Returns the value of the label, or `None` if the record is closed.
+    pub(crate) fn label(&self) -> Option<String> {
+        if self.workloads.is_empty() && !self.is_partial && !self.has_unfinished_command {
+            return None;
+        }
+        let mut record = self.clone();
+        record.crashing = self.crashing.iter().take(MAX_CRASHING).cloned().collect();
+        record.earlier.take_if(|all| all.len() > MAX_EARLIER);
+        loop {
+            let text = serde_json::json!(record).to_string();
+            if text.len() <= MAX_SIZE || record.workloads.pop_last().is_none() {
+                return Some(text);
+            }
+            record.is_partial = true;
+        }
+    }
+
+    /// Adds a workload. An earlier entry keeps the numbers from before the first downtime.
+    pub(crate) fn add(&mut self, new: Entry) {
+        let key = new.workload().key();
+        let entry = self.workloads.entry(key).or_insert_with(|| new.clone());
+        let lost = entry.replicas.len().saturating_sub(new.replicas.len());
+        entry.replicas.truncate(lost);
+        entry.replicas.extend(new.replicas);
+        entry.ready = entry.ready.max(new.ready);
+        entry.relapse = entry.relapse.take().or(new.relapse);
+    }
+
+    /// Notes that the node gets a change. Another one than before may be the cure for its failures.
+    pub(crate) fn begin_change(&mut self, digest: Option<String>) {
+        if self.change != digest {
+            let relapses = self
+                .workloads
+                .values_mut()
+                .filter_map(|one| one.relapse.as_mut());
+            relapses.for_each(|relapse| relapse.attempts.clear());
+        }
+        self.change = digest;
+    }
+}
+
+impl Entry {
+    /// Returns what must return after a downtime of `place`, from a fresh observation. `baseline` has
+    /// already excused the replicas of `now` that were down.
+    pub(crate) fn before_downtime(
+        now: &Workload,
+        place: &Place,
+        baseline: &Baseline,
+    ) -> Option<Self> {
+        let mut replicas = now.replicas_on(place).to_vec();
+        if replicas.is_empty() || !now.is_awaitable() {
+            return None;
+        }
+        if !now.is_service() {
+            replicas.fill(String::new());
+        }
+        Some(Self {
+            name: now.name.clone(),
+            kind: now.kind.clone(),
+            ready: now.total(),
+            replicas,
+            baseline: Some(baseline.clone()),
+            relapse: None,
+        })
+    }
+
+    /// Returns the workload without its replicas.
+    pub(crate) fn workload(&self) -> Workload {
+        Workload {
+            desired: self.ready,
+            ..Workload::new(self.name.clone(), self.kind.clone(), false)
+        }
+    }
+
+    pub(crate) fn failures(&self) -> usize {
+        self.relapse.as_ref().map_or(0, |one| one.attempts.len())
+    }
+
+    /// Returns how long a replica on the node must stay ready, because others have failed there.
+    pub(crate) fn probation(&self) -> Duration {
+        Duration::from_secs(self.relapse.as_ref().map_or(0, |one| one.seconds.into()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    /// As release 0.4.0 has written it.
+    const STORED: &str = r#"{"kubernetes_name":"w1","is_partial":false,"workloads":{
+        "a":{"name":"web","kind":"replicated","ready":3,"replicas":["t1"]},
+        "b":{"name":"proxy","kind":"global","ready":2,"replicas":["t2"]},
+        "c":{"name":"shop/logs","kind":"daemon_set","ready":1,"replicas":[""]},
+        "d":{"name":"shop/app-5d","ready":2,"replicas":[""],
+             "kind":{"pods":{"namespace":"shop","label":{"template_hash":"5d"},"has_size":true}}},
+        "e":{"name":"shop/db","ready":3,"replicas":[""],
+             "kind":{"pods":{"namespace":"shop","label":"stateful_pod","has_size":true}}},
+        "f":{"name":"shop/queue","ready":3,"replicas":[""],
+             "kind":{"pods":{"namespace":"shop","label":"neither","has_size":false}}},
+        "g":{"name":"cache","kind":{"container":{"was_healthy":true}},"ready":1,"replicas":[""],
+             "relapse":{"nodes":[""],"seconds":40}}}}"#;
+
+    #[test]
+    fn a_stored_record_opens_whole() {
+        let label = Record::parse(STORED).label().unwrap();
+
+        // Entries now have the key of their workload instead of its id.
+        let content = |text: &str| {
+            let mut record: Value = text.parse().unwrap();
+            let entries = record["workloads"].take();
+            let mut entries = Vec::from_iter(entries.as_object().unwrap().values().cloned());
+            entries.sort_by_key(|entry| entry["name"].to_string());
+            (record, entries)
+        };
+        assert_eq!(content(&label), content(STORED));
+    }
+
+    #[test]
+    fn a_damaged_record_stays_open() {
+        for text in ["", "true", "{}", &STORED[..99]] {
+            let record = Record::parse(text);
+
+            assert!(record.is_partial && record.label().is_some(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_large_record_is_truncated_and_says_so() {
+        let mut record = Record::parse(STORED);
+        for id in 0..250 {
+            record.add(Entry {
+                name: format!("shop/app{id}-5d"),
+                ..record.workloads["deployment/shop/app"].clone()
+            });
+        }
+
+        let label = record.label().unwrap();
+
+        let read = Record::parse(&label);
+        assert!(label.len() <= MAX_SIZE && read.is_partial && read.workloads.len() > 110);
+    }
+
+    #[test]
+    fn a_second_downtime_does_not_lower_what_must_return() {
+        let mut record = Record::parse(STORED);
+
+        record.add(Entry {
+            ready: 2,
+            ..record.workloads["service/web"].clone()
+        });
+
+        assert_eq!(record.workloads["service/web"].ready, 3);
+    }
+}

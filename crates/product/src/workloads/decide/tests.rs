@@ -1,0 +1,316 @@
+//! Tests the records and the verdicts on observations of one service, which starts on w1, w2 and w3.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use phase::Failure;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::baseline::Baseline;
+use super::ledger::{EntryId, Evidence, Ledger, NodeDown};
+use super::record::{Entry, Record};
+use super::terms::Interruption;
+use super::verdict::{Seen, Verdict};
+use crate::workloads::census::{Census, Exit, Kind, Pattern, Place, Presence, Slot, Workload};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const HEALTHY: &str = "w1+a, w2+b, w3+c";
+
+/// Parses slots, each with its newest task first. A task is `NODE`, its state, and its id. The states
+/// are `+` ready, `?` starting, `!` failed, and `.` exited with 0. Three equal exits are a pattern.
+fn service(kind: &Kind, spec: &Value, slots: &str) -> Workload {
+    let mut service = Workload::new("web".to_owned(), kind.clone(), false);
+    service.rules = Some(Arc::new(
+        serde_json::from_value(json!({ "ID": "a", "Spec": spec })).unwrap(),
+    ));
+    for (index, tasks) in slots.split_terminator(", ").enumerate() {
+        let mut slot = Slot {
+            node: tasks[..2].to_owned(),
+            ..Slot::default()
+        };
+        for task in tasks.split(' ') {
+            let id = task[3..].to_owned();
+            match &task[2..3] {
+                state @ ("+" | "?") => {
+                    slot.ready = (state == "+").then(|| id.clone());
+                    slot.attempt = Some(id);
+                    slot.age = Some(Duration::ZERO);
+                }
+                state => slot.exits.push(Exit {
+                    attempt: id,
+                    node: task[..2].to_owned(),
+                    error: (state == "!").then(|| "exit (1)".to_owned()),
+                    lifetime: Some(Duration::from_secs(4)),
+                    is_old: false,
+                }),
+            }
+        }
+        slot.predecessors = slot.exits.len();
+        let clean = slot.exits.first().filter(|one| one.error.is_none());
+        slot.completed = clean.map(|one| one.attempt.clone());
+        if tasks.matches('!').count() >= 3 {
+            slot.pattern = Pattern::CrashLoop;
+        }
+        service.is_periodic |= tasks.matches('.').count() >= 3;
+        service.slots.insert(index.to_string(), slot);
+    }
+    service.desired = service.slots.len();
+    service.count_ready();
+    service
+}
+
+fn restarting(condition: &str) -> Value {
+    json!({ "TaskTemplate": { "RestartPolicy": { "Condition": condition } } })
+}
+
+struct Observation(Result<Census, Failure>);
+
+impl Evidence for Observation {
+    fn seen(&self, (_, key): &EntryId, _: &Entry) -> Seen<'_> {
+        self.0.as_ref().map(|census| census.get(key))
+    }
+
+    fn presence(&self, _: &str) -> Presence {
+        Presence::InService
+    }
+
+    fn is_ignored(&self, _: &Workload) -> bool {
+        false
+    }
+}
+
+struct Trial {
+    ledger: Ledger,
+    time: Instant,
+    kind: Kind,
+    spec: Value,
+}
+
+impl Trial {
+    /// Returns a run that has restarted w1.
+    fn after(kind: Kind, spec: Value, before: &str) -> Self {
+        let mut trial = Self {
+            ledger: Ledger::default(),
+            time: Instant::now(),
+            kind,
+            spec,
+        };
+        trial.ledger.timeout = TIMEOUT;
+        trial.change("w1", "bad", before);
+        trial
+    }
+
+    fn ordinary() -> Self {
+        Self::after(Kind::Replicated, restarting("any"), HEALTHY)
+    }
+
+    fn change(&mut self, node: &str, digest: &str, before: &str) {
+        let down = NodeDown {
+            name: node.to_owned(),
+            place: Place {
+                swarm_id: node.to_owned(),
+                kubernetes_name: None,
+            },
+            interruption: Interruption::Restart,
+            change: Some(digest.to_owned()),
+            workloads: self.observe(before),
+            may_cure: false,
+            is_back: false,
+        };
+        self.ledger.down.insert(node.to_owned(), down);
+        self.ledger.open_record(node);
+        self.observe(before);
+        self.ledger.down.clear();
+        let account = self.ledger.nodes.get_mut(node).unwrap();
+        account.record.begin_change(Some(digest.to_owned()));
+        account.return_to_service();
+    }
+
+    fn observe(&mut self, slots: &str) -> Census {
+        let service = service(&self.kind, &self.spec, slots);
+        let mut census = Census::from([(service.key(), service)]);
+        self.ledger.observe(&mut census, "", self.time);
+        census
+    }
+
+    /// Returns the verdict on the entry of w1, after an observation has held for some seconds.
+    fn verdict(&mut self, slots: &str, seconds: u64) -> Verdict {
+        self.observe(slots);
+        self.time += Duration::from_secs(seconds);
+        let census = self.observe(slots);
+        self.judge(&Observation(Ok(census)))
+    }
+
+    fn judge(&mut self, seen: &Observation) -> Verdict {
+        let id = ("w1".to_owned(), "service/web".to_owned());
+        let open = self.ledger.judge(&[id], seen, self.time).pop();
+        open.map_or(Verdict::Back, |(_, finding)| finding.verdict)
+    }
+
+    /// Ends the run, and starts another one from the labels.
+    fn restart(&mut self) {
+        for (node, account) in std::mem::take(&mut self.ledger).nodes {
+            if let Some(label) = account.record.label() {
+                self.ledger.adopt(&node, Record::parse(&label));
+            }
+        }
+        self.ledger.timeout = TIMEOUT;
+    }
+}
+
+#[test]
+fn each_observation_has_one_verdict() {
+    use Verdict::*;
+    let looping = "w1+a, w2+b, w3+c w3!x w3!y w3!z";
+    let periodic = "w1+a w1.x w1.y w1.z";
+    #[rustfmt::skip]
+    let cases = [
+        ("returned", "any", HEALTHY, "w1+d w1.a, w2+b, w3+c", 5, Back),
+        ("only just ready", "any", HEALTHY, "w1+d w1.a, w2+b, w3+c", 4, Unstable),
+        ("moved", "any", HEALTHY, "w2+d w1!a, w2+b, w3+c", 5, Back),
+        ("starting", "any", HEALTHY, "w1?d w1.a, w2+b, w3+c", 5, Lacking),
+        ("scaled down", "any", HEALTHY, "w2+d w1.a", 5, Back),
+        ("stopped", "any", HEALTHY, "", 0, Removed),
+        ("crashes", "any", HEALTHY, "w1?g w1!f w1!e w1!d, w2+b, w3+c", 5, Failing),
+        ("exits with 0", "any", HEALTHY, "w1?g w1.f w1.e w1.d, w2+b, w3+c", 5, Failing),
+        ("complete elsewhere", "any", HEALTHY, "w2+f w1!e w1!d, w2+b, w3+c", 99, Avoided),
+        ("one accident", "any", HEALTHY, "w2+e w1!d w1!a, w2+b, w3+c", 5, Back),
+        ("on probation", "any", HEALTHY, "w1+f w1!e w1!d, w2+b, w3+c", 7, Unstable),
+        ("cured", "any", HEALTHY, "w1+f w1!e w1!d, w2+b, w3+c", 8, Back),
+        ("old failures", "any", "w1+a w1!x w1!y", "w2+d w1!a w1!x w1!y", 5, Back),
+        ("old loop", "any", looping, "w1+d w1.a, w2+b, w3?e w3!c", 5, Back),
+        ("its sibling", "any", looping, "w1?d w1.a, w2+b, w3+c", 5, Lacking),
+        ("periodic", "any", periodic, "w1?f w1.e w1.d w1.a", 0, Back),
+        ("finished", "on-failure", "w1+a", "w1.d w1!a", 0, Back),
+        ("ended by the run", "on-failure", "w1+a", "w1.a", 5, Abandoned),
+    ];
+    for (name, condition, before, after, seconds, expected) in cases {
+        let mut trial = Trial::after(Kind::Replicated, restarting(condition), before);
+
+        assert_eq!(trial.verdict(after, seconds), expected, "{name}");
+    }
+}
+
+#[test]
+fn an_unreadable_workload_is_not_a_removed_one() {
+    let mut trial = Trial::ordinary();
+
+    assert_eq!(
+        trial.judge(&Observation(Err(Failure::new("timeout")))),
+        Verdict::Unknown
+    );
+    assert_eq!(
+        trial.judge(&Observation(Ok(Census::new()))),
+        Verdict::Removed
+    );
+}
+
+#[test]
+fn a_drained_node_still_lacks_its_global_task() {
+    let mut trial = Trial::after(Kind::Global, restarting("any"), HEALTHY);
+    trial.ledger.nodes.get_mut("w1").unwrap().is_away = true;
+
+    assert_eq!(trial.verdict("w1.a, w2+b, w3+c", 99), Verdict::Away);
+}
+
+#[test]
+fn a_server_never_finishes() {
+    let mut published = restarting("on-failure");
+    published["EndpointSpec"] = json!({ "Ports": [{}] });
+    for (spec, has_health_check, may_finish) in [
+        (restarting("any"), false, true),
+        (restarting("none"), true, false),
+        (published, false, false),
+    ] {
+        let now = Workload {
+            has_health_check,
+            ..service(&Kind::Replicated, &spec, "w1+a w1.x w1.y w1.z")
+        };
+
+        assert_eq!(
+            Baseline::of(&now, TIMEOUT, false).may_finish,
+            may_finish,
+            "{spec}"
+        );
+    }
+}
+
+#[test]
+fn failures_outlast_their_history_until_the_node_gets_another_change() {
+    let mut trial = Trial::ordinary();
+    // With `--task-history-limit 1`, only the ids show the failures.
+    trial.observe("w1?d, w2+b, w3+c");
+    trial.observe("w1?e, w2+b, w3+c");
+    let moved = "w2+f, w2+b, w3+c";
+    trial.observe(moved);
+    trial.restart();
+
+    trial.change("w1", "bad", moved);
+    assert_eq!(trial.verdict(moved, 99), Verdict::Avoided);
+    trial.change("w1", "good", moved);
+    assert_eq!(trial.verdict(moved, 5), Verdict::Back);
+}
+
+#[test]
+fn a_replica_that_moves_to_a_changed_node_and_fails_reopens_its_record() {
+    let mut trial = Trial::ordinary();
+    let emptied = "w2+d w1.a, w2+b, w3+c";
+    assert_eq!(trial.verdict(emptied, 5), Verdict::Back);
+
+    trial.change("w2", "bad", emptied);
+
+    assert_eq!(
+        trial.verdict("w3+g w1!e, w3+h w1!f, w3+c", 5),
+        Verdict::Avoided
+    );
+}
+
+#[test]
+fn a_record_of_release_0_4_0_keeps_protecting() {
+    let label = r#"{"is_partial":false,"kubernetes_name":null,"workloads":{
+        "q3x8k0v1m2zt":{"kind":"replicated","name":"web","ready":3,"replicas":["a"]}}}"#;
+    let mut trial = Trial::ordinary();
+    trial.ledger = Ledger::default();
+
+    trial.ledger.adopt("w1", Record::parse(label));
+
+    assert_eq!(
+        trial.verdict("w1?g w1.f w1.e w1.d, w2+b, w3+c", 5),
+        Verdict::Failing
+    );
+}
+
+proptest! {
+    /// Each step ends the task of the first slot, and starts another one. The swarm keeps four ended tasks.
+    #[test]
+    fn continuing_from_the_label_changes_no_verdict_of_an_open_record(
+        condition in "any|on-failure",
+        history in "( w1[!.]x w1[!.]y( w1\\.z)?)?",
+        sibling in "( w3!u w3!v w3!w)?",
+        steps in prop::collection::vec(("[!.]", "w[12]", "[+?]", 5..12_u64, any::<bool>()), 1..12),
+    ) {
+        let slots = |first: &str| format!("{first}, w2+b, w3+c{sibling}");
+        let mut tasks = Vec::from_iter(format!("w1+a{history}").split(' ').map(str::to_owned));
+        let start = || Trial::after(Kind::Replicated, restarting(&condition), &slots(&tasks.join(" ")));
+        let mut whole = start();
+        let mut split = start();
+
+        for (number, (end, node, state, seconds, is_split)) in steps.into_iter().enumerate() {
+            tasks[0].replace_range(2..3, &end);
+            tasks.insert(0, format!("{node}{state}{number}"));
+            tasks.truncate(5);
+            if is_split {
+                split.restart();
+            }
+            let now = slots(&tasks.join(" "));
+            let verdict = whole.verdict(&now, seconds);
+
+            prop_assert_eq!(split.verdict(&now, seconds), verdict, "{}", now);
+            if verdict.is_closed() {
+                break;
+            }
+        }
+    }
+}

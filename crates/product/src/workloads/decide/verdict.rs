@@ -1,0 +1,202 @@
+//! Compares an entry of a record with an observation.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use phase::Failure;
+
+use super::baseline::Baseline;
+use super::record::Entry;
+use crate::workloads::census::{Kind, Place, Presence, Slot, Workload};
+
+/// How long a result must hold. A task that crashes runs for a moment, and the swarm takes a moment
+/// to create one. The swarm's own updates monitor a task for as long.
+pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(5);
+
+/// How many failures on a node are not an accident.
+pub(crate) const REPEATED: usize = 2;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// Closed: the operator accepts its outage.
+    Ignored,
+    /// Closed: its owner has removed or stopped it.
+    Removed,
+    /// Closed: the expected replicas stay ready, or have finished.
+    Back,
+    /// Open, but not awaited: the replica cannot return before its node does.
+    Away,
+    /// Awaited: it cannot be read.
+    Unknown,
+    /// Awaited: the replicas are ready, but not yet for long enough.
+    Unstable,
+    /// Awaited: replicas are missing.
+    Lacking,
+    /// Awaited: it fails on the node, perhaps only until another workload is back.
+    Failing,
+    /// Down: it has failed on the node, and its orchestrator no longer tries there.
+    Avoided,
+    /// Down: the swarm does not replace a task.
+    Abandoned,
+}
+
+/// A workload, `None` if it does not exist, or the reason why it cannot be read.
+pub(crate) type Seen<'a> = Result<Option<&'a Workload>, &'a Failure>;
+
+/// Everything that a verdict depends on.
+pub(crate) struct Case<'a> {
+    pub(crate) entry: &'a Entry,
+    pub(crate) place: &'a Place,
+    pub(crate) baseline: &'a Baseline,
+    /// The entries of the workload in the other records, and whether their nodes are away.
+    pub(crate) others: Vec<(&'a Entry, &'a Place, bool)>,
+    /// The tasks that downtimes have stopped.
+    pub(crate) stopped: &'a BTreeSet<String>,
+    pub(crate) seen: Seen<'a>,
+    pub(crate) presence: Presence,
+    pub(crate) is_ignored: bool,
+}
+
+impl Verdict {
+    pub(crate) fn is_closed(self) -> bool {
+        matches!(self, Self::Ignored | Self::Removed | Self::Back)
+    }
+
+    /// Returns whether waiting does not help.
+    pub(crate) fn is_final(self) -> bool {
+        matches!(self, Self::Avoided | Self::Abandoned)
+    }
+}
+
+impl Case<'_> {
+    pub(crate) fn verdict(&self) -> Verdict {
+        let is_stranded = self.presence == Presence::Away && self.entry.kind.is_per_node();
+        match self.seen {
+            _ if self.is_ignored => Verdict::Ignored,
+            Err(_) if is_stranded && self.entry.kind.is_local() => Verdict::Away,
+            Err(_) => Verdict::Unknown,
+            Ok(None) => Verdict::Removed,
+            Ok(Some(now)) if self.is_unwanted(now) => Verdict::Removed,
+            // This precedes the counts, because the swarm soon moves the replica to an unchanged node.
+            Ok(Some(now)) if self.fails_here(now) && self.is_tried_here(now) => Verdict::Failing,
+            Ok(Some(now)) if self.fails_here(now) => Verdict::Avoided,
+            Ok(Some(now)) if self.stays_ready(now) => Verdict::Back,
+            Ok(Some(now)) if self.has_enough(now, |slot| slot.ready.is_some()) => Verdict::Unstable,
+            Ok(Some(_)) if is_stranded => Verdict::Away,
+            Ok(Some(now)) if self.is_abandoned(now) => Verdict::Abandoned,
+            Ok(Some(_)) => Verdict::Lacking,
+        }
+    }
+
+    /// Returns the number of ready replicas with which the workload is as available as before.
+    pub(crate) fn expected(&self, now: &Workload) -> usize {
+        let idle = self.count(now, |slot| self.baseline.is_idle(slot, self.stopped));
+        if now.kind.is_per_node() {
+            return usize::from(idle == 0);
+        }
+        let wanted = now
+            .desired
+            .saturating_sub(idle + self.baseline.looping.len());
+        self.entry.ready.min(wanted)
+    }
+
+    /// Returns how many of the expected replicas other records answer for. Without this, nodes could
+    /// neither be down together, nor be cured one after the other.
+    fn owed_by_others(&self, now: &Workload) -> usize {
+        if now.kind.is_per_node() {
+            return 0;
+        }
+        let owed = |&(entry, place, is_away): &(&Entry, &Place, bool)| {
+            if !is_away && self.is_tried_here(now) {
+                return 0;
+            }
+            let placed = now
+                .slots_on(place)
+                .filter(|slot| slot.ready.is_some() || slot.is_pending());
+            let stable = now.slots_on(place).filter(|slot| self.is_stable(now, slot));
+            entry.replicas.len().max(placed.count()) - stable.count()
+        };
+        self.others.iter().map(owed).sum()
+    }
+
+    fn has_enough(&self, now: &Workload, counts: impl Fn(&Slot) -> bool) -> bool {
+        self.count(now, counts) + self.owed_by_others(now) >= self.expected(now)
+    }
+
+    fn count(&self, now: &Workload, counts: impl Fn(&Slot) -> bool) -> usize {
+        let matters = |slot: &Slot| !now.kind.is_per_node() || self.is_here(now, slot);
+        now.slots
+            .values()
+            .filter(|slot| matters(slot) && counts(slot))
+            .count()
+    }
+
+    fn stays_ready(&self, now: &Workload) -> bool {
+        let is_stable = |slot: &Slot| self.is_stable(now, slot);
+        let is_proven = now.ready_on(self.place) == 0 || now.slots_on(self.place).any(is_stable);
+        is_proven && self.has_enough(now, is_stable)
+    }
+
+    fn is_stable(&self, now: &Workload, slot: &Slot) -> bool {
+        let has_lasted = slot.uptime >= SETTLE_TIME && !self.is_distrusted(now, slot);
+        slot.ready.is_some() && (has_lasted || self.baseline.has_finished(slot, self.stopped))
+    }
+
+    /// Returns whether a ready replica has yet to outlive those that have failed.
+    pub(crate) fn is_on_probation(&self) -> bool {
+        let mut seen = self.seen.iter().flatten();
+        seen.any(|now| {
+            self.count(now, |slot| {
+                slot.ready.is_some() && self.is_distrusted(now, slot)
+            }) > 0
+        })
+    }
+
+    fn is_distrusted(&self, now: &Workload, slot: &Slot) -> bool {
+        let mut relapse = self.entry.relapse.iter();
+        let is_suspect =
+            self.is_here(now, slot) || relapse.any(|one| one.nodes.contains(&slot.node));
+        is_suspect && !has_outlived(now, slot, self.entry)
+    }
+
+    fn is_here(&self, now: &Workload, slot: &Slot) -> bool {
+        now.node_name(self.place) == Some(&slot.node)
+    }
+
+    fn is_tried_here(&self, now: &Workload) -> bool {
+        now.slots_on(self.place).any(Slot::is_pending)
+    }
+
+    fn fails_here(&self, now: &Workload) -> bool {
+        let works =
+            |slot: &Slot| slot.ready.is_some() || self.baseline.has_finished(slot, self.stopped);
+        self.entry.failures() >= REPEATED && !now.slots_on(self.place).any(works)
+    }
+
+    fn is_unwanted(&self, now: &Workload) -> bool {
+        if !now.kind.is_per_node() {
+            return now.kind == Kind::Job || now.desired == 0;
+        }
+        // Unless its restart policy explains a missing task, a global service excludes the node.
+        let may_give_up = now
+            .rules
+            .as_ref()
+            .is_none_or(|one| one.restart_limits().is_some());
+        let is_excluded = self.presence == Presence::Inactive
+            || self.presence == Presence::InService && !may_give_up;
+        now.is_service() && is_excluded && self.count(now, |slot| slot.attempt.is_some()) == 0
+    }
+
+    fn is_abandoned(&self, now: &Workload) -> bool {
+        now.is_service()
+            && self.presence != Presence::Unready
+            && !self.has_enough(now, |slot| slot.attempt.is_some())
+    }
+}
+
+/// Returns whether a ready replica has outlived those that have failed on the node of `entry`.
+pub(crate) fn has_outlived(now: &Workload, slot: &Slot, entry: &Entry) -> bool {
+    // The age of a pod depends on the clock of this machine, so only the swarm's is trusted.
+    let is_old = now.is_service() && slot.age.is_none_or(|age| age >= entry.probation());
+    is_old || slot.uptime >= entry.probation()
+}

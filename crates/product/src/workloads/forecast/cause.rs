@@ -1,0 +1,123 @@
+//! The causes of outages and risks, with their text and the way to avoid each.
+
+use crate::check_id::CheckId;
+use crate::workloads::text::MAKE_ROOM;
+
+/// How the plan presents a cause.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Class {
+    /// A notice: the workload is down for a time.
+    Outage,
+    /// A notice: the forecast is incomplete.
+    Unknown,
+    Warning(CheckId),
+}
+
+pub(super) struct Text {
+    /// Programs depend on it, so it is never renamed.
+    pub(super) name: &'static str,
+    pub(super) class: Class,
+    /// A clause that the names of the workloads follow.
+    pub(super) problem: &'static str,
+    /// An imperative phrase. Empty if the user cannot avoid the problem.
+    pub(super) remedy: &'static str,
+}
+
+macro_rules! causes {
+    ($($cause:ident $name:literal $class:expr, $problem:literal $remedy:expr;)*) => {
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub(super) enum Cause {
+            $($cause,)*
+        }
+
+        impl Cause {
+            pub(super) fn text(self) -> Text {
+                use Class::{Outage, Unknown, Warning};
+                match self {
+                    $(Self::$cause => Text { name: $name, class: $class, problem: $problem, remedy: $remedy },)*
+                }
+            }
+        }
+    };
+}
+
+const RESTART_ALWAYS: &str = "let one-time tasks complete; for others, run `docker service update --restart-condition any NAME` first";
+const LIFT_LIMIT: &str = "run `docker service update --restart-max-attempts 0 NAME` first";
+
+causes! {
+    NoRestart "restart-none" Warning(CheckId::WillNotReturn),
+        "tasks with the restart condition `none` will not return"
+        RESTART_ALWAYS;
+    NoAttempts "attempts-exhausted" Warning(CheckId::WillNotReturn),
+        "tasks that have used up their restart attempts will not return"
+        LIFT_LIMIT;
+    NoNode "no-node" Warning(CheckId::WillNotReturn),
+        "replicas for which no node is left will not return"
+        MAKE_ROOM;
+    OnFailure "restart-on-failure" Warning(CheckId::MayNotReturn),
+        "without a drain, tasks with the restart condition `on-failure` do not return if they exit with 0"
+        "let one-time tasks complete; for others, run `docker service update --restart-condition any NAME` first. For workers, `spec.update.drain: always` also avoids this";
+    LastReplica "last-replica" Warning(CheckId::MayNotReturn),
+        "the last ready replicas of workloads whose other replicas fail are stopped, and may fail, too"
+        "repair them first; see `docker service ps --no-trunc NAME` or `kubectl get pods -A -o wide`";
+    MaxAttempts "max-attempts" Warning(CheckId::MayNotReturn),
+        "each downtime uses up a restart attempt, so tasks with `max_attempts` may not return"
+        LIFT_LIMIT;
+    PausedUpdate "paused-update" Warning(CheckId::PausedUpdate),
+        "services with a paused update replace their working tasks with the specification that has failed"
+        "complete the update, or run `docker service rollback NAME` first";
+    LocalVolume "local-volume" Warning(CheckId::LocalVolume),
+        "tasks can move to another node, and start there without the data of their local volumes"
+        "keep each on its node with `docker service update --constraint-add node.hostname==NODE NAME`";
+    EmptyDir "empty-dir" Warning(CheckId::EmptyDir),
+        "evicted pods lose the data of their `emptyDir` volumes"
+        "copy the data that you need, or use a persistent volume";
+    Budget "disruption-budget" Warning(CheckId::DisruptionBudget),
+        "a drain cannot finish while disruption budgets allow no eviction"
+        "add a replica, or relax the budget; a pod must have only one. See `kubectl get pdb -A`";
+    BlockingJob "blocking-job" Warning(CheckId::RunningJob),
+        "the swarm does not move running jobs, so a drain waits until they complete"
+        "let them complete first, or raise `--drain-timeout`";
+    InterruptedJob "interrupted-job" Warning(CheckId::RunningJob),
+        "running jobs are interrupted, which may count as a failure"
+        "let them complete first";
+    OneReplica "one-replica" Outage,
+        "workloads with one replica are down while that replica moves"
+        "add a replica";
+    Pinned "pinned" Outage,
+        "workloads that can run on only one node are down while it is drained"
+        MAKE_ROOM;
+    Gathered "gathered" Outage,
+        "services whose replicas are all on one node are down while they move"
+        "spread them with `docker service update --force NAME`";
+    SharedVolume "shared-volume" Outage,
+        "pods with persistent volumes that are all on one node move together"
+        "spread them, with volumes that allow that";
+    TwoNodes "two-nodes" Outage,
+        "services that can run on only two nodes end up on one of them, and are down when that node is drained"
+        "add a node, or set `--replicas-max-per-node`";
+    Role "role-change" Outage,
+        "services whose constraints exclude the new role of all their nodes stop there"
+        "change their constraints first";
+    Undrained "one-node" Outage,
+        "workloads that run on only one node are down while its engine restarts"
+        "run a replica on another node";
+    Incomplete "incomplete" Outage,
+        "workloads that already lack replicas are down if no other replica becomes ready"
+        "repair them first";
+    Vendor "part-of-mke" Outage,
+        "parts of MKE may be down for a time"
+        "";
+    RestartDelay "restart-delay" Outage,
+        "tasks whose restart delay exceeds the drain timeout are not awaited"
+        "shorten the delay, or raise `--drain-timeout`";
+    Ignored "ignored" Outage,
+        "ignored workloads are not awaited, and may lose all replicas"
+        "remove them from `--ignore-workload` and `spec.update.ignoreWorkloads`";
+    Unfinished "unfinished-downtime" Unknown,
+        "an earlier run has not seen these workloads return, so this one waits for them"
+        "repair them, or pass `--ignore-workload NAME`";
+    UnknownRule "unknown-rule" Unknown,
+        "workloads with rules that launchpad cannot evaluate may be down until their node is back"
+        "make sure that another node can take them";
+}

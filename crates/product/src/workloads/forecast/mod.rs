@@ -1,0 +1,308 @@
+//! Names in the plan what its steps may do to workloads, grouped by cause.
+
+mod cause;
+mod pods;
+mod services;
+mod unfinished;
+mod volumes;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use phase::plan::Risk;
+use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
+use tokio::time::Instant;
+
+use self::cause::{Cause, Class};
+use crate::check_id::CheckId;
+use crate::kubernetes::Kubernetes;
+use crate::run::{Hosts, MkeDomain, Run};
+use crate::swarm::node::Node;
+use crate::workloads::census::{Census, Pattern, Workload};
+use crate::workloads::decide::ledger::Ledger;
+use crate::workloads::decide::terms::{Interruption, Outage, Terms};
+use crate::workloads::read::{self, services::Detail};
+use crate::workloads::text::list;
+use crate::workloads::wait::state::{State, warn_unknown};
+
+/// The nodes that a plan takes down, once for each phase.
+type Interruptions = Vec<(Node, Interruption)>;
+
+/// The findings for the plan, and the terms that they set for the run.
+#[derive(Default)]
+struct Forecast {
+    /// The names of the workloads for each cause, each with an optional detail.
+    causes: BTreeMap<Cause, BTreeMap<String, Option<String>>>,
+    terms: Terms,
+    /// The nodes that stay drained from an earlier run.
+    left_drained: Vec<Node>,
+    /// How many workers may be down at the same time.
+    concurrency: usize,
+}
+
+/// Adds the risks to `plan`, with their notices and warnings. `kubernetes` is the client of its drains.
+///
+/// # Errors
+///
+/// Fails if a task of a protected cluster would leave its local volume, or if the plan takes down the
+/// last node that an earlier run has left for a workload.
+pub(crate) async fn announce(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    plan: &mut PlanReport,
+    kubernetes: Option<Kubernetes>,
+) -> Result<(), Failure> {
+    let state = cx.run.cache::<State>();
+    let kubernetes = kubernetes.map(Arc::new);
+    state.load(cx, hosts).await;
+    if plan.steps.is_empty() {
+        return Ok(());
+    }
+    let open = Box::pin(unfinished::open(cx, hosts, kubernetes.clone())).await;
+    if !open.is_empty() {
+        present(cx, plan, 0, Cause::Unfinished, open)?;
+        let notice = unfinished::cure_first(hosts, plan);
+        plan.steps[0].notices.extend(notice);
+    }
+    let nodes = interruptions(hosts, plan);
+    let is_relevant = |step: &PlannedStep| {
+        let changes_role = step.has(Effect::Promotes) || step.has(Effect::Demotes);
+        !nodes.is_empty() && Interruption::of(&step.effects, step.changes_host()).is_some()
+            || changes_role && hosts.run.apply_options().changes_roles
+    };
+    let (Some(leader), Some(first)) = (
+        hosts.cluster.leader,
+        plan.steps.iter().position(is_relevant),
+    ) else {
+        return Ok(());
+    };
+    let mut forecast = Forecast {
+        left_drained: unfinished::left_drained(hosts),
+        concurrency: cx.run.max_unavailable_workers(),
+        ..Forecast::default()
+    };
+
+    match read::services::read(cx, leader, Detail::Rules).await {
+        Ok(mut found) => {
+            volumes::mark_shared(cx, &hosts.cluster.nodes, &mut found).await;
+            state.observer.specify(&mut found);
+            let mut ledger = state.ledger();
+            ledger.observe(&mut found.census, "", Instant::now());
+            services::add(&mut forecast, &ledger, &found.census, hosts, plan, &nodes);
+            forecast.note_ignored(&cx.run, &found.census);
+        }
+        Err(failure) => warn_unknown(cx, None, "services", &failure),
+    }
+    let knows_pods = add_pods(cx, hosts, kubernetes, &nodes, &mut forecast).await;
+    let knows_pods = knows_pods.inspect_err(|failure| warn_unknown(cx, None, "pods", failure));
+    forecast.terms.knows_pods = knows_pods.unwrap_or(false);
+    forecast.terms.changes = unfinished::changes(plan);
+    unfinished::spare_last_nodes(cx, &forecast.terms, &forecast.left_drained, &nodes)?;
+    state.ledger().terms = forecast.terms;
+    if !forecast.left_drained.is_empty() {
+        let names = list(
+            forecast.left_drained.iter().map(|node| &node.hostname),
+            ", ",
+        );
+        plan.steps[first].notices.push(format!(
+            "Also unavailable during the whole run: {names} (drained)."
+        ));
+    }
+    let present = |(cause, names)| present(cx, plan, first, cause, names);
+    Vec::from_iter(forecast.causes.into_iter().map(present))
+        .into_iter()
+        .collect()
+}
+
+/// Returns the running nodes that the plan takes down.
+fn interruptions(hosts: &Hosts, plan: &PlanReport) -> Interruptions {
+    let ids: BTreeMap<&str, HostId> = hosts.ids().map(|id| (hosts.run.name(id), id)).collect();
+    let is_same = |one: &PlannedStep, next: &PlannedStep| {
+        one.phase == next.phase && one.target == next.target
+    };
+    let interruption = |steps: &[PlannedStep]| {
+        let effects = Vec::from_iter(steps.iter().flat_map(|step| step.effects.iter().copied()));
+        let (step, host) = (&steps[0], *ids.get(steps[0].host.as_str())?);
+        let interruption = Interruption::of(&effects, step.changes_host())?;
+        let node = match step.node() {
+            Some(id) => Node::listed(host, id, step.subject(), hosts),
+            None if hosts[host].facts.is_hanging() => return None,
+            None => Node::of(host, hosts).ok()?,
+        };
+        Some((node, interruption))
+    };
+    plan.steps
+        .chunk_by(is_same)
+        .filter_map(interruption)
+        .collect()
+}
+
+/// Returns whether pods were read. The checks of a drain have reported why it has no client.
+async fn add_pods(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    kubernetes: Option<Arc<Kubernetes>>,
+    nodes: &Interruptions,
+    forecast: &mut Forecast,
+) -> Result<bool, Failure> {
+    let kubernetes = match kubernetes {
+        Some(kubernetes) => kubernetes,
+        None if !Kubernetes::is_installed(hosts)
+            || nodes.iter().all(|(_, how)| how.evicts_pods()) =>
+        {
+            return Ok(false);
+        }
+        None => Arc::new(Kubernetes::connect_to_observe(cx, hosts).await?),
+    };
+    let gains_nodes = hosts
+        .facts()
+        .any(|(id, facts)| hosts.run.adds_node(id, facts) || hosts.run.changes_role(id, facts));
+    let added = pods::add(forecast, &hosts.run, &kubernetes, nodes, gains_nodes).await;
+    forecast.note_ignored(&cx.run, &added.map_err(read::pods::unreadable)?);
+    Ok(true)
+}
+
+/// Adds the risks of one cause to the plan, and a warning or a notice on the step with index `first`.
+fn present(
+    cx: &Context<MkeDomain>,
+    plan: &mut PlanReport,
+    first: usize,
+    cause: Cause,
+    names: BTreeMap<String, Option<String>>,
+) -> Result<(), Failure> {
+    let (text, run) = (cause.text(), &cx.run);
+    let (id, title) = match text.class {
+        Class::Outage => ("outage", Some("Outage")),
+        Class::Unknown => ("unknown", Some("Unknown")),
+        Class::Warning(check) => (check.as_str(), None),
+    };
+    let risk = |(workload, detail)| Risk {
+        workload,
+        cause: text.name.to_owned(),
+        id: id.to_owned(),
+        detail,
+    };
+    let risks = Vec::from_iter(names.into_iter().map(risk));
+    let (message, remedy) = (
+        format!("{}: {}", text.problem, list(risks.iter(), ", ")),
+        text.remedy,
+    );
+    plan.risks.extend(risks);
+    let may_refuse = run.protects_workloads() && !run.inputs.plan_predates_risks;
+    if let Some(title) = title {
+        let advice = (!remedy.is_empty()).then(|| format!(" To avoid this, {remedy}."));
+        plan.steps[first]
+            .notices
+            .push(format!("{title}: {message}.{}", advice.unwrap_or_default()));
+    } else if cause == Cause::LocalVolume && may_refuse && run.config.cluster.protect {
+        let failure = Failure::new(format!("`spec.cluster.protect` is set, and {message}"));
+        return cx.enforce(None, CheckId::LocalVolume.failure(failure.hint(remedy)));
+    } else {
+        cx.warn_of(id, None, message, Some(remedy));
+    }
+    Ok(())
+}
+
+impl Forecast {
+    fn add(&mut self, cause: Cause, name: &str, detail: Option<String>) {
+        self.causes
+            .entry(cause)
+            .or_default()
+            .insert(name.to_owned(), detail);
+    }
+
+    /// Adds the first of `outages` that applies, and permits it.
+    fn add_outage(&mut self, id: &str, workload: &Workload, outages: &[(bool, Cause)]) {
+        if let Some(&(_, cause)) = outages.iter().find(|(applies, _)| *applies) {
+            self.add(
+                if workload.is_vendor {
+                    Cause::Vendor
+                } else {
+                    cause
+                },
+                &workload.name,
+                None,
+            );
+            let outage = match cause {
+                Cause::Incomplete => Outage::IfIncomplete,
+                Cause::Undrained => Outage::WithoutDrain,
+                _ => Outage::Always,
+            };
+            self.terms.outages.insert(id.to_owned(), outage);
+        }
+    }
+
+    /// Warns if the plan stops the only node with ready replicas of a workload whose others fail. A
+    /// record already protects its workloads.
+    fn add_last_replica(
+        &mut self,
+        ledger: &Ledger,
+        id: &str,
+        workload: &Workload,
+        is_stopped: impl Fn(&String) -> bool,
+    ) {
+        let ready = workload.slots.values().filter(|slot| slot.ready.is_some());
+        let (sound, crashing): (Vec<_>, Vec<_>) = ready
+            .partition(|slot| !matches!(slot.pattern, Pattern::EarlyCrash | Pattern::CrashLoop));
+        let nodes = BTreeSet::from_iter(sound.iter().map(|slot| &slot.node));
+        let others_fail = !crashing.is_empty()
+            || workload.total() < workload.desired && workload.failing().next().is_some();
+        if nodes.len() == 1
+            && nodes.into_iter().all(is_stopped)
+            && others_fail
+            && !workload.is_vendor
+            && ledger.open().all(|(_, key, _)| key != id)
+        {
+            self.add(Cause::LastReplica, &workload.name, None);
+        }
+    }
+
+    /// Records that at most `limit` replicas of a workload will return.
+    fn limit(&mut self, id: &str, name: &str, cause: Cause, limit: usize) {
+        self.add(cause, name, None);
+        self.terms.limits.insert(id.to_owned(), limit);
+        self.terms.outages.insert(id.to_owned(), Outage::Always);
+    }
+
+    /// Replaces what the plan says about the availability of ignored workloads with one notice. Warnings
+    /// about their data, and about drains that they block, stay.
+    fn note_ignored(&mut self, run: &Run, census: &Census) {
+        use Cause::{BlockingJob, Budget, EmptyDir, LocalVolume};
+        for workload in census.values().filter(|one| one.is_ignored(run)) {
+            self.causes.retain(|cause, names| {
+                if !matches!(cause, LocalVolume | EmptyDir | Budget | BlockingJob) {
+                    names.remove(&workload.name);
+                }
+                !names.is_empty()
+            });
+            self.add(Cause::Ignored, &workload.name, None);
+        }
+    }
+
+    fn note_incomplete(&mut self, census: &Census) {
+        let incomplete = census.iter().filter(|(_, one)| one.total() < one.desired);
+        self.terms
+            .outages
+            .extend(incomplete.map(|(id, _)| (id.clone(), Outage::IfIncomplete)));
+    }
+
+    /// Notes the nodes that can run a workload, if failed drains can leave it only one of them.
+    fn note_placement(
+        &mut self,
+        run: &Run,
+        workload: &Workload,
+        nodes: impl Iterator<Item = String>,
+    ) {
+        let most = self.left_drained.len() + self.concurrency + 1;
+        let nodes = BTreeSet::from_iter(nodes.take(most + 1));
+        if nodes.len() <= most
+            && workload.total() > 0
+            && workload.is_awaitable()
+            && !workload.is_ignored(run)
+        {
+            self.terms
+                .placements
+                .insert(workload.stable_name().to_owned(), nodes);
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Predicts what a plan does to the workloads of Kubernetes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tokio::time::Instant;
+
+use super::cause::Cause;
+use super::{Forecast, Interruptions};
+use crate::kubernetes::objects::{Budget, KubeNode, Pod};
+use crate::kubernetes::{Kubernetes, KubernetesError};
+use crate::run::Run;
+use crate::workloads::census::{Census, Workload};
+use crate::workloads::decide::terms::Interruption;
+use crate::workloads::read::pods;
+use crate::workloads::wait::state::State;
+
+/// The nodes of Kubernetes, and the names of those that a plan takes down.
+#[derive(Default)]
+struct Cluster<'a> {
+    /// The nodes that are neither removed nor left drained.
+    remaining: Vec<&'a KubeNode>,
+    evicted: BTreeSet<&'a str>,
+    restarted: BTreeSet<&'a str>,
+    /// The nodes on which a command of the operator may restart the engine.
+    commanded: BTreeSet<&'a str>,
+    budgets: Vec<Budget>,
+    /// Whether the plan adds nodes, whose labels and taints are not known yet.
+    gains_nodes: bool,
+}
+
+/// Returns the workloads that it has read.
+pub(super) async fn add(
+    forecast: &mut Forecast,
+    run: &Run,
+    kubernetes: &Kubernetes,
+    interruptions: &Interruptions,
+    gains_nodes: bool,
+) -> Result<Census, KubernetesError> {
+    let (nodes, all) = (
+        kubernetes.nodes().await?,
+        kubernetes.pods_with(None, "").await?,
+    );
+    let mut cluster = Cluster {
+        remaining: nodes.iter().collect(),
+        gains_nodes,
+        ..Cluster::default()
+    };
+    // The id in the swarm of each node that is or goes down.
+    let mut ids = BTreeMap::new();
+    for node in &forecast.left_drained {
+        if let Some(index) = KubeNode::position(&nodes, &node.hostname, &node.addresses) {
+            ids.insert(nodes[index].metadata.name.as_str(), node.id.clone());
+        }
+    }
+    cluster
+        .remaining
+        .retain(|one| !ids.contains_key(one.metadata.name.as_str()));
+    for (node, interruption) in interruptions {
+        let Some(index) = KubeNode::position(&nodes, &node.hostname, &node.addresses) else {
+            continue;
+        };
+        let name = nodes[index].metadata.name.as_str();
+        ids.insert(name, node.id.clone());
+        cluster
+            .commanded
+            .extend((*interruption == Interruption::Command).then_some(name));
+        cluster
+            .evicted
+            .extend(interruption.evicts_pods().then_some(name));
+        cluster
+            .restarted
+            .extend((*interruption == Interruption::Restart).then_some(name));
+        if *interruption == Interruption::Removal {
+            cluster.remaining.retain(|one| one.metadata.name != name);
+        }
+    }
+    if !cluster.evicted.is_empty() {
+        cluster.budgets = kubernetes.budgets().await?;
+    }
+    let state = run.cache::<State>();
+    let mut ledger = state.ledger();
+    let mut census = pods::group(run, &all);
+    ledger.observe(&mut census, "", Instant::now());
+    forecast.note_incomplete(&census);
+    let mut controllers: BTreeMap<_, (_, Vec<&Pod>)> = BTreeMap::new();
+    for (pod, owner) in all.iter().filter_map(|pod| Some((pod, pod.owner()?))) {
+        let id = pods::workload(pod).map_or_else(|| owner.uid.clone(), |one| one.key());
+        controllers
+            .entry(id)
+            .or_insert_with(|| (pods::name(pod, owner), Vec::new()))
+            .1
+            .push(pod);
+    }
+    for (id, (name, own)) in &controllers {
+        cluster.add_risks(forecast, name, own);
+        if let Some(workload) = census.get(id) {
+            let accepting = nodes
+                .iter()
+                .filter(|node| node.accepts(own[0]))
+                .map(|node| &node.metadata.name);
+            forecast.note_placement(
+                run,
+                workload,
+                accepting.map(|name| ids.get(name.as_str()).unwrap_or(name).clone()),
+            );
+            cluster.add_outage(forecast, id, workload, own);
+            let goes_down = |node: &String| {
+                cluster.evicted.contains(node.as_str()) || cluster.restarted.contains(node.as_str())
+            };
+            forecast.add_last_replica(&ledger, id, workload, goes_down);
+        }
+    }
+    Ok(census)
+}
+
+impl Cluster<'_> {
+    /// Adds the risks of the pods of one controller, which are alike.
+    fn add_risks(&self, forecast: &mut Forecast, name: &str, own: &[&Pod]) {
+        let on = |nodes: &BTreeSet<&str>| {
+            own.iter()
+                .find(|pod| pod.node().is_some_and(|node| nodes.contains(node)))
+        };
+        let is_job = |pod: &&Pod| pod.replicator().is_none() && !pod.is_vendor();
+        if on(&self.evicted)
+            .or(on(&self.restarted))
+            .is_some_and(is_job)
+        {
+            forecast.add(Cause::InterruptedJob, name, None);
+        }
+        let Some(pod) = on(&self.evicted) else { return };
+        // Kubernetes refuses to evict a pod that has several budgets.
+        let budgets = Vec::from_iter(self.budgets.iter().filter(|one| one.covers(pod)));
+        if budgets.len() > 1 || budgets.iter().any(|one| !one.allows_eviction()) {
+            let names = Vec::from_iter(budgets.iter().map(|one| one.metadata.name.as_str()));
+            forecast.add(
+                Cause::Budget,
+                name,
+                Some(format!("budget {}", names.join(", "))),
+            );
+        }
+        if pod.has_empty_dir() && !pod.is_vendor() {
+            forecast.add(Cause::EmptyDir, name, None);
+        }
+        if let Some(rule) = pod.unknown_rule().filter(|_| !pod.is_vendor()) {
+            forecast.add(Cause::UnknownRule, name, Some(rule.to_owned()));
+        }
+    }
+
+    fn add_outage(&self, forecast: &mut Forecast, id: &str, workload: &Workload, own: &[&Pod]) {
+        let evicted = Vec::from_iter(own.iter().filter(|pod| {
+            workload.slots.get(&pod.metadata.uid).is_some_and(|slot| {
+                slot.ready.is_some() && self.evicted.contains(slot.node.as_str())
+            })
+        }));
+        let mut accepting = self
+            .remaining
+            .iter()
+            .filter(|node| evicted.first().is_some_and(|pod| node.accepts(pod)));
+        let moves = !evicted.is_empty();
+        if moves && !self.gains_nodes && accepting.clone().next().is_none() {
+            let room = workload.total() - evicted.len();
+            if !workload.is_vendor {
+                return forecast.limit(id, &workload.name, Cause::NoNode, room);
+            }
+            forecast.terms.limits.insert(id.to_owned(), room);
+        }
+        let is_gathered = workload.ready.len() == 1;
+        let is_restarted = !workload.is_vendor
+            && workload.ready.keys().any(|node| {
+                self.restarted.contains(node.as_str())
+                    || workload.is_redundant() && self.commanded.contains(node.as_str())
+            });
+        let fails_there = !workload.is_vendor
+            && workload
+                .failing()
+                .any(|slot| self.restarted.contains(slot.node.as_str()));
+        let outages = [
+            (moves && workload.desired == 1, Cause::OneReplica),
+            (
+                moves
+                    && is_gathered
+                    && accepting.all(|node| workload.ready.contains_key(&node.metadata.name)),
+                Cause::Pinned,
+            ),
+            // A replacement may be unable to attach the volume while another pod holds it.
+            (
+                is_gathered && evicted.len() > 1 && evicted[0].has_claim(),
+                Cause::SharedVolume,
+            ),
+            // A missing pod can become ready on any node that is drained later.
+            (
+                (is_restarted || fails_there || !self.evicted.is_empty())
+                    && workload.total() < workload.desired,
+                Cause::Incomplete,
+            ),
+            (is_restarted && is_gathered, Cause::Undrained),
+        ];
+        forecast.add_outage(id, workload, &outages);
+    }
+}

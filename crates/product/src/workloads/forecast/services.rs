@@ -1,0 +1,363 @@
+//! Predicts what a plan does to the services of the swarm.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use phase::{LossKind, PlanReport, PlannedStep};
+
+use super::cause::Cause;
+use super::{Forecast, Interruptions};
+use crate::facts::{Availability, Facts, Node, NodePlatform, NodeRole, NodeState};
+use crate::run::Hosts;
+use crate::workloads::census::{Census, Kind, Workload};
+use crate::workloads::decide::ledger::Ledger;
+use crate::workloads::decide::terms::{Interruption, Outage};
+use crate::workloads::rules::{Condition, Nodes, Rules};
+
+type Ids<'a> = BTreeSet<&'a String>;
+
+/// The nodes before and after a plan, and what it does to them.
+struct Swarm<'a> {
+    present: &'a Nodes,
+    planned: Nodes,
+    drained: Ids<'a>,
+    /// The nodes whose engine stops without a drain.
+    restarted: Ids<'a>,
+    /// The nodes on which a command of the operator may do the same.
+    commanded: Ids<'a>,
+}
+
+/// One service under that plan.
+struct Prospect<'a> {
+    id: &'a str,
+    service: &'a Workload,
+    rules: &'a Rules,
+    swarm: &'a Swarm<'a>,
+    /// The nodes that can run it after the plan.
+    eligible: Ids<'a>,
+    /// The nodes on which the plan stops its ready tasks.
+    stopped: Ids<'a>,
+    /// The nodes that may have one of its tasks during the run.
+    holders: Ids<'a>,
+}
+
+pub(super) fn add(
+    forecast: &mut Forecast,
+    ledger: &Ledger,
+    census: &Census,
+    hosts: &Hosts,
+    plan: &PlanReport,
+    nodes: &Interruptions,
+) {
+    let with = |wanted| {
+        nodes
+            .iter()
+            .filter(|(_, how)| *how == wanted)
+            .map(|(node, _)| &node.id)
+            .collect()
+    };
+    let swarm = Swarm {
+        present: &hosts.cluster.nodes,
+        planned: planned_nodes(hosts, plan),
+        drained: with(Interruption::Drain),
+        restarted: with(Interruption::Restart),
+        commanded: with(Interruption::Command),
+    };
+    forecast.note_incomplete(census);
+    for (id, service) in census {
+        let Some(rules) = service.rules.as_deref() else {
+            continue;
+        };
+        let prospect = Prospect::of(id, service, rules, &swarm);
+        if service.kind == Kind::Job {
+            prospect.add_job(forecast);
+            continue;
+        }
+        forecast.note_placement(
+            &hosts.run,
+            service,
+            prospect.eligible.iter().copied().cloned(),
+        );
+        let baseline = ledger.baseline(service, "");
+        let idle = service
+            .slots
+            .values()
+            .filter(|slot| baseline.is_idle(slot, &ledger.stopped))
+            .count();
+        if service.total() == 0 && idle >= service.desired {
+            // A task that a scheduler starts during the run must not stop it.
+            forecast.terms.outages.insert(id.clone(), Outage::Always);
+            forecast.terms.limits.extend(
+                (rules.restart_policy().condition == Condition::None).then(|| (id.clone(), 0)),
+            );
+            continue;
+        }
+        prospect.add_outage(forecast, idle);
+        forecast.add_last_replica(ledger, id, service, |node| prospect.stopped.contains(node));
+        if !service.is_vendor && !prospect.stopped.is_empty() {
+            prospect.add_risks(forecast);
+            if rules.restart_delay() > hosts.run.drain_timeout() {
+                forecast.add(Cause::RestartDelay, &service.name, None);
+            }
+        } else if !prospect.stopped.is_empty()
+            && let Some(room) = prospect.insufficient_room()
+        {
+            forecast.terms.limits.insert(id.clone(), room);
+        }
+        if !service.is_vendor && prospect.can_end_cleanly() {
+            forecast.add(Cause::OnFailure, &service.name, None);
+        }
+    }
+}
+
+/// Returns the nodes of the swarm after the joins, role changes and removals of a plan. A node that
+/// has no id yet is listed under the name of its host.
+fn planned_nodes(hosts: &Hosts, plan: &PlanReport) -> Nodes {
+    let (run, mut nodes) = (&hosts.run, hosts.cluster.nodes.clone());
+    let removals = plan.steps.iter().filter(|step| {
+        let mut kinds = step.losses.iter().map(|loss| loss.kind);
+        kinds.any(|kind| matches!(kind, LossKind::Manager | LossKind::Worker))
+    });
+    for node in removals.filter_map(PlannedStep::node) {
+        nodes.remove(node);
+    }
+    for (id, facts) in hosts.facts() {
+        let role = match run.is_manager(id) {
+            true => NodeRole::Manager,
+            false => NodeRole::Worker,
+        };
+        if run.adds_node(id, facts) {
+            nodes.insert(run.name(id).to_owned(), new_node(facts, role));
+        } else if run.changes_role(id, facts)
+            && let Some(node) = facts.node_id().and_then(|node| nodes.get_mut(node))
+        {
+            node.role = role;
+        }
+        if run.configures(id)
+            && let Some(node) = nodes.get_mut(facts.node_id().unwrap_or(run.name(id)))
+        {
+            node.labels.extend(run.host_config(id).labels.clone());
+        }
+    }
+    nodes
+}
+
+fn new_node(facts: &Facts, role: NodeRole) -> Node {
+    Node {
+        hostname: facts.system.hostname.clone(),
+        state: NodeState::Ready,
+        address: facts.network.internal_address.clone(),
+        role,
+        availability: Availability::Active,
+        labels: BTreeMap::new(),
+        leader: false,
+        reachability: None,
+        platform: NodePlatform::default(),
+        engine_version: String::new(),
+        engine_labels: BTreeMap::new(),
+    }
+}
+
+impl Swarm<'_> {
+    fn changes_role(&self, node: &str) -> bool {
+        let both = self.present.get(node).zip(self.planned.get(node));
+        both.is_some_and(|(present, planned)| present.role != planned.role)
+    }
+}
+
+impl<'a> Prospect<'a> {
+    fn of(id: &'a str, service: &'a Workload, rules: &'a Rules, swarm: &'a Swarm<'a>) -> Self {
+        let eligible = Ids::from_iter(rules.eligible(&swarm.planned));
+        let leaves = |node: &&String| {
+            !swarm.planned.contains_key(*node)
+                || swarm.changes_role(node) && !eligible.contains(node)
+        };
+        let (left, mut holders): (Ids<'_>, Ids<'_>) = service.ready.keys().partition(leaves);
+        let goes_down =
+            |node: &&String| swarm.drained.contains(node) || swarm.restarted.contains(node);
+        let stopped = Ids::from_iter(holders.iter().copied().filter(goes_down).chain(left));
+        // Missing and stopped replicas can start on any eligible node.
+        if !stopped.is_empty() || service.total() < service.desired {
+            holders.extend(&eligible);
+        }
+        Self {
+            id,
+            service,
+            rules,
+            swarm,
+            eligible,
+            stopped,
+            holders,
+        }
+    }
+
+    fn add_job(&self, forecast: &mut Forecast) {
+        for node in &self.stopped {
+            let cause = match self.swarm.restarted.contains(node) {
+                true => Cause::InterruptedJob,
+                false => Cause::BlockingJob,
+            };
+            forecast.add(cause, &self.service.name, None);
+        }
+    }
+
+    /// `idle` is the number of replicas that are not expected to run.
+    fn add_outage(&self, forecast: &mut Forecast, idle: usize) {
+        let Self { service, swarm, .. } = self;
+        // Hosts usually join after the others were drained.
+        let is_present = |node: &&String| {
+            swarm.present.contains_key(*node)
+                && forecast.left_drained.iter().all(|one| one.id != **node)
+        };
+        let eligible = Ids::from_iter(self.eligible.iter().copied().filter(is_present));
+        let is_all_drained = self
+            .holders
+            .iter()
+            .copied()
+            .filter(is_present)
+            .all(|node| swarm.drained.contains(node));
+        let is_drained = !self.holders.is_disjoint(&swarm.drained);
+        let is_removed = self
+            .stopped
+            .iter()
+            .any(|node| !swarm.planned.contains_key(*node));
+        let moves = service.kind == Kind::Replicated
+            && (is_drained || is_removed)
+            && !self.eligible.is_empty();
+        // Several replicas suggest that an outage matters, so even a possible one is announced.
+        let is_commanded = service.is_redundant()
+            && service
+                .ready
+                .keys()
+                .any(|node| swarm.commanded.contains(node));
+        let is_restarted =
+            !service.is_vendor && (is_commanded || !self.stopped.is_disjoint(&swarm.restarted));
+        let is_displaced = |node: &String| swarm.changes_role(node) && !eligible.contains(node);
+        let (is_gathered, is_complete) = (
+            service.ready.len() == 1,
+            service.total() + idle >= service.desired,
+        );
+        let can_gather = self.rules.per_node() >= service.desired;
+        let fails_there = !service.is_vendor
+            && service
+                .failing()
+                .any(|slot| swarm.restarted.contains(&slot.node));
+        let outages = [
+            (
+                !service.ready.is_empty() && service.ready.keys().all(is_displaced),
+                Cause::Role,
+            ),
+            (
+                moves && service.desired == 1 && is_complete,
+                Cause::OneReplica,
+            ),
+            (
+                is_drained && eligible.len() < 2 && is_all_drained,
+                Cause::Pinned,
+            ),
+            (moves && is_gathered && is_complete, Cause::Gathered),
+            (
+                moves && eligible.len() == 2 && eligible.is_subset(&swarm.drained) && can_gather,
+                Cause::TwoNodes,
+            ),
+            (
+                (is_drained || is_restarted || fails_there) && !is_complete,
+                Cause::Incomplete,
+            ),
+            (is_restarted && is_gathered, Cause::Undrained),
+        ];
+        forecast.add_outage(self.id, service, &outages);
+    }
+
+    fn add_risks(&self, forecast: &mut Forecast) {
+        let Self {
+            service,
+            rules,
+            swarm,
+            ..
+        } = self;
+        let (name, policy) = (&service.name, rules.restart_policy());
+        let is_replicated = service.kind == Kind::Replicated;
+        if let Some(room) = self.insufficient_room() {
+            forecast.limit(self.id, name, Cause::NoNode, room);
+        }
+        // The task of a global service ends with its node.
+        if !is_replicated && self.stopped.is_disjoint(&self.eligible) {
+            return;
+        }
+        let mut slots = service
+            .slots
+            .iter()
+            .filter(|(_, slot)| slot.ready.is_some() && self.stopped.contains(&slot.node));
+        if policy.condition == Condition::None {
+            return forecast.limit(self.id, name, Cause::NoRestart, 0);
+        } else if is_replicated && slots.all(|(_, slot)| rules.has_used_attempts(slot.predecessors))
+        {
+            return forecast.limit(self.id, name, Cause::NoAttempts, 0);
+        }
+        let risks = [
+            (policy.max_attempts > 0, Cause::MaxAttempts),
+            (rules.has_paused_update(), Cause::PausedUpdate),
+        ];
+        for (_, cause) in risks.into_iter().filter(|(applies, _)| *applies) {
+            forecast.add(cause, name, None);
+        }
+        let volumes = rules.local_volumes();
+        if is_replicated && volumes.iter().any(|volume| self.can_leave(volume)) {
+            forecast.add(Cause::LocalVolume, name, Some(volumes.join(", ")));
+        }
+        let mut nodes = self
+            .stopped
+            .iter()
+            .filter_map(|node| swarm.present.get(*node));
+        if is_replicated && let Some(rule) = nodes.find_map(|node| rules.unknown_rule(node)) {
+            forecast.add(Cause::UnknownRule, name, Some(rule.to_owned()));
+        }
+    }
+
+    /// Returns whether a task may exit with 0 without a drain, and then not be replaced.
+    fn can_end_cleanly(&self) -> bool {
+        let Swarm {
+            restarted,
+            commanded,
+            ..
+        } = self.swarm;
+        let is_exposed = |node| restarted.contains(node) || commanded.contains(node);
+        self.rules.restart_policy().condition == Condition::OnFailure
+            && self.service.ready.keys().any(is_exposed)
+    }
+
+    /// Returns how many tasks can run after the plan, if that is too few.
+    fn insufficient_room(&self) -> Option<usize> {
+        // A paused node keeps its tasks, but gets no new ones.
+        let is_kept = |node: &String| !self.stopped.contains(node) && !self.eligible.contains(node);
+        let kept = self.service.ready.iter().filter(|(node, _)| is_kept(node));
+        let kept: usize = kept.map(|(_, tasks)| tasks.len()).sum();
+        if self.service.kind == Kind::Global {
+            let stays = |node: &&String| {
+                self.swarm.planned.contains_key(*node) && !self.swarm.changes_role(node)
+            };
+            let room = self.eligible.len() + kept;
+            return (room == 0 || self.stopped.difference(&self.eligible).any(stays))
+                .then_some(room);
+        }
+        let room = self
+            .eligible
+            .len()
+            .saturating_mul(self.rules.per_node())
+            .saturating_add(kept);
+        (room < self.service.total()).then_some(room)
+    }
+
+    /// Returns whether a stopped task can start on a node that does not have its `volume`.
+    fn can_leave(&self, volume: &str) -> bool {
+        // Tasks that fill their nodes can only exchange them, which matters if each has its own volume.
+        let is_full = |node: &String| {
+            let tasks = self.service.ready.get(node).map_or(0, Vec::len);
+            tasks >= self.rules.per_node() && !volume.contains(".Task.")
+        };
+        let is_other = |node: &String| self.stopped.iter().any(|own| *own != node);
+        self.eligible
+            .iter()
+            .any(|node| is_other(node) && !is_full(node))
+    }
+}

@@ -1,0 +1,162 @@
+//! Tells a plan what earlier runs have left behind: open records, and drained nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use config::{DrainPolicy, Suggest};
+use phase::{Context, Effect, Failure, PlanReport};
+use rig::hash::sha256;
+use tokio::time::Instant;
+
+use super::Interruptions;
+use crate::check_id::CheckId;
+use crate::facts::{LABEL_DRAINED, NodeState};
+use crate::kubernetes::Kubernetes;
+use crate::run::{Hosts, Job, MkeDomain};
+use crate::swarm::node::Node;
+use crate::workloads::census::Source;
+use crate::workloads::decide::shortfall::offer_override;
+use crate::workloads::decide::terms::{Interruption, Terms};
+use crate::workloads::read::observer::Sources;
+use crate::workloads::text::list;
+use crate::workloads::wait::downtime::goes_first;
+use crate::workloads::wait::lookout::{Lookout, Wanted};
+use crate::workloads::wait::state::State;
+
+/// The number of digits of a digest in a label. Steps can contain secrets, so it must be too short to
+/// confirm a guess. A collision only costs an override.
+const DIGEST_LENGTH: usize = 4;
+
+/// Returns a digest of the steps of each host.
+pub(super) fn changes(plan: &PlanReport) -> BTreeMap<String, String> {
+    let mut digests: BTreeMap<&String, Vec<u8>> = BTreeMap::new();
+    let accompanying = [Effect::RunsHooks, Effect::Drains, Effect::ReturnsToService];
+    for step in plan.steps.iter().filter(|step| step.changes_host()) {
+        if !accompanying.into_iter().any(|effect| step.has(effect)) {
+            digests.entry(&step.host).or_default().extend(step.digest);
+        }
+    }
+    let shorten =
+        |(host, all): (&String, _)| (host.clone(), sha256(all)[..DIGEST_LENGTH].to_owned());
+    digests.into_iter().map(shorten).collect()
+}
+
+/// Returns the recorded workloads that are not back, each with its nodes.
+pub(super) async fn open(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    mut kubernetes: Option<Arc<Kubernetes>>,
+) -> BTreeMap<String, Option<String>> {
+    let state = &*cx.run.cache::<State>();
+    let ids = state.ledger().select(|_, _, _| true);
+    let wanted = Wanted::of(state, &ids);
+    if kubernetes.is_none() && wanted.needs(Source::Kubernetes) {
+        // Pods that cannot be read are named as not back.
+        kubernetes = Kubernetes::connect_to_observe(cx, hosts)
+            .await
+            .ok()
+            .map(Arc::new);
+    }
+    let lookout = Lookout::new(
+        cx,
+        state,
+        Sources {
+            swarm: hosts.cluster.leader,
+            kubernetes,
+        },
+        wanted,
+    );
+    let view = lookout.look().await;
+    let mut ledger = state.ledger();
+    let mut names: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for ((node, _), finding) in ledger.judge(&ids, &view, Instant::now()) {
+        if finding.is_bad {
+            names
+                .entry(finding.shortfall.name)
+                .or_default()
+                .insert(ledger.name(&node).to_owned());
+        }
+    }
+    names
+        .into_iter()
+        .map(|(name, nodes)| (name, Some(list(nodes.iter(), ", "))))
+        .collect()
+}
+
+/// Says how to change a failing host first, if the plan takes other hosts down in an earlier phase.
+pub(super) fn cure_first(hosts: &Hosts, plan: &PlanReport) -> Option<String> {
+    let mut steps = plan
+        .steps
+        .iter()
+        .filter(|step| step.changes_host() && Interruption::of(&step.effects, true).is_some());
+    let first = steps.clone().next()?;
+    let failing = BTreeSet::from_iter(
+        hosts
+            .ids()
+            .filter(|id| goes_first(hosts, *id))
+            .map(|id| hosts.run.name(id)),
+    );
+    let cure = steps.find(|step| failing.contains(step.host.as_str()))?;
+    let mut command = format!("--only {}", rig::shell::show([cure.host.as_str()]));
+    if matches!(hosts.run.inputs.job, Job::Apply(_)) {
+        command = format!(
+            "{} {command}",
+            hosts.run.config.command_line(Suggest::Apply)
+        );
+    }
+    (cure.phase != first.phase).then(|| format!("Other hosts come before {}. If its change is the cure, make it first, with `{command}`.", cure.host))
+}
+
+/// Returns the nodes that an earlier run has drained, and that this one does not return to service.
+pub(super) fn left_drained(hosts: &Hosts) -> Vec<Node> {
+    let cluster = &hosts.cluster;
+    let left = cluster.nodes.iter().filter(|(id, node)| {
+        node.labels.contains_key(LABEL_DRAINED)
+            && node.state == NodeState::Ready
+            && !cluster.is_selected(id)
+    });
+    left.filter_map(|(id, node)| Some(Node::listed(cluster.leader?, id, &node.hostname, hosts)))
+        .collect()
+}
+
+/// Refuses to take down the only node that the `drained` ones leave for a workload.
+pub(super) fn spare_last_nodes(
+    cx: &Context<MkeDomain>,
+    terms: &Terms,
+    drained: &[Node],
+    nodes: &Interruptions,
+) -> Result<(), Failure> {
+    let ids = drained.iter().map(|node| node.id.clone()).collect();
+    let mut last = BTreeSet::new();
+    let mut workloads = Vec::new();
+    for (name, id) in terms.last_nodes(&ids) {
+        if let Some((node, _)) = nodes
+            .iter()
+            .find(|(node, how)| node.id == *id && *how != Interruption::Eviction)
+        {
+            last.insert(&node.hostname);
+            workloads.push(name.as_str());
+        }
+    }
+    if last.is_empty()
+        || !cx.run.protects_workloads()
+        || cx.run.drain_policy() == DrainPolicy::Force
+    {
+        return Ok(());
+    }
+    let drained = list(drained.iter().map(|node| &node.hostname), ", ");
+    let message = format!(
+        "while {drained} stays drained, only {} can run these workloads: {}",
+        list(last.iter(), ", "),
+        list(workloads.iter(), ", ")
+    );
+    let hint =
+        format!("check {drained}, and add it to `--only`, which returns it to service first");
+    cx.enforce(
+        None,
+        offer_override(
+            CheckId::WorkloadDown.failure(Failure::new(message).hint(hint)),
+            workloads,
+        ),
+    )
+}

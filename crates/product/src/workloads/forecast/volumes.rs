@@ -1,0 +1,93 @@
+//! Finds volumes that look local in their service, but were created on each node for shared storage.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt as _, stream};
+use phase::Context;
+use rig::Command;
+use serde_json::Value;
+
+use crate::run::MkeDomain;
+use crate::workloads::read::services::Services;
+use crate::workloads::read::{PARALLEL_READS, containers};
+use crate::workloads::rules::{Nodes, is_local_driver};
+use crate::workloads::wait::state::State;
+
+/// Sets `shared_volumes` in the rules. A volume stays local if one eligible node lacks it, or is not read.
+pub(super) async fn mark_shared(cx: &Context<MkeDomain>, nodes: &Nodes, found: &mut Services) {
+    for rules in found.rules.values_mut() {
+        rules.shared_volumes = rules
+            .local_volumes()
+            .into_iter()
+            .map(str::to_owned)
+            .collect();
+    }
+    // One node disproves most candidates, so the others are asked only about the rest.
+    for most in [1, usize::MAX] {
+        let mut wanted: BTreeMap<&String, BTreeSet<String>> = BTreeMap::new();
+        for rules in found
+            .rules
+            .values()
+            .filter(|one| !one.shared_volumes.is_empty())
+        {
+            for node in rules.eligible(nodes).take(most) {
+                wanted
+                    .entry(node)
+                    .or_default()
+                    .extend(rules.shared_volumes.clone());
+            }
+        }
+        let reads = Vec::from_iter(
+            wanted
+                .iter()
+                .map(|(node, names)| shared_on(cx, node, names)),
+        );
+        let answers: Vec<_> = stream::iter(reads).buffered(PARALLEL_READS).collect().await;
+        let shared = BTreeMap::from_iter(wanted.into_keys().zip(answers));
+        for rules in found
+            .rules
+            .values_mut()
+            .filter(|one| !one.shared_volumes.is_empty())
+        {
+            let asked = Vec::from_iter(rules.eligible(nodes).take(most).map(|node| &shared[node]));
+            rules.shared_volumes.retain(|name| {
+                !asked.is_empty()
+                    && asked
+                        .iter()
+                        .all(|names| names.iter().flatten().any(|one| one == name))
+            });
+        }
+    }
+}
+
+/// Returns those of `names` that are on shared storage on a node, or `None` if that is unknown.
+async fn shared_on(
+    cx: &Context<MkeDomain>,
+    node: &str,
+    names: &BTreeSet<String>,
+) -> Option<Vec<String>> {
+    let host = *cx.run.cache::<State>().session().hosts.get(node)?;
+    let list = Command::read("docker").args(["volume", "ls", "--quiet"]);
+    let listed = containers::docker(cx, host, "list the volumes", list)
+        .await
+        .ok()?;
+    let present = Vec::from_iter(listed.lines().filter(|name| names.contains(*name)));
+    if present.is_empty() {
+        return Some(Vec::new());
+    }
+    // The options of a mount can contain a password.
+    let inspect = Command::read("docker")
+        .args(["volume", "inspect"])
+        .args(present)
+        .sensitive_output();
+    let text = containers::docker(cx, host, "read the drivers of volumes", inspect)
+        .await
+        .ok()?;
+    let volumes: Vec<Value> = serde_json::from_str(&text).ok()?;
+    let shared = volumes
+        .iter()
+        .filter(|one| !is_local_driver(&one["Driver"], &one["Options"]));
+    shared
+        .map(|one| one["Name"].as_str().map(str::to_owned))
+        .collect()
+}

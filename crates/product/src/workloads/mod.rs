@@ -1,0 +1,42 @@
+//! Keeps workloads available while hosts are drained, restarted or rebooted.
+//!
+//! **What launchpad has stopped must work again before it stops more of it.** No forecast can tell
+//! which change breaks a workload, so launchpad observes the first host, and changes the others only
+//! afterwards. Nothing here edits a service or a controller. Two pure functions decide:
+//!
+//! 1. Before a node goes down, `Entry::before_downtime` says what is *recorded*: each workload with a
+//!    ready replica there. Its history is judged only once, because the damage of one run would
+//!    otherwise excuse the next. The record is a label of the node, so it outlives the run.
+//! 2. Afterwards, `Case::verdict` compares an entry of a record with an observation. It serves the
+//!    plan, admission, every wait and `status`, and does not know which run has written the entry.
+//!
+//! For example, `web` has a replica on each of w1, w2 and w3, and a new setting breaks it. The run
+//! records "3 ready" on w1, and restarts w1. The new tasks there fail, so the swarm moves the replica
+//! to w2. `web` is complete again, but its failures are in the record of w1: it counts as down, and
+//! neither this run nor its repetition restarts w2. Reverting the setting is another change of w1.
+//! Nothing holds that change back, and it clears the failures.
+//!
+//! A module imports only modules that are listed above it; a test enforces this.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `text` | lists of workloads in messages |
+//! | `rules`, `census` | the specification of a service; replicas, in one form for all kinds of workload |
+//! | `read` | queries the swarm, Kubernetes and the engines |
+//! | `decide` | records, verdicts and admission, without I/O |
+//! | `wait` | accompanies the steps of a run, and stores the records |
+//! | `forecast` | the outages and risks in the plan |
+//! | `shortages`, `inspect_tasks` | what `status` and `backup --swarm` need |
+
+mod census;
+mod decide;
+pub(crate) mod forecast;
+pub(crate) mod inspect_tasks;
+mod read;
+mod rules;
+pub(crate) mod shortages;
+pub(crate) mod text;
+pub(crate) mod wait;
+
+pub(crate) use self::decide::record::has_unfinished_command;
+pub use self::wait::conclusion::{Hold, hold, unfinished_notice};

@@ -1,0 +1,282 @@
+//! Reads the containers of a host.
+
+use std::time::Duration;
+
+use phase::{Context, Failure, HostId};
+use rig::Command;
+
+use super::history::{CRASHES, parse_age};
+use crate::run::MkeDomain;
+use crate::run::failure::explain;
+use crate::workloads::census::{Census, Kind, Pattern, Place, Slot, Workload};
+
+/// How late a restarted engine may report the tasks that it has stopped.
+const REPORT_DELAY: Duration = Duration::from_secs(10);
+
+/// The length of the id of a task, with which the name of its container ends.
+const TASK_ID: usize = 25;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Container {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    /// As `docker ps` shows it.
+    pub(crate) status: String,
+    /// Known only after [`meant_to_run`].
+    restarts: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Stopped,
+    Restarting,
+    /// It runs, but its health check has not succeeded.
+    Unready,
+    Ready,
+}
+
+/// Returns the workloads among `listed`, without those that their owner has stopped. One that is
+/// `known` keeps its kind.
+pub(crate) async fn census(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    place: &Place,
+    listed: &[Container],
+    known: &Census,
+) -> Result<Census, Failure> {
+    let kind = |one: &Container| Some(known.get(&one.key())?.kind.clone());
+    // The waits for MSR cover its containers.
+    let relevant = listed
+        .iter()
+        .filter(|one| !one.is_of_msr() && (!one.is_stopped() || kind(one).is_some()));
+    let relevant = Vec::from_iter(relevant.cloned());
+    let mut census = Census::new();
+    for one in meant_to_run(cx, host, relevant).await? {
+        let was_healthy = one.state() == State::Ready;
+        census.insert(
+            one.key(),
+            one.workload(kind(&one).unwrap_or(Kind::Container { was_healthy }), place),
+        );
+    }
+    Ok(census)
+}
+
+/// Adds to a service what only the containers of a node show.
+pub(crate) fn refine(service: &mut Workload, place: &Place, listed: &[Container]) {
+    let tasks = service.replicas_on(place);
+    let is_own = |one: &&Container| tasks.iter().any(|task| task == one.replica());
+    // The health check can be a part of the image.
+    let has_health_check = listed
+        .iter()
+        .filter(is_own)
+        .any(Container::has_health_check);
+    service.has_health_check |= has_health_check;
+    // A server exits with 0 at each restart of its engine, which no other container survives.
+    let was_restart = |slot: &Slot| {
+        let Pattern::Completes(ago) = slot.pattern else {
+            return false;
+        };
+        let mut running = listed.iter().filter(|one| one.runs());
+        running.all(|one| one.age().is_some_and(|age| age <= ago + REPORT_DELAY))
+    };
+    if !listed.is_empty() && service.slots_on(place).any(was_restart) {
+        service.is_periodic = false;
+    }
+}
+
+/// Returns those of `all` that have the restart policy `always` or `unless-stopped`, and that run,
+/// or that the engine has failed to start.
+pub(crate) async fn meant_to_run(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    mut all: Vec<Container>,
+) -> Result<Vec<Container>, Failure> {
+    all.retain(Container::is_standalone);
+    if all.is_empty() {
+        return Ok(all);
+    }
+    let format = "{{.HostConfig.RestartPolicy.Name}} {{.RestartCount}} {{json .State.Error}}";
+    let inspect =
+        Command::read("docker").args(["inspect", "--type", "container", "--format", format]);
+    let inspect = inspect.args(all.iter().map(|one| &one.name));
+    let details = docker(cx, host, "read the restart policies", inspect).await?;
+    if details.lines().count() != all.len() {
+        return Err(Failure::new("the engine has not described every container"));
+    }
+    let covered = |(one, line): (Container, &str)| match *Vec::from_iter(line.splitn(3, ' ')) {
+        ["always" | "unless-stopped", restarts, error]
+            if one.state() > State::Stopped || error != r#""""# =>
+        {
+            Some(Container {
+                restarts: restarts.parse().unwrap_or_default(),
+                ..one
+            })
+        }
+        _ => None,
+    };
+    Ok(all
+        .into_iter()
+        .zip(details.lines())
+        .filter_map(covered)
+        .collect())
+}
+
+/// Returns all containers of a host.
+pub(crate) async fn list(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container>, Failure> {
+    let command = Command::read("docker").args([
+        "ps",
+        "--all",
+        "--no-trunc",
+        "--format",
+        "{{.ID}} {{.Names}} {{.Status}}",
+    ]);
+    let text = docker(cx, host, "list the containers", command).await?;
+    let unexpected = |line| {
+        Failure::new(format!(
+            "cannot list the containers: unexpected line `{line}`"
+        ))
+    };
+    text.lines()
+        .map(|line| Container::parse(line).ok_or_else(|| unexpected(line)))
+        .collect()
+}
+
+pub(crate) async fn docker(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    title: &str,
+    command: Command,
+) -> Result<String, Failure> {
+    let command = command
+        .title(title)
+        .timeout(Duration::from_secs(120))
+        .docker();
+    let output = cx.run.host(host)?.run(command).await;
+    let output = output.map_err(|error| explain(&format!("cannot {title}"), &error))?;
+    Ok(output.stdout_text().into_owned())
+}
+
+impl Container {
+    fn parse(line: &str) -> Option<Self> {
+        let (id, rest) = line.split_once(' ').filter(|(id, _)| id.len() == 64)?;
+        let (names, status) = rest.split_once(' ')?;
+        // The other names are aliases of links.
+        let name = names.split(',').find(|name| !name.contains('/'))?;
+        let [id, name, status] = [id, name, status].map(str::to_owned);
+        Some(Self {
+            id,
+            name,
+            status,
+            restarts: 0,
+        })
+    }
+
+    fn state(&self) -> State {
+        match self.status.split_once(' ') {
+            Some(("Up", rest)) if rest.ends_with("(healthy)") || !rest.contains('(') => {
+                State::Ready
+            }
+            Some(("Up", _)) => State::Unready,
+            Some(("Restarting", _)) => State::Restarting,
+            _ => State::Stopped,
+        }
+    }
+
+    pub(crate) fn key(&self) -> String {
+        Workload::new(
+            self.name.clone(),
+            Kind::Container { was_healthy: true },
+            false,
+        )
+        .key()
+    }
+
+    fn workload(&self, kind: Kind, place: &Place) -> Workload {
+        let is_ready = self.state() == State::Ready
+            || self.runs() && kind == Kind::Container { was_healthy: false };
+        let mut slot = Slot {
+            node: place.swarm_id.clone(),
+            attempt: Some(format!("{}#{}", self.id, self.restarts)),
+            ready: is_ready.then(|| self.id.clone()),
+            age: self.age(),
+            ..Slot::default()
+        };
+        if self.restarts >= CRASHES && self.status.contains(" second") {
+            slot.pattern = Pattern::CrashLoop;
+        }
+        let mut workload = Workload {
+            id: self.id.clone(),
+            desired: 1,
+            slots: [(self.id.clone(), slot)].into(),
+            // The engine does not keep the exit status, so it may end regularly on purpose.
+            is_periodic: self.restarts > 0 && self.age().is_some(),
+            has_health_check: self.has_health_check(),
+            problem: (!is_ready).then(|| self.status.clone()),
+            ..Workload::new(self.name.clone(), kind, false)
+        };
+        workload.count_ready();
+        workload
+    }
+
+    /// Returns for how long it has been running, if that is less than an hour.
+    fn age(&self) -> Option<Duration> {
+        let text = self.status.strip_prefix("Up ")?.to_lowercase();
+        parse_age(&Vec::from_iter(text.split(' ')))
+    }
+
+    fn has_health_check(&self) -> bool {
+        self.status.contains("health")
+    }
+
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.state() == State::Stopped
+    }
+
+    pub(crate) fn runs(&self) -> bool {
+        self.state() >= State::Unready
+    }
+
+    /// Returns the id of its task, or else its own.
+    pub(crate) fn replica(&self) -> &str {
+        self.task().unwrap_or(&self.id)
+    }
+
+    pub(crate) fn task(&self) -> Option<&str> {
+        let (_, id) = self.name.rsplit_once('.')?;
+        (id.len() == TASK_ID && id.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(id)
+    }
+
+    /// Returns whether neither an orchestrator nor the agent of MKE looks after it.
+    fn is_standalone(&self) -> bool {
+        self.task().is_none() && !self.name.starts_with("k8s_") && !self.name.starts_with("ucp-")
+    }
+
+    pub(crate) fn is_of_msr(&self) -> bool {
+        self.name.starts_with("dtr-")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_container_with_a_health_check_is_ready_only_once_it_is_healthy() {
+        for (status, state) in [
+            ("Up Less than a second", State::Ready),
+            ("Up 2 hours (healthy)", State::Ready),
+            ("Up 2 hours (unhealthy)", State::Unready),
+            ("Up 1 second (health: starting)", State::Unready),
+            ("Restarting (1) 3 seconds ago", State::Restarting),
+            ("Exited (128) 3 seconds ago", State::Stopped),
+            ("Created", State::Stopped),
+        ] {
+            let line = format!("{} web/link,db {status}", "0".repeat(64));
+
+            let container = Container::parse(&line).unwrap();
+
+            assert_eq!((container.name.as_str(), container.state()), ("db", state));
+        }
+        assert_eq!(Container::parse("Error response from daemon"), None);
+    }
+}

@@ -1,0 +1,296 @@
+//! Counts the ready pods of controllers, with a few lists for any number of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use phase::Failure;
+
+use crate::kubernetes::objects::{Owner, Pod};
+use crate::kubernetes::{Kubernetes, KubernetesError};
+use crate::run::Run;
+use crate::run::failure::Classify as _;
+use crate::swarm::node::Node;
+use crate::workloads::census::{
+    Census, Controller, Exit, Kind, Label, Pattern, Place, Slot, Workload,
+};
+
+/// The label that a Deployment gives to the pods of each of its ReplicaSets.
+const TEMPLATE_HASH: &str = "pod-template-hash";
+
+/// The label that all pods of all StatefulSets have.
+const STATEFUL_POD: &str = "statefulset.kubernetes.io/pod-name";
+
+/// Maximum number of hashes in a selector, which keeps its URL below 16 kB.
+const MAX_HASHES: usize = 1000;
+
+/// Returns the workload of a pod, without its replicas.
+pub(crate) fn workload(pod: &Pod) -> Option<Workload> {
+    let owner = pod.replicator()?;
+    Some(Workload {
+        id: owner.uid.clone(),
+        ..Workload::new(name(pod, owner), kind(pod, owner), pod.is_vendor())
+    })
+}
+
+/// Groups pods by their workload. The desired number is that of the pods that are not ending.
+pub(crate) fn group(run: &Run, pods: &[Pod]) -> Census {
+    let now = run.clock.now() as u64;
+    let mut census = Census::new();
+    for (pod, mut new) in pods.iter().filter_map(|pod| Some((pod, workload(pod)?))) {
+        let revision = new.revisions.pop_first();
+        let workload = census.entry(new.key()).or_insert(new);
+        workload.revisions.extend(revision);
+        workload.is_starting |= pod.is_starting();
+        workload.is_periodic |= pod.containers().any(|one| one.recycles(now));
+        workload.desired += usize::from(!pod.is_terminating());
+        workload
+            .slots
+            .extend(slot(pod, now).map(|slot| (pod.metadata.uid.clone(), slot)));
+        if pod.serves_on().is_none() && workload.problem.is_none() {
+            workload.problem = pod.problem();
+        }
+    }
+    census.values_mut().for_each(Workload::count_ready);
+    census
+}
+
+/// `now` is in Unix seconds.
+fn slot(pod: &Pod, now: u64) -> Option<Slot> {
+    let node = pod.node()?;
+    let restarts: usize = pod.containers().map(|one| one.restart_count).sum();
+    let attempt = |number| format!("{}#{number}", pod.metadata.uid);
+    let crash = pod.containers().find_map(|one| {
+        Some(Exit {
+            lifetime: Some(one.crashed_after(now)?),
+            // The count grows when the container runs again.
+            attempt: attempt(restarts.saturating_sub(one.age(now).is_some().into())),
+            node: node.to_owned(),
+            error: Some(format!("exit status {}", one.last_status()?)),
+            is_old: false,
+        })
+    });
+    let pattern = match crash {
+        _ if pod.containers().any(|one| one.is_crash_loop(now)) => Pattern::CrashLoop,
+        Some(_) => Pattern::EarlyCrash,
+        None => Pattern::Quiet,
+    };
+    Some(Slot {
+        node: node.to_owned(),
+        pod: pod.metadata.name.clone(),
+        attempt: Some(attempt(restarts)),
+        ready: pod.serves_on().map(|_| pod.container().to_owned()),
+        age: pod.containers().filter_map(|one| one.age(now)).min(),
+        has_failed: pod
+            .containers()
+            .any(|one| !one.recycles(now) && (one.restart_count > 0 || one.is_backing_off())),
+        pattern,
+        exits: Vec::from_iter(crash),
+        ..Slot::default()
+    })
+}
+
+/// Returns the workloads of a node, with only the pods that are on it.
+pub(crate) async fn on_node(
+    run: &Run,
+    kubernetes: Option<&Kubernetes>,
+    place: &Place,
+) -> Result<Census, Failure> {
+    let Some((kubernetes, name)) = kubernetes.zip(place.kubernetes_name.as_ref()) else {
+        return Ok(Census::new());
+    };
+    let mut pods = kubernetes.pods_on(name).await.map_err(unreadable)?;
+    // A reboot can leave the pod of a DaemonSet failed until it is replaced.
+    pods.retain(|pod| !pod.is_ignored() || pod.controller() == Some("DaemonSet"));
+    Ok(group(run, &pods))
+}
+
+/// Like [`on_node`], and finds the names of the node first.
+pub(crate) async fn of_node(
+    run: &Run,
+    kubernetes: Option<&Kubernetes>,
+    node: &Node,
+) -> Result<(Place, Census), Failure> {
+    let mut place = Place {
+        swarm_id: node.id.clone(),
+        kubernetes_name: None,
+    };
+    if let Some(kubernetes) = kubernetes {
+        match kubernetes.find(&node.hostname, &node.addresses).await {
+            // A drain reports this.
+            Err(KubernetesError::UnknownNode(_)) => {}
+            found => place.kubernetes_name = Some(found.map_err(unreadable)?.metadata.name),
+        }
+    }
+    let own = on_node(run, kubernetes, &place).await?;
+    Ok((place, own))
+}
+
+/// Adds workloads whose pods can move to the argument of [`refresh`].
+pub(crate) fn merge<'w>(known: &mut Census, more: impl Iterator<Item = &'w Workload>) {
+    for one in more.filter(|one| matches!(one.kind, Kind::Pods(_))) {
+        let empty = || Workload::new(one.name.clone(), one.kind.clone(), one.is_vendor);
+        let merged = known.entry(one.key()).or_insert_with(empty);
+        merged.desired = merged.desired.max(one.desired);
+        merged.revisions.extend(one.revisions.iter().cloned());
+    }
+}
+
+pub(crate) fn name(pod: &Pod, owner: &Owner) -> String {
+    format!("{}/{}", pod.metadata.namespace, owner.name)
+}
+
+fn kind(pod: &Pod, owner: &Owner) -> Kind {
+    if owner.kind == "DaemonSet" {
+        return Kind::DaemonSet;
+    }
+    let labels = &pod.metadata.labels;
+    Kind::Pods(Controller {
+        namespace: pod.metadata.namespace.clone(),
+        label: match labels.get(TEMPLATE_HASH) {
+            Some(hash) => Label::TemplateHash(hash.clone()),
+            None if labels.contains_key(STATEFUL_POD) => Label::StatefulPod,
+            None => Label::Neither,
+        },
+        has_size: matches!(owner.kind.as_str(), "ReplicaSet" | "StatefulSet"),
+    })
+}
+
+/// Returns the current state of the workloads in `known` whose pods can move.
+pub(crate) async fn refresh(
+    run: &Run,
+    kubernetes: &Kubernetes,
+    known: &Census,
+) -> Result<Census, KubernetesError> {
+    let mut census = list(run, kubernetes, known).await?;
+    let mut sizes = BTreeMap::new();
+    let mut updated = Census::new();
+    // Pods can be missing because their controller was scaled down or updated, or cannot create them.
+    for (key, now) in census
+        .iter_mut()
+        .filter(|(key, now)| now.desired < known[*key].desired)
+    {
+        let resource = match &now.kind {
+            Kind::Pods(Controller {
+                has_size: false, ..
+            }) => {
+                now.desired = known[key].desired;
+                continue;
+            }
+            Kind::Pods(Controller {
+                label: Label::StatefulPod,
+                ..
+            }) => "statefulsets",
+            _ => "replicasets",
+        };
+        if !sizes.contains_key(resource) {
+            let read = kubernetes.controller_sizes(resource).await?;
+            sizes.extend([(resource, read)]);
+        }
+        resize(now, &sizes[resource]);
+        if !now.revisions.is_subset(&known[key].revisions) {
+            updated.insert(key.clone(), now.clone());
+        }
+    }
+    for (key, mut now) in list(run, kubernetes, &updated).await? {
+        now.desired = updated[&key].desired;
+        census.insert(key, now);
+    }
+    Ok(census)
+}
+
+/// Takes the desired number from the controllers, and adds the other ReplicaSets of a Deployment.
+fn resize(now: &mut Workload, sizes: &BTreeMap<String, usize>) {
+    let deployment = now.stable_name().to_owned();
+    if deployment == now.name {
+        now.desired = sizes.get(&now.name).copied().unwrap_or(0);
+        return;
+    }
+    now.desired = 0;
+    for (name, size) in sizes.iter().filter(|(_, size)| **size > 0) {
+        if let Some((_, hash)) = name
+            .rsplit_once('-')
+            .filter(|(owner, _)| *owner == deployment)
+        {
+            now.desired += size;
+            now.revisions.insert(hash.to_owned());
+        }
+    }
+}
+
+async fn list(
+    run: &Run,
+    kubernetes: &Kubernetes,
+    known: &Census,
+) -> Result<Census, KubernetesError> {
+    let mut pods = Vec::new();
+    for (selector, namespace) in lists(known.values()) {
+        pods.extend(kubernetes.pods_with(namespace, &selector).await?);
+    }
+    let mut seen = group(run, &pods);
+    let current = |(key, before): (&String, &Workload)| {
+        let empty = || Workload::new(before.name.clone(), before.kind.clone(), before.is_vendor);
+        (key.clone(), seen.remove(key).unwrap_or_else(empty))
+    };
+    Ok(known.iter().map(current).collect())
+}
+
+/// Returns disjoint label selectors that match all pods of the controllers, each with its namespace
+/// if it has only one. Before Kubernetes 1.31, a list reads all pods in its scope from etcd.
+fn lists<'c>(workloads: impl Iterator<Item = &'c Workload>) -> BTreeMap<String, Option<&'c str>> {
+    let (mut lists, mut hashes) = (BTreeMap::new(), BTreeSet::new());
+    for workload in workloads {
+        let Kind::Pods(controller) = &workload.kind else {
+            continue;
+        };
+        let selector = match &controller.label {
+            Label::TemplateHash(_) => {
+                hashes.extend(workload.revisions.iter().map(String::as_str));
+                TEMPLATE_HASH.to_owned()
+            }
+            Label::StatefulPod => format!("!{TEMPLATE_HASH},{STATEFUL_POD}"),
+            Label::Neither => format!("!{TEMPLATE_HASH},!{STATEFUL_POD}"),
+        };
+        let own = controller.namespace.as_str();
+        lists
+            .entry(selector)
+            .or_insert(Some(own))
+            .take_if(|first| *first != own);
+    }
+    if hashes.len() <= MAX_HASHES
+        && let Some(namespace) = lists.remove(TEMPLATE_HASH)
+    {
+        let hashes = Vec::from_iter(hashes).join(",");
+        lists.insert(format!("{TEMPLATE_HASH}%20in%20({hashes})"), namespace);
+    }
+    lists
+}
+
+pub(crate) fn unreadable(error: KubernetesError) -> Failure {
+    error.classify(Failure::new("cannot read the pods").caused_by(&error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pod_of_an_operator_does_not_make_the_lists_match_all_pods() {
+        let hash = |hash: &str| Label::TemplateHash(hash.to_owned());
+        let controllers = [("a", hash("1")), ("b", hash("2")), ("db", Label::Neither)];
+        let controllers = controllers.map(|(namespace, label)| Controller {
+            namespace: namespace.to_owned(),
+            label,
+            has_size: true,
+        });
+        let controllers =
+            controllers.map(|one| Workload::new(String::new(), Kind::Pods(one), false));
+
+        let expected = [
+            (
+                "!pod-template-hash,!statefulset.kubernetes.io/pod-name".to_owned(),
+                Some("db"),
+            ),
+            ("pod-template-hash%20in%20(1,2)".to_owned(), None),
+        ];
+        assert_eq!(lists(controllers.iter()), expected.into());
+    }
+}

@@ -1,0 +1,297 @@
+//! Reads the services of the swarm. A task with a health check is running only once it is healthy.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use phase::{Context, Failure, HostId};
+use rig::{Command, Effect, Host};
+
+use super::history::{EndedTask, History, parse_age};
+use crate::run::MkeDomain;
+use crate::run::failure::explain;
+use crate::run::retry::retry;
+use crate::workloads::census::{Census, Kind, Presence, Slot, Workload};
+use crate::workloads::rules::Rules;
+
+const SCRIPT: &str = include_str!("read_services.sh");
+
+const TITLE: &str = "read the services";
+const FAILED: &str = "cannot read the services of the swarm";
+
+/// The length of an id in `docker service ls`.
+const SHORT_ID: usize = 12;
+
+/// The specifications of services, by their ids.
+pub(crate) type Specifications = BTreeMap<String, Arc<Rules>>;
+
+/// The argument of the script.
+#[derive(Clone, Copy)]
+pub(crate) enum Detail {
+    Tasks,
+    Rules,
+    /// Like `Rules`, only for the services that may lack replicas.
+    Incomplete,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Services {
+    pub(crate) census: Census,
+    /// The specifications that were requested, until [`Self::specify`] takes them.
+    pub(crate) rules: BTreeMap<String, Rules>,
+    /// The nodes that get no new tasks, by their ids.
+    unavailable: BTreeMap<String, Presence>,
+    /// The names of the nodes that have not reported since the last election. The scheduler skips
+    /// them, and a node that stays silent is down after about 30 seconds.
+    pub(crate) unreported: Vec<String>,
+    /// The number of running tasks of each service, by its id, as the swarm counts them.
+    pub(crate) running: BTreeMap<String, usize>,
+    /// The ended tasks in each slot, as far as the swarm keeps them.
+    history: BTreeMap<String, History>,
+}
+
+pub(crate) async fn read(
+    cx: &Context<MkeDomain>,
+    manager: HostId,
+    detail: Detail,
+) -> Result<Services, Failure> {
+    let host = cx.run.host(manager)?;
+    retry(cx, manager, TITLE, || query(host, detail)).await
+}
+
+pub(crate) async fn query(manager: &Host, detail: Detail) -> Result<Services, Failure> {
+    let command = Command::script(SCRIPT, Effect::Read)
+        .title(TITLE)
+        .timeout(Duration::from_secs(120))
+        .docker();
+    let command = match detail {
+        Detail::Tasks => command.arg("tasks"),
+        Detail::Rules => command.arg("rules").sensitive_output(),
+        Detail::Incomplete => command.arg("incomplete").sensitive_output(),
+    };
+    let output = manager.run(command).await;
+    let output = output.map_err(|error| explain(FAILED, &error))?;
+    let mut services = Services::default();
+    for line in output.stdout_text().lines() {
+        // A specification can contain secrets.
+        let start = line.split(['{', '"']).next().unwrap_or_default();
+        let unexpected = || Failure::new(format!("{FAILED}: unexpected line `{start}`"));
+        services
+            .add(start, &line[start.len()..])
+            .ok_or_else(unexpected)?;
+    }
+    services.interpret();
+    Ok(services)
+}
+
+impl Services {
+    pub(crate) fn presence(&self, node: &str) -> Presence {
+        self.unavailable
+            .get(node)
+            .copied()
+            .unwrap_or(Presence::InService)
+    }
+
+    /// Moves the specifications to `known`, and gives each service its own. Returns whether all have one.
+    pub(crate) fn specify(&mut self, known: &mut Specifications) -> bool {
+        let new = std::mem::take(&mut self.rules).into_iter();
+        known.extend(new.map(|(id, rules)| (id, Arc::new(rules))));
+        for service in self.census.values_mut() {
+            service.rules = known.get(&service.id).cloned();
+            service.has_health_check = service
+                .rules
+                .as_deref()
+                .is_some_and(Rules::has_health_check);
+        }
+        self.census.values().all(|one| one.rules.is_some())
+    }
+
+    /// Adds the history to each slot, and replaces the ids in the census with keys.
+    fn interpret(&mut self) {
+        for (name, history) in std::mem::take(&mut self.history) {
+            let service = name.get(..SHORT_ID).and_then(|id| self.census.get_mut(id));
+            let Some((service, latest)) = service.zip(history.0.first()) else {
+                continue;
+            };
+            // If another task has been running all that time, the exits are a fault of this slot.
+            service.is_periodic |= history.periodic_since().is_some_and(|since| {
+                let mut running = service.slots.values().filter(|slot| slot.ready.is_some());
+                running.all(|slot| slot.age.is_some_and(|age| age <= since))
+            });
+            let vacant = || Slot {
+                node: latest.node.clone(),
+                ..Slot::default()
+            };
+            let slot = service.slots.entry(name).or_insert_with(vacant);
+            slot.has_failed = latest.has_failed();
+            slot.completed = latest.has_completed().then(|| latest.id.clone());
+            slot.pattern = history.pattern();
+            slot.exits = history.exits();
+            slot.predecessors = history.0.len();
+            if slot.ready.is_none()
+                && let Some(error) = history.error()
+            {
+                service.problem.get_or_insert_with(|| error.clone());
+                slot.is_delayed = false;
+            }
+        }
+        for mut service in std::mem::take(&mut self.census).into_values() {
+            service.count_ready();
+            self.census.insert(service.key(), service);
+        }
+    }
+
+    /// Parses a line, which has words and may end with a JSON value.
+    fn add(&mut self, words: &str, json: &str) -> Option<()> {
+        match *Vec::from_iter(words.split(' ')) {
+            ["service", id, name, _, "job", count, ..] => {
+                self.add_service(id, name, Kind::Job, count)?
+            }
+            ["service", id, name, "replicated", count, ..] => {
+                self.add_service(id, name, Kind::Replicated, count)?
+            }
+            ["service", id, name, "global", count, ..] => {
+                self.add_service(id, name, Kind::Global, count)?
+            }
+            [
+                "task",
+                id,
+                slot,
+                node,
+                desired @ ("Running" | "Ready" | "Complete"),
+                state,
+                ref age @ ..,
+            ] => {
+                let service = self.census.get_mut(slot.get(..SHORT_ID)?)?;
+                let slot = service.slots.entry(slot.to_owned()).or_default();
+                // During an update, a slot can have two tasks.
+                if slot.ready.is_none() {
+                    node.clone_into(&mut slot.node);
+                    slot.ready = (state == "Running").then(|| id.to_owned());
+                    slot.attempt = Some(id.to_owned());
+                    slot.age = parse_age(age);
+                    slot.is_delayed = desired == "Ready";
+                }
+                if state == "Running" {
+                    return Some(());
+                }
+                service.is_starting |=
+                    matches!(state, "Assigned" | "Accepted" | "Preparing" | "Starting");
+                let error = parse_error(json)?;
+                if !error.is_empty() {
+                    service.problem = Some(error);
+                }
+            }
+            ["task", id, slot, node, _, state, ref age @ ..] => {
+                let history = self.history.entry(slot.to_owned()).or_default();
+                history.0.push(EndedTask {
+                    id: id.to_owned(),
+                    node: node.to_owned(),
+                    state: state.to_owned(),
+                    age: parse_age(age),
+                    error: parse_error(json)?,
+                });
+            }
+            ["rules", ""] => {
+                let rules: Rules = serde_json::from_str(json).ok()?;
+                self.rules
+                    .insert(rules.id.get(..SHORT_ID)?.to_owned(), rules);
+            }
+            ["node", id, state, _, name, ..] => {
+                let presence = if state == "Ready" {
+                    Presence::Inactive
+                } else {
+                    Presence::Unready
+                };
+                self.unavailable.insert(id.to_owned(), presence);
+                // A node without a name has never reported.
+                self.unreported
+                    .extend((state == "Unknown" && !name.is_empty()).then(|| name.to_owned()));
+            }
+            [""] if json.is_empty() => {}
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn add_service(&mut self, id: &str, name: &str, kind: Kind, count: &str) -> Option<()> {
+        let (running, desired) = count.split_once('/')?;
+        let mut service = Workload::new(name.to_owned(), kind, name.starts_with("ucp-"));
+        service.desired = desired.parse().ok()?;
+        let id = id.get(..SHORT_ID)?;
+        id.clone_into(&mut service.id);
+        self.running.insert(id.to_owned(), running.parse().ok()?);
+        self.census.insert(id.to_owned(), service);
+        Some(())
+    }
+}
+
+/// Parses the error of a task, which the client puts in quotes of its own.
+fn parse_error(json: &str) -> Option<String> {
+    let error: String = serde_json::from_str(json).ok()?;
+    Some(error.trim_matches('"').to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_only_tasks_that_run_and_should_run() {
+        let mut services = Services::default();
+
+        for (words, json) in [
+            (
+                "service aaaaaaaaaaaa web replicated 2/4 (max 2 per node)",
+                "",
+            ),
+            (
+                "service bbbbbbbbbbbb batch replicated job 0/1 (0/5 completed)",
+                "",
+            ),
+            (
+                "task t0 aaaaaaaaaaaa0123.1 n2 Shutdown Running 9 minutes ago ",
+                r#""""#,
+            ),
+            (
+                "task t1 aaaaaaaaaaaa0123.1 n1 Running Running 3 minutes ago ",
+                r#""""#,
+            ),
+            (
+                "task t2 aaaaaaaaaaaa0123.2 n1 Running Running about a minute ago ",
+                r#""""#,
+            ),
+            (
+                "task t3 aaaaaaaaaaaa0123.3 n2 Running Starting 2 seconds ago ",
+                r#""""#,
+            ),
+            (
+                "task t4 aaaaaaaaaaaa0123.4  Ready Pending 2 seconds ago ",
+                r#""\"no suitable node\"""#,
+            ),
+        ] {
+            assert_eq!(services.add(words, json), Some(()), "{words}");
+        }
+
+        services.interpret();
+
+        let web = &services.census["service/web"];
+        assert_eq!((web.desired, web.total(), web.is_starting), (4, 2, true));
+        assert_eq!(web.ready["n1"], ["t1", "t2"]);
+        assert_eq!(web.problem.as_deref(), Some("no suitable node"));
+        let slots = web
+            .slots
+            .values()
+            .map(|slot| (&*slot.node, slot.is_delayed, slot.predecessors));
+        assert_eq!(
+            Vec::from_iter(slots),
+            [
+                ("n1", false, 1),
+                ("n1", false, 0),
+                ("n2", false, 0),
+                ("", true, 0)
+            ]
+        );
+        assert_eq!(services.add("Error response from daemon", ""), None);
+    }
+}

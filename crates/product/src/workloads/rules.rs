@@ -1,0 +1,315 @@
+//! The specification of a service: where its tasks may run, and whether they are replaced.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::{Map, Value};
+
+use crate::facts::{Availability, Node, NodePlatform, NodeState};
+use crate::swarm::node_changes::chosen_availability;
+
+/// The nodes of the swarm, by their ids.
+pub(crate) type Nodes = BTreeMap<String, Node>;
+
+/// The output of `docker service inspect`. The engine omits empty values.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Rules {
+    #[serde(rename = "ID")]
+    pub(crate) id: String,
+    spec: Spec,
+    previous_spec: Option<IgnoredAny>,
+    #[serde(default)]
+    update_status: Value,
+    /// The volumes that all eligible nodes have on shared storage, although the service does not say so.
+    #[serde(skip)]
+    pub(crate) shared_volumes: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Spec {
+    task_template: Template,
+    #[serde(default)]
+    endpoint_spec: Value,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Template {
+    container_spec: Container,
+    placement: Placement,
+    restart_policy: RestartPolicy,
+    resources: Value,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Container {
+    mounts: Vec<Value>,
+    healthcheck: Value,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Placement {
+    constraints: Vec<String>,
+    platforms: Vec<NodePlatform>,
+    max_replicas: usize,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct RestartPolicy {
+    pub(crate) condition: Condition,
+    /// Zero means no limit.
+    pub(crate) max_attempts: usize,
+    window: u64,
+    /// In nanoseconds.
+    delay: u64,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Condition {
+    #[default]
+    Any,
+    OnFailure,
+    None,
+}
+
+impl Rules {
+    pub(crate) fn restart_policy(&self) -> &RestartPolicy {
+        &self.spec.task_template.restart_policy
+    }
+
+    /// Names the settings with which the swarm may stop replacing a task, if there are any.
+    pub(crate) fn restart_limits(&self) -> Option<String> {
+        let policy = self.restart_policy();
+        let condition = match policy.condition {
+            Condition::Any => None,
+            Condition::OnFailure => Some("the restart condition `on-failure`".to_owned()),
+            Condition::None => Some("the restart condition `none`".to_owned()),
+        };
+        let attempts =
+            (policy.max_attempts > 0).then(|| format!("`max_attempts: {}`", policy.max_attempts));
+        condition
+            .into_iter()
+            .chain(attempts)
+            .reduce(|one, other| format!("{one} or {other}"))
+    }
+
+    /// Returns whether a task with so many predecessors in its slot is certain not to be replaced.
+    /// A window and an update both reset the count, and the history shows neither.
+    pub(crate) fn has_used_attempts(&self, predecessors: usize) -> bool {
+        let policy = self.restart_policy();
+        let was_updated = self.previous_spec.is_some() || !self.update_status.is_null();
+        (1..=predecessors).contains(&policy.max_attempts) && policy.window == 0 && !was_updated
+    }
+
+    pub(crate) fn restart_delay(&self) -> Duration {
+        Duration::from_nanos(self.restart_policy().delay)
+    }
+
+    pub(crate) fn publishes_ports(&self) -> bool {
+        self.spec.endpoint_spec["Ports"]
+            .as_array()
+            .is_some_and(|ports| !ports.is_empty())
+    }
+
+    /// Returns whether the service defines a health check. Its image can have one, too.
+    pub(crate) fn has_health_check(&self) -> bool {
+        let test = &self.spec.task_template.container_spec.healthcheck["Test"][0];
+        test.as_str().is_some_and(|form| form != "NONE")
+    }
+
+    pub(crate) fn has_paused_update(&self) -> bool {
+        self.update_status["State"] == "paused"
+    }
+
+    /// Returns the maximum number of tasks on one node.
+    pub(crate) fn per_node(&self) -> usize {
+        let mut ports = self.spec.endpoint_spec["Ports"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        let is_fixed = |port: &Value| {
+            port["PublishMode"] == "host" && port["PublishedPort"].as_u64() > Some(0)
+        };
+        match self.spec.task_template.placement.max_replicas {
+            _ if ports.any(is_fixed) => 1,
+            0 => usize::MAX,
+            most => most,
+        }
+    }
+
+    /// Returns the named volumes whose data is on the node of a task.
+    pub(crate) fn local_volumes(&self) -> Vec<&str> {
+        let is_local = |mount: &&Value| {
+            let driver = &mount["VolumeOptions"]["DriverConfig"];
+            mount["Type"] == "volume" && is_local_driver(&driver["Name"], &driver["Options"])
+        };
+        let mounts = self.spec.task_template.container_spec.mounts.iter();
+        let names = mounts
+            .filter(is_local)
+            .filter_map(|mount| mount["Source"].as_str());
+        names
+            .filter(|name| !name.is_empty() && !self.shared_volumes.iter().any(|one| one == name))
+            .collect()
+    }
+
+    /// Returns the ids of the nodes that can run the service while launchpad does not drain them. A
+    /// rule that the facts cannot decide counts as satisfied.
+    pub(crate) fn eligible<'n>(&self, nodes: &'n Nodes) -> impl Iterator<Item = &'n String> {
+        let Placement {
+            constraints,
+            platforms,
+            ..
+        } = &self.spec.task_template.placement;
+        let is_eligible = move |(id, node): &(&String, &Node)| {
+            // A node without a host name has never reported.
+            let is_expected = node.state == NodeState::Unknown && !node.hostname.is_empty();
+            (node.state == NodeState::Ready || is_expected)
+                && chosen_availability(node) == Availability::Active
+                && constraints
+                    .iter()
+                    .all(|one| satisfies(id, node, one) != Some(false))
+                && (platforms.is_empty()
+                    || platforms.iter().any(|one| runs_on(one, &node.platform)))
+        };
+        nodes.iter().filter(is_eligible).map(|(id, _)| id)
+    }
+
+    /// Names a rule that [`Self::eligible`] cannot evaluate for this node.
+    pub(crate) fn unknown_rule(&self, node: &Node) -> Option<&str> {
+        let template = &self.spec.task_template;
+        let mut constraints = template.placement.constraints.iter().map(String::as_str);
+        let reserves = !template.resources["Reservations"]
+            .as_object()
+            .is_none_or(Map::is_empty);
+        constraints
+            .find(|one| satisfies("", node, one).is_none())
+            .or(reserves.then_some("reservations"))
+    }
+}
+
+/// Returns whether a volume with this driver keeps its data on its node.
+pub(crate) fn is_local_driver(name: &Value, options: &Value) -> bool {
+    let system = options["type"].as_str().unwrap_or_default();
+    let is_remote = ["nfs", "cifs", "smb", "ceph"]
+        .iter()
+        .any(|name| system.starts_with(name));
+    matches!(name.as_str(), None | Some("local")) && !is_remote
+}
+
+/// Evaluates a placement constraint. Returns `None` if the facts cannot decide it.
+fn satisfies(id: &str, node: &Node, constraint: &str) -> Option<bool> {
+    let equal = constraint.split_once("==");
+    let (key, value) = equal.or_else(|| constraint.split_once("!="))?;
+    let (key, value) = (key.trim(), value.trim());
+    let own = match key.split_once(".labels.").unwrap_or((key, "")) {
+        ("node", label) => node.labels.get(label).map_or("", String::as_str),
+        ("node.id", _) => id,
+        ("node.hostname", _) => &node.hostname,
+        ("node.role", _) if node.is_manager() => "manager",
+        ("node.role", _) => "worker",
+        ("node.ip", _) if value.parse::<IpAddr>().is_ok() => &node.address,
+        // The engine has not described itself yet.
+        _ if node.platform.os.is_empty() => return None,
+        ("engine", label) => node.engine_labels.get(label).map_or("", String::as_str),
+        ("node.platform.os", _) => &node.platform.os,
+        ("node.platform.arch", _) => &node.platform.architecture,
+        _ => return None,
+    };
+    Some(own.eq_ignore_ascii_case(value) == equal.is_some())
+}
+
+fn runs_on(image: &NodePlatform, node: &NodePlatform) -> bool {
+    let fits = |one: &str, other: &str| one.is_empty() || other.is_empty() || one == other;
+    fits(&image.os, &node.os) && fits(architecture(image), architecture(node))
+}
+
+/// Nodes use the names of the kernel, and images those of Go.
+fn architecture(platform: &NodePlatform) -> &str {
+    match platform.architecture.as_str() {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::facts::NodeRole;
+
+    fn rules(template: &Value) -> Rules {
+        Rules::deserialize(json!({ "ID": "a", "Spec": { "TaskTemplate": template } })).unwrap()
+    }
+
+    #[test]
+    fn evaluates_platforms_engine_labels_and_addresses() {
+        let node = Node {
+            hostname: "w1".to_owned(),
+            state: NodeState::Ready,
+            address: "10.0.0.1".to_owned(),
+            role: NodeRole::Worker,
+            availability: Availability::Active,
+            labels: BTreeMap::new(),
+            leader: false,
+            reachability: None,
+            platform: NodePlatform {
+                os: "linux".to_owned(),
+                architecture: "x86_64".to_owned(),
+            },
+            engine_version: String::new(),
+            engine_labels: [("disk".to_owned(), "ssd".to_owned())].into(),
+        };
+        let nodes = Nodes::from([("n1".to_owned(), node)]);
+        let constraint = |text| json!({ "Constraints": [text] });
+        let platform = |os, arch| json!({ "Platforms": [{ "OS": os, "Architecture": arch }] });
+        for (placement, eligible, is_known) in [
+            (constraint("node.platform.os == windows"), 0, true),
+            (constraint("node.platform.arch==x86_64"), 1, true),
+            (constraint("engine.labels.disk!=ssd"), 0, true),
+            (constraint("node.ip==10.0.0.2"), 0, true),
+            (constraint("node.ip==10.9.0.0/24"), 1, false),
+            (platform("linux", "amd64"), 1, true),
+            (platform("linux", "arm64"), 0, true),
+            (platform("windows", ""), 0, true),
+        ] {
+            let rules = rules(&json!({ "Placement": placement }));
+
+            assert_eq!(rules.eligible(&nodes).count(), eligible, "{placement}");
+            assert_eq!(
+                rules.unknown_rule(&nodes["n1"]).is_none(),
+                is_known,
+                "{placement}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_named_volumes_on_the_node_are_local() {
+        let volume = |name, driver| json!({ "Type": "volume", "Source": name, "VolumeOptions": { "DriverConfig": driver } });
+        let mounts = [
+            volume("plain", json!(null)),
+            volume(
+                "share",
+                json!({ "Name": "local", "Options": { "type": "nfs4" } }),
+            ),
+            volume("block", json!({ "Name": "rexray" })),
+            json!({ "Type": "volume" }),
+            json!({ "Type": "bind", "Source": "/srv" }),
+        ];
+
+        let rules = rules(&json!({ "ContainerSpec": { "Mounts": mounts } }));
+
+        assert_eq!(rules.local_volumes(), ["plain"]);
+    }
+}

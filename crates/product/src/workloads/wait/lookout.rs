@@ -1,0 +1,294 @@
+//! Reads the workloads of some entries, and shows each observation to the ledger.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::{StreamExt as _, stream};
+use phase::{Context, Failure, Persistence};
+use tokio::sync::MutexGuard;
+use tokio::time::Instant;
+
+use super::state::{State, warn_unknown};
+use super::stranded;
+use crate::kubernetes::Kubernetes;
+use crate::kubernetes::connect::responding_manager;
+use crate::run::{Hosts, MkeDomain, Run};
+use crate::workloads::census::{Census, Kind, Place, Presence, Source, Workload};
+use crate::workloads::decide::ledger::{EntryId, Evidence};
+use crate::workloads::decide::record::Entry;
+use crate::workloads::decide::verdict::Seen;
+use crate::workloads::read::containers::{self, Container};
+use crate::workloads::read::observer::{Sources, Survey, Watch};
+use crate::workloads::read::{PARALLEL_READS, pods};
+
+/// The workloads to read, by the id of the node that has recorded them.
+#[derive(Default)]
+pub(crate) struct Wanted(BTreeMap<String, (Place, Census)>);
+
+pub(crate) struct Lookout<'a> {
+    cx: &'a Context<MkeDomain>,
+    state: &'a State,
+    sources: Sources,
+    wanted: Wanted,
+    watch: Watch<'a>,
+    /// Why the orchestrators without a connection cannot be read.
+    missing: BTreeMap<Source, Failure>,
+    /// Whether to start the containers that the engines have left stopped.
+    pub(super) starts_containers: bool,
+    /// A node whose containers are listed even if none is recorded.
+    pub(super) lists: Option<&'a str>,
+}
+
+/// One observation.
+pub(crate) struct View<'a> {
+    run: &'a Run,
+    missing: &'a BTreeMap<Source, Failure>,
+    pub(super) survey: MutexGuard<'a, Survey>,
+    pub(super) nodes: BTreeMap<String, Local>,
+}
+
+/// What only a query for one node shows.
+#[derive(Default)]
+pub(super) struct Local {
+    pub(super) census: Census,
+    pub(super) containers: Vec<Container>,
+    pub(super) failures: BTreeMap<Source, Failure>,
+}
+
+impl Wanted {
+    pub(crate) fn of(state: &State, ids: &[EntryId]) -> Self {
+        let ledger = state.ledger();
+        let mut wanted = Self::default();
+        for (id, entry) in ids.iter().filter_map(|id| Some((id, ledger.entry(id)?))) {
+            wanted.add(&ledger.nodes[&id.0].place, entry);
+        }
+        wanted
+    }
+
+    pub(super) fn add(&mut self, place: &Place, entry: &Entry) {
+        let node = self.0.entry(place.swarm_id.clone());
+        let (_, census) = node.or_insert_with(|| (place.clone(), Census::new()));
+        census.insert(entry.workload().key(), entry.workload());
+    }
+
+    /// Adds the workloads that have returned recently on the `most` nodes that were checked longest ago.
+    pub(super) fn with_recent(mut self, state: &State, most: usize) -> Self {
+        let mut ledger = state.ledger();
+        let checked = &mut state.session().checked;
+        let mut recent = Vec::from_iter(
+            ledger
+                .nodes
+                .iter_mut()
+                .filter(|(_, one)| !one.closed.is_empty()),
+        );
+        recent.sort_by_key(|(node, _)| checked.get(*node).copied());
+        for (node, account) in recent.into_iter().take(most) {
+            // An entry is forgotten only after a check at the end of its period.
+            if let Some(last) = checked.insert(node.clone(), Instant::now()) {
+                account.forget_proven(last);
+            }
+            account
+                .closed
+                .values()
+                .for_each(|(entry, _)| self.add(&account.place, entry));
+        }
+        self
+    }
+
+    pub(crate) fn needs(&self, source: Source) -> bool {
+        self.workloads().any(|one| one.kind.source() == source)
+    }
+
+    fn workloads(&self) -> impl Iterator<Item = &Workload> {
+        self.0.values().flat_map(|(_, census)| census.values())
+    }
+}
+
+impl<'a> Lookout<'a> {
+    pub(crate) fn new(
+        cx: &'a Context<MkeDomain>,
+        state: &'a State,
+        mut sources: Sources,
+        wanted: Wanted,
+    ) -> Self {
+        let mut missing = BTreeMap::new();
+        if sources.swarm.is_none() || !wanted.needs(Source::Swarm) {
+            sources.swarm = None;
+            missing.insert(Source::Swarm, unavailable("no manager lists the services"));
+        }
+        if sources.kubernetes.is_none() || !wanted.needs(Source::Kubernetes) {
+            sources.kubernetes = None;
+            missing.insert(
+                Source::Kubernetes,
+                unavailable("this run has no access to Kubernetes"),
+            );
+        }
+        let mut known = Census::new();
+        pods::merge(&mut known, wanted.workloads());
+        let watch = state.observer.watch(sources.clone(), known);
+        Self {
+            cx,
+            state,
+            sources,
+            wanted,
+            watch,
+            missing,
+            starts_containers: false,
+            lists: None,
+        }
+    }
+
+    /// Like [`Self::new`], but connects to the orchestrators that `sources` lacks, if they are needed.
+    pub(super) async fn connect(
+        cx: &'a Context<MkeDomain>,
+        state: &'a State,
+        hosts: &Hosts,
+        mut sources: Sources,
+        wanted: Wanted,
+    ) -> Self {
+        sources.swarm = hosts.cluster.leader;
+        let mut refusal = None;
+        if sources.kubernetes.is_none()
+            && wanted.needs(Source::Kubernetes)
+            && let Some(manager) = responding_manager(hosts).or(sources.swarm)
+        {
+            match Kubernetes::connect(cx, manager, hosts).await {
+                Ok(kubernetes) => sources.kubernetes = kubernetes.map(Arc::new),
+                // It has retried already, and must not send a rejected password again.
+                Err(failure) => {
+                    refusal = Some((Source::Kubernetes, failure.lasting(Persistence::Permanent)))
+                }
+            }
+        }
+        let mut lookout = Self::new(cx, state, sources, wanted);
+        lookout.missing.extend(refusal);
+        lookout
+    }
+
+    pub(crate) async fn look(&self) -> View<'_> {
+        let reads = Vec::from_iter(
+            self.wanted
+                .0
+                .values()
+                .map(|(place, known)| self.on_node(place, known)),
+        );
+        let found: Vec<_> = stream::iter(reads).buffered(PARALLEL_READS).collect().await;
+        View {
+            run: &self.cx.run,
+            missing: &self.missing,
+            survey: survey(self.cx, self.state, &self.watch).await,
+            nodes: self.wanted.0.keys().cloned().zip(found).collect(),
+        }
+    }
+
+    /// Reads once, which reopens the entries of the workloads that have failed again.
+    pub(super) async fn check_relapses(&self) {
+        let view = self.look().await;
+        let local = view.nodes.values().flat_map(|one| &one.failures);
+        let mut failures = view
+            .survey
+            .failures
+            .iter()
+            .chain(local)
+            .chain(&self.missing);
+        if let Some((source, failure)) = failures.find(|(source, _)| self.wanted.needs(**source)) {
+            warn_unknown(self.cx, None, source.noun(), failure);
+        }
+    }
+
+    async fn on_node(&self, place: &Place, known: &Census) -> Local {
+        let mut local = Local::default();
+        if known.values().any(|one| one.kind == Kind::DaemonSet) {
+            match pods::on_node(&self.cx.run, self.sources.kubernetes.as_deref(), place).await {
+                Ok(census) => local.census = census,
+                Err(failure) => local.failures.extend([(Source::Kubernetes, failure)]),
+            }
+            local.census.retain(|_, one| one.kind == Kind::DaemonSet);
+        }
+        let has_containers = known
+            .values()
+            .any(|one| one.kind.source() == Source::Engine);
+        if (has_containers || self.lists == Some(&place.swarm_id))
+            && let Err(failure) = self.read_engine(place, known, &mut local).await
+        {
+            local.failures.insert(Source::Engine, failure);
+        }
+        self.state
+            .ledger()
+            .observe(&mut local.census, &place.swarm_id, Instant::now());
+        local
+    }
+
+    async fn read_engine(
+        &self,
+        place: &Place,
+        known: &Census,
+        local: &mut Local,
+    ) -> Result<(), Failure> {
+        let host = self.state.session().hosts.get(&place.swarm_id).copied();
+        let host = host.ok_or_else(|| unavailable("the engine of its host was not read"))?;
+        local.containers = containers::list(self.cx, host).await?;
+        let mut own = local.containers.clone();
+        own.retain(|one| known.contains_key(&one.key()));
+        local
+            .census
+            .extend(containers::census(self.cx, host, place, &own, known).await?);
+        own.retain(|one| one.is_stopped() && local.census.contains_key(&one.key()));
+        if self.starts_containers
+            && let Err(failure) = stranded::start(self.cx, host, &own).await
+        {
+            for one in own {
+                local
+                    .census
+                    .entry(one.key())
+                    .and_modify(|stopped| stopped.problem = Some(stranded::refusal(&failure)));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the next survey of a watch, which the ledger has seen.
+pub(super) async fn survey<'o>(
+    cx: &Context<MkeDomain>,
+    state: &State,
+    watch: &Watch<'o>,
+) -> MutexGuard<'o, Survey> {
+    let annotate = |survey: &mut Survey| {
+        for census in [&mut survey.services.census, &mut survey.pods] {
+            state.ledger().observe(census, "", Instant::now());
+        }
+    };
+    watch.next(cx, annotate).await
+}
+
+fn unavailable(reason: &str) -> Failure {
+    Failure::new(reason).lasting(Persistence::Permanent)
+}
+
+impl Evidence for View<'_> {
+    fn seen(&self, (node, key): &EntryId, entry: &Entry) -> Seen<'_> {
+        let local = self.nodes.get(node);
+        let mut failures = [self.missing, &self.survey.failures]
+            .into_iter()
+            .chain(local.map(|one| &one.failures));
+        if let Some(failure) = failures.find_map(|all| all.get(&entry.kind.source())) {
+            return Err(failure);
+        }
+        let shared = self
+            .survey
+            .services
+            .census
+            .get(key)
+            .or(self.survey.pods.get(key));
+        Ok(shared.or_else(|| local?.census.get(key)))
+    }
+
+    fn presence(&self, node: &str) -> Presence {
+        self.survey.services.presence(node)
+    }
+
+    fn is_ignored(&self, workload: &Workload) -> bool {
+        workload.is_ignored(self.run)
+    }
+}

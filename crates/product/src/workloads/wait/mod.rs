@@ -1,0 +1,21 @@
+//! Accompanies the steps of a run: reads, lets the ledger decide, waits, and stores the records.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `stranded` | starts the containers that the engine could not |
+//! | `state` | what the hosts of a run share; loads and saves the records |
+//! | `lookout` | reads the workloads of some entries |
+//! | `recovery` | waits for entries to close, and applies the drain policy |
+//! | `turn` | waits until a node may go down |
+//! | `downtime` | the steps of one host |
+//! | `moves` | what a drain must wait for |
+//! | `conclusion` | the end of a run |
+
+pub(crate) mod conclusion;
+pub(crate) mod downtime;
+pub(crate) mod lookout;
+pub(crate) mod moves;
+mod recovery;
+pub(crate) mod state;
+pub(crate) mod stranded;
+mod turn;

@@ -1,0 +1,286 @@
+//! Waits until entries of the records close, and applies the drain policy to those that do not.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use config::{DrainPolicy, Suggest};
+use phase::{Context, Domain as _, Failure, HostId, Polled, Polling};
+use tokio::time::Instant;
+
+use super::lookout::{Lookout, View, Wanted};
+use super::state::{READ_TIMEOUT, State, warn_unknown};
+use crate::check_id::CheckId;
+use crate::run::{Hosts, MkeDomain, Run};
+use crate::workloads::census::Source;
+use crate::workloads::decide::ledger::{EntryId, Evidence as _, Finding};
+use crate::workloads::decide::shortfall::{self, Cure};
+use crate::workloads::decide::sightings::PROVEN;
+use crate::workloads::decide::verdict::{SETTLE_TIME, Verdict};
+use crate::workloads::read::observer::Sources;
+use crate::workloads::text::{DIAGNOSE, list, summarise};
+
+pub(super) type Findings = Vec<(EntryId, Finding)>;
+
+pub(super) struct Wait<'a> {
+    pub(super) cx: &'a Context<MkeDomain>,
+    pub(super) state: &'a State,
+    /// The host that waits.
+    pub(super) host: HostId,
+    pub(super) lookout: Lookout<'a>,
+    /// Describes the workloads, as a plural noun phrase.
+    pub(super) subject: String,
+    /// Whether a node may go down after the wait. An unknown state is then a failure.
+    pub(super) holds_node_back: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    /// The workloads are back, or the run may continue without them.
+    Finished,
+    /// The run is stopping.
+    CutShort,
+}
+
+/// Lets `host` wait for entries whose downtimes have ended. A host that is about to go down passes its
+/// connections.
+pub(super) async fn resume(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    hosts: &Hosts,
+    ids: Vec<EntryId>,
+    next: Option<&Sources>,
+) -> Result<(), Failure> {
+    let state = &*cx.run.cache::<State>();
+    let nodes = BTreeSet::from_iter(ids.iter().map(|(node, _)| node.clone()));
+    let names = list(
+        nodes
+            .iter()
+            .map(|node| state.ledger().name(node).to_owned()),
+        ", ",
+    );
+    let subject = if nodes.is_disjoint(&state.session().changed) {
+        format!("workloads that an earlier run has stopped on {names}")
+    } else {
+        format!("workloads that have failed after the downtime of {names}")
+    };
+    let sources = next.cloned().unwrap_or_default();
+    let lookout = Lookout::connect(cx, state, hosts, sources, Wanted::of(state, &ids)).await;
+    let wait = Wait {
+        cx,
+        state,
+        host,
+        lookout,
+        subject,
+        holds_node_back: next.is_some(),
+    };
+    // A node that another host has taken down meanwhile waits for its own entries.
+    let select = |_: &mut View<'_>| {
+        Some(
+            ids.iter()
+                .filter(|(node, _)| !state.ledger().down.contains_key(node))
+                .cloned()
+                .collect(),
+        )
+    };
+    let ending = wait.run(&select).await;
+    state.save_all(cx, host, hosts.cluster.leader, "").await;
+    match ending? {
+        Ending::Finished => Ok(()),
+        Ending::CutShort => Err(cut_short()),
+    }
+}
+
+pub(super) fn cut_short() -> Failure {
+    Failure::new("the run is stopping, and the workloads are not back yet")
+        .hint("the next `apply` or `roll` waits for them")
+        .excluding_host()
+}
+
+/// Fails if the run has continued without a workload of the node, so that its hooks stay pending. The
+/// host is then out of service, and keeps its slot in the rollout.
+pub(super) fn allow_hooks(state: &State, node: &str) -> Result<(), Failure> {
+    let down = state
+        .ledger()
+        .select(|one, key, _| one.place.swarm_id == node && one.is_down(key));
+    if down.is_empty() {
+        return Ok(());
+    }
+    Err(
+        Failure::new("the hooks stay pending, because the workloads are not back")
+            .hint("repair them; the next `apply` runs the hooks"),
+    )
+}
+
+/// Returns the entries to judge with an observation, or `None` to read again.
+type Select<'a> = &'a (dyn Fn(&mut View<'_>) -> Option<Vec<EntryId>> + Sync);
+
+impl Wait<'_> {
+    pub(super) async fn run(mut self, select: Select<'_>) -> Result<Ending, Failure> {
+        self.lookout.starts_containers = !self.state.session().is_read_only;
+        let cx = self.cx;
+        let start = Instant::now();
+        let timeout = cx.run.drain_timeout();
+        let what = format!("the {} to return", self.subject);
+        // `poll` applies the timeout. This deadline only ends a query that hangs.
+        let polling = Polling::until(timeout.saturating_add(PROVEN + READ_TIMEOUT));
+        let mut unread = Vec::new();
+        // If the run continues without some workloads, the others must still return.
+        loop {
+            let polled = cx.wait_until(self.host, &what, polling, || {
+                self.poll(select, &unread, start)
+            });
+            let polled = polled
+                .await
+                .map_err(|failure| CheckId::WorkloadDown.failure(failure.or_hint(DIAGNOSE)))?;
+            let Some(mut late) = polled else {
+                return Ok(Ending::CutShort);
+            };
+            if late.is_empty() {
+                return Ok(Ending::Finished);
+            }
+            let unknown = Vec::from_iter(late.extract_if(.., |(_, one)| {
+                one.verdict == Verdict::Unknown && !self.holds_node_back
+            }));
+            if !unknown.is_empty() {
+                warn_unknown(
+                    cx,
+                    Some(self.host),
+                    "workloads",
+                    &Failure::new(describe(&unknown)),
+                );
+                unread.extend(unknown.into_iter().map(|(id, _)| id));
+            }
+            let title = if late.iter().all(|(_, one)| one.verdict.is_final()) {
+                format!("{} will not return by themselves", self.subject)
+            } else {
+                format!(
+                    "{} have not returned after {} s",
+                    self.subject,
+                    timeout.as_secs()
+                )
+            };
+            if !late.is_empty() {
+                give_up(cx, self.host, &title, &late)?;
+            }
+        }
+    }
+
+    /// Ends with the entries whose time is up, with none if all have closed, or with `None` if the run stops.
+    async fn poll(
+        &self,
+        select: Select<'_>,
+        unread: &[EntryId],
+        start: Instant,
+    ) -> Result<Polled<Option<Findings>>, Failure> {
+        let mut view = self.lookout.look().await;
+        let Some(mut ids) = select(&mut view) else {
+            return Ok(Polled::NotYet("the node is back".to_owned()));
+        };
+        let mut ledger = self.state.ledger();
+        ids.retain(|id| !unread.contains(id) && !ledger.nodes[&id.0].is_down(&id.1));
+        let mut open = ledger.judge(&ids, &view, Instant::now());
+        open.retain(|(_, one)| one.verdict != Verdict::Away);
+        let overtime = start.elapsed().checked_sub(self.cx.run.drain_timeout());
+        let is_late = |(id, one): &&(EntryId, Finding)| {
+            ledger.entry(id).is_some_and(|entry| {
+                view.seen(id, entry)
+                    .is_err_and(|failure| failure.is_permanent() && one.verdict == Verdict::Unknown)
+                    || is_overdue(one, entry.probation(), overtime)
+            })
+        };
+        let late = Vec::from_iter(open.iter().filter(is_late).cloned());
+        Ok(if open.is_empty() || !late.is_empty() {
+            Polled::Done(Some(late))
+        } else if !open.iter().any(|(_, one)| one.is_bad)
+            && !(self.cx.stop.is_stopping() && start.elapsed() > READ_TIMEOUT)
+        {
+            Polled::NotYet("all are ready".to_owned())
+        } else if self.cx.stop.is_stopping() {
+            Polled::Done(None)
+        } else {
+            open.retain(|(_, one)| one.is_bad);
+            Polled::NotYet(describe(&open))
+        })
+    }
+}
+
+/// `overtime` is the time since the timeout, if that has expired.
+fn is_overdue(finding: &Finding, probation: Duration, overtime: Option<Duration>) -> bool {
+    match finding.verdict {
+        verdict if verdict.is_closed() => false,
+        verdict if verdict.is_final() && finding.since.elapsed() >= SETTLE_TIME => true,
+        // Replicas that were ready in time may still show that they stay so.
+        Verdict::Unstable => overtime >= Some(probation + SETTLE_TIME * 2),
+        _ => overtime.is_some(),
+    }
+}
+
+pub(super) fn describe(findings: &Findings) -> String {
+    summarise(&Vec::from_iter(
+        findings.iter().map(|(_, one)| &one.shortfall),
+    ))
+}
+
+/// Returns whether the run continues without any workload that does not return.
+pub(super) fn is_overridden(run: &Run) -> bool {
+    let is_skipped = MkeDomain::skipped_checks(run)
+        .iter()
+        .any(|id| id == CheckId::WorkloadDown.as_str());
+    is_skipped || !run.protects_workloads() || run.drain_policy() == DrainPolicy::Force
+}
+
+/// Stops the run for workloads that are `late`, unless it may continue without them.
+pub(super) fn give_up(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    title: &str,
+    late: &Findings,
+) -> Result<(), Failure> {
+    let state = cx.run.cache::<State>();
+    let failure = failure(&cx.run, title, late);
+    let consequence = if is_overridden(&cx.run) {
+        late.iter().for_each(|(id, _)| state.ledger().waive(id));
+        "continuing"
+    } else {
+        late.iter().for_each(|(id, _)| state.ledger().mark_down(id));
+        if cx.run.drain_policy() == DrainPolicy::Stop {
+            let names = late.iter().map(|(_, one)| one.shortfall.name.as_str());
+            return cx.enforce(
+                host,
+                shortfall::offer_override(failure, names).stopping_run(),
+            );
+        }
+        state.session().deferred = Some(failure.clone().on_host(cx.run.name(host)));
+        "nodes with their remaining replicas are not changed"
+    };
+    let message = format!("{failure}; {consequence}");
+    cx.warn_of(
+        CheckId::WorkloadDown.as_str(),
+        Some(host),
+        message,
+        failure.hint.as_deref(),
+    );
+    Ok(())
+}
+
+/// Returns the failure for findings. The cure for a container names its host.
+pub(super) fn failure(run: &Run, title: &str, findings: &Findings) -> Failure {
+    let state = run.cache::<State>();
+    let shortfall = |((node, _), finding): &(EntryId, Finding)| {
+        let mut shortfall = finding.shortfall.clone();
+        if shortfall.source == Source::Engine
+            && let Some(host) = state.session().hosts.get(node)
+        {
+            let command = &["docker", "logs", &shortfall.name];
+            let logs = run.config.command_line(Suggest::Exec {
+                host: run.name(*host),
+                command,
+            });
+            shortfall.cure = Cure::Advice(format!(
+                "see `{logs}`, and correct the cause; the next run starts the container"
+            ));
+        }
+        shortfall
+    };
+    shortfall::failure(title, &Vec::from_iter(findings.iter().map(shortfall)))
+}

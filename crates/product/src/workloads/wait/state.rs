@@ -1,0 +1,214 @@
+//! What the hosts of a run share, and the node labels in which its records outlive it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use config::Suggest;
+use phase::{Context, Failure, HostId};
+use tokio::time::Instant;
+
+use crate::check_id::CheckId;
+use crate::facts::LABEL_DOWNTIME;
+use crate::kubernetes::Kubernetes;
+use crate::run::{Hosts, MkeDomain};
+use crate::swarm::node::Node;
+use crate::swarm::node_changes::Change;
+use crate::swarm::nodes;
+use crate::workloads::decide::ledger::Ledger;
+use crate::workloads::decide::record::{Entry, Record};
+use crate::workloads::read::observer::{Observer, Sources, lock};
+use crate::workloads::read::pods;
+use crate::workloads::read::services::{self, Detail};
+
+/// Timeout for reading workloads if the run can continue without them.
+pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Default)]
+pub(crate) struct State {
+    ledger: Mutex<Ledger>,
+    /// Never lock the ledger while this is locked.
+    session: Mutex<Session>,
+    pub(crate) observer: Observer,
+}
+
+/// What a run needs for its I/O. The keys are the ids of nodes.
+#[derive(Default)]
+pub(crate) struct Session {
+    /// The host of each node whose engine has answered.
+    pub(crate) hosts: BTreeMap<String, HostId>,
+    /// The current label of each node that stores its record. The lock orders the updates.
+    pub(super) labels: BTreeMap<String, Arc<tokio::sync::Mutex<Option<String>>>>,
+    /// The connections of the nodes that are down.
+    pub(super) sources: BTreeMap<String, Sources>,
+    /// The nodes that this run has taken down.
+    pub(super) changed: BTreeSet<String>,
+    /// When each node was last checked for relapses.
+    pub(super) checked: BTreeMap<String, Instant>,
+    pub(super) is_loaded: bool,
+    /// Whether the cluster must stay as it is, because another run holds the lock.
+    pub(super) is_read_only: bool,
+    /// The latest failure that the drain policy `skip` has put off until the end of the run.
+    pub(super) deferred: Option<Failure>,
+}
+
+impl State {
+    pub(crate) fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        lock(&self.ledger)
+    }
+
+    pub(crate) fn session(&self) -> MutexGuard<'_, Session> {
+        lock(&self.session)
+    }
+
+    /// Reads the records from fresh facts. Sends no query unless one is damaged.
+    pub(crate) async fn load(&self, cx: &Context<MkeDomain>, hosts: &Hosts) {
+        let running = hosts.facts().filter(|(_, facts)| facts.engine_runs());
+        self.session().hosts = running
+            .filter_map(|(host, facts)| Some((facts.node_id()?.to_owned(), host)))
+            .collect();
+        self.ledger().timeout = cx.run.drain_timeout();
+        let (Some(leader), true) = (hosts.cluster.leader, cx.run.protects_workloads()) else {
+            return;
+        };
+        self.ledger().load(&hosts.cluster.nodes);
+        self.session().is_loaded = true;
+        for (id, node) in &hosts.cluster.nodes {
+            let label = node.labels.get(LABEL_DOWNTIME).cloned();
+            self.session()
+                .labels
+                .insert(id.clone(), Arc::new(label.into()));
+            if let Some(record) = Record::of(node).filter(|one| one.is_partial) {
+                match complete(
+                    cx,
+                    hosts,
+                    &Node::listed(leader, id, &node.hostname, hosts),
+                    record,
+                )
+                .await
+                {
+                    Ok(record) => {
+                        self.ledger().adopt(id, record);
+                    }
+                    Err(failure) => warn_unknown(cx, None, "workloads", &failure),
+                }
+            }
+        }
+    }
+
+    /// Closes the records of the nodes that have left the swarm.
+    pub(super) fn forget_removed(&self, hosts: &Hosts) {
+        let listed = &hosts.cluster.nodes;
+        for (id, account) in &mut self.ledger().nodes {
+            if !listed.is_empty()
+                && !listed.contains_key(id)
+                && self.session().labels.remove(id).is_some()
+            {
+                account.clear();
+            }
+        }
+    }
+
+    /// Writes the record of a node to its label, or removes the label, if the record has changed.
+    pub(super) async fn save(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        manager: HostId,
+        node: &str,
+    ) -> Result<(), Failure> {
+        let Some(stored) = self.session().labels.get(node).cloned() else {
+            return Ok(());
+        };
+        let mut stored = stored.lock().await;
+        let label = self
+            .ledger()
+            .nodes
+            .get(node)
+            .and_then(|one| one.record.label());
+        if *stored != label && !self.session().is_read_only {
+            let change = Change::Label([(LABEL_DOWNTIME.to_owned(), label.clone())].into());
+            nodes::change(cx, host, node, &cx.run.manager(manager)?, &change).await?;
+            *stored = label;
+        }
+        Ok(())
+    }
+
+    /// Saves the records of `own`, and of all nodes that are not down. A record that stays as it was only
+    /// makes the next run look again, so a failure is a warning.
+    pub(super) async fn save_all(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        manager: Option<HostId>,
+        own: &str,
+    ) {
+        let Some(manager) = manager else { return };
+        let mut nodes = Vec::from_iter(self.ledger().nodes.keys().cloned());
+        nodes.retain(|node| node == own || !self.ledger().down.contains_key(node));
+        for node in nodes {
+            if let Err(failure) = self.save(cx, host, manager, &node).await {
+                let message = format!(
+                    "cannot update the label `{LABEL_DOWNTIME}` of {}: {failure}",
+                    self.ledger().name(&node)
+                );
+                cx.warn(
+                    Some(host),
+                    message,
+                    Some("the next `apply` or `roll` updates it"),
+                );
+            }
+        }
+    }
+}
+
+/// Completes a truncated or damaged record with all workloads that lack replicas.
+async fn complete(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    node: &Node,
+    mut record: Record,
+) -> Result<Record, Failure> {
+    let mut census = services::read(cx, node.leader, Detail::Tasks).await?.census;
+    if Kubernetes::is_used(hosts) {
+        let kubernetes = Kubernetes::connect_to_observe(cx, hosts).await?;
+        let (place, own) = pods::of_node(&cx.run, Some(&kubernetes), node).await?;
+        let all = kubernetes
+            .pods_with(None, "")
+            .await
+            .map_err(pods::unreadable)?;
+        census.extend(own.into_iter().chain(pods::group(&cx.run, &all)));
+        record.kubernetes_name = place.kubernetes_name;
+    }
+    census.retain(|_, one| one.total() < one.desired && one.is_awaitable());
+    for (key, one) in census {
+        let entry = Entry {
+            name: one.name,
+            kind: one.kind,
+            ready: one.desired,
+            ..Entry::default()
+        };
+        record.workloads.entry(key).or_insert(entry);
+    }
+    record.is_partial = false;
+    Ok(record)
+}
+
+/// Warns that the run continues without knowing some workloads. `what` is their plural noun.
+pub(crate) fn warn_unknown(
+    cx: &Context<MkeDomain>,
+    host: Option<HostId>,
+    what: &str,
+    failure: &Failure,
+) {
+    let message = format!("cannot check whether {what} return: {failure}");
+    let status = cx.run.config.command_line(Suggest::Status);
+    let default = format!("see `{status}`, and check them after the run");
+    let hint = failure.hint.as_ref().unwrap_or(&default);
+    cx.warn_of(
+        CheckId::WorkloadsUnknown.as_str(),
+        host,
+        message,
+        Some(hint),
+    );
+}

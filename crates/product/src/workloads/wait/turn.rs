@@ -1,0 +1,440 @@
+//! Waits until a node may go down, and notes what it runs at that moment.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
+use std::sync::{Arc, Mutex};
+
+use config::DrainPolicy;
+use phase::{Context, Failure, HostId, Polled, Polling};
+use tokio::time::Instant;
+
+use super::lookout::{self, Lookout, Wanted};
+use super::recovery;
+use super::state::{READ_TIMEOUT, State, warn_unknown};
+use crate::kubernetes::Kubernetes;
+use crate::run::{Hosts, MkeDomain};
+use crate::swarm::node::Node;
+use crate::workloads::census::{Census, Kind, Place, Source, Workload};
+use crate::workloads::decide::admission::{Candidate, Obstacle};
+use crate::workloads::decide::ledger::NodeDown;
+use crate::workloads::decide::terms::{Interruption, Outage};
+use crate::workloads::decide::verdict::SETTLE_TIME;
+use crate::workloads::read::containers::{self, Container};
+use crate::workloads::read::observer::{Sources, lock};
+use crate::workloads::read::{PARALLEL_READS, pods};
+use crate::workloads::text::DIAGNOSE;
+
+/// A node that is about to go down.
+pub(super) struct Turn {
+    pub(super) state: Arc<State>,
+    /// The host that executes the steps.
+    pub(super) host: HostId,
+    /// `None` for a host outside the swarm, which has only containers.
+    pub(super) node: Option<Node>,
+    /// The id of the node, or else the name of the host.
+    pub(super) id: String,
+    pub(super) interruption: Interruption,
+    pub(super) sources: Sources,
+    /// The sources that the node goes down without, because they do not answer.
+    pub(super) unread: BTreeSet<Source>,
+}
+
+/// The obstacles that hold a node back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Heed {
+    All,
+    Records,
+    /// Only those that end with the steps or the waits of other nodes.
+    OtherNodes,
+    Nothing,
+}
+
+enum Delay {
+    Unreadable(Source, Box<Failure>),
+    Unsettled(String),
+    Blocked(Obstacle),
+}
+
+/// The containers of an admitted node, or the reason why it must wait.
+type Attempt = Result<Vec<Container>, Delay>;
+
+impl Turn {
+    /// Admits the node, and returns its containers.
+    pub(super) async fn take(
+        &mut self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        mut heed: Heed,
+    ) -> Result<Vec<Container>, Failure> {
+        let policy = cx.run.drain_policy();
+        let mut trusts_new = false;
+        loop {
+            let delay = match self.poll(cx, hosts, heed, trusts_new).await? {
+                Ok(containers) => return Ok(containers),
+                Err(delay) => delay,
+            };
+            let failure = match delay {
+                Delay::Unsettled(_) => {
+                    trusts_new = true;
+                    continue;
+                }
+                // A drain requires the orchestrators. A restart may be their repair.
+                Delay::Unreadable(source, failure)
+                    if self.requires(source, heed) && policy != DrainPolicy::Force =>
+                {
+                    *failure
+                }
+                Delay::Unreadable(source, failure) => {
+                    self.do_without(cx, source, &failure);
+                    continue;
+                }
+                // The steps of the other nodes have their own timeouts.
+                Delay::Blocked(Obstacle::Queued(_)) => continue,
+                Delay::Blocked(Obstacle::Open(ids)) => {
+                    Box::pin(recovery::resume(
+                        cx,
+                        self.host,
+                        hosts,
+                        ids,
+                        Some(&self.sources),
+                    ))
+                    .await?;
+                    continue;
+                }
+                Delay::Blocked(Obstacle::Starting(key, why)) => {
+                    self.state
+                        .ledger()
+                        .terms
+                        .outages
+                        .insert(key, Outage::Always);
+                    cx.warn(Some(self.host), format!("{why}; continuing"), None);
+                    continue;
+                }
+                Delay::Blocked(Obstacle::Recovering(why)) => Failure::new(format!(
+                    "after {} s, {why}",
+                    cx.run.drain_timeout().as_secs()
+                )),
+                Delay::Blocked(Obstacle::Final(failure)) => *failure,
+            };
+            if policy == DrainPolicy::Force {
+                cx.warn(Some(self.host), format!("{failure}; continuing"), None);
+            } else {
+                cx.enforce(self.host, self.refusal(failure, policy))?;
+            }
+            heed = Heed::OtherNodes;
+        }
+    }
+
+    pub(super) fn do_without(
+        &mut self,
+        cx: &Context<MkeDomain>,
+        source: Source,
+        failure: &Failure,
+    ) {
+        warn_unknown(cx, Some(self.host), source.noun(), failure);
+        self.unread.insert(source);
+        match source {
+            Source::Swarm => self.sources.swarm = None,
+            Source::Kubernetes => self.sources.kubernetes = None,
+            Source::Engine => {}
+        }
+    }
+
+    pub(super) fn reads(&self, source: Source) -> bool {
+        match source {
+            Source::Swarm => self.sources.swarm.is_some(),
+            Source::Kubernetes => self.sources.kubernetes.is_some(),
+            Source::Engine => {
+                !self.unread.contains(&source)
+                    && !matches!(
+                        self.interruption,
+                        Interruption::Eviction | Interruption::Removal
+                    )
+            }
+        }
+    }
+
+    fn requires(&self, source: Source, heed: Heed) -> bool {
+        heed == Heed::All && self.interruption.evicts_pods() && source != Source::Engine
+    }
+
+    fn refusal(&self, failure: Failure, policy: DrainPolicy) -> Failure {
+        let verb = match self.interruption {
+            Interruption::Command => "changed",
+            Interruption::Restart => "restarted",
+            _ => "drained",
+        };
+        let refusal = Failure {
+            id: failure.id.clone(),
+            hint: failure.hint.clone(),
+            stops_run: policy == DrainPolicy::Stop,
+            ..Failure::new(format!("not {verb}: {failure}"))
+        };
+        refusal
+            .or_hint(format!(
+                "{DIAGNOSE}, and `--force-drain` continues without them"
+            ))
+            .excluding_host()
+    }
+
+    /// Tries until the node is admitted, or a delay has lasted as long as it may.
+    async fn poll(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        heed: Heed,
+        trusts_new: bool,
+    ) -> Result<Attempt, Failure> {
+        let start = Instant::now();
+        let timeout = cx.run.drain_timeout();
+        let streak = Mutex::new(None);
+        let poll = || async {
+            let delay = match Box::pin(self.attempt(cx, hosts, heed, trusts_new)).await {
+                Err(delay) => delay,
+                admitted => return Ok(Polled::Done(admitted)),
+            };
+            let mut streak = lock(&streak);
+            streak.take_if(|(kind, _)| *kind != discriminant(&delay));
+            let lasted = streak
+                .get_or_insert((discriminant(&delay), Instant::now()))
+                .1
+                .elapsed();
+            let has_time = start.elapsed() < timeout;
+            Ok(match delay {
+                Delay::Unreadable(source, failure)
+                    if !failure.is_permanent()
+                        && (lasted < READ_TIMEOUT || has_time && self.requires(source, heed)) =>
+                {
+                    Polled::NotYet(failure.to_string())
+                }
+                Delay::Unsettled(why) if lasted < SETTLE_TIME * 2 => Polled::NotYet(why),
+                Delay::Blocked(Obstacle::Queued(why))
+                    if start.elapsed() < timeout.max(SETTLE_TIME) =>
+                {
+                    Polled::NotYet(why)
+                }
+                Delay::Blocked(Obstacle::Recovering(why) | Obstacle::Starting(_, why))
+                    if has_time =>
+                {
+                    Polled::NotYet(why)
+                }
+                delay => Polled::Done(Err(delay)),
+            })
+        };
+        // Queries have their own timeouts and retries, which end before this.
+        let polling = Polling::until(timeout.saturating_add(READ_TIMEOUT * 30));
+        cx.wait_until(
+            self.host,
+            "workloads to be ready on other nodes",
+            polling,
+            poll,
+        )
+        .await
+    }
+
+    async fn attempt(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        heed: Heed,
+        trusts_new: bool,
+    ) -> Attempt {
+        let (place, mut own, listed) = self.read_node(cx).await?;
+        let mut known = Census::new();
+        pods::merge(&mut known, own.values());
+        own.retain(|_, one| one.kind.is_local());
+        self.state
+            .ledger()
+            .observe(&mut own, &self.id, Instant::now());
+        let spares = self.find_spares(cx, hosts, &own).await;
+        let watch = self.state.observer.watch(self.sources.clone(), known);
+        let survey = lookout::survey(cx, &self.state, &watch).await;
+        if let Some((source, failure)) = survey
+            .failures
+            .iter()
+            .find(|(source, _)| self.reads(**source))
+        {
+            return Err(Delay::Unreadable(*source, Box::new(failure.clone())));
+        }
+        let mut workloads = Census::new();
+        for (key, one) in survey
+            .services
+            .census
+            .iter()
+            .chain(&survey.pods)
+            .chain(&own)
+        {
+            if self.affects(cx, &place, one) {
+                containers::refine(
+                    workloads.entry(key.clone()).or_insert(one.clone()),
+                    &place,
+                    &listed,
+                );
+            }
+        }
+
+        let mut ledger = self.state.ledger();
+        let name = cx.run.name(self.host);
+        let may_cure = ledger.open().any(|(account, key, _)| {
+            let other = &account.place.swarm_id;
+            *other == self.id
+                || workloads.contains_key(key)
+                    && !account.is_away
+                    && !ledger.down.contains_key(other)
+        });
+        let node = NodeDown {
+            name: name.to_owned(),
+            place,
+            interruption: self.interruption,
+            change: ledger.terms.changes.get(name).cloned(),
+            workloads,
+            may_cure,
+            is_back: false,
+        };
+        if !trusts_new && let Some(workload) = node.unsettled() {
+            return Err(Delay::Unsettled(format!(
+                "{workload} has only just started a replica"
+            )));
+        }
+        let candidate = Candidate {
+            ledger: &ledger,
+            node: &node,
+            nodes: &hosts.cluster.nodes,
+            slots: if cx.run.is_manager(self.host) {
+                1
+            } else {
+                cx.run.max_unavailable_workers()
+            },
+            unread: &self.unread,
+            has_login: Kubernetes::is_used(hosts),
+            spares: &spares,
+        };
+        let outages =
+            || candidate.outages(&survey.services.census, survey.services.unreported.first());
+        let is_temporary = |one: &Obstacle| matches!(one, Obstacle::Queued(_) | Obstacle::Open(_));
+        let obstacle = match heed {
+            Heed::All => candidate.open_records().or_else(outages),
+            Heed::Records => candidate.open_records(),
+            Heed::OtherNodes => candidate
+                .open_records()
+                .or_else(outages)
+                .filter(is_temporary),
+            Heed::Nothing => None,
+        };
+        if let Some(obstacle) = obstacle {
+            return Err(Delay::Blocked(obstacle));
+        }
+        ledger.down.insert(self.id.clone(), node);
+        Ok(listed)
+    }
+
+    /// Returns the names of the node, its pods and containers as workloads, and all its containers.
+    async fn read_node(
+        &self,
+        cx: &Context<MkeDomain>,
+    ) -> Result<(Place, Census, Vec<Container>), Delay> {
+        let unreadable = |source| move |failure| Delay::Unreadable(source, Box::new(failure));
+        let (place, mut own) = match &self.node {
+            Some(node) => pods::of_node(&cx.run, self.sources.kubernetes.as_deref(), node)
+                .await
+                .map_err(unreadable(Source::Kubernetes))?,
+            None => (
+                Place {
+                    swarm_id: self.id.clone(),
+                    kubernetes_name: None,
+                },
+                Census::new(),
+            ),
+        };
+        let (census, listed) = self
+            .read_engine(cx, &place)
+            .await
+            .map_err(unreadable(Source::Engine))?;
+        own.extend(census);
+        Ok((place, own, listed))
+    }
+
+    pub(super) async fn read_engine(
+        &self,
+        cx: &Context<MkeDomain>,
+        place: &Place,
+    ) -> Result<(Census, Vec<Container>), Failure> {
+        if !self.reads(Source::Engine) {
+            return Ok(Default::default());
+        }
+        // A container that has become unhealthy must not pass as one that never was healthy.
+        let mut known = Census::new();
+        if let Some(account) = self.state.ledger().nodes.get(&self.id) {
+            known.extend(
+                account
+                    .record
+                    .workloads
+                    .iter()
+                    .map(|(key, one)| (key.clone(), one.workload())),
+            );
+        }
+        let listed = containers::list(cx, self.host).await?;
+        Ok((
+            containers::census(cx, self.host, place, &listed, &known).await?,
+            listed,
+        ))
+    }
+
+    fn affects(&self, cx: &Context<MkeDomain>, place: &Place, workload: &Workload) -> bool {
+        let is_here =
+            workload.slots_on(place).next().is_some() || workload.exits_on(place).next().is_some();
+        // Only a drain can keep the agents of MKE available.
+        let matters = !workload.is_agent() || self.interruption.evicts_pods();
+        // An ignored container is still started, and an ignored job still blocks a drain.
+        let is_ignored = workload.is_ignored(&cx.run)
+            && !matches!(workload.kind, Kind::Container { .. } | Kind::Job);
+        self.reads(workload.kind.source()) && is_here && matters && !is_ignored
+    }
+
+    /// Searches some other nodes for a ready replica of each of the `own` workloads that a stranded node lacks.
+    async fn find_spares(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        own: &Census,
+    ) -> BTreeMap<String, String> {
+        let mut lacking = BTreeMap::new();
+        for (account, key, entry) in self.state.ledger().open() {
+            if account.is_stranded(key) && own.contains_key(key) {
+                lacking.insert(key.clone(), entry.clone());
+            }
+        }
+        let mut spares = BTreeMap::new();
+        let (Some(leader), false) = (hosts.cluster.leader, lacking.is_empty()) else {
+            return spares;
+        };
+        let others = hosts
+            .cluster
+            .nodes
+            .iter()
+            .filter(|(id, node)| **id != self.id && !node.is_down());
+        let others = others
+            .take(PARALLEL_READS)
+            .map(|(id, node)| Node::listed(leader, id, &node.hostname, hosts));
+        for node in Vec::from_iter(others) {
+            let Ok((place, _)) =
+                pods::of_node(&cx.run, self.sources.kubernetes.as_deref(), &node).await
+            else {
+                continue;
+            };
+            let mut wanted = Wanted::default();
+            lacking.values().for_each(|entry| wanted.add(&place, entry));
+            let lookout = Lookout::new(cx, &self.state, self.sources.clone(), wanted);
+            let view = lookout.look().await;
+            for (key, found) in &view.nodes[&node.id].census {
+                if found.total() > 0 && lacking.remove(key).is_some() {
+                    spares.insert(key.clone(), node.id.clone());
+                }
+            }
+            if lacking.is_empty() {
+                break;
+            }
+        }
+        spares
+    }
+}
