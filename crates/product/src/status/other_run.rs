@@ -9,7 +9,7 @@ use crate::run::lock::holder;
 
 /// The warnings that a healthy rollout causes.
 const EXPECTED: [CheckId; 4] = [
-    CheckId::LeftDrained,
+    CheckId::NodeInactive,
     CheckId::PendingHooks,
     CheckId::UnfinishedDowntime,
     CheckId::MissingReplicas,

@@ -145,7 +145,7 @@ pub(crate) enum Presence {
     InService,
     /// It has not reported to the swarm yet.
     Unready,
-    /// The operator has drained or paused it.
+    /// The operator has drained or paused it, or excluded it with a constraint.
     Inactive,
     /// It is down, or launchpad has drained it.
     Away,

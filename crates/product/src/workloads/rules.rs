@@ -164,23 +164,23 @@ impl Rules {
     /// Returns the ids of the nodes that can run the service while launchpad does not drain them. A
     /// rule that the facts cannot decide counts as satisfied.
     pub(crate) fn eligible<'n>(&self, nodes: &'n Nodes) -> impl Iterator<Item = &'n String> {
-        let Placement {
-            constraints,
-            platforms,
-            ..
-        } = &self.spec.task_template.placement;
+        let platforms = &self.spec.task_template.placement.platforms;
         let is_eligible = move |(id, node): &(&String, &Node)| {
             // A node without a host name has never reported.
             let is_expected = node.state == NodeState::Unknown && !node.hostname.is_empty();
             (node.state == NodeState::Ready || is_expected)
                 && chosen_availability(node) == Availability::Active
-                && constraints
-                    .iter()
-                    .all(|one| satisfies(id, node, one) != Some(false))
+                && !self.excludes(id, node)
                 && (platforms.is_empty()
                     || platforms.iter().any(|one| runs_on(one, &node.platform)))
         };
         nodes.iter().filter(is_eligible).map(|(id, _)| id)
+    }
+
+    /// Returns whether a constraint is known to exclude a node.
+    pub(crate) fn excludes(&self, id: &str, node: &Node) -> bool {
+        let mut constraints = self.spec.task_template.placement.constraints.iter();
+        constraints.any(|one| satisfies(id, node, one) == Some(false))
     }
 
     /// Names a rule that [`Self::eligible`] cannot evaluate for this node.

@@ -166,7 +166,7 @@ async fn status_names_a_running_roll_and_advises_no_repair() {
 
     assert_has(&text, "[other-run]");
     assert!(
-        !text.contains("repair") && !text.contains("apply"),
+        !text.contains("repair") && !text.contains("launchpad plan"),
         "{text}"
     );
 }

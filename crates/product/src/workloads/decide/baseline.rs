@@ -38,7 +38,6 @@ impl Baseline {
             Pattern::CrashLoop => true,
             // The run could not wait for the next attempt.
             Pattern::Crash | Pattern::EarlyCrash if baseline.is_slow => true,
-            Pattern::Completes(_) if !baseline.may_finish && slot.ready.is_none() => true,
             _ => {
                 was_crashing
                     && (slot.ready.is_none() || slot.age.is_some_and(|age| age <= OUTLIVED))

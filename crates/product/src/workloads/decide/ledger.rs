@@ -26,6 +26,8 @@ pub(crate) struct Ledger {
     pub(crate) down: BTreeMap<String, NodeDown>,
     /// The host names of all nodes.
     pub(crate) names: BTreeMap<String, String>,
+    /// The nodes as the managers have listed them for the plan.
+    listed: Nodes,
     pub(crate) terms: Terms,
     pub(crate) timeout: Duration,
     /// The tasks that downtimes have stopped.
@@ -101,6 +103,7 @@ pub(super) fn scope(workload: &Workload, node: &str) -> EntryId {
 impl Ledger {
     /// Replaces the open records with those in fresh facts.
     pub(crate) fn load(&mut self, nodes: &Nodes) {
+        self.listed.clone_from(nodes);
         for account in self.nodes.values_mut() {
             account.record.workloads.clear();
             account.record.is_partial = false;
@@ -250,6 +253,10 @@ impl Ledger {
             .iter()
             .filter(|other| *other != node)
             .map(|other| &self.nodes[other]);
+        let rules = seen.ok().flatten().and_then(|now| now.rules.as_ref());
+        let is_excluded = rules
+            .zip(self.listed.get(node))
+            .is_some_and(|(rules, listed)| rules.excludes(node, listed));
         let case = Case {
             entry,
             place: &account.place,
@@ -259,7 +266,9 @@ impl Ledger {
                 .collect(),
             stopped: &self.stopped,
             seen,
-            presence: if account.is_away && !self.down.contains_key(node) {
+            presence: if is_excluded {
+                Presence::Inactive
+            } else if account.is_away && !self.down.contains_key(node) {
                 Presence::Away
             } else {
                 evidence.presence(node)

@@ -10,7 +10,7 @@ use super::record::Entry;
 use super::sightings::PROVEN;
 use super::terms::Interruption;
 use super::verdict::REPEATED;
-use crate::workloads::census::{Census, Exit, Kind, Place, Source, Workload};
+use crate::workloads::census::{Census, Exit, Kind, Place, Slot, Source, Workload};
 
 /// Maximum number of characters of an error in a record.
 const MAX_ERROR: usize = 200;
@@ -66,9 +66,11 @@ impl Ledger {
                 .slots_on(place)
                 .filter(|slot| slot.ready.is_none() || !now.is_service() && now.is_awaitable());
             earlier.extend(current.filter_map(|slot| slot.attempt.clone()));
-            let failures = now
-                .exits_on(place)
-                .filter(|exit| exit.error.is_some() && !self.stopped.contains(&exit.attempt));
+            // An exit with 0 may come from a restart of the engine, unless its successor is not ready either.
+            let is_pending = now.slots_on(place).any(Slot::is_pending);
+            let failures = now.exits_on(place).filter(|exit| {
+                (is_pending || exit.error.is_some()) && !self.stopped.contains(&exit.attempt)
+            });
             if now.ready_on(place) > 0 || account.record.workloads.contains_key(key) {
                 account.exempt.remove(key);
             } else if failures.count() >= REPEATED {

@@ -78,7 +78,9 @@ impl Case<'_> {
             Ok(None) => Verdict::Removed,
             Ok(Some(now)) if self.is_unwanted(now) => Verdict::Removed,
             // This precedes the counts, because the swarm soon moves the replica to an unchanged node.
-            Ok(Some(now)) if self.fails_here(now) && self.is_tried_here(now) => Verdict::Failing,
+            Ok(Some(now)) if self.fails_here(now) && self.may_be_tried_here(now) => {
+                Verdict::Failing
+            }
             Ok(Some(now)) if self.fails_here(now) => Verdict::Avoided,
             Ok(Some(now)) if self.stays_ready(now) => Verdict::Back,
             Ok(Some(now)) if self.has_enough(now, |slot| slot.ready.is_some()) => Verdict::Unstable,
@@ -165,6 +167,12 @@ impl Case<'_> {
 
     fn is_tried_here(&self, now: &Workload) -> bool {
         now.slots_on(self.place).any(Slot::is_pending)
+    }
+
+    /// A task has no node during a part of its restart delay.
+    fn may_be_tried_here(&self, now: &Workload) -> bool {
+        let is_unplaced = |slot: &Slot| slot.is_pending() && slot.node.is_empty();
+        self.is_tried_here(now) || now.slots.values().any(is_unplaced)
     }
 
     fn fails_here(&self, now: &Workload) -> bool {

@@ -96,7 +96,8 @@ impl History {
 
     /// If the latest tasks have all exited with 0 within an hour, returns the age of the first exit.
     pub(crate) fn periodic_since(&self) -> Option<Duration> {
-        let latest = self.0.get(..CRASHES)?;
+        // A new service has had no time for more than two.
+        let latest = self.0.get(..CRASHES).or(self.0.get(..2))?;
         latest
             .iter()
             .all(EndedTask::has_completed)
