@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use config::{Role, Share};
+use fleet::world::World;
 use fleet::{Fleet, HostId};
-use phase::{Bound, Disruption, PlannedStep};
+use phase::{Bound, Disruption, Effect, PlannedStep};
 use product::run::Run;
 
 /// The simulated hosts that correspond to the configuration.
@@ -50,6 +51,18 @@ impl Layout {
             mke_port: run.config.mke.controller_port(),
             began: fleet.elapsed(),
         }
+    }
+
+    /// Returns the lower-case name of the host whose workloads a step may stop.
+    pub(super) fn interrupted_by(&self, step: &PlannedStep, world: &World) -> Option<String> {
+        let effects = [Effect::Drains, Effect::StopsEngine, Effect::RunsCommand];
+        if !effects.into_iter().any(|effect| step.has(effect)) {
+            return None;
+        }
+        Some(match self.hosts.get(&step.host) {
+            Some(id) if step.changes_host() => world.hosts[id.0].name.to_lowercase(),
+            _ => step.subject().to_lowercase(),
+        })
     }
 
     /// Returns whether a step may stop the engine of a host that is not a worker.

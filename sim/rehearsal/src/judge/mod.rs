@@ -5,12 +5,14 @@
 //! everything else from the state of the hosts. Only a declared loss exempts a run from a rule.
 
 mod availability;
+mod blame;
 mod convergence;
 mod inventory;
 mod layout;
 mod replicas;
 mod restart;
 mod series;
+mod serving;
 mod steps;
 mod workloads;
 
@@ -24,10 +26,12 @@ use phase::{Ending, Envelope, Event, Sink};
 use product::run::{Job, Run};
 
 use self::availability::Availability;
+use self::blame::Blame;
 use self::convergence::NextPlan;
 use self::inventory::Inventory;
 use self::layout::Layout;
 use self::series::Series;
+pub use self::serving::{SERVES, stable_replicas};
 use self::steps::Steps;
 use self::workloads::Workloads;
 
@@ -66,7 +70,9 @@ pub struct Judge {
     fleet: Fleet,
     /// `None` until the command starts a run.
     state: Arc<Mutex<Option<State>>>,
-    series: Option<Arc<Mutex<Series>>>,
+    series: Arc<Mutex<Series>>,
+    /// Only a judge that has seen all runs knows what none of them has harmed.
+    blame: Option<Arc<Mutex<Blame>>>,
 }
 
 struct State {
@@ -89,14 +95,15 @@ impl Judge {
         Self {
             fleet: fleet.clone(),
             state: Arc::default(),
-            series: None,
+            series: Arc::default(),
+            blame: None,
         }
     }
 
     /// Returns a judge whose clones observe a run and then its repetitions, and also judge them together.
     pub fn of_series(fleet: &Fleet) -> Self {
         Self {
-            series: Some(Arc::default()),
+            blame: Some(Arc::default()),
             ..Self::new(fleet)
         }
     }
@@ -150,7 +157,7 @@ impl Judge {
     }
 
     fn state(&self) -> MutexGuard<'_, Option<State>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 
@@ -175,10 +182,15 @@ impl Sink for Judge {
             return;
         };
         state.workloads.receive(&envelope.event);
-        if let Some(series) = &self.series {
-            let mut series = series.lock().unwrap_or_else(PoisonError::into_inner);
+        if let event @ (Event::StepStarted { .. }
+        | Event::Failed { .. }
+        | Event::RunFinished { .. }) = &envelope.event
+        {
             enter(&self.fleet, |world, now| {
-                series.receive(&envelope.event, state, world, now)
+                lock(&self.series).receive(event, state, world, now);
+                if let Some(blame) = &self.blame {
+                    lock(blame).receive(event, state, world, now);
+                }
             });
         }
         match &envelope.event {
@@ -234,4 +246,8 @@ impl fmt::Display for Violation {
         };
         write!(f, "{name}: {}", self.what)
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

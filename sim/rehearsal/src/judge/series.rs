@@ -1,28 +1,47 @@
-//! Judges a run and its repetitions together, against the state before the first one.
+//! Judges what a run and its repetitions do to the workloads that serve clients.
+//!
+//! 1. While a workload fails on a changed host, or lacks replicas that an earlier run has stopped, no
+//!    other host with a stable replica goes down.
+//! 2. The last of several replicas stop only if the plan has announced the outage.
+//! 3. A run does not succeed while one of its hosts is the cause of such a failure or shortage.
+//!
+//! Only an override excuses a loss. No history, record or warning of launchpad does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use fleet::HostId;
 use fleet::world::World;
-use phase::{Effect, Ending, Event};
-use product::check_id::CheckId;
+use phase::{Effect, Ending, Event, PlannedStep};
 
-use super::replicas::{Replicas, shortages};
+use super::serving::{self, Declared, InDrain, Serving};
 use super::{Invariant, State};
 
-/// The hosts on which replicas were stopped, by the name of the workload.
-type Stops = BTreeMap<String, BTreeSet<String>>;
+/// The time that a run has to notice a failure.
+const NOTICE: Duration = Duration::from_secs(10);
+
+/// So many failures on a host are no accident, even if the workload is complete elsewhere.
+const REPEATEDLY: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Series {
-    /// The replicas before the first downtime.
-    before: Replicas,
-    /// The workloads of which some run has stopped a working replica.
-    harmed: BTreeSet<String>,
-    /// What the current run, and what earlier ones have stopped, of workloads that have not recovered.
-    current: Stops,
-    earlier: Stops,
+    /// `None` before the first downtime.
+    workloads: Option<BTreeMap<String, Harm>>,
+    /// The hosts that the current run has taken down.
+    visited: BTreeSet<String>,
+}
+
+/// What the runs have done to one workload.
+#[derive(Default)]
+struct Harm {
+    /// The number of its stable replicas before the first downtime, and of their hosts.
+    replicas: usize,
+    hosts: usize,
+    /// The hosts that were changed before the workload had ever failed there.
+    changed: BTreeSet<String>,
+    /// Where the current run has stopped replicas.
+    current: BTreeSet<String>,
+    /// The same for earlier runs, until the workload is complete.
+    earlier: BTreeSet<String>,
 }
 
 impl Series {
@@ -33,89 +52,140 @@ impl Series {
         world: &mut World,
         now: Duration,
     ) {
-        let name = |world: &World, id: &HostId| world.hosts[id.0].name.to_lowercase();
-        let interrupts = [Effect::Drains, Effect::StopsEngine, Effect::RunsCommand];
-        let mut broken = Vec::new();
-        match event {
-            Event::StepStarted { step }
-                if interrupts.into_iter().any(|effect| step.has(effect)) =>
-            {
-                let own = run
-                    .layout
-                    .hosts
-                    .get(&step.host)
-                    .filter(|_| step.changes_host());
-                let host = own.map_or_else(|| step.subject().to_lowercase(), |id| name(world, id));
-                for (workload, _) in self
-                    .update(run, world, now)
-                    .into_iter()
-                    .filter(|(_, (ready, _))| ready.contains(&host))
-                {
-                    if self
-                        .earlier
-                        .get(&workload)
-                        .is_some_and(|hosts| !hosts.contains(&host))
-                    {
-                        broken.push(format!("`{workload}` loses its replica on {host} before it has recovered from an earlier run"));
-                    }
-                    self.harmed.insert(workload.clone());
-                    self.current
-                        .entry(workload)
-                        .or_default()
-                        .extend(own.map(|_| host.clone()));
-                }
-            }
-            Event::Failed { failure }
-                if failure.id.as_deref() == Some(CheckId::WorkloadDown.as_str()) =>
-            {
-                let all = self.update(run, world, now).into_keys();
-                let blamed = all.filter(|one| {
-                    !self.harmed.contains(one) && failure.message.contains(&format!("`{one}`"))
-                });
-                broken.extend(
-                    blamed.map(|one| format!("the run fails for `{one}`, which no run has harmed")),
-                );
-            }
-            Event::RunFinished { ending, .. } => {
-                self.update(run, world, now);
-                let selected =
-                    BTreeSet::from_iter(run.layout.selected.iter().map(|id| name(world, id)));
-                let ignored = self
-                    .earlier
-                    .iter()
-                    .filter(|(_, hosts)| *ending == Ending::Done && !hosts.is_disjoint(&selected));
-                broken.extend(ignored.map(|(one, _)| {
-                    format!(
-                        "the run has succeeded, but `{one}` has not recovered from an earlier run"
-                    )
-                }));
-                for (workload, hosts) in std::mem::take(&mut self.current) {
-                    self.earlier.entry(workload).or_default().extend(hosts);
-                }
-            }
-            _ => {}
+        // Most clusters declare nothing, and some have a thousand hosts.
+        if self.workloads.as_ref().is_some_and(BTreeMap::is_empty) {
+            return;
         }
+        let broken = match event {
+            Event::StepStarted { step } => {
+                let Some(host) = run.layout.interrupted_by(step, world) else {
+                    return;
+                };
+                self.interrupt(&host, step, run, &serving::observe(world, now))
+            }
+            Event::RunFinished { ending, .. } if self.workloads.is_some() => {
+                let selected = run.layout.selected.iter();
+                let selected = selected
+                    .map(|id| world.hosts[id.0].name.to_lowercase())
+                    .collect();
+                self.finish(*ending, &selected, run, &serving::observe(world, now))
+            }
+            _ => return,
+        };
         for what in broken {
             run.violations.add(Invariant::Workloads, what);
         }
     }
 
-    /// Returns the replicas, and forgets the stops of workloads that have recovered or need not.
-    fn update(&mut self, run: &State, world: &mut World, now: Duration) -> Replicas {
-        let replicas = run.workloads.replicas(world, now);
-        if self.harmed.is_empty() {
-            self.before.clone_from(&replicas);
+    fn interrupt(
+        &mut self,
+        host: &str,
+        step: &PlannedStep,
+        run: &State,
+        all: &Declared,
+    ) -> Vec<String> {
+        let workloads = self.workloads.get_or_insert_with(|| {
+            all.iter()
+                .map(|(name, one)| (name.clone(), Harm::new(one)))
+                .collect()
+        });
+        // A downtime that has begun may be completed.
+        let begins = self.visited.insert(host.to_owned());
+        let mut broken = Vec::new();
+        for (name, harm) in workloads {
+            let Some(now) = all.get(name) else {
+                continue;
+            };
+            harm.update(now);
+            if !now.failures.contains_key(host) {
+                harm.changed.insert(host.to_owned());
+            }
+            if run.workloads.is_overridden(name) || now.stable().iter().all(|one| *one != host) {
+                continue;
+            }
+            if begins && let Some(other) = harm.failing(now).next() {
+                broken.push(format!(
+                    "`{name}` loses its replica on {host}, although it fails on {other}"
+                ));
+            } else if begins && !harm.earlier.is_empty() && !harm.earlier.contains(host) {
+                broken.push(format!("`{name}` loses its replica on {host} before it has recovered from an earlier run"));
+            }
+            let is_last = harm.hosts > 1 && now.ready.iter().all(|one| one == host);
+            if is_last && stops_all(step, now.in_drain) && !run.workloads.allows_outage(name) {
+                broken.push(format!(
+                    "`{name}` loses its last replica on {host}, and no plan said so"
+                ));
+            }
+            // No later run can wait for a node that is removed.
+            if step.changes_host() {
+                harm.current.insert(host.to_owned());
+            }
         }
-        let lacking = BTreeSet::from_iter(
-            shortages(&self.before, &replicas)
-                .into_iter()
-                .map(|(name, ..)| name),
-        );
-        for stops in [&mut self.current, &mut self.earlier] {
-            stops.retain(|name, hosts| {
-                !hosts.is_empty() && lacking.contains(name) && run.workloads.must_return(name)
-            });
+        broken
+    }
+
+    fn finish(
+        &mut self,
+        ending: Ending,
+        selected: &BTreeSet<String>,
+        run: &State,
+        all: &Declared,
+    ) -> Vec<String> {
+        self.visited.clear();
+        let mut broken = Vec::new();
+        for (name, harm) in self.workloads.iter_mut().flatten() {
+            let Some(now) = all.get(name) else {
+                continue;
+            };
+            harm.earlier.append(&mut harm.current);
+            harm.update(now);
+            let mut causes = harm.failing(now).chain(&harm.earlier);
+            if ending == Ending::Done
+                && !run.workloads.is_overridden(name)
+                && let Some(host) = causes.find(|host| selected.contains(*host))
+            {
+                broken.push(format!("the run has succeeded, but `{name}` has not recovered from the downtime of {host}"));
+            }
         }
-        replicas
+        broken
+    }
+}
+
+impl Harm {
+    fn new(before: &Serving) -> Self {
+        Self {
+            replicas: before.stable().len(),
+            hosts: BTreeSet::from_iter(before.stable()).len(),
+            ..Self::default()
+        }
+    }
+
+    /// Forgets the stops of earlier runs if the workload is complete.
+    fn update(&mut self, now: &Serving) {
+        if now.ready.len() >= self.replicas.min(now.wanted) {
+            self.earlier.clear();
+        }
+    }
+
+    /// Returns the changed hosts on which a run can have seen the workload fail.
+    fn failing<'h>(&'h self, now: &'h Serving) -> impl Iterator<Item = &'h String> {
+        let stable = now.stable();
+        let is_complete = stable.len() >= self.replicas.min(now.wanted);
+        let needed = if is_complete { REPEATEDLY } else { 1 };
+        self.changed.iter().filter(move |host| {
+            let ages = now.failures.get(*host).into_iter().flatten();
+            ages.filter(|age| **age >= NOTICE).count() >= needed && !stable.contains(host)
+        })
+    }
+}
+
+/// Returns whether a step stops all replicas of a workload on its host at once.
+fn stops_all(step: &PlannedStep, in_drain: InDrain) -> bool {
+    // An upgrade of MKE only evicts pods.
+    let drains = step.has(Effect::Drains) && !step.has(Effect::RestartsMke);
+    match in_drain {
+        InDrain::Stay => step.has(Effect::StopsEngine),
+        InDrain::Stop => drains || step.has(Effect::StopsEngine),
+        InDrain::LeaveOneByOne => !drains && step.has(Effect::StopsEngine),
     }
 }

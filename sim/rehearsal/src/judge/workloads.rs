@@ -1,5 +1,8 @@
 //! Checks that a run causes only the outages that its plan names, and that a successful one leaves
 //! every workload as available as it found it.
+//!
+//! These checks cover all workloads, also those that a user's hooks create in a rehearsal, so they have to
+//! guess which ones may end. `series` has the rules without guesses, for declared workloads.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,8 +25,12 @@ pub(super) struct Workloads {
     not_returning: BTreeSet<String>,
     /// Whether the run removes a node or forces its drains.
     allows_outages: bool,
-    /// Whether replicas may stay down: the run is forced, is not an apply or roll job, or cannot read the workloads.
+    /// Whether replicas may stay down: the run is forced, or is not an apply or roll job.
     allows_losses: bool,
+    /// The workloads that the operator has said to ignore.
+    ignored: Vec<String>,
+    /// Whether the run has warned that it cannot read some workloads.
+    is_blind: bool,
     /// Whether a step of the run has drained a node, or stopped an engine.
     has_interrupted: bool,
     /// Whether the run executes commands of the operator, which may stop containers on purpose.
@@ -40,6 +47,11 @@ impl Workloads {
             earlier: swarms.map(|swarm| swarm.outages.len()).collect(),
             allows_outages: is_forced,
             allows_losses: is_forced || !matches!(run.inputs.job, Job::Apply(_) | Job::Roll(_)),
+            ignored: [
+                &run.inputs.ignored_workloads[..],
+                &run.config.update.ignore_workloads,
+            ]
+            .concat(),
             ..Self::default()
         }
     }
@@ -76,7 +88,7 @@ impl Workloads {
                 self.has_interrupted |= step.has(Effect::Drains) || step.has(Effect::StopsEngine);
             }
             Event::Warning { id: Some(id), .. } => {
-                self.allows_losses |= id == CheckId::WorkloadsUnknown.as_str();
+                self.is_blind |= id == CheckId::WorkloadsUnknown.as_str();
             }
             _ => {}
         }
@@ -85,7 +97,7 @@ impl Workloads {
     pub(super) fn check_outages(&self, world: &World, violations: &mut Violations) {
         let swarms = world.engines.swarms.iter().zip(&self.earlier);
         let outages = swarms.flat_map(|(swarm, earlier)| swarm.outages.iter().skip(*earlier));
-        for name in outages.filter(|name| !self.allows_outages && !self.announced.contains(*name)) {
+        for name in outages.filter(|name| !self.allows_outage(name)) {
             let what =
                 format!("a drain left `{name}` without a ready replica, and no plan said so");
             violations.add(Invariant::Workloads, what);
@@ -99,11 +111,11 @@ impl Workloads {
         now: Duration,
         violations: &mut Violations,
     ) {
-        if self.allows_losses || !self.has_interrupted {
+        if self.allows_losses || self.is_blind || !self.has_interrupted {
             return;
         }
         for (name, ready, wanted) in replicas::shortages(&self.before, &self.replicas(world, now)) {
-            if self.must_return(name) {
+            if !self.not_returning.contains(name) {
                 let what =
                     format!("the run has succeeded, but `{name}` has {ready} of {wanted} replicas");
                 violations.add(Invariant::Workloads, what);
@@ -111,9 +123,14 @@ impl Workloads {
         }
     }
 
-    /// Returns whether neither a plan nor an override excuses the loss of replicas of a workload.
-    pub(super) fn must_return(&self, name: &str) -> bool {
-        !self.allows_losses && !self.not_returning.contains(name)
+    /// Returns whether the operator has accepted that a workload loses replicas.
+    pub(super) fn is_overridden(&self, name: &str) -> bool {
+        self.allows_losses || self.ignored.iter().any(|one| one == name)
+    }
+
+    /// Returns whether a workload may be without a ready replica for a time.
+    pub(super) fn allows_outage(&self, name: &str) -> bool {
+        self.allows_outages || self.announced.contains(name)
     }
 
     pub(super) fn replicas(&self, world: &mut World, now: Duration) -> Replicas {

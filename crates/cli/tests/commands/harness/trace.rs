@@ -45,7 +45,7 @@ impl Trace {
     }
 
     /// Returns the command lines with which the output says to repeat or continue the run.
-    fn printed_commands(&self) -> Vec<String> {
+    pub(crate) fn printed_commands(&self) -> Vec<String> {
         let end = self.events().next_back().unwrap_or_default();
         let next = end["next"]
             .as_array()
@@ -173,17 +173,20 @@ impl Series {
         .await
     }
 
+    /// Runs one of [`Trace::printed_commands`].
+    pub(crate) async fn paste(&self, line: &str) -> Result<Trace, String> {
+        let line = line.replace(" --config -", "").replace(" -c -", "");
+        let words = shlex::split(&line).unwrap();
+        self.run(&Vec::from_iter(words[1..].iter().map(String::as_str)), None)
+            .await
+    }
+
     /// Runs all commands that `last` has printed, or else `words` again. Returns the last result that
     /// is a failure, if there is one.
     pub(crate) async fn repeat(&self, last: &Trace, words: &[&str]) -> Result<Trace, String> {
         let mut results = Vec::new();
         for line in last.printed_commands() {
-            let line = line.replace(" --config -", "").replace(" -c -", "");
-            let words = shlex::split(&line).unwrap();
-            results.push(
-                self.run(&Vec::from_iter(words[1..].iter().map(String::as_str)), None)
-                    .await?,
-            );
+            results.push(self.paste(&line).await?);
         }
         match results.into_iter().max_by_key(|ran| ran.status != 0) {
             Some(ran) => Ok(ran),
@@ -192,7 +195,8 @@ impl Series {
     }
 }
 
-async fn execute(
+/// Like [`run_amended`], with a judge that may have seen earlier runs.
+pub(crate) async fn execute(
     fleet: &Fleet,
     judge: Judge,
     config: String,

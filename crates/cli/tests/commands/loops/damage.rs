@@ -130,7 +130,7 @@ const UNINSTALLED: Harm = Harm::Script(
 );
 
 /// A service with a replica on each of two workers. It does not start on a host with `/tmp/broken`.
-const SERVICE: &str = "docker service create --quiet --name fragile --replicas 2 --replicas-max-per-node 1 \
+const SERVICE: &str = "docker service create --quiet --name fragile --label fleet.serves --replicas 2 --replicas-max-per-node 1 \
     --constraint node.role==worker --mount type=bind,src=/tmp,dst=/host \
     busybox sh -c 'test ! -e /host/broken && sleep 1000000'";
 

@@ -304,3 +304,30 @@ fn detects_a_lost_majority_of_mke() {
         ["majority: stopping m2 left 1 of 3 controllers of MKE running"]
     );
 }
+
+#[test]
+fn neither_a_clean_exit_nor_a_warning_excuses_a_workload_that_serves_clients() {
+    let found = judge(5, Ending::Done, async |run| {
+        let create = "docker service create --quiet --name web --label fleet.serves --mode global \
+            --constraint node.role==worker --restart-condition on-failure nginx";
+        run.exec("m1", create).await;
+        run.emit(json!({"event": "warning", "message": "", "id": "workloads-unknown"}));
+        for host in ["w1", "w2"] {
+            run.start(&with(
+                step(host),
+                "effects",
+                json!([phase::Effect::StopsEngine]),
+            ));
+            run.exec(host, "docker stop $(docker ps --quiet --filter name=web)")
+                .await;
+        }
+    });
+
+    assert_eq!(
+        found,
+        [
+            "workloads: `web` loses its last replica on w2, and no plan said so",
+            "workloads: the run has succeeded, but `web` has not recovered from the downtime of w1",
+        ]
+    );
+}

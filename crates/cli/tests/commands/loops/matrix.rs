@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use fleet::snapshot::differences;
 use fleet::{Fleet, HostId};
+use rehearsal::judge::Judge;
 use serde_json::{Value, json};
 
 use crate::harness::shared::shared_with;
@@ -132,10 +133,17 @@ struct Scene<'a> {
     document: Value,
     backups: tempfile::TempDir,
     backup: String,
+    /// Set if the runs are judged together.
+    judge: Option<Judge>,
 }
 
 impl<'a> Scene<'a> {
     async fn new(damage: &'a Damage) -> Self {
+        Self::prepared(damage, async |_| ()).await
+    }
+
+    /// `prepare` gets the cluster before the damage.
+    async fn prepared(damage: &'a Damage, prepare: impl AsyncFnOnce(&Fleet)) -> Self {
         let machines = damage
             .hosts
             .split(' ')
@@ -161,7 +169,9 @@ impl<'a> Scene<'a> {
             .keys()
             .find(|name| name.ends_with(".tar.gpg"))
             .unwrap();
+        prepare(&fleet).await;
         let mut scene = Self {
+            judge: None,
             damage,
             fleet,
             document,
@@ -304,7 +314,19 @@ impl<'a> Scene<'a> {
         words: &[&str],
         signals: Signals,
     ) -> Result<Trace, String> {
-        let ran = trace::run(&self.fleet, document.to_string(), words, signals).await?;
+        let judge = self
+            .judge
+            .clone()
+            .unwrap_or_else(|| Judge::new(&self.fleet));
+        let ran = trace::execute(
+            &self.fleet,
+            judge,
+            document.to_string(),
+            words,
+            signals,
+            None,
+        )
+        .await?;
         check_run(&self.fleet, &ran).map(|()| ran)
     }
 }

@@ -6,7 +6,7 @@
 //! - `trial`: runs a command on three managers and a worker, and injects one fault. Rerunning the
 //!   command must converge to the result of a fault-free run.
 //! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
-//! - `repeats`: breaks a workload or interrupts a rollout, and repeats the printed commands at once.
+//! - `repeats`: breaks a workload or interrupts a rollout, and then repeats it, deploys again, or undoes it.
 //! - `disasters`: damages a cluster, and then does only what the hints of `status` say.
 //! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.

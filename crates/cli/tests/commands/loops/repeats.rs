@@ -1,5 +1,7 @@
 //! A trial of an impatient operator: a rollout on a cluster in use breaks a workload, is interrupted, or
-//! both, and its printed commands are run at once, again and again.
+//! both. The operator then repeats it, pastes a printed command, or deploys again, and may undo the change.
+//!
+//! The judge checks each run. The trial adds that a replica is left, and that the cure works.
 
 use std::time::Duration;
 
@@ -7,89 +9,263 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-use crate::harness::trace::{Series, Signals, block_on_simulated};
+use crate::harness::trace::{self, Series, Signals, Trace, block_on_simulated};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
-use crate::site::Site;
-use crate::site::in_use::{BREAKING_COMMAND, BREAKING_SETTINGS};
+use crate::site::fragile::{
+    BREAKING_COMMAND, BREAKING_SETTINGS, CURING_COMMAND, Failure, Fragile, Shape, is_broken,
+};
+use crate::site::{Site, settle};
 
-const HOSTS: [&str; 4] = ["m1", "w1", "w2", "w3"];
+const HOSTS: [&str; 5] = ["m1", "w1", "w2", "w3", "w4"];
 
 /// The command, and the keys of `spec.update`.
-const ROLLOUTS: [(&str, &str); 6] = [
-    ("apply", ""),
-    ("apply", "drain: always"),
-    ("apply", "drainPolicy: skip"),
-    ("apply", "maxUnavailable: 2"),
-    ("roll --yes --only worker --sudo --", ""),
-    ("roll --yes --reboot --sudo --", ""),
+type Rollout = (&'static str, &'static str);
+
+const RESTART: Rollout = ("apply", "");
+const SKIPPING: Rollout = ("apply", "drainPolicy: skip");
+const IN_PAIRS: Rollout = ("apply", "maxUnavailable: 2");
+const DRAIN: Rollout = ("apply", "drain: always");
+const COMMAND: Rollout = ("roll --yes --only worker --sudo --", "");
+const REBOOT: Rollout = ("roll --yes --reboot --sudo --", "");
+
+const SHAPES: [Shape; 7] = [
+    Shape::Replicated,
+    Shape::OnePerNode,
+    Shape::Global,
+    Shape::Deployment,
+    Shape::StatefulSet,
+    Shape::DaemonSet,
+    Shape::Container,
+];
+
+const FAILURES: [Failure; 5] = [
+    Failure::Exit(1),
+    Failure::Exit(0),
+    Failure::Unhealthy,
+    Failure::Indirect,
+    Failure::LateCrash,
 ];
 
 #[derive(Debug)]
 struct Trial {
-    rollout: (&'static str, &'static str),
-    breaks: bool,
+    workers: usize,
+    workload: Fragile,
+    rollout: Rollout,
+    change: Change,
     /// The second at which Ctrl-C is pressed, and how often.
     interruption: (u64, u8),
+    /// What the operator does while the runs fail.
+    actions: Vec<Action>,
+    cures: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Harmless,
+    Breaking,
+    /// The command of `roll` fails, which leaves its host drained.
+    Failing,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Action {
+    Repeat,
+    /// Runs only one of the printed commands, counted from the last.
+    Paste(usize),
+    /// Removes and creates the workload, and then repeats the command.
+    DeployAgain,
+    /// Runs a script on the manager, and then repeats the command.
+    Tamper(&'static str),
 }
 
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    let mut rng = SmallRng::seed_from_u64(seed);
-    let breaks: bool = rng.random();
-    let trial = Trial {
-        rollout: *ROLLOUTS.choose(&mut rng).unwrap(),
-        breaks,
-        interruption: (
-            rng.random_range(1..90),
-            rng.random_range(u8::from(!breaks)..=2),
-        ),
-    };
-    block_on_simulated(trial.run("true")).map_err(|why| format!("{trial:?}\n{why}"))
+    Trial::draw(&mut SmallRng::seed_from_u64(seed)).run()
 }
 
 impl Trial {
-    /// `meanwhile` is a script that runs on the manager after the first run.
-    async fn run(&self, meanwhile: &str) -> Result<(), String> {
-        let ((command, update), mut site) = (self.rollout, Site::in_use(&HOSTS, &[]).await);
-        site.edits.push((
-            "cluster:",
-            format!("update: {{drainTimeout: 1m, {update}}}\n  cluster:").leak(),
-        ));
-        let (settings, script) = if self.breaks {
-            (BREAKING_SETTINGS, BREAKING_COMMAND)
-        } else {
-            ("{debug: true}", "true")
+    fn draw(rng: &mut SmallRng) -> Self {
+        let (change, rollouts) = match rng.random_range(0..8) {
+            0 => (Change::Failing, &[COMMAND, REBOOT][..]),
+            number => (
+                if number <= 2 {
+                    Change::Harmless
+                } else {
+                    Change::Breaking
+                },
+                &[RESTART, SKIPPING, IN_PAIRS, DRAIN, COMMAND, REBOOT][..],
+            ),
         };
-        let mut words = Vec::from_iter(command.split(' '));
-        if command == "apply" {
-            site.edits.push((
-                "role: worker",
-                format!("role: worker, mcrConfig: {settings}").leak(),
-            ));
+        let rollout = *rollouts.choose(rng).unwrap();
+        let presses = if change == Change::Harmless {
+            &[1, 2][..]
         } else {
-            words.extend(script.split(' '));
+            &[0, 0, 0, 1, 2]
+        };
+        let actions = [
+            Action::Repeat,
+            Action::Paste(0),
+            Action::Paste(rng.random_range(1..3)),
+            Action::DeployAgain,
+        ];
+        Self {
+            workers: rng.random_range(if rollout == IN_PAIRS { 3..=4 } else { 2..=4 }),
+            workload: Fragile {
+                shape: *SHAPES.choose(rng).unwrap(),
+                failure: *FAILURES.choose(rng).unwrap(),
+            },
+            rollout,
+            change,
+            interruption: (rng.random_range(1..90), *presses.choose(rng).unwrap()),
+            actions: (0..2).map(|_| *actions.choose(rng).unwrap()).collect(),
+            cures: rng.random(),
         }
-        let series = Series::new(&site.fleet, site.config());
-        let mut ran = series.run(&words, self.signals()).await?;
-        site.on("m1", meanwhile).await;
-        for _ in 0..TRIES {
-            check_run(&site.fleet, &ran)?;
-            if ran.status != 0 {
-                ran = series.repeat(&ran, &words).await?;
+    }
+
+    fn run(&self) -> Result<(), String> {
+        let mut runs = Vec::new();
+        block_on_simulated(self.play(&mut runs)).map_err(|why| {
+            let earlier = runs
+                .iter()
+                .map(|ran| format!("--- an earlier run\n{}", ran.printed));
+            format!("{self:?}\n{why}\n{}", String::from_iter(earlier))
+        })
+    }
+
+    async fn play(&self, runs: &mut Vec<Trace>) -> Result<(), String> {
+        let mut site = Site::in_use(&HOSTS[..=self.workers], &[]).await;
+        let update = format!(
+            "update: {{drainTimeout: 1m, {}}}\n  cluster:",
+            self.rollout.1
+        );
+        site.edits.push(("cluster:", update.leak()));
+        self.workload.deploy(&site).await;
+        self.check_complete(&site)?;
+        let (config, words) = match self.change {
+            Change::Harmless => self.command(&site, "{debug: true}", "true"),
+            Change::Breaking => self.command(&site, BREAKING_SETTINGS, BREAKING_COMMAND),
+            Change::Failing => self.command(&site, "{}", "false"),
+        };
+        let series = Series::new(&site.fleet, config);
+        runs.push(series.run(&words, self.signals()).await?);
+        // Whether the operator has stopped the last replicas by deploying again.
+        let mut is_own_fault = false;
+        for action in &self.actions {
+            let last = runs.last().unwrap();
+            if last.status == 0 {
+                break;
             }
+            let mut line = None;
+            match *action {
+                Action::Repeat => {}
+                Action::Paste(index) => {
+                    line = last.printed_commands().into_iter().rev().cycle().nth(index)
+                }
+                Action::DeployAgain => {
+                    let had_replica = self.workload.replicas(&site) > 0;
+                    self.workload.deploy_again(&site).await;
+                    is_own_fault |= had_replica && self.workload.replicas(&site) == 0;
+                }
+                Action::Tamper(script) => site.on("m1", script).await,
+            }
+            runs.push(match line {
+                Some(line) => series.paste(&line).await?,
+                None => series.run(&words, None).await?,
+            });
         }
-        match ran.status {
-            _ if !self.breaks => must_succeed(&ran),
-            0 => Err(format!(
-                "a change that breaks a workload has succeeded:\n{}",
-                ran.printed
-            )),
-            _ => Ok(()),
+        if self.change == Change::Harmless {
+            finish(&series, &words, runs).await?;
+        }
+        settle().await;
+        runs.iter()
+            .try_for_each(|ran| check_run(&site.fleet, ran))?;
+        if self.workload.replicas(&site) == 0 && !is_own_fault {
+            self.check_unpreventable(runs)?;
+        }
+        if self.cures && self.change != Change::Harmless {
+            self.cure(&site)
+                .await
+                .map_err(|why| format!("the cure: {why}"))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the configuration and the command line. `apply` gets the settings, and `roll` the script.
+    fn command(
+        &self,
+        site: &Site,
+        settings: &str,
+        script: &'static str,
+    ) -> (String, Vec<&'static str>) {
+        let mut words = Vec::from_iter(self.rollout.0.split(' '));
+        if words == ["apply"] {
+            let keys = format!("role: worker, mcrConfig: {settings}");
+            return (site.config().replace("role: worker", &keys), words);
+        }
+        words.extend(script.split(' '));
+        (site.config(), words)
+    }
+
+    /// Accepts the loss of all replicas only if no run could see it coming, and one has reported it.
+    fn check_unpreventable(&self, runs: &[Trace]) -> Result<(), String> {
+        let is_late =
+            self.change == Change::Breaking && self.workload.failure == Failure::LateCrash;
+        let is_outage = |risk: &serde_json::Value| {
+            risk["id"] == "outage" && risk["workload"].to_string().contains("fragile")
+        };
+        let events = || runs.iter().flat_map(Trace::events);
+        let is_announced = events().any(|event| {
+            event["plan"]["risks"]
+                .as_array()
+                .is_some_and(|risks| risks.iter().any(is_outage))
+        });
+        let is_undrained = [RESTART, SKIPPING, IN_PAIRS].contains(&self.rollout);
+        if !(is_late || is_announced && is_undrained) {
+            return Err("no replica of `fragile` is left".to_owned());
+        }
+        let is_named = events().any(|event| {
+            event["failure"]["id"] == "workload-down"
+                && event["failure"].to_string().contains("fragile")
+        });
+        if is_named {
+            Ok(())
+        } else {
+            Err("no replica of `fragile` is left, and no run has said so".to_owned())
+        }
+    }
+
+    /// Undoes the change with the same kind of rollout.
+    async fn cure(&self, site: &Site) -> Result<(), String> {
+        let (config, words) = self.command(site, "{}", CURING_COMMAND);
+        let ran = trace::run(&site.fleet, config, &words, None).await?;
+        check_run(&site.fleet, &ran)?;
+        must_succeed(&ran)?;
+        if let Some(name) = site
+            .hosts
+            .keys()
+            .find(|name| is_broken(&site.fleet, site.id(name)))
+        {
+            return Err(format!("{name} is still broken\n{}", ran.printed));
+        }
+        settle().await;
+        self.check_complete(site)
+            .map_err(|why| format!("{why}\n{}", ran.printed))
+    }
+
+    fn check_complete(&self, site: &Site) -> Result<(), String> {
+        let replicas = self.workload.replicas(site);
+        if replicas == self.workers {
+            Ok(())
+        } else {
+            Err(format!(
+                "`fragile` has {replicas} of {} replicas",
+                self.workers
+            ))
         }
     }
 
     fn signals(&self) -> Signals {
-        let ((second, times), (sender, signals)) =
-            (self.interruption, tokio::sync::mpsc::unbounded_channel());
+        let (second, times) = self.interruption;
+        let (sender, signals) = tokio::sync::mpsc::unbounded_channel();
         tokio::spawn(async move {
             tokio::time::sleep(Duration::from_secs(second)).await;
             for _ in 0..times {
@@ -100,25 +276,56 @@ impl Trial {
         });
         Some(signals)
     }
+
+    /// A setting breaks a global service, and the operator repeats the run.
+    fn example() -> Self {
+        Self {
+            workers: 3,
+            workload: Fragile {
+                shape: Shape::Global,
+                failure: Failure::Exit(1),
+            },
+            rollout: RESTART,
+            change: Change::Breaking,
+            interruption: (0, 0),
+            actions: vec![Action::Repeat; 2],
+            cures: false,
+        }
+    }
+}
+
+/// Requires that the printed commands complete a harmless change.
+async fn finish(series: &Series, words: &[&str], runs: &mut Vec<Trace>) -> Result<(), String> {
+    for _ in 0..TRIES {
+        if let Some(last) = runs.last().filter(|ran| ran.status != 0) {
+            let ran = series.repeat(last, words).await?;
+            runs.push(ran);
+        }
+    }
+    must_succeed(runs.last().unwrap())
 }
 
 #[test]
 fn the_judge_notices_a_repetition_that_has_forgotten_the_first_run() {
-    let trial = Trial {
-        rollout: ROLLOUTS[0],
-        breaks: true,
-        interruption: (0, 0),
-    };
     let forget = "for node in w1 w2 w3; do docker node update --label-rm com.mirantis.launchpad.downtime $node; done; true";
+    let trial = Trial {
+        // Its tasks end as `complete`, like those of a job.
+        workload: Fragile {
+            shape: Shape::Global,
+            failure: Failure::Indirect,
+        },
+        actions: vec![Action::Tamper(forget)],
+        ..Trial::example()
+    };
 
-    let why = block_on_simulated(trial.run(forget)).unwrap_err();
+    let why = trial.run().unwrap_err();
 
     assert!(why.contains("`fragile` loses its replica on w"), "{why}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_judge_notices_a_failure_for_a_workload_that_was_already_down() {
-    let site = Site::in_use(&HOSTS, &[]).await;
+    let site = Site::in_use(&HOSTS[..4], &[]).await;
     // A damaged record makes the run wait for every incomplete workload.
     site.on(
         "m1",
@@ -138,16 +345,23 @@ async fn the_judge_notices_a_failure_for_a_workload_that_was_already_down() {
 #[ignore = "slow"]
 fn a_run_ends_if_it_skips_the_host_that_goes_first() {
     let trial = Trial {
-        rollout: ROLLOUTS[2],
-        breaks: true,
+        rollout: SKIPPING,
         interruption: (13, 2),
+        ..Trial::example()
     };
 
-    assert_eq!(block_on_simulated(trial.run("true")), Ok(()));
+    assert_eq!(trial.run(), Ok(()));
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_crash_loop_stays_exempt_after_an_interrupted_run_has_evicted_its_pod() {
-    assert_eq!(run(22), Ok(()));
+    let trial = Trial {
+        rollout: DRAIN,
+        change: Change::Harmless,
+        interruption: (5, 1),
+        ..Trial::example()
+    };
+
+    assert_eq!(trial.run(), Ok(()));
 }

@@ -4,17 +4,12 @@ use std::time::Duration;
 
 use fleet::daemon::mke::kubernetes::{Crashes, Kind, Place, Workload};
 use fleet::{Fleet, HostId};
+use rehearsal::judge::SERVES;
 
 use super::{Site, settle};
 
 /// How long the slow workloads take to become ready. The script below has the same value.
 const STARTS_IN: Duration = Duration::from_secs(20);
-
-/// A replica of the service `fragile` cannot start on a host whose engine has these settings.
-pub(crate) const BREAKING_SETTINGS: &str = r#"{"labels": ["broken=yes"]}"#;
-
-/// The same for a host on which this command has run.
-pub(crate) const BREAKING_COMMAND: &str = "touch /etc/broken";
 
 const SITE_KEYS: &str = "hostDefaults: {all: {labels: {site: east}, files: [{dst: /etc/site/motd, data: Welcome to the site}], \
     hooks: {maintenance: {before: [hostname], after: [hostname]}}}}\n  cluster:";
@@ -28,10 +23,9 @@ on manager ucp-cluster-agent nginx
 on worker ucp-pod-cleaner-win --mode global --constraint node.platform.os==windows nginx
 on manager ucp-interlock nginx
 on worker ucp-interlock-extension nginx
-on worker ucp-interlock-proxy --replicas 2 $slow nginx
-on worker shop --replicas 2 $slow nginx
-on worker fragile --mode global --mount type=bind,src=/etc,dst=/host busybox \
-  sh -c 'test ! -e /host/broken && ! grep -q broken=yes /host/docker/daemon.json && sleep 10000000'
+on worker ucp-interlock-proxy --replicas 2 --label fleet.serves $slow nginx
+on worker shop --replicas 2 --label fleet.serves $slow nginx
+on worker agent --mode global --label fleet.serves busybox sleep 10000000
 on worker migration --restart-condition on-failure busybox true
 on manager cleanup --restart-delay 24h busybox true
 on worker looping --restart-delay 10s busybox sh -c 'sleep 4; exit 1'
@@ -54,6 +48,12 @@ pub(crate) async fn start_workloads(fleet: &Fleet, manager: HostId) {
     });
     assert_eq!(fleet.run_script(manager, SERVICES).await, 0);
     settle().await;
+}
+
+/// Declares to the judge that these pods serve clients.
+pub(super) fn serving(mut workload: Workload) -> Workload {
+    workload.labels.insert(SERVES.to_owned(), String::new());
+    workload
 }
 
 fn pods() -> [Workload; 6] {
@@ -82,15 +82,15 @@ fn pods() -> [Workload; 6] {
             "ucp-node-feature-discovery-gc",
             Place::Workers,
         ),
-        Workload {
+        serving(Workload {
             starts_in: STARTS_IN,
             ..of(Kind::DaemonSet, "kube-system", "ingress", Place::Workers)
-        },
-        Workload {
+        }),
+        serving(Workload {
             replicas: 3,
             starts_in: STARTS_IN,
             ..Workload::new(Kind::StatefulSet, "db")
-        },
+        }),
         Workload {
             crashes: Some(Crashes {
                 after: Duration::from_secs(4),

@@ -1,5 +1,6 @@
 //! The fixture of all tests of whole commands: simulated hosts, and a configuration for them.
 
+pub(crate) mod fragile;
 pub(crate) mod hosts;
 pub(crate) mod in_use;
 pub(crate) mod pair;

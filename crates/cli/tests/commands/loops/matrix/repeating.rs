@@ -3,7 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use fleet::daemon::clock::enter;
+use fleet::engine::swarm::node::Availability;
+use fleet::{Fleet, HostId};
+use rehearsal::judge::{Judge, stable_replicas};
 
 use super::{Scene, has_steps};
 use crate::harness::trace::block_on_simulated;
@@ -12,6 +15,11 @@ use crate::loops::in_parallel;
 use crate::site::settle;
 
 const SIGINT: i32 = 2;
+
+/// Services that start slowly, so that a run can be interrupted while they lack replicas.
+const SERVICES: &str = "for flags in 'web --replicas 2' 'ingress --mode global'; do \
+    docker service create --quiet --name $flags --label fleet.serves \
+    --health-cmd true --health-interval 20s nginx || exit; done";
 
 #[test]
 #[ignore = "takes minutes"]
@@ -36,16 +44,16 @@ fn repeating_a_run_does_no_more_harm_in_any_state() {
 
 fn compare(damage: &Damage, command: &str) -> Result<(), String> {
     let (once, duration, allowed) = block_on_simulated(async {
-        let scene = Scene::new(damage).await;
+        let scene = in_use(damage).await;
         let start = scene.fleet.elapsed();
         let ran = scene.run(command).await?;
-        Ok::<_, String>((ran, scene.fleet.elapsed() - start, harm(&scene).await?))
+        Ok::<_, String>((ran, scene.fleet.elapsed() - start, harm(&scene.fleet).await))
     })?;
     if !has_steps(&once) {
         return Ok(());
     }
     block_on_simulated(async {
-        let scene = Scene::new(damage).await;
+        let scene = in_use(damage).await;
         let (sender, signals) = tokio::sync::mpsc::unbounded_channel();
         tokio::spawn(async move {
             tokio::time::sleep(duration / 2).await;
@@ -55,7 +63,7 @@ fn compare(damage: &Damage, command: &str) -> Result<(), String> {
         while runs.len() < 3 && runs.last().unwrap().status != 0 {
             runs.push(scene.run(command).await?);
         }
-        let more = &harm(&scene).await? - &allowed;
+        let more = &harm(&scene.fleet).await - &allowed;
         if more.is_empty() && runs.last().unwrap().status == once.status {
             return Ok(());
         }
@@ -67,15 +75,61 @@ fn compare(damage: &Damage, command: &str) -> Result<(), String> {
     })
 }
 
-/// Returns the problems that remain, and how many managers were down at the same time.
-async fn harm(scene: &Scene<'_>) -> Result<BTreeSet<String>, String> {
+/// Returns a damaged cluster with services, whose runs are judged together.
+async fn in_use(damage: &Damage) -> Scene<'_> {
+    let deploy = async |fleet: &Fleet| assert_eq!(fleet.run_script(HostId(0), SERVICES).await, 0);
+    let mut scene = Scene::prepared(damage, deploy).await;
+    scene.judge = Some(Judge::new(&scene.fleet));
+    scene
+}
+
+/// Returns what does not work on the hosts, and how many managers were down at the same time. It does
+/// not ask `status`, which shares the beliefs of the runs.
+async fn harm(fleet: &Fleet) -> BTreeSet<String> {
     settle().await;
-    let printed = scene.run("status --output json").await?.printed;
-    let status: Value = serde_json::from_str(&printed[printed.find("{\n").unwrap()..]).unwrap();
-    let problems = status["problems"].as_array().unwrap().iter();
-    let problems = problems.map(|one| format!("{}: {}", one["hosts"], one["message"]));
-    let down = 1..=scene.fleet.quorum().most_managers_down;
-    Ok(problems
-        .chain(down.map(|count| format!("{count} managers down")))
-        .collect())
+    let down = 1..=fleet.quorum().most_managers_down;
+    let mut harm = BTreeSet::from_iter(down.map(|count| format!("{count} managers down")));
+    let apis = fleet.api_answers(443);
+    for (name, ready) in stable_replicas(fleet) {
+        harm.extend(
+            (ready..apis.len()).map(|count| format!("{name} has at most {count} replicas")),
+        );
+    }
+    enter(fleet, |world, now| {
+        for (index, has_api) in apis.into_iter().enumerate() {
+            let engine = world.engine(HostId(index));
+            let own = engine.membership.as_ref();
+            let node = own.and_then(|own| world.swarm(own.swarm).nodes.get(&own.node));
+            let mut containers = engine.containers.values();
+            let parts = [
+                ("engine", engine.is_running && !engine.hangs),
+                (
+                    "ready node",
+                    node.is_some_and(|one| one.state(now) == "ready"),
+                ),
+                (
+                    "active node",
+                    node.is_some_and(|one| one.availability == Availability::Active),
+                ),
+                ("MKE API", has_api),
+                (
+                    "MSR replica",
+                    containers
+                        .any(|one| one.name.starts_with("dtr-") && one.state.status.is_alive()),
+                ),
+            ];
+            let missing = parts.into_iter().filter(|(_, works)| !works);
+            harm.extend(
+                missing.map(|(part, _)| format!("{} has no {part}", world.hosts[index].name)),
+            );
+        }
+    });
+    fleet.kubernetes(HostId(0), |kubernetes| {
+        harm.extend(
+            kubernetes
+                .cordoned()
+                .map(|name| format!("{name} is cordoned")),
+        );
+    });
+    harm
 }
