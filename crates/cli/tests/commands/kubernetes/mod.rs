@@ -2,8 +2,10 @@
 //! must be equal. `./dev kubernetes` installs the real ones, and runs the ignored tests.
 //!
 //! `control_plane` starts the real servers, `cluster` stands in for their kubelets, `volumes` for a
-//! storage driver, and `scenarios` lists the cases. `kubelet` has one rollout with a real kubelet.
+//! storage driver, and `scenarios` lists the cases. `kubelet` has one rollout with a real kubelet,
+//! and `breaking` one that breaks pods.
 
+mod breaking;
 mod cluster;
 mod control_plane;
 mod kubelet;
