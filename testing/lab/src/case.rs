@@ -164,6 +164,15 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(upgrade::repeated::run(test)),
     },
     Case {
+        name: "hard/breaking",
+        about: "a change that makes a service unhealthy, or drives it to other nodes, leaves it a replica",
+        hosts: &["m1", "w1", "w2"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        run: |test| Box::pin(upgrade::breaking::run(test)),
+    },
+    Case {
         name: "hard/maintenance",
         about: "a slow service stays up during an upgrade and a new setting; a worker and a manager exchange roles",
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],

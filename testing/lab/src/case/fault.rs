@@ -157,6 +157,20 @@ END
         },
     },
     Fault {
+        name: "last-replica-stopped",
+        case: "hard/breaking",
+        moment: "run-failed",
+        about: "the spared worker is drained, so no replica is left",
+        sign: "no replica is ready",
+        plant: |lab| {
+            Box::pin(on(
+                lab,
+                "m1",
+                "docker node update --availability drain w2; sleep 5",
+            ))
+        },
+    },
+    Fault {
         name: "port-opened",
         case: "hard/diagnosis",
         moment: "port-closed",

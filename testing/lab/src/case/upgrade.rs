@@ -1,6 +1,7 @@
 //! Engine and MKE upgrades while clients poll the cluster. The cluster is healthy, is degraded, or has a leader that
 //! loses power.
 
+pub(super) mod breaking;
 mod canary;
 mod clients;
 mod damaged;

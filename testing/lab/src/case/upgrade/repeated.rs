@@ -78,7 +78,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
 }
 
 /// Saves a configuration that limits the file descriptors of containers on the workers.
-fn with_limit(test: &mut TestContext, files: u32) -> Result<String> {
+pub(super) fn with_limit(test: &mut TestContext, files: u32) -> Result<String> {
     let limit = json!({ "nofile": { "Name": "nofile", "Soft": files, "Hard": files } });
     test.save(&on_workers(
         test,
