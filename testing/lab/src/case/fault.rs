@@ -160,13 +160,13 @@ END
         name: "last-replica-stopped",
         case: "hard/breaking",
         moment: "run-failed",
-        about: "the spared worker is drained, so no replica is left",
+        about: "the workers are drained, so no replica is left",
         sign: "no replica is ready",
         plant: |lab| {
             Box::pin(on(
                 lab,
                 "m1",
-                "docker node update --availability drain w2; sleep 5",
+                "for node in w1 w2; do docker node update --availability drain $node; done; sleep 5",
             ))
         },
     },

@@ -8,6 +8,7 @@ use anyhow::{Context, Result, ensure};
 use super::repeated::with_limit;
 use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
+use crate::lab::Host;
 
 /// Succeeds in a container, unless its host has the breaking setting or file.
 const WORKS: &str = "[ $(ulimit -n) != 900 ] && [ ! -e /srv/broken ]";
@@ -124,11 +125,8 @@ async fn attempt(test: &mut TestContext, words: &[&str]) -> Result<String> {
     Ok(text)
 }
 
-/// Runs a command that must leave w2 unchanged, and with a ready replica. Returns its status and output.
+/// Runs a command that must leave a worker unchanged, and with a ready replica. Returns its status and output.
 async fn spare_second_worker(test: &mut TestContext, words: &[&str]) -> Result<(i32, String)> {
-    let worker = test.lab.host("w2")?.clone();
-    let state = "cat /run/docker.pid; ls /srv";
-    let before = worker.sh(state).await?;
     let run = test.launchpad()?.run(words).await?;
     test.say(format!(
         "`{}` has exited with {} after {} s",
@@ -138,10 +136,10 @@ async fn spare_second_worker(test: &mut TestContext, words: &[&str]) -> Result<(
     ));
     test.moment("run-failed").await?;
     let text = run.text();
-    ensure!(
-        worker.sh(state).await?.text() == before.text(),
-        "{words:?} has changed w2:\n{text}"
-    );
+    let worker = intact_workers(test)
+        .await?
+        .pop()
+        .with_context(|| format!("{words:?} has broken the second worker:\n{text}"))?;
     // After a drain that was undone, the replicas have yet to return.
     let returns = format!("for _ in $(seq 15); do [ $({READY}) = 0 ] || exit 0; done; exit 1");
     worker
@@ -151,12 +149,31 @@ async fn spare_second_worker(test: &mut TestContext, words: &[&str]) -> Result<(
     Ok((run.code, text))
 }
 
+/// Returns the workers on which a new container works. Either of them may go first in a run.
+async fn intact_workers(test: &TestContext) -> Result<Vec<&Host>> {
+    let probe = format!(
+        "docker run --rm --network none --volume /srv:/srv mirantis/busybox:1 sh -c '{WORKS}; echo $?'"
+    );
+    let mut intact = Vec::new();
+    for name in ["w1", "w2"] {
+        let worker = test.lab.host(name)?;
+        if worker.sh(&probe).await?.text() == "0" {
+            intact.push(worker);
+        }
+    }
+    Ok(intact)
+}
+
 async fn cure(test: &mut TestContext, words: &[&str]) -> Result<()> {
     test.launchpad()?
         .run(words)
         .await?
         .expect(0)
         .context("the cure")?;
+    ensure!(
+        intact_workers(test).await?.len() == 2,
+        "a worker is still broken"
+    );
     let mut ready = 0;
     for name in ["w1", "w2"] {
         ready += test
