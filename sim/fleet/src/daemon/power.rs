@@ -52,6 +52,9 @@ pub fn start(
         false => flags.file().to_owned(),
     };
     let mut settings = Settings::read(files.read(&file, &Credentials::root()), &flags)?;
+    if let Some(error) = settings.start_error {
+        return Err(error);
+    }
     if is_windows {
         settings.move_to_windows(files);
     } else {
@@ -84,7 +87,8 @@ pub fn start(
     }
     let engine = world.engine_mut(host);
     engine.is_running = true;
-    engine.hangs = false;
+    // docker.socket still accepts connections, which such an engine never answers.
+    engine.hangs = !engine.settings.has_local_socket;
     // A pending join does not survive a restart: without a certificate, the node has no state on disk.
     engine.attempt = None;
     engine.started = now;

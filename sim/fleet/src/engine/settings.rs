@@ -3,6 +3,7 @@
 mod check;
 mod flags;
 mod keys;
+mod startup;
 mod types;
 
 use std::collections::BTreeMap;
@@ -58,6 +59,10 @@ pub struct Settings {
     pub address_pools: Vec<String>,
     /// Overrides the minimum API version of the build.
     pub least_api: Option<String>,
+    /// The error with which dockerd exits, although `--validate` accepts the settings.
+    pub start_error: Option<String>,
+    /// Whether it serves the socket that local clients use.
+    pub has_local_socket: bool,
 }
 
 impl Default for Settings {
@@ -81,6 +86,8 @@ impl Default for Settings {
             cgroup_driver: String::new(),
             address_pools: Vec::new(),
             least_api: None,
+            start_error: None,
+            has_local_socket: true,
         }
     }
 }
@@ -169,12 +176,12 @@ impl Settings {
             let step = "merged configuration validation from file and command line flags failed";
             cannot(flags, &format!("{step}: {why}"))
         })?;
-        let settings = Self::of(&settings);
+        let settings = Self::of(&settings, flags.major);
         check::labels(&settings.labels)?;
         Ok(settings)
     }
 
-    fn of(settings: &BTreeMap<String, Value>) -> Self {
+    fn of(settings: &BTreeMap<String, Value>, major: u32) -> Self {
         let text = |key: &str| {
             let text = settings.get(key).and_then(Value::as_str);
             text.filter(|text| !text.is_empty()).map(str::to_owned)
@@ -232,6 +239,8 @@ impl Settings {
             cgroup_driver: cgroup_driver.unwrap_or(plain.cgroup_driver),
             address_pools: pools(settings.get("default-address-pools")),
             least_api: text("min-api-version"),
+            start_error: startup::error(settings, major),
+            has_local_socket: startup::has_local_socket(&list("hosts")),
         }
     }
 }
@@ -287,9 +296,10 @@ fn of_file(text: &str, flags: &Flags) -> Result<BTreeMap<String, Value>, String>
 
 /// Replaces objects that only group settings, such as `proxies`, with their members.
 fn flatten(object: &BTreeMap<String, Value>) -> BTreeMap<String, Value> {
-    const WHOLE: [&str; 8] = [
+    const WHOLE: [&str; 9] = [
         "builder",
         "cluster-store-opts",
+        "content-trust",
         "default-network-opts",
         "default-ulimits",
         "features",

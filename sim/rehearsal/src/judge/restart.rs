@@ -32,6 +32,12 @@ pub(super) fn check(world: &World, id: HostId) -> Result<(), String> {
         None => flags.file().to_owned(),
     };
     let mut next = Settings::read(host.files.read(&file, &Credentials::root()), &flags)?;
+    if let Some(error) = next.start_error {
+        return Err(error);
+    }
+    if !next.has_local_socket {
+        return Err("it would not serve its local socket".to_owned());
+    }
     if host.windows.is_some() {
         let is_default = next.data_root == Settings::default().data_root;
         let root = if is_default {

@@ -188,6 +188,8 @@ const KEYS: &[Key] = &[
     named(COMMON, Kind::Any, "features", "").only(0, 27),
     named(COMMON, Kind::Any, "features", "feature").only(28, NEWEST),
     named(COMMON, Kind::Any, "builder", ""),
+    // Only MCR has this setting.
+    named(COMMON, Kind::Any, "content-trust", ""),
     named(COMMON, Kind::Any, "deprecated-key-path", ""),
     named(COMMON, Kind::Text, "min-api-version", "").only(29, NEWEST),
     named(HOST, Kind::Text, "", "config-file"),
