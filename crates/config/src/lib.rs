@@ -46,11 +46,14 @@ pub use diagnostics::secret_values::has_token;
 pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint, WinRmTls};
 pub use load::{Loaded, load, load_for, migrated};
 pub use migration::{Migrated, Note};
-pub use model::address::is_label;
+pub use model::address::{Network, is_label};
 pub use model::backup::{Backup, REMOTE_DIRECTORY_HINT, is_remote_directory};
 pub use model::certificates::{CertificatePart, CertificateParts, Certificates};
 pub use model::config::{Cluster, Config, Secrets};
-pub use model::engine::{setting_of_flag, settings_to_validate, swarm_conflict_hint};
+pub use model::engine::{
+    is_later_setting, is_removed_setting, setting_of_flag, settings_to_validate,
+    swarm_conflict_hint,
+};
 pub use model::files::{HostFile, managed_path_hint};
 pub use model::host::{HookPair, Hooks, Host, Role, UnknownRole};
 pub use model::labels::is_reserved_label;

@@ -70,15 +70,15 @@ pub(crate) fn in_url(address: &str) -> String {
 }
 
 /// A network such as `10.0.0.0/8`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Network {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Network {
     address: IpAddr,
     prefix: u32,
 }
 
 impl Network {
     /// Parses CIDR notation.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (address, prefix) = text.split_once('/')?;
         let address: IpAddr = address.parse().ok()?;
         let is_number = prefix.chars().all(|c| c.is_ascii_digit());
@@ -98,8 +98,12 @@ impl Network {
         Self { address, prefix }
     }
 
+    pub fn contains(self, address: IpAddr) -> bool {
+        self.overlaps(Self::host(address))
+    }
+
     /// Returns whether the two networks have any address in common.
-    pub(crate) fn overlaps(self, other: Self) -> bool {
+    pub fn overlaps(self, other: Self) -> bool {
         let prefix = self.prefix.min(other.prefix);
         match (self.address, other.address) {
             (IpAddr::V4(a), IpAddr::V4(b)) => {

@@ -73,6 +73,8 @@ const KEYS: &[Key] = &[
     Key("containerd", Kind::Text, 0, NEWEST),
     Key("containerd-namespace", Kind::Text, 0, NEWEST),
     Key("containerd-plugins-namespace", Kind::Any, 0, NEWEST),
+    // Only MCR has this setting: see "Runtime Enforcement" in its manual.
+    Key("content-trust", Kind::Mapping, 0, NEWEST),
     Key("cpu-rt-period", Kind::Whole(0), 0, NEWEST),
     Key("cpu-rt-runtime", Kind::Whole(-1), 0, NEWEST),
     Key("cri-containerd", Kind::Switch, 0, NEWEST),
@@ -182,6 +184,17 @@ const FLAGS: &[(&str, &str)] = &[
 pub fn setting_of_flag(flag: &str) -> &str {
     let renamed = FLAGS.iter().find(|(name, _)| *name == flag);
     renamed.map_or(flag, |(_, key)| key)
+}
+
+/// Returns whether engines had a setting before the version `major`, which lacks it.
+pub fn is_removed_setting(key: &str, major: u64) -> bool {
+    KEYS.iter().any(|known| known.0 == key && known.3 < major)
+}
+
+/// Returns whether a setting was added after the version `major`. Unknown settings count as such.
+pub fn is_later_setting(key: &str, major: u64) -> bool {
+    let key = setting_of_flag(key);
+    !KEYS.iter().any(|known| known.0 == key && known.2 <= major)
 }
 
 /// Decodes the settings into the types that the engine expects. For example, `max-file: 3` in
