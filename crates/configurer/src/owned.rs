@@ -67,6 +67,10 @@ pub struct Owned {
     /// engine needs a restart, and a removed file has no time stamp that would show it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub engine_with_removed_proxies: Option<u64>,
+    /// Start time of the engine that was running when launchpad wrote `daemon.json`. That engine
+    /// needs a restart, even if another tool has edited the file since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub engine_with_old_settings: Option<u64>,
     /// Unknown keys from a newer version, preserved unchanged.
     #[serde(flatten)]
     pub other: BTreeMap<String, Value>,

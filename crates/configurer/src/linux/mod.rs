@@ -55,6 +55,7 @@ impl SystemOps for Linux {
             warning: self.selection.warning.clone(),
             channel_hint: self.selection.channel_hint,
             registration: self.selection.row.registration,
+            has_btrfs: self.selection.row.manager == rig::packages::Manager::Zypper,
         }
     }
 

@@ -59,4 +59,6 @@ pub struct Support {
     pub channel_hint: Option<&'static str>,
     /// Instructions for registering the host, if the repositories require registration.
     pub registration: Option<&'static str>,
+    /// Whether MCR 23.0 and later have the storage driver `btrfs` for this system.
+    pub has_btrfs: bool,
 }

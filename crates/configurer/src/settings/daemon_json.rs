@@ -94,6 +94,17 @@ impl Owned {
     pub fn forget_settings(&mut self, path: &str) {
         self.daemon_json.clear();
         self.files.remove(path);
+        self.engine_with_old_settings = None;
+    }
+
+    /// Takes the engine's settings from an earlier record. Call this when restoring the file.
+    pub fn restore_settings(&mut self, path: &str, former: &Self) {
+        self.forget_settings(path);
+        self.daemon_json.clone_from(&former.daemon_json);
+        self.engine_with_old_settings = former.engine_with_old_settings;
+        if let Some(hash) = former.files.get(path) {
+            self.files.insert(path.to_owned(), hash.clone());
+        }
     }
 }
 

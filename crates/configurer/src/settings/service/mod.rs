@@ -2,6 +2,7 @@
 
 mod start;
 mod syntax;
+mod typos;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -119,6 +120,24 @@ impl ServiceFiles {
                 .extend(edit.content.clone().map(|content| (path, content)));
         }
         files
+    }
+
+    /// Returns the line and a description of a typo, if `edit` gives the unit or a drop-in new content.
+    pub fn typo_in(&self, edit: &Edit) -> Option<(usize, &'static str)> {
+        let content = edit.content.as_ref()?.expose();
+        let new = String::from_utf8_lossy(content);
+        if self
+            .text(&edit.path)
+            .is_some_and(|old| old.lines().eq(new.lines()))
+        {
+            return None;
+        }
+        let files = self.with([edit]);
+        let mut units = unit_paths().chain(files.drop_ins().cloned());
+        if !units.any(|path| files.resolve(&path) == canonical(&edit.path)) {
+            return None;
+        }
+        typos::first(content)
     }
 
     fn resolve(&self, path: &str) -> String {

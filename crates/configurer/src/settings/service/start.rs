@@ -24,7 +24,10 @@ const ENGINES: [&str; 4] = [
 const HARMLESS: &[&str] = &[
     "After",
     "Before",
-    "CPU",
+    "CPUAccounting",
+    "CPUQuota",
+    "CPUShares",
+    "CPUWeight",
     "Delegate",
     "Description",
     "Documentation",
@@ -40,6 +43,17 @@ const HARMLESS: &[&str] = &[
     "Timeout",
     "WantedBy",
     "Wants",
+];
+
+/// The variables that cannot prevent a start, in upper case.
+const HARMLESS_VARIABLES: &[&str] = &[
+    "ALL_PROXY",
+    "DOCKER_MIN_API_VERSION",
+    "FTP_PROXY",
+    "HTTPS_PROXY",
+    "HTTP_PROXY",
+    "NO_PROXY",
+    "TZ",
 ];
 
 /// The characters that begin a wildcard or a specifier in a path.
@@ -72,6 +86,8 @@ pub struct Start {
     pub doubt: Option<Problem>,
     /// The keys and values whose effect is not evaluated.
     pub other_settings: BTreeSet<(String, String)>,
+    /// The file and the line of the last `ExecStart`.
+    pub command_line: Option<(String, usize)>,
     pub references: References,
     /// The unit, its drop-ins and its environment files.
     sources: BTreeSet<String>,
@@ -126,16 +142,23 @@ impl Start {
         for (text, path) in [unit].into_iter().chain(drop_ins) {
             start.sources.insert(files.resolve(&path));
             if start.read_unit(&path, &text, &mut settings) {
+                let lines = (1..).zip(text.lines());
+                let commands = lines
+                    .filter(|(_, line)| line.split('=').next().map(str::trim) == Some("ExecStart"));
+                start.command_line = commands.last().map(|(number, _)| (path.clone(), number));
                 last = path;
             }
         }
         let variables = start.read_variables(files, &settings);
-        // This variable selects a storage driver.
-        start.other_settings.extend(
-            variables
-                .get_key_value("DOCKER_DRIVER")
-                .map(|(name, value)| (name.clone(), value.clone())),
-        );
+        for (name, value) in &variables {
+            // A variable of the command line is judged by the flags that it yields.
+            let is_expanded = settings.iter().any(|one| {
+                one.key == "ExecStart" && one.value.replace("${", "$").contains(&format!("${name}"))
+            });
+            if !is_expanded && !HARMLESS_VARIABLES.contains(&name.to_uppercase().as_str()) {
+                start.other_settings.insert((name.clone(), value.clone()));
+            }
+        }
         for setting in settings
             .iter()
             .filter(|one| one.key.starts_with("ExecStart"))
