@@ -89,7 +89,10 @@ checks! {
     EngineSettings "engine-settings" Required Run "the engine would reject its settings, or they are not applied"
     EngineRestart "engine-restart" Required Run "an engine would not start after a restart, or does not start at boot"
     EngineService "engine-service" Required Run "a file affects the start of the engine in a way that launchpad cannot evaluate"
-    StorageDriver "storage-driver" Required Run "the new engine lacks the storage driver in use"
+    EngineOptions "engine-options" Skippable Run "the new engine lacks a setting, a flag or a storage option in use"
+    EngineApi "engine-api" Required Run "services use the socket of an engine that will reject old API clients"
+    EngineNetwork "engine-network" Required Run "a network of the engine would cover a host, or the address that launchpad connects from"
+    StorageDriver "storage-driver" Skippable Run "the new engine lacks the storage driver in use"
     DataRoot "data-root" Required Run "the hosts differ in `data-root`"
 
     // Swarm.

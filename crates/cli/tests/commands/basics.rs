@@ -9,9 +9,9 @@ async fn plan_for_bare_hosts_lists_steps_and_sends_only_queries() {
     let ran = run(&hosts, CONFIG, "plan").await;
 
     assert_snapshot!(ran.transcript());
-    // Each host runs one fact-gathering script and one repository reachability check. The available
-    // engine versions are listed only once, on one host.
-    assert_eq!(sent(&hosts), (5, 0));
+    // Each host runs one fact-gathering script, one repository reachability check, and one query for
+    // the address of the client. The available engine versions are listed only once, on one host.
+    assert_eq!(sent(&hosts), (7, 0));
 }
 
 #[tokio::test(start_paused = true)]

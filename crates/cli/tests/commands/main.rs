@@ -51,6 +51,8 @@ mod docs;
 mod drains;
 mod engine_29;
 mod engine_storage;
+mod engine_turns;
+mod engine_upgrades;
 mod etcd;
 mod exec;
 mod failed_queries;

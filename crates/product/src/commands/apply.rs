@@ -10,6 +10,7 @@ use crate::commands::lists::{self, List};
 use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
 use crate::drain::return_nodes::ReturnNodes;
+use crate::engine::api_clients::InspectApiClients;
 use crate::facts::LABEL_DOWNTIME;
 use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::maintenance::demote_nodes::DemoteNodes;
@@ -58,6 +59,7 @@ pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDom
         },
     );
     base.observe.push(Box::new(InspectSettings));
+    base.observe.push(Box::new(InspectApiClients));
     Manager {
         checks,
         list: list(&back_up, Damage::default()),

@@ -10,6 +10,7 @@ use phase::{
 use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::discovery::{emit_versions, gather, read_membership};
+use crate::engine::turn;
 use crate::facts::{Facts, NodeState, Notes};
 use crate::maintenance::hooks;
 use crate::mke::{inspect_mke, mke4, readiness};
@@ -20,6 +21,7 @@ use crate::run::standing::Standing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster, lock};
 use crate::safety::{self, needs, preconditions};
 use crate::swarm::install_settings;
+use crate::swarm::unlisted_nodes::is_slow;
 use crate::workloads;
 
 #[async_trait]
@@ -84,12 +86,12 @@ impl Domain for MkeDomain {
         run.may_change(host)
     }
 
-    /// A host is down if its engine does not respond, if the managers cannot reach its node, or if
+    /// A host is down if its engine is stopped, if the managers cannot reach its node, or if
     /// its hooks have not returned it to service.
     fn is_down(hosts: &Hosts, host: HostId) -> bool {
         let facts = &hosts[host].facts;
         let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
-        facts.is_unresponsive()
+        facts.is_unresponsive() && !is_slow(hosts, host)
             || node.is_some_and(|node| node.state == NodeState::Down)
             || hosts.cluster.standing(host) == Standing::CutOff
             || hooks::is_pending(hosts, host)
@@ -155,6 +157,7 @@ impl Domain for MkeDomain {
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
+        turn::report_pending_proxies(cx, hosts);
         workloads::wait::conclusion::conclude(cx, hosts).await
     }
 

@@ -6,6 +6,7 @@ use crate::engine::disable_old_sources::DisableOldSources;
 use crate::engine::inspect_files::InspectFiles;
 use crate::engine::install_mcr::InstallMcr;
 use crate::engine::install_mcr_license::InstallMcrLicense;
+use crate::engine::networks::InspectClientAddress;
 use crate::engine::probe_sources::ProbeSources;
 use crate::engine::repeat_probes::RepeatProbes;
 use crate::facts::Facts;
@@ -68,6 +69,7 @@ pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<Mke
     manager.observe.push(Box::new(InspectFiles));
     manager.observe.push(Box::new(ReadImages));
     manager.observe.push(Box::new(ProbeSources));
+    manager.observe.push(Box::new(InspectClientAddress));
     manager
 }
 
@@ -181,8 +183,13 @@ pub(super) fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
     let restarted = hanging.iter().filter(|(id, _)| !is_needed(*id));
     let stopped: BTreeSet<HostId> = restarted.chain(&stopped).map(|(id, _)| *id).collect();
     let names: Vec<&str> = stopped.iter().map(|id| run.name(*id)).collect();
+    let has_hanging = hanging.iter().any(|(id, _)| stopped.contains(id));
+    let verb = if has_hanging { "answer" } else { "run" };
     (!stopped.is_empty()).then(|| FirstPlan {
-        reason: format!("the engine does not run on {}", phase::fold::some(&names)),
+        reason: format!(
+            "the engine does not {verb} on {}",
+            phase::fold::some(&names)
+        ),
         hosts: stopped,
     })
 }

@@ -183,6 +183,15 @@ fn hop(run: &Run, stop: Option<&Stop>, title: String, place: Place) -> Hop<MkeDo
     if let Some(stop) = stop {
         config.mcr.channel.clone_from(&stop.channel);
         config.mcr.keeps_engine |= !stop.has_new_engines;
+        // A setting waits for the hop whose engine knows it.
+        if let Some(major) = config.mcr.major()
+            && Some(major) != run.config.mcr.major()
+        {
+            for host in &mut config.hosts {
+                host.mcr_config
+                    .retain(|key, _| !config::is_later_setting(key, major));
+            }
+        }
         config.mke.version = stop.mke.clone();
         if let (Some(msr), Some(version)) = (&mut config.msr, &stop.msr) {
             msr.image_repo = msr.repo_of(version.as_str());
@@ -313,21 +322,6 @@ fn obstacles(hosts: &Hosts, stops: &[Stop]) -> Vec<Finding> {
             "`--multi-hop` has to upgrade the workers in each hop, and `--manual-worker-upgrade` prevents that",
             "remove `--manual-worker-upgrade` from `spec.mke.upgradeFlags`, or upgrade one release at a time",
         ));
-    }
-    if let Some(first) = before_last.first() {
-        let mut mcr = run.config.mcr.clone();
-        mcr.channel.clone_from(&first.channel);
-        for id in run.ids() {
-            let settings = run.host_config(id).mcr_config.clone().into_iter().collect();
-            found.extend(
-                mcr.unknown_settings(&settings)
-                    .into_iter()
-                    .map(|(message, _)| {
-                        let message = format!("the first hop cannot apply `mcrConfig`: {message}");
-                        CheckId::MultiHop.error(id, message, "add this setting after the upgrade")
-                    }),
-            );
-        }
     }
     found
 }

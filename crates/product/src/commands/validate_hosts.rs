@@ -59,6 +59,7 @@ impl Check<MkeDomain> for ValidateHosts {
             );
         }
         found.extend(swarm::checks::pod_network(hosts));
+        found.extend(engine::networks::findings(hosts));
         found.extend(conflicts::duplicates(hosts));
         found.extend(conflicts::clocks(hosts));
         found

@@ -83,6 +83,7 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
             found.extend(forwarding(id, facts));
             found.extend(disks(run, id, facts));
             found.extend(restart(hosts, id, facts));
+            found.extend(unread_settings(run, id, facts));
         } else if facts.engine_runs() {
             found.extend(privilege(id, facts));
         }
@@ -159,6 +160,13 @@ fn restart(hosts: &Hosts, id: HostId, facts: &Facts) -> impl Iterator<Item = Fin
     let hazard = next_start::hazard(hosts, facts, settings).filter(|_| facts.engine_runs());
     let hazards = hazard.into_iter().chain(next_start::boot_hazard(facts));
     hazards.map(move |hazard| CheckId::EngineRestart.warning(id, hazard.reason, hazard.hint))
+}
+
+fn unread_settings(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    facts.engine.needs_restart.then(|| {
+        let message = "the engine has not yet started with the settings that launchpad has written";
+        CheckId::EngineSettings.warning(id, message, run_hint(run, Suggest::Plan))
+    })
 }
 
 fn disks(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {

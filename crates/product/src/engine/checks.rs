@@ -4,18 +4,13 @@ use std::cmp::Ordering;
 
 use config::{Fit, Role, Version};
 use phase::{Finding, HostId};
-use serde_json::{Map, Value};
 
 use crate::check_id::CheckId;
 use crate::engine::versions::{has_newer, is_upgraded, outdated};
-use crate::engine::{disk_checks, package_checks, storage};
+use crate::engine::{api_clients, disk_checks, package_checks, removed_options};
 use crate::facts::{EngineState, Facts};
 use crate::images::availability;
 use crate::run::{Hosts, Run};
-
-/// Removed storage drivers, each with the major engine version that dropped it (see moby's list of
-/// deprecated features). Switching to another driver discards all images.
-const REMOVED_DRIVERS: &[(&str, u64)] = &[("aufs", 24), ("overlay", 24), ("devicemapper", 23)];
 
 /// Checks the engines, their packages and their disks.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
@@ -24,6 +19,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         found.extend(package_checks::findings(&hosts.run, id, facts));
         found.extend(disk_checks::image_store(hosts, id, facts));
     }
+    found.extend(api_clients::finding(hosts));
     found.extend(disk_checks::data_roots(hosts));
     found
 }
@@ -56,8 +52,8 @@ fn installed_engines(hosts: &Hosts) -> Vec<Finding> {
         found.extend(other_flavour(run, id, facts));
         found.extend(version(run, id, facts));
         if outdated(run, id, facts).is_some() {
-            found.extend(storage_driver(run, id, facts));
-            found.extend(settings(run, id, facts));
+            found.extend(removed_options::storage_driver(run, id, facts));
+            found.extend(removed_options::in_file(run, id, facts));
         }
     }
     found
@@ -218,40 +214,6 @@ fn has_own_newer_channel(run: &Run, facts: &Facts) -> bool {
     facts.files.owned.owns_file(path, text) && channel != Some(&run.config.mcr.channel)
 }
 
-fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
-    let major = run.config.mcr.major()?;
-    let driver = facts.engine.storage_driver.as_deref()?;
-    let is_gone = |(name, since): &&(&str, u64)| *name == driver && major >= *since;
-    REMOVED_DRIVERS.iter().find(is_gone).map(|_| {
-        CheckId::StorageDriver.error(
-            id,
-            format!(
-                "the engine uses the storage driver `{driver}`, which MCR {major} does not support"
-            ),
-            format!(
-                "to move to `overlay2`, {}",
-                storage::switch_image_store(facts, storage::DRIVER, "overlay2")
-            ),
-        )
-    })
-}
-
-/// Checks settings added manually to daemon.json. `mcrConfig` was already validated at load time.
-fn settings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
-    let Ok(mut settings) = serde_json::from_str::<Map<String, Value>>(text) else {
-        return Vec::new();
-    };
-    // Skip the settings that launchpad manages, because they are about to be replaced.
-    settings.retain(|key, _| !facts.files.owned.daemon_json.contains_key(key));
-    let unknown = run.config.mcr.unknown_settings(&settings).into_iter();
-    let finding = |(message, hint): (String, String)| {
-        let path = facts.paths().daemon_json;
-        CheckId::EngineSettings.error(id, format!("{path}: {message}"), hint)
-    };
-    unknown.map(finding).collect()
-}
-
 /// Rejects an installer URL without HTTPS, because hosts run the installer as administrator.
 pub(crate) fn installer(run: &Run) -> Option<Finding> {
     let source = run.engine_source();
@@ -405,17 +367,18 @@ fn unreachable_hint(source: &str, error: &str) -> String {
     }
 }
 
-/// Warns about a manager or an MSR host whose engine hangs. The plan may not restart it.
+/// Warns about engines that hang. Their containers may still serve.
 pub(crate) fn hanging(hosts: &Hosts) -> Vec<Finding> {
-    let is_member = |id| hosts.run.role(id) != Role::Worker;
-    let hanging = hosts
-        .facts()
-        .filter(|(id, facts)| facts.is_hanging() && is_member(*id));
+    let hanging = hosts.facts().filter(|(_, facts)| facts.is_hanging());
     let warning = |(id, _)| {
+        let hint = match hosts.run.role(id) {
+            Role::Worker => "`apply` restarts it within `--concurrency`, unless it recovers first",
+            Role::Manager | Role::Msr => "`apply` restarts it if the managers keep their quorum",
+        };
         CheckId::EngineDown.warning(
             id,
             "the engine accepts queries, but does not answer them",
-            "`apply` restarts it if the managers keep their quorum",
+            hint,
         )
     };
     hanging.map(warning).collect()

@@ -1,4 +1,6 @@
 //! Updates the engine's `daemon.json` if it differs from the configuration.
+//!
+//! For a running engine, this phase only validates the edit. The restart or upgrade writes it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,19 +9,28 @@ use async_trait::async_trait;
 use configurer::paths::LINUX;
 use configurer::{Owned, Platform, daemon_json};
 use phase::plan::Edit;
-use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Known, Phase, Plan, Step};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::engine::versions::needs_new_engine;
 use crate::engine::{next_start, refused_setting, service};
-use crate::facts::{EngineState, Facts, FormerSettings, Init, text_hash};
+use crate::facts::{EngineState, Facts, FormerSettings, Init, SettingsTurn, text_hash};
 use crate::host::actions::execute;
 use crate::run::edits;
 use crate::run::failure::explain_or;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 pub struct ConfigureMcr;
+
+/// The engine that reads the settings next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reader {
+    Installed,
+    /// The engine that the run leaves, which may know more settings.
+    Upgraded,
+}
 
 /// An edit of `daemon.json`. Values may be secret, so only keys are stored.
 #[derive(Debug, Serialize)]
@@ -40,6 +51,14 @@ impl WriteDaemonJson {
     pub(crate) fn text(&self) -> &str {
         self.text.expose_secret()
     }
+
+    /// Updates the facts of a host to those after the write.
+    pub(super) fn apply_to(&self, facts: &mut Facts) {
+        facts.files.hashes.daemon_json = Some(text_hash(self.text()));
+        facts.files.texts.daemon_json = Some(self.text().to_owned());
+        facts.engine.needs_restart |= facts.engine_runs();
+        facts.files.owned.clone_from(&self.owned);
+    }
 }
 
 impl fmt::Display for WriteDaemonJson {
@@ -58,12 +77,16 @@ impl fmt::Display for WriteDaemonJson {
 }
 
 /// Computes the edit. Fails if the file is not JSON, which validation reports before any change.
-fn plan_edit(
+pub(super) fn edit_for(
+    reader: Reader,
     run: &Run,
     id: HostId,
     facts: &Facts,
 ) -> Result<Option<WriteDaemonJson>, daemon_json::DaemonJsonError> {
-    let wanted = run.daemon_json(id, facts);
+    let mut wanted = run.daemon_json(id, facts);
+    if reader == Reader::Installed {
+        wanted.retain(|key, _| !needs_new_engine(run, id, facts, key));
+    }
     let mut owned = facts.files.owned.clone();
     let text = facts.files.texts.daemon_json.as_deref();
     let path = facts.paths().daemon_json;
@@ -76,6 +99,32 @@ fn plan_edit(
     }))
 }
 
+fn plan_edit(
+    run: &Run,
+    id: HostId,
+    facts: &Facts,
+) -> Result<Option<WriteDaemonJson>, daemon_json::DaemonJsonError> {
+    // A first plan starts such an engine, and only the second one upgrades it.
+    let reader = if facts.is_unresponsive() {
+        Reader::Installed
+    } else {
+        Reader::Upgraded
+    };
+    edit_for(reader, run, id, facts)
+}
+
+/// Removes the settings from `text` that the installed engine does not know, and never gets.
+pub(super) fn to_validate(run: &Run, id: HostId, facts: &Facts, text: &str) -> SecretString {
+    let is_new = |key: &String| needs_new_engine(run, id, facts, key);
+    match next_start::parse(Some(text)) {
+        Ok(mut settings) if settings.keys().any(is_new) => {
+            settings.retain(|key, _| !is_new(key));
+            Value::Object(settings).to_string().into()
+        }
+        _ => text.into(),
+    }
+}
+
 /// Returns the edit that a host needs, or `None` if there is none or the file is invalid.
 pub(crate) fn change(run: &Run, id: HostId, facts: &Facts) -> Option<WriteDaemonJson> {
     plan_edit(run, id, facts)
@@ -85,7 +134,7 @@ pub(crate) fn change(run: &Run, id: HostId, facts: &Facts) -> Option<WriteDaemon
 }
 
 /// Returns daemon.json as the run leaves it.
-pub(super) fn planned_text(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
+pub(crate) fn planned_text(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
     let changed = change(run, id, facts).map(|change| change.text().to_owned());
     changed.or_else(|| facts.files.texts.daemon_json.clone())
 }
@@ -157,7 +206,7 @@ fn service_flag_conflict(facts: &Facts, text: &str) -> Option<(String, &'static 
 }
 
 /// Asks the host's engine to validate the new settings, if it supports validation.
-async fn check(
+pub(super) async fn check(
     cx: &Context<MkeDomain>,
     id: HostId,
     facts: &Facts,
@@ -165,7 +214,7 @@ async fn check(
 ) -> Result<(), Failure> {
     let (platform, start) = (facts.platform()?, service::current(facts));
     let command = platform
-        .check_settings(change.text.clone())
+        .check_settings(to_validate(&cx.run, id, facts, change.text()))
         .args(start.arguments());
     let checked = cx.run.host(id)?.run(command).await;
     checked.map(drop).map_err(|error| {
@@ -183,6 +232,65 @@ async fn check(
             service::with_suspects(hint, &start),
         )
     })
+}
+
+/// Returns whether the node would survive a restart with the daemon.json that it has now. The file may
+/// have an edit that the engine has never started with.
+fn is_file_sound(hosts: &Hosts, facts: &Facts) -> bool {
+    next_start::hazard(hosts, facts, facts.files.texts.daemon_json.as_deref()).is_none()
+}
+
+/// Returns whether a host keeps its file until its engine restarts.
+fn waits_for_turn(hosts: &Hosts, facts: &Facts) -> bool {
+    // If a setting moves between a drop-in and the file, the old file no longer fits the service.
+    let fits_service = facts.probed.service_edits.is_empty() || is_file_sound(hosts, facts);
+    (facts.engine_runs() || facts.is_hanging()) && fits_service
+}
+
+/// Notes the file of a host before its first edit, if it is safe to go back to it.
+pub(super) fn note_former_settings(id: HostId, hosts: &mut Hosts) {
+    let facts = &hosts[id].facts;
+    if facts.engine.state != EngineState::Absent && is_file_sound(hosts, facts) {
+        let former = FormerSettings {
+            text: facts
+                .files
+                .texts
+                .daemon_json
+                .clone()
+                .map(SecretString::from),
+            owned: facts.files.owned.clone(),
+        };
+        hosts[id].notes.former_settings.get_or_insert(former);
+    }
+}
+
+/// Records an edit, and writes it.
+pub(super) async fn write(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &mut Facts,
+    change: &WriteDaemonJson,
+) -> Result<(), Failure> {
+    let platform = facts.platform()?;
+    let mut after = Owned::clone(&change.owned);
+    after.engine_with_old_settings = facts.engine.started.as_ref().and_then(Known::get).copied();
+    // A key stays owned until it has left the file, so that a repeat still removes it.
+    let mut during = after.clone();
+    let owned = facts.files.owned.daemon_json.clone().into_iter();
+    during
+        .daemon_json
+        .extend(owned.filter(|(key, _)| change.unset.contains(key)));
+    let mut actions = vec![
+        platform.record(&during),
+        platform.write_settings(Some(change.text.clone())),
+    ];
+    if during != after {
+        actions.push(platform.record(&after));
+    }
+    execute(cx, id, &actions).await?;
+    change.apply_to(facts);
+    facts.files.owned = after;
+    Ok(())
 }
 
 pub(crate) async fn restore_settings(
@@ -231,28 +339,12 @@ impl Phase<MkeDomain> for ConfigureMcr {
     }
 
     fn predict(&self, step: &Step<&WriteDaemonJson>, hosts: &mut Hosts) {
-        let text = step.change.text.expose_secret();
-        let facts = &hosts[step.host].facts;
-        // The previous file may have an edit that the engine has never started with.
-        let may_revert = facts.engine.state != EngineState::Absent
-            && next_start::hazard(hosts, facts, facts.files.texts.daemon_json.as_deref()).is_none();
-        let host = &mut hosts[step.host];
-        let facts = &mut host.facts;
-        if may_revert && host.notes.former_settings.is_none() {
-            host.notes.former_settings = Some(FormerSettings {
-                text: facts
-                    .files
-                    .texts
-                    .daemon_json
-                    .clone()
-                    .map(SecretString::from),
-                owned: facts.files.owned.clone(),
-            });
+        if waits_for_turn(hosts, &hosts[step.host].facts) {
+            hosts[step.host].notes.settings_turn = SettingsTurn::Awaited;
+        } else {
+            note_former_settings(step.host, hosts);
+            step.change.apply_to(&mut hosts[step.host].facts);
         }
-        facts.files.hashes.daemon_json = Some(text_hash(text));
-        facts.files.texts.daemon_json = Some(text.to_owned());
-        facts.engine.needs_restart |= facts.engine.state == EngineState::Running;
-        facts.files.owned.clone_from(&step.change.owned);
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -265,13 +357,13 @@ impl Phase<MkeDomain> for ConfigureMcr {
         step: &Step<&WriteDaemonJson>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let facts = &hosts[step.host].facts;
-        let platform = facts.platform()?;
-        if facts.engine.state != EngineState::Absent {
-            check(cx, step.host, facts, step.change).await?;
+        let host = &mut hosts[step.host];
+        if host.facts.engine.state != EngineState::Absent {
+            check(cx, step.host, &host.facts, step.change).await?;
         }
-        let settings = platform.write_settings(Some(step.change.text.clone()));
-        let actions = [platform.record(&step.change.owned), settings];
-        execute(cx, step.host, &actions).await
+        if host.notes.settings_turn == SettingsTurn::Awaited {
+            return Ok(());
+        }
+        write(cx, step.host, &mut host.facts, step.change).await
     }
 }

@@ -8,6 +8,7 @@ use configurer::service::Start;
 use configurer::storage::{Layout, Query, Settings};
 use phase::{ConcurrencyClass, Context, Failure, HostId, Observe};
 
+use crate::engine::configure_mcr::to_validate;
 use crate::engine::{next_start, refused_setting, service, storage};
 use crate::facts::{EngineState, Facts};
 use crate::host::files;
@@ -112,7 +113,7 @@ pub(super) async fn validate(
     let (start, Ok(platform)) = (service::planned(facts), facts.platform()) else {
         return Ok(());
     };
-    let command = platform.check_settings(text.unwrap_or("{}").into());
+    let command = platform.check_settings(to_validate(run, id, facts, text.unwrap_or("{}")));
     let Err(error) = run.host(id)?.run(command.args(start.arguments())).await else {
         return Ok(());
     };
@@ -123,7 +124,6 @@ pub(super) async fn validate(
         .iter()
         .any(|edit| edit.content.is_some() && stderr.contains(&edit.path))
     {
-        facts.probed.lacks_file_to_validate = true;
         return Ok(());
     }
     let reason = rejection(facts, &start, text, stderr);

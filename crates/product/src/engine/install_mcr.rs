@@ -11,7 +11,8 @@ use phase::{Context, Disruption, Effect, Failure, HostId, Known, Phase, Plan, St
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::engine::{refused_setting, service};
+use crate::engine::configure_mcr::Reader;
+use crate::engine::{refused_setting, service, turn};
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::execute_with_progress;
 use crate::host::upload::{Input, UploadProgress, upload};
@@ -124,18 +125,16 @@ pub(crate) fn predict_repository(run: &Run, facts: &mut Facts) {
     }
 }
 
-/// Installs the engine from the channel, or upgrades an older engine.
-pub(crate) async fn install(
+/// Sends the packages of a bundle, and then writes the awaited settings: apt starts the engine itself.
+pub(crate) async fn prepare(
     cx: &Context<MkeDomain>,
     id: HostId,
-    facts: &Facts,
+    hosts: &mut Hosts,
 ) -> Result<(), Failure> {
-    let platform = facts.platform()?;
-    let config = &cx.run.config.mcr;
-    let mut owned = facts.files.owned.clone();
-    let actions = if let Some(bundle) = &cx.run.inputs.bundle {
+    if let Some(bundle) = &cx.run.inputs.bundle {
+        let platform = hosts[id].facts.platform()?;
         let system = platform.support().system;
-        let found = bundle.packages(&system, &config.channel);
+        let found = bundle.packages(&system, &cx.run.config.mcr.channel);
         let (packages, _) =
             found.ok_or_else(|| Failure::new("the bundle has no packages for this host"))?;
         let receive = platform.receive_packages(&cx.run.run_id);
@@ -143,6 +142,30 @@ pub(crate) async fn install(
         let sent = UploadProgress::new(packages.size);
         let input = Input::Part(packages);
         upload(cx, id, receive, "receive packages", input, &sent, failed).await?;
+    }
+    turn::write(cx, Reader::Upgraded, id, hosts).await
+}
+
+/// Installs the engine from the channel, or upgrades an older engine. Follows [`prepare`].
+pub(crate) async fn install(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    match install_packages(cx, id, &hosts[id].facts).await {
+        Ok(()) => Ok(()),
+        Err(failure) => Err(turn::undo(cx, id, hosts, failure).await),
+    }
+}
+
+async fn install_packages(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+) -> Result<(), Failure> {
+    let platform = facts.platform()?;
+    let mut owned = facts.files.owned.clone();
+    let actions = if cx.run.inputs.bundle.is_some() {
         let installer = cx.run.engine_source().installer;
         platform.install_received_engine(
             &cx.run.run_id,
@@ -224,7 +247,12 @@ impl Phase<MkeDomain> for InstallMcr {
 
     fn predict(&self, step: &Step<&InstallEngine>, hosts: &mut Hosts) {
         let run = Arc::clone(&hosts.run);
+        turn::predict(Reader::Upgraded, step.host, hosts);
         let facts = &mut hosts[step.host].facts;
+        // An engine whose upgrade has failed returns to its swarm.
+        if facts.engine.state == EngineState::Absent && facts.swarm.state == SwarmState::Unknown {
+            facts.swarm.state = SwarmState::Inactive;
+        }
         facts.engine.state = EngineState::Running;
         facts.engine.version = Some(Known::AfterApply);
         facts.engine.started = Some(Known::AfterApply);
@@ -236,9 +264,6 @@ impl Phase<MkeDomain> for InstallMcr {
         }
         for name in &step.change.replaces {
             facts.packages.installed.remove(name);
-        }
-        if facts.swarm.state == SwarmState::Unknown {
-            facts.swarm.state = SwarmState::Inactive;
         }
         predict_repository(&run, facts);
     }
@@ -253,6 +278,8 @@ impl Phase<MkeDomain> for InstallMcr {
         step: &Step<&InstallEngine>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        install(cx, step.host, &hosts[step.host].facts).await
+        prepare(cx, step.host, hosts).await?;
+        install(cx, step.host, hosts).await?;
+        turn::confirm(cx, step.host, hosts).await
     }
 }

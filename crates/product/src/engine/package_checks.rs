@@ -69,7 +69,11 @@ fn held(run: &Run, id: HostId, facts: &Facts, missing: &[&str]) -> Option<Findin
             true if is_engine => !newest.is_some_and(|newest| holds::matches(locked, newest)),
             true => facts.engine.state != EngineState::Absent,
             // A new install takes the locked version, if the channel has it.
-            false => is_engine && run.config.mcr.compare(locked).is_some_and(Ordering::is_ne),
+            false => {
+                is_engine
+                    && !newest.is_some_and(|newest| holds::matches(locked, newest))
+                    && run.config.mcr.compare(locked).is_some_and(Ordering::is_ne)
+            }
         }
     };
     let Held { packages, release } = holds::held(&facts.packages.holds, &changed, prevents)?;

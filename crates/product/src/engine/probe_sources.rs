@@ -9,7 +9,7 @@ use configurer::sources::{Seen, Sources};
 use phase::{Context, Failure, HostId, Observe};
 
 use crate::engine::offers::{self, Interest};
-use crate::engine::versions::{installs_packages, is_upgraded, needs_engine};
+use crate::engine::versions::{installs_packages, is_upgraded, needs_engine, predates_channel};
 use crate::engine::{configure_mcr, repeat_probes};
 use crate::facts::Facts;
 use crate::host::files;
@@ -75,7 +75,8 @@ fn is_trusted_by_files(
 /// Returns the reason to read the channel for a host, if any.
 fn interest(run: &Run, id: HostId, facts: &Facts) -> Option<Interest> {
     facts.platform().ok()?;
-    if needs_engine(run, id, facts) {
+    // The offer of an earlier hop would make the engine look current.
+    if needs_engine(run, id, facts) || facts.engine_runs() && predates_channel(run, id, facts) {
         return Some(Interest::Needed);
     }
     if !is_upgraded(run, id) {

@@ -4,13 +4,14 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use config::{Role, Version};
+use config::Role;
 use configurer::Platform;
 use phase::{Context, Failure, HostId, Polled, Polling, Rollout, Scope};
 use rig::{Command, Effect, Host};
 
 use crate::check_id::CheckId;
-use crate::discovery::read_membership;
+use crate::discovery::{gather, poll_facts, read_membership};
+use crate::engine::versions::release;
 use crate::facts::{Facts, Swarm, SwarmState};
 use crate::host::actions::follow;
 use crate::run::failure::explain;
@@ -43,7 +44,8 @@ pub(crate) fn scope(run: &Run, cluster: &Cluster, role: Role) -> Scope {
 ///
 /// # Errors
 ///
-/// Fails if the engine does not start, or is still older than `expected` or the channel.
+/// Fails if the engine does not start, or is still older than `expected`. If that is unknown, the
+/// name of the channel counts.
 pub(crate) async fn restart_if_outdated(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -58,12 +60,11 @@ pub(crate) async fn restart_if_outdated(
         follow(cx, id, next).await?;
     }
     let mcr = &cx.run.config.mcr;
-    let parse = |text: &str| Version::parse(text).ok();
-    let is_older = match (parse(&installed), expected.and_then(parse)) {
-        (Some(installed), Some(expected)) => installed.release() < expected,
-        _ => false,
+    let is_older = match expected.and_then(release).zip(release(&installed)) {
+        Some((expected, installed)) => installed < expected,
+        None => mcr.compare(&installed) == Some(Ordering::Less),
     };
-    if is_older || mcr.compare(&installed) == Some(Ordering::Less) {
+    if is_older {
         let message = format!(
             "the engine is still {installed}: the package manager found no newer one in the channel `{}`",
             mcr.channel
@@ -75,6 +76,30 @@ pub(crate) async fn restart_if_outdated(
         cx.enforce(id, CheckId::EngineVersion.failure(failure))?;
     }
     wait_until_ready(cx, id, platform, true).await
+}
+
+/// Asks an engine that did not answer again, and waits while it is starting. Returns whether it answers.
+pub(crate) async fn has_recovered(cx: &Context<MkeDomain>, id: HostId) -> Result<bool, Failure> {
+    let first = gather(&cx.run, id).await?;
+    if first.engine_runs() || !first.engine.is_starting {
+        return Ok(first.engine_runs());
+    }
+    let started = &first.engine.started;
+    let what = "the engine to complete its start";
+    let waited = poll_facts(cx, id, what, START_TIMEOUT, |now: Facts| async move {
+        // An engine that crashes again and again is always starting.
+        let has_crashed = started.is_some() && now.engine.started != *started;
+        if now.engine.is_starting && !now.engine_runs() && !has_crashed {
+            return Ok(Polled::NotYet("it is still starting".to_owned()));
+        }
+        Ok(Polled::Done(now.engine_runs()))
+    });
+    waited.await.map_err(|failure| {
+        failure.or_hint(
+            "see `journalctl -u docker` on the host. If the engine makes no progress, run \
+             `systemctl stop docker.socket docker` there, then run again",
+        )
+    })
 }
 
 /// Starts the engine if it is stopped.

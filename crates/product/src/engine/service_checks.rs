@@ -3,10 +3,11 @@
 use configurer::service::{Edit, Start, dependency_of};
 use configurer::storage::Settings;
 use phase::{Finding, Hazard, HostId};
+use serde_json::Value;
 
 use crate::check_id::CheckId;
 use crate::engine::configure_mcr::planned_text;
-use crate::engine::next_start::{cannot_validate, failed_start, lost_data, parse};
+use crate::engine::next_start::{failed_start, lost_data, parse};
 use crate::engine::service;
 use crate::facts::{EngineState, Facts};
 use crate::host::files;
@@ -29,6 +30,13 @@ pub(crate) fn hazard(hosts: &Hosts, id: HostId) -> Option<Hazard> {
             .then_some(reason)
     };
     let edits = &facts.probed.service_edits;
+    if let Some(hazard) = edits
+        .iter()
+        .find_map(|edit| typo(facts, edit))
+        .or_else(|| lost_socket(facts, new.as_deref()))
+    {
+        return Some(hazard);
+    }
     if let Some(edit) = edits
         .iter()
         .find(|edit| removes_input(edit, &planned, new.as_deref()))
@@ -76,6 +84,64 @@ pub(crate) fn hazard(hosts: &Hosts, id: HostId) -> Option<Hazard> {
         format!("after {}, {reason}", describe(edits)),
         hint,
     ))
+}
+
+fn typo(facts: &Facts, edit: &Edit) -> Option<Hazard> {
+    let (line, typo) = facts.probed.layout.as_ref()?.service.typo_in(edit)?;
+    Some(Hazard::new(
+        format!(
+            "line {line} of {} has {typo}, so systemd would misread it",
+            edit.path
+        ),
+        "correct that line in `files`, then run again",
+    ))
+}
+
+/// Returns a hazard if the planned service and `settings` take away the engine's local socket.
+pub(crate) fn lost_socket(facts: &Facts, settings: Option<&str>) -> Option<Hazard> {
+    let planned = service::planned(facts);
+    let old = facts.files.texts.daemon_json.as_deref();
+    if !lacks_socket(&planned, settings) || lacks_socket(&service::found(facts), old) {
+        return None;
+    }
+    let (place, hint) = match &planned.command_line {
+        Some((path, line)) if planned.passes("hosts") => (
+            format!("line {line} of {path}"),
+            "add `-H fd://` to that `ExecStart`",
+        ),
+        _ => (
+            "`hosts` in daemon.json".to_owned(),
+            "add `unix://` to `hosts`, or `npipe://` on Windows",
+        ),
+    };
+    let reason =
+        format!("{place} leaves the engine without its local socket, which MKE and launchpad need");
+    Some(Hazard::new(reason, hint))
+}
+
+fn lacks_socket(start: &Start, settings: Option<&str>) -> bool {
+    let settings = parse(settings).unwrap_or_default();
+    let in_file = settings
+        .get("hosts")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let flags = start.flags().into_iter().filter(|flag| flag.name == "host");
+    let listeners = Vec::from_iter(
+        flags
+            .filter_map(|flag| flag.value)
+            .chain(in_file.filter_map(Value::as_str)),
+    );
+    let is_local = |listener: &&str| match listener.split_once("://") {
+        Some(("fd" | "npipe", _)) => true,
+        Some(("unix", path)) => matches!(
+            path.trim_start_matches('/'),
+            "" | "run/docker.sock" | "var/run/docker.sock"
+        ),
+        _ => listener.is_empty(),
+    };
+    // Without any listener, the engine opens the socket itself.
+    start.doubt.is_none() && !listeners.is_empty() && !listeners.iter().any(is_local)
 }
 
 /// Returns whether an edit removes a file that a flag or daemon.json names, such as a TLS key.
@@ -132,7 +198,8 @@ pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
                 "cannot tell whether the engine starts with its data after {}: {reason}",
                 describe(edits)
             ),
-            "test the change on one worker first; it takes effect at the next restart or reboot",
+            "try the change on one host first, with `--only`, and restart its engine; it takes effect \
+             only at the next restart or reboot",
         )
     };
     own.into_iter()
@@ -163,27 +230,26 @@ fn doubt(facts: &Facts) -> Option<String> {
     if let Some(edit) = edits.find(|edit| planned.runs(&edit.path)) {
         return Some(format!("the service runs {}", edit.path));
     }
-    // A new engine is tested by its first start, before it has any data.
-    let is_validated = facts.engine.state == EngineState::Absent
-        || !cannot_validate(facts) && !facts.probed.lacks_file_to_validate;
-    let flag = new_flag(&found, &planned, is_validated)?;
-    Some(format!("only a start can test `--{flag}`"))
-}
-
-/// Returns a flag with a new value that neither the engine nor the storage check has judged.
-fn new_flag<'s>(found: &Start, planned: &'s Start, is_validated: bool) -> Option<&'s str> {
-    let packaged = Start::with_systemd(&Default::default());
-    let known = Vec::from_iter(found.flags().into_iter().chain(packaged.flags()));
-    let new = planned
-        .flags()
-        .into_iter()
-        .filter(|flag| !known.contains(flag));
-    new.map(|flag| flag.name).find(|name| match *name {
+    // `dockerd --validate` accepts flags with which the engine does not start.
+    let mut changed = extra_flags(&planned, &found).chain(extra_flags(&found, &planned));
+    let flag = changed.find(|name| match *name {
+        // The storage check judges these.
         "data-root" | "graph" | "storage-driver" | "userns-remap" => false,
         // These select other containers and images.
         "containerd" | "containerd-namespace" => true,
-        _ => !is_validated,
-    })
+        // A new engine is tested by its first start, before it has any data.
+        _ => facts.engine.state != EngineState::Absent,
+    })?;
+    Some(format!("only a start can test the change of `--{flag}`"))
+}
+
+/// Returns the flags of `start` that neither `other` nor the vendor's unit has with the same value.
+fn extra_flags<'s>(start: &'s Start, other: &Start) -> impl Iterator<Item = &'s str> {
+    let packaged = Start::with_systemd(&Default::default());
+    let known = Vec::from_iter(other.flags().into_iter().chain(packaged.flags()));
+    let mut flags = start.flags();
+    flags.retain(|flag| !known.contains(flag));
+    flags.into_iter().map(|flag| flag.name)
 }
 
 fn describe(edits: &[Edit]) -> String {
@@ -278,10 +344,18 @@ mod tests {
     #[test]
     fn judges_a_new_drop_in() {
         for (text, expected) in [
+            ("START -H fd://\nLimitNOFILE=9999", "accepted"),
+            ("START -H tcp://127.0.0.1:2375", "without its local socket"),
+            ("START -H unix:///run/other.sock", "line 3 of"),
             (
-                "START -H tcp://127.0.0.1:2375\nLimitNOFILE=9999",
-                "accepted",
+                "START -H fd:// -H tcp://127.0.0.1:2375",
+                "change of `--host`",
             ),
+            ("START --bip 172.26.0.0/16", "change of `--bip`"),
+            ("START \\ \n --mtu 1400", "line 3 of"),
+            ("[Service]\nEnvironment=https_proxy=http://p", "accepted"),
+            ("[Service]\nEnvironment=PATH=/opt:$PATH", "evaluate `PATH`"),
+            ("[Service]\nCPUAffinity=64-127", "evaluate `CPUAffinity`"),
             ("START --data-root=/var/lib/docker/\n# -g /big", "accepted"),
             (
                 "START \\\r\n# note\r\n --data-root \"/b g\"\r\n",
@@ -301,7 +375,7 @@ mod tests {
             ("START -l debug", "has `log-level`"),
             ("START --label a=b", "has `labels`"),
             ("START --live-restore", "incompatible with a swarm"),
-            ("START --live-restore=false", "accepted"),
+            ("START --live-restore=false", "warning: only a start"),
             ("START 'a", "unclosed quote"),
             ("START --validate=false", "exits at once"),
             ("START -v", "exits at once"),
@@ -424,11 +498,17 @@ mod tests {
     }
 
     #[test]
-    fn an_old_engine_cannot_validate_a_new_flag() {
-        let mut facts = node(DEFAULT, &[], &[(A, "START -H fd:// --mtu 1400")]);
-        facts.engine.version = Some(Known::Is("20.10.24".to_owned()));
+    fn a_removed_flag_is_a_warning() {
+        let facts = node(DEFAULT, &[(A, "START --mtu 1400")], &[(A, "")]);
 
-        assert_verdict(facts, "", "only a start can test `--mtu`");
+        assert_verdict(facts, "", "only a start can test the change of `--mtu`");
+    }
+
+    #[test]
+    fn content_that_the_host_already_has_is_accepted() {
+        let same = [(A, "START -H unix:///srv/a\nEnvironment=\"A=b")];
+
+        assert_verdict(node(DEFAULT, &same, &same), "", "accepted");
     }
 
     #[test]

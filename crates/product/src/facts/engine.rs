@@ -9,6 +9,9 @@ pub struct Engine {
     /// Whether the query timed out, as opposed to being refused.
     #[serde(skip)]
     pub has_timed_out: bool,
+    /// Whether systemd is waiting for the engine to complete its start.
+    #[serde(skip)]
+    pub is_starting: bool,
     /// Only set if the engine responds.
     pub version: Option<Known<String>>,
     /// The data directory.

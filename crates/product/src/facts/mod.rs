@@ -29,7 +29,7 @@ use serde::Serialize;
 pub use certificate::Certificate;
 pub use engine::{Engine, EngineState, UnitState};
 pub use health::Health;
-pub use notes::{Attempt, FormerSettings, Inventory, Notes, Object};
+pub use notes::{Attempt, FormerSettings, Inventory, Notes, Object, SettingsTurn};
 pub use parse::part::{ParseContext, text_hash};
 pub(crate) use paths::checksum;
 pub use paths::{Account, Attributes, FileState, PathState};

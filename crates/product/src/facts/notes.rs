@@ -42,6 +42,11 @@ pub struct Notes {
     #[serde(skip)]
     pub former_settings: Option<FormerSettings>,
     #[serde(skip)]
+    pub settings_turn: SettingsTurn,
+    /// Whether this run has changed the proxies of the engine, and has not begun to restart it.
+    #[serde(skip)]
+    pub has_pending_proxies: bool,
+    #[serde(skip)]
     pub mke_install: Attempt,
     /// The state of the installation or join of an MSR replica.
     #[serde(skip)]
@@ -62,6 +67,17 @@ pub struct Notes {
     /// Whether the host has discarded the state of a removed manager, and is to join again.
     #[serde(skip)]
     pub has_left_old_swarm: bool,
+}
+
+/// The state of an edit of `daemon.json` that waits for the restart of the engine.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum SettingsTurn {
+    #[default]
+    NotNeeded,
+    /// The edit is validated, but not written.
+    Awaited,
+    /// The step that writes it has begun.
+    Begun,
 }
 
 /// The state of an installer step. Only `Started` needs cleanup.

@@ -105,9 +105,10 @@ pub struct Probed {
     /// Whether the sources are probed again after the files.
     #[serde(skip)]
     pub repeats_probe: bool,
-    /// Whether the engine cannot validate its flags, because they name a file that is not written yet.
+    /// The services that mount the engine's socket, or why they cannot be listed. Only probed on the
+    /// leader, before an upgrade that drops old versions of the API.
     #[serde(skip)]
-    pub lacks_file_to_validate: bool,
+    pub socket_users: Option<Result<Vec<String>, String>>,
     /// The hash of the flags and the daemon.json that the engine rejects, and the reason.
     #[serde(skip)]
     pub rejected_settings: Option<(String, String)>,
@@ -120,7 +121,8 @@ pub struct Probed {
     /// Only probed on the leader, and only if the records of the install do not show it.
     #[serde(skip)]
     pub mke_inputs: Option<super::MkeInputs>,
-    /// The address that the SSH connection comes from. Only probed if the plan reboots a node.
+    /// The address that the SSH connection comes from. Only probed if the plan reboots a node, or
+    /// gives the engine new networks.
     #[serde(skip)]
     pub ssh_client: Option<String>,
 }

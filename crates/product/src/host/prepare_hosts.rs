@@ -180,6 +180,7 @@ impl Phase<MkeDomain> for PrepareHosts {
     }
 
     fn predict(&self, step: &Step<&Prepare>, hosts: &mut Hosts) {
+        hosts[step.host].notes.has_pending_proxies |= step.change.proxies;
         let facts = &mut hosts[step.host].facts;
         if let Some(edit) = &step.change.environment {
             facts.files.hashes.environment = Some(text_hash(&edit.text));

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::engine::configure_mcr::{ConfigureMcr, WriteDaemonJson};
 use crate::engine::install_mcr::{InstallEngine, InstallMcr};
+use crate::engine::versions::needs_new_engine;
 use crate::engine::{configure_mcr, install_mcr, next_start};
 use crate::facts::{EngineState, Facts};
 use crate::maintenance::restart_mcr::{self, RestartEngine, RestartMcr};
@@ -41,7 +42,8 @@ impl fmt::Display for Prove {
 /// Returns the settings that can be tested only by starting the engine, because the host's engine
 /// cannot validate them or is not installed yet.
 pub(crate) fn untested_settings(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
-    let settings = run.daemon_json(id, facts).into_iter().collect();
+    let mut settings = BTreeMap::from_iter(run.daemon_json(id, facts));
+    settings.retain(|key, _| !needs_new_engine(run, id, facts, key));
     let doubtful = config::settings_to_validate(&settings);
     let is_needed = next_start::cannot_validate(facts) || facts.engine.state == EngineState::Absent;
     (is_needed && !doubtful.is_empty()).then(|| format!("{doubtful:?}"))

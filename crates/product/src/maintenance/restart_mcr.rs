@@ -14,8 +14,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::drain::DrainScope;
-use crate::engine::{self, configure_mcr, refused_setting};
-use crate::facts::{EngineState, Facts};
+use crate::engine::configure_mcr::{self, Reader};
+use crate::engine::{self, refused_setting, turn};
+use crate::facts::{EngineState, Facts, SettingsTurn};
 use crate::host::actions::follow;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::run::failure::explain_or;
@@ -35,9 +36,11 @@ impl fmt::Display for RestartEngine {
 }
 
 /// Returns the reason why a host's engine needs a restart, if any.
-fn why_restart(facts: &Facts) -> Option<String> {
+fn why_restart(hosts: &Hosts, id: HostId) -> Option<String> {
+    let facts = &hosts[id].facts;
+    let awaits_settings = hosts[id].notes.settings_turn == SettingsTurn::Awaited;
     match &facts.engine.state {
-        EngineState::Running if facts.engine.needs_restart => {
+        EngineState::Running if facts.engine.needs_restart || awaits_settings => {
             Some("its configuration has changed since it was started".to_owned())
         }
         EngineState::Silent(said) => Some(format!("it does not answer: {said}")),
@@ -78,7 +81,7 @@ impl Upgrade for RestartMcr {
         let mut steps: Vec<_> = hosts
             .facts()
             .filter(|(_, facts)| !hosts.run.keeps_settings(facts))
-            .filter_map(|(id, facts)| Some(steps(hosts, id, &why_restart(facts)?)))
+            .filter_map(|(id, _)| Some(steps(hosts, id, &why_restart(hosts, id)?)))
             .flatten()
             .collect();
         steps.sort_by_key(|step| hosts[step.host].facts.restart_order());
@@ -94,6 +97,7 @@ impl Upgrade for RestartMcr {
     }
 
     fn predict(id: HostId, _: &RestartEngine, hosts: &mut Hosts) {
+        turn::predict(Reader::Installed, id, hosts);
         let host = &mut hosts[id];
         host.notes.mke_disturbed = true;
         host.facts.engine.needs_restart = false;
@@ -104,16 +108,32 @@ impl Upgrade for RestartMcr {
         }
     }
 
+    async fn prepare(
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        if hosts[id].facts.is_unresponsive() && engine::restart::has_recovered(cx, id).await? {
+            cx.warn(
+                Some(id),
+                "the engine answers again, so it is not restarted",
+                None,
+            );
+            // New settings are left to the next plan, which has the hooks and the drain of a running node.
+            hosts[id].notes.settings_turn = SettingsTurn::NotNeeded;
+            return Ok(false);
+        }
+        turn::write(cx, Reader::Installed, id, hosts).await?;
+        // If the step is retried after a lost connection, the engine may have been restarted already.
+        Ok(why_restart(hosts, id).is_some())
+    }
+
     async fn upgrade(
         cx: &Context<MkeDomain>,
         id: HostId,
         _: &Self::Change,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
-        // If the step is retried after a lost connection, the engine may have been restarted already.
-        if why_restart(&hosts[id].facts).is_none() {
-            return Ok(());
-        }
         let platform = hosts[id].facts.platform()?;
         match configurer::run(cx.run.host(id)?, &platform.restart_engine()).await {
             Ok(next) => follow(cx, id, next).await,
@@ -137,6 +157,7 @@ impl Upgrade for RestartMcr {
         let is_last = !hosts.facts().any(is_down);
         let platform = hosts[id].facts.platform()?;
         let swarm = engine::restart::wait_until_ready(cx, id, &*platform, is_last).await?;
+        turn::confirm(cx, id, hosts).await?;
         // An engine that comes up with an unexpected role is reported by the second plan's checks.
         match swarm.is_manager && cx.run.is_manager(id) {
             true if is_last => health::gate(cx, id, hosts).await,

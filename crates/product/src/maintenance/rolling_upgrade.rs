@@ -61,6 +61,15 @@ pub trait Upgrade: Send + Sync + 'static {
 
     fn predict(host: HostId, change: &Self::Change, hosts: &mut Hosts);
 
+    /// Runs just before [`Self::upgrade`], and returns whether the host still needs that.
+    async fn prepare(
+        _cx: &Context<MkeDomain>,
+        _host: HostId,
+        _hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        Ok(true)
+    }
+
     /// Starts the upgrade of a host.
     async fn upgrade(
         cx: &Context<MkeDomain>,
@@ -100,7 +109,9 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
                 node.drain(cx, host, U::SCOPE, kubernetes.as_ref()).await
             }
             NodeStep::Change(change) => {
-                U::upgrade(cx, host, change, hosts).await?;
+                if U::prepare(cx, host, hosts).await? {
+                    U::upgrade(cx, host, change, hosts).await?;
+                }
                 U::wait(cx, host, change, hosts).await
             }
             NodeStep::Return => {

@@ -13,8 +13,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::drain::DrainScope;
+use crate::engine::configure_mcr::Reader;
 use crate::engine::versions::outdated;
-use crate::engine::{self, install_mcr};
+use crate::engine::{self, install_mcr, turn};
 use crate::facts::{Facts, LABEL_DRAINED};
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::run::{Hosts, MkeDomain};
@@ -96,6 +97,7 @@ impl Upgrade for UpgradeMcr {
 
     fn predict(id: HostId, _: &ReplaceEngine, hosts: &mut Hosts) {
         let run = Arc::clone(&hosts.run);
+        turn::predict(Reader::Upgraded, id, hosts);
         let host = &mut hosts[id];
         host.notes.mke_disturbed = true;
         host.facts.engine.version = Some(Known::AfterApply);
@@ -104,13 +106,22 @@ impl Upgrade for UpgradeMcr {
         install_mcr::predict_repository(&run, &mut host.facts);
     }
 
+    async fn prepare(
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        install_mcr::prepare(cx, id, hosts).await?;
+        Ok(true)
+    }
+
     async fn upgrade(
         cx: &Context<MkeDomain>,
         id: HostId,
         _: &Self::Change,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
-        install_mcr::install(cx, id, &hosts[id].facts).await
+        install_mcr::install(cx, id, hosts).await
     }
 
     async fn wait(
@@ -120,8 +131,13 @@ impl Upgrade for UpgradeMcr {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let platform = hosts[id].facts.platform()?;
-        let swarm =
-            engine::restart::restart_if_outdated(cx, id, &*platform, change.to.as_deref()).await?;
+        let restarted =
+            engine::restart::restart_if_outdated(cx, id, &*platform, change.to.as_deref()).await;
+        let swarm = match restarted {
+            Ok(swarm) => swarm,
+            Err(failure) => return Err(turn::undo(cx, id, hosts, failure).await),
+        };
+        turn::confirm(cx, id, hosts).await?;
         match swarm.is_manager {
             true => health::gate(cx, id, hosts).await,
             false => wait_for_replica(cx, id, hosts).await,

@@ -7,7 +7,7 @@ use config::{Drain, Role};
 use phase::{Effect, HostId, PlannedStep, StepKind};
 
 use crate::backup::back_up_mke::reuse_notice;
-use crate::engine::{repeat_probes, service};
+use crate::engine::{api_clients, repeat_probes, service};
 use crate::facts::{Facts, Health, Init};
 use crate::kubernetes::Kubernetes;
 use crate::mke::install_mke_certificates::clients_notice;
@@ -97,6 +97,10 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
                 "Unhealthy: MKE does not serve on {}.",
                 unhealthy.join(", ")
             ));
+        }
+        if step.kind == StepKind::Upgrade {
+            step.notices
+                .extend(node.and_then(|(id, facts)| api_clients::notice(run, *id, facts)));
         }
         if lacks_drain(step) {
             step.notices.push(format!(

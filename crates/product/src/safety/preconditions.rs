@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use config::{Role, Suggest};
 use phase::phases::Severity;
-use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep};
+use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep, StepKind};
 
 use super::etcd::{self, InspectEtcd};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::diagnosis::{self, Reader, cluster};
 use crate::engine::inspect_engine_storage::InspectEngineStorage;
-use crate::engine::{next_start, service_checks};
+use crate::engine::{configure_mcr, next_start, removed_options, service_checks};
 use crate::facts::{Facts, MsrProblem};
 use crate::host::checks::file_systems;
 use crate::host::inspect_routes::{InspectRoutes, hosts_behind};
@@ -106,12 +106,18 @@ pub(crate) fn runs_alone(effects: &[Effect], host: HostId, start: &Hosts) -> boo
 
 /// See [`phase::Domain::check_host`].
 pub(crate) fn check_host(step: &AnyStep, before: &Hosts, after: &Facts) -> Result<(), Hazard> {
-    let (facts, settings) = (&before[step.host].facts, &after.files.texts.daemon_json);
+    let facts = &before[step.host].facts;
+    let mut settings = after.files.texts.daemon_json.clone();
+    // An edit that waits for the host's turn is judged now, too.
+    if step.has(Effect::WritesEngineSettings) && settings == facts.files.texts.daemon_json {
+        settings = configure_mcr::planned_text(&before.run, step.host, facts);
+    }
     let of = |check: CheckId, hazard: Option<Hazard>| Some(hazard?.with_id(check.as_str()));
     let hazard = required(&step.effects).find_map(|precondition| match precondition {
         EngineReturns => of(
             CheckId::EngineRestart,
-            next_start::hazard(before, facts, settings.as_deref()),
+            next_start::hazard(before, facts, settings.as_deref())
+                .or_else(|| service_checks::lost_socket(facts, settings.as_deref())),
         ),
         ServiceIsSound => of(
             CheckId::EngineRestart,
@@ -162,6 +168,7 @@ pub(super) fn check_witnesses(
 /// See [`phase::Domain::check_plan`].
 pub(crate) fn check_plan(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
     let check = |(precondition, hosts): (_, BTreeSet<HostId>)| match precondition {
+        EngineReturns => removed_flags(start, plan),
         ClusterIsSteady => unsteady(start, plan, &hosts),
         HostIsSound => unsound(start, plan, &hosts),
         NoAutolock => Vec::from_iter(autolock(start, &hosts)),
@@ -242,6 +249,14 @@ fn subjects(start: &Hosts, plan: &PlanReport) -> BTreeMap<Precondition, BTreeSet
         }
     }
     subjects
+}
+
+/// Reports the flags that upgraded engines would reject. Only the probes of a plan read the service.
+fn removed_flags(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
+    steps(start, plan)
+        .filter(|(_, step)| step.kind == StepKind::Upgrade && step.has(Effect::StopsEngine))
+        .flat_map(|(id, _)| removed_options::in_service(&start.run, id, &start[id].facts))
+        .collect()
 }
 
 /// Reports why the running nodes among `stopped` must not be stopped now.

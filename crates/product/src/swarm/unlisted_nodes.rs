@@ -55,6 +55,13 @@ pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h N
         .map(|(_, node)| node)
 }
 
+/// Returns whether the engine of a host hangs, but its containers may still serve. Only the managers
+/// can tell that its node is down.
+pub(crate) fn is_slow(hosts: &Hosts, id: HostId) -> bool {
+    let node = || hosts.cluster.nodes.get(node_of(hosts, id)?);
+    hosts[id].facts.is_hanging() && !node().is_some_and(Node::is_down)
+}
+
 /// Returns the nodes that no configured host currently runs or can rejoin as. Unlike [`unlisted`],
 /// this includes the old node of a wiped host.
 pub(crate) fn orphans(hosts: &Hosts) -> Vec<(&str, &Node)> {

@@ -131,3 +131,23 @@ async fn a_pipeline_accepts_files_that_depend_on_the_host_and_on_a_hook() {
     site.expect_after(plan, "rehearse --from facts.json", 0)
         .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn typos_and_a_lost_socket_are_refused_with_their_line() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.hosts.insert("m1", FILES);
+    let line = format!("line 3 of {DROP_IN}");
+
+    for (flags, status, words) in [
+        ("-H tcp://127.0.0.1:2375", 1, line.as_str()),
+        ("-H fd:// \\ \n --debug", 1, &line),
+        ("-H fd://\u{a0}", 1, &line),
+        ("-H fd:// -H tcp://127.0.0.1:2375", 3, "on one host first"),
+    ] {
+        let given = with_local(&[("a", with_flags(flags).as_bytes())]);
+
+        let plan = site.expect_with(given, "plan", status).await;
+
+        assert_has(&plan.stderr, words);
+    }
+}

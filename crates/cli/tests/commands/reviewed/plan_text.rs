@@ -33,7 +33,7 @@ async fn shows_values_hooks_and_interruptions() {
     assert_snapshot!(plan.stdout);
     assert_fits(&plan.stdout);
     assert_fits(&verbose.stdout);
-    assert_has(&verbose.stdout, "engine.needs_restart: false → true");
+    assert_has(&verbose.stdout, "files.daemon_json: ");
     assert_has(&json.stdout, r#""from": "10m""#);
 }
 

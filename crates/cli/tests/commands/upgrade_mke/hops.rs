@@ -231,18 +231,12 @@ async fn changes_that_cannot_be_combined_are_refused() {
         worker.replace("w1", "w2").replace(".11", ".12")
     );
     let manual = "    upgradeFlags: [--manual-worker-upgrade]\n  msr:";
-    let proxies = "role: worker, mcrConfig: {proxies: {no-proxy: a}},";
 
     for (old, new, reason) in [
         (worker, two.as_str(), "does not add this host"),
         (worker, "", "has no host for `w1`"),
         ("  msr:", manual, "`--manual-worker-upgrade` prevents that"),
         ("stable-29.8.0", "stable", "requires an engine version"),
-        (
-            "role: worker,",
-            proxies,
-            "the first hop cannot apply `mcrConfig`",
-        ),
         (
             "role: worker,",
             "role: worker, mcrupgradeskip: true,",
@@ -408,4 +402,23 @@ async fn hint_for_an_outdated_plan_keeps_the_flags() {
         &ran.stderr,
         "launchpad plan --out p.json --backup-dir b --multi-hop --concurrency 2",
     );
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_setting_waits_for_the_hop_whose_engine_knows_it() {
+    let fleet = installed().await;
+    let keys = "role: worker, mcrConfig: {min-api-version: '1.24'},";
+
+    let ran = crate::run(
+        &fleet,
+        &newest().replace("role: worker,", keys),
+        "apply --multi-hop --no-backup",
+    )
+    .await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    let worker = fleet.world(|world| world.host_at("10.77.1.11")).unwrap();
+    let has_it = "docker version | grep 'minimum version 1.24' && dockerd --version | grep 29.8";
+    assert_eq!(fleet.run_script(worker, has_it).await, 0);
 }

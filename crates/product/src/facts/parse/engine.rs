@@ -114,6 +114,9 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             _ => UnitState::Other,
         },
         has_timed_out: matches!(responses.status, 124 | 137),
+        is_starting: unit
+            .get("ActiveState")
+            .is_some_and(|state| state == "activating"),
         needs_restart: state == EngineState::Running && needs_restart(facts, &part, started, times),
         age_seconds: times.map(|times| times.now - times.started),
         state,
@@ -274,7 +277,8 @@ fn needs_restart(
         Some(text) => owned.owns_file(configurer::proxy::PATH, text) && is_newer("proxy-drop-in"),
         None => owned.engine_with_removed_proxies == started && is_newer("drop-ins"),
     };
-    has_stale_proxies || owns_settings(facts) && is_newer("daemon-json")
+    let has_written = owns_settings(facts) || owned.engine_with_old_settings == started;
+    has_stale_proxies || has_written && is_newer("daemon-json")
 }
 
 /// Returns whether daemon.json is unchanged since launchpad wrote it.

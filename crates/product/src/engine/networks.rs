@@ -1,0 +1,239 @@
+//! Warns if the engine's own networks would cover an address that its host must reach.
+//!
+//! The engine avoids only the networks that its host is attached to, and not those behind a gateway.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use async_trait::async_trait;
+use config::Network;
+use phase::{ConcurrencyClass, Context, Failure, Finding, HostId, Observe};
+use serde_json::{Map, Value};
+
+use crate::check_id::CheckId;
+use crate::engine::{configure_mcr, next_start, service};
+use crate::facts::{EngineState, Facts, Init};
+use crate::host::inspect_routes::InspectRoutes;
+use crate::run::{Hosts, MkeDomain, Run};
+
+const BIP: &str = "bip";
+const POOLS: &str = "default-address-pools";
+
+/// The bridges that the engine of every node creates.
+const BRIDGES: [&str; 2] = ["docker0", "docker_gwbridge"];
+
+/// Runs [`InspectRoutes`] before the checks, on the hosts whose engines get new networks.
+pub(crate) struct InspectClientAddress;
+
+/// Returns one warning for each network that covers something.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let run = &hosts.run;
+    let mut users = BTreeMap::<_, Vec<HostId>>::new();
+    for (id, facts) in hosts.facts() {
+        let is_new = gets_networks(run, id, facts);
+        for range in ranges_of(run, id, facts) {
+            if is_new || addresses(facts, is_bridge).any(|one| range.network.contains(one)) {
+                users.entry((range, is_new)).or_default().push(id);
+            }
+        }
+    }
+    let found = users.into_iter().filter_map(|((range, is_new), users)| {
+        // A network that exists matters only for the hosts that the run adds.
+        let others = hosts
+            .facts()
+            .filter(|(_, facts)| is_new || facts.engine.state == EngineState::Absent);
+        let inside = others.filter_map(|(id, facts)| {
+            let address = facts.network.internal_address.parse().ok()?;
+            range.network.contains(address).then_some((id, address))
+        });
+        warning(hosts, range, &users, &Vec::from_iter(inside))
+    });
+    found.collect()
+}
+
+/// Checks the `users` of a range against the hosts `inside` it, and against their SSH clients.
+fn warning(
+    hosts: &Hosts,
+    range: Range,
+    users: &[HostId],
+    inside: &[(HostId, IpAddr)],
+) -> Option<Finding> {
+    let covered = |id: HostId| {
+        let facts = &hosts[id].facts;
+        let own = own_addresses(facts);
+        let host = inside
+            .iter()
+            .find(|(_, address)| range.covers(*address, &own));
+        if let Some((other, address)) = host {
+            return Some(format!(
+                "{address}, the address of {}",
+                hosts.run.name(*other)
+            ));
+        }
+        let client = facts.probed.ssh_client.as_ref()?.parse().ok()?;
+        range
+            .covers(client, &own)
+            .then(|| format!("{client}, from which launchpad connects"))
+    };
+    let (names, covered): (Vec<_>, Vec<_>) = users
+        .iter()
+        .filter_map(|id| Some((hosts.run.name(*id), covered(*id)?)))
+        .unzip();
+    Some(CheckId::EngineNetwork.warning(
+        None,
+        format!(
+            "on {}, the engine's network {} would cover {}",
+            phase::fold::some(&names),
+            range.network,
+            covered.first()?
+        ),
+        format!("set `{BIP}` and `{POOLS}` in `mcrConfig` to networks that your site does not use"),
+    ))
+}
+
+/// Addresses that an engine uses for its bridges.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Range {
+    network: Network,
+    /// For a pool, the prefix length of the subnets that the engine takes from it.
+    size: Option<u64>,
+}
+
+impl Range {
+    fn parse(text: &str, size: Option<u64>) -> Option<Self> {
+        Network::parse(text).map(|network| Self { network, size })
+    }
+
+    /// Returns whether a host with the addresses `own` would route `address` to a bridge.
+    fn covers(self, address: IpAddr, own: &[IpAddr]) -> bool {
+        let subnet = self
+            .size
+            .and_then(|size| Network::parse(&format!("{address}/{size}")));
+        let is_avoided = subnet.is_some_and(|subnet| own.iter().any(|one| subnet.contains(*one)));
+        self.network.contains(address) && !is_avoided
+    }
+}
+
+fn gets_networks(run: &Run, id: HostId, facts: &Facts) -> bool {
+    let changes_networks = || {
+        configure_mcr::change(run, id, facts).is_some_and(|edit| {
+            edit.set
+                .iter()
+                .chain(&edit.unset)
+                .any(|key| key == BIP || key == POOLS)
+        })
+    };
+    // Windows chooses the networks of its containers itself.
+    facts.system.init != Init::Windows
+        && run.may_change(id)
+        && (facts.engine.state == EngineState::Absent || changes_networks())
+}
+
+fn is_bridge(interface: &str) -> bool {
+    BRIDGES.contains(&interface)
+}
+
+fn addresses(facts: &Facts, is_wanted: fn(&str) -> bool) -> impl Iterator<Item = IpAddr> {
+    let all = facts.network.addresses.iter();
+    all.filter(move |one| is_wanted(&one.interface))
+        .map(|one| one.address)
+}
+
+fn own_addresses(facts: &Facts) -> Vec<IpAddr> {
+    addresses(facts, |interface| !is_bridge(interface)).collect()
+}
+
+fn ranges_of(run: &Run, id: HostId, facts: &Facts) -> Vec<Range> {
+    let text = configure_mcr::planned_text(run, id, facts);
+    let mut settings = next_start::parse(text.as_deref()).unwrap_or_default();
+    for flag in service::planned(facts).flags() {
+        settings.insert(
+            config::setting_of_flag(flag.name).to_owned(),
+            flag.value.into(),
+        );
+    }
+    ranges(&settings, &own_addresses(facts))
+}
+
+fn ranges(settings: &Map<String, Value>, own: &[IpAddr]) -> Vec<Range> {
+    let bip = settings
+        .get(BIP)
+        .and_then(|bip| Range::parse(bip.as_str()?, None));
+    let mut found = Vec::from_iter(bip);
+    if let Some(pools) = settings.get(POOLS) {
+        let pools = pools.as_array().into_iter().flatten();
+        found.extend(
+            pools.filter_map(|pool| Range::parse(pool["base"].as_str()?, pool["size"].as_u64())),
+        );
+    } else {
+        // The default pools are too large to warn of. Each bridge takes the first free network.
+        let defaults =
+            (17..=31).filter_map(|byte| Range::parse(&format!("172.{byte}.0.0/16"), None));
+        let free = defaults.filter(|range| {
+            !own.iter().any(|one| range.network.contains(*one))
+                && !bip.is_some_and(|bip| bip.network.overlaps(range.network))
+        });
+        found.extend(free.take(BRIDGES.len() - usize::from(bip.is_some())));
+    }
+    found
+}
+
+#[async_trait]
+impl Observe<MkeDomain> for InspectClientAddress {
+    fn id(&self) -> &'static str {
+        "inspect-client-address"
+    }
+
+    fn title(&self) -> &'static str {
+        "Inspect the client address"
+    }
+
+    fn class(&self) -> ConcurrencyClass {
+        ConcurrencyClass::Gather
+    }
+
+    fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
+        gets_networks(run, id, facts)
+    }
+
+    async fn observe(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        InspectRoutes(true).observe(cx, id, facts).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_engine_covers_the_addresses_that_it_does_not_avoid() {
+        let pool = r#"{"default-address-pools": [{"base": "10.8.0.0/16", "size": 24}]}"#;
+        let bip = r#"{"bip": "10.8.0.1/16"}"#;
+        for (settings, own, other, expected) in [
+            ("{}", "10.0.0.1", "172.17.5.1", true),
+            ("{}", "10.0.0.1", "172.18.5.1", true),
+            ("{}", "10.0.0.1", "172.19.5.1", false),
+            ("{}", "172.17.9.1", "172.17.5.1", false),
+            ("{}", "172.17.9.1", "172.19.5.1", true),
+            (bip, "10.8.1.1", "10.8.1.2", true),
+            (bip, "10.0.0.1", "172.17.5.1", true),
+            (pool, "10.8.1.1", "10.8.1.2", false),
+            (pool, "10.8.1.1", "10.8.2.2", true),
+            (pool, "10.8.1.1", "172.17.5.1", false),
+        ] {
+            let own = [own.parse().unwrap()];
+            let found = ranges(&serde_json::from_str(settings).unwrap(), &own);
+
+            let is_covered = found
+                .iter()
+                .any(|range| range.covers(other.parse().unwrap(), &own));
+
+            assert_eq!(is_covered, expected, "{settings} {own:?} {other}");
+        }
+    }
+}
