@@ -14,6 +14,7 @@ mod restart;
 mod series;
 mod serving;
 mod steps;
+mod turns;
 mod workloads;
 
 use std::collections::BTreeSet;
@@ -33,6 +34,7 @@ use self::layout::Layout;
 use self::series::Series;
 pub use self::serving::{SERVES, stable_replicas};
 use self::steps::Steps;
+use self::turns::Turns;
 use self::workloads::Workloads;
 
 /// A property that every run must preserve.
@@ -49,7 +51,7 @@ pub enum Invariant {
     /// A drain stops a workload's last ready replica only if the plan announces it. After a successful
     /// run, every workload has recovered, unless the plan says that it will not.
     Workloads,
-    /// An engine that could restart before the run can restart after it.
+    /// An engine that could restart before the run can restart after it, and gets new settings only in its turn.
     Restart,
     /// Every executed step was in a displayed plan.
     Plan,
@@ -79,6 +81,7 @@ struct State {
     layout: Layout,
     next_plan: Option<NextPlan>,
     job: Job,
+    turns: Turns,
     steps: Steps,
     workloads: Workloads,
     /// Captured at the first step, so that a run without steps has no overhead.
@@ -114,6 +117,7 @@ impl Judge {
             layout: Layout::of(&self.fleet, run),
             next_plan: NextPlan::after(run),
             job: run.inputs.job.clone(),
+            turns: Turns::default(),
             steps: Steps::default(),
             workloads: self.fleet.world(|world| Workloads::of(world, run)),
             cluster: None,
@@ -141,6 +145,7 @@ impl Judge {
                 state.workloads.check_returned(world, now, violations);
             }
             inventory.check(world, steps, violations);
+            state.turns.check(world, violations);
             inventory.remove_canaries(world, now);
         });
         let converges = match state.job {
@@ -210,6 +215,7 @@ impl Sink for Judge {
                     state.steps.probe_mke(&self.fleet, &state.layout);
                 }
                 enter(&self.fleet, |world, now| {
+                    state.turns.start(step, world, &state.layout);
                     let violations = &mut state.violations;
                     state
                         .steps
@@ -219,6 +225,8 @@ impl Sink for Judge {
             Event::StepFinished { phase, host, .. } => {
                 state.follow(&self.fleet);
                 state.steps.finish(phase, host, &state.layout);
+                self.fleet
+                    .world(|world| state.turns.finish(host, world, &state.layout));
             }
             Event::RunFinished { ending, .. } => state.ending = Some(*ending),
             _ => {}

@@ -264,6 +264,28 @@ fn loss_of_the_cluster_exempts_only_the_resources_that_it_names() {
 }
 
 #[test]
+fn detects_settings_on_a_host_that_has_not_had_its_turn() {
+    let write = r#"mkdir -p /etc/docker; echo '{"debug": true}' >/etc/docker/daemon.json"#;
+    let found = judge(5, Ending::Failed, async |run| {
+        for host in ["w1", "w2"] {
+            run.step(host, write).await;
+            run.events.emit(phase::Event::StepFinished {
+                phase: "toy".to_owned(),
+                host: host.to_owned(),
+                ok: true,
+                duration_ms: 0,
+            });
+        }
+        run.start(&with(step("w1"), "effects", json!(["stops-engine"])));
+    });
+
+    assert_eq!(
+        found,
+        ["restart: w2 has new engine settings, but has not had its turn"]
+    );
+}
+
+#[test]
 fn detects_engines_that_the_run_leaves_unable_to_restart() {
     let write = |text| format!("mkdir -p /etc/docker; echo '{text}' >/etc/docker/daemon.json");
     let found = judge(5, Ending::Failed, async |run| {
