@@ -6,6 +6,7 @@ use crate::facts;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
+use crate::swarm::unlisted_nodes::{is_slow, node_of};
 
 pub(crate) struct Node {
     /// The manager that runs the commands for this node.
@@ -31,6 +32,20 @@ impl Node {
         let mut node = Self::listed(leader, id, &facts.system.hostname, hosts);
         node.addresses.push(facts.network.internal_address.clone());
         Ok(node)
+    }
+
+    /// Returns the node of a worker whose engine hangs, while its containers may still serve.
+    pub(crate) fn of_slow_worker(host: HostId, hosts: &Hosts) -> Option<Self> {
+        if hosts.run.is_manager(host) || !is_slow(hosts, host) {
+            return None;
+        }
+        let (id, listed) = hosts.cluster.nodes.get_key_value(node_of(hosts, host)?)?;
+        Some(Self::listed(
+            hosts.cluster.leader?,
+            id,
+            &listed.hostname,
+            hosts,
+        ))
     }
 
     /// Returns a node that the managers list. Its host need not be in the configuration.

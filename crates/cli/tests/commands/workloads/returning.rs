@@ -365,3 +365,16 @@ async fn a_backup_of_the_swarm_stops_the_manager_with_the_least_to_lose() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_tasks_of_a_slow_engine_return_before_the_next_one_restarts() {
+    let site = Site::installed(TWO, &[]).await;
+    serve(&site, "web", "--mode global").await;
+    site.hang_engine("w1").await;
+    site.hang_engine("w2").await;
+
+    let ran = site.expect("apply --drain-timeout 30s", 1).await;
+
+    assert_has(&ran.stderr, "`web` has no ready replica on w");
+    assert_eq!(ran.stderr.matches("going out of service").count(), 1);
+}

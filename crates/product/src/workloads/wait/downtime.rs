@@ -190,6 +190,7 @@ impl Downtime {
         let first = steps.iter().find(|step| interrupts(step))?;
         let effects = Vec::from_iter(steps.iter().flat_map(|step| step.effects.iter().copied()));
         let interruption = Interruption::of(&effects, first.target == Target::Host)?;
+        let mut unread = BTreeSet::new();
         let node = match &first.target {
             Target::Node(id) => Some(Node::listed(
                 first.host,
@@ -199,8 +200,15 @@ impl Downtime {
             )),
             _ if hosts[first.host].facts.is_hanging() => {
                 let failure = Failure::new("the engine does not respond");
-                warn_unknown(cx, Some(first.host), "workloads", &failure);
-                return None;
+                let node = Node::of_slow_worker(first.host, hosts);
+                let what = if node.is_some() {
+                    Source::Engine.noun()
+                } else {
+                    "workloads"
+                };
+                warn_unknown(cx, Some(first.host), what, &failure);
+                unread.insert(Source::Engine);
+                Some(node?)
             }
             _ if !hosts[first.host].facts.engine_runs() => return None,
             _ => Node::of(first.host, hosts).ok(),
@@ -215,7 +223,7 @@ impl Downtime {
             node,
             interruption,
             sources: Sources::default(),
-            unread: BTreeSet::new(),
+            unread,
         };
         Some(Self {
             turn,
@@ -261,6 +269,16 @@ impl Downtime {
         let mut listed = Box::pin(self.turn.take(cx, hosts, heed)).await?;
         listed.retain(Container::runs);
         self.replicas = running(&listed);
+        if hosts[self.turn.host].facts.is_hanging() {
+            // Until the engine answers again, only the managers know its tasks.
+            let down = &self.turn.state.ledger().down[&self.turn.id];
+            let services = down.workloads.values().filter(|one| one.is_service());
+            self.replicas.extend(
+                services
+                    .flat_map(|one| one.replicas_on(&down.place))
+                    .cloned(),
+            );
+        }
         self.tasks = listed
             .iter()
             .filter_map(Container::task)
