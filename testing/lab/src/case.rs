@@ -31,6 +31,7 @@ mod secrets;
 mod shortage;
 mod speed;
 mod thirty;
+mod turns;
 mod upgrade;
 
 use std::fmt;
@@ -402,6 +403,15 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(frozen::run(test)),
+    },
+    Case {
+        name: "hard/turns",
+        about: "slow engines keep serving; after a setting that prevents the start, all hosts survive a reboot",
+        hosts: &["m1", "w1", "w2"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        run: |test| Box::pin(turns::run(test)),
     },
     Case {
         name: "hard/qualify",
