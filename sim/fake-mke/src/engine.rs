@@ -235,6 +235,13 @@ pub enum Action {
     RemoveContainer(String),
     /// Restarts a container.
     RestartContainer(String),
+    /// Creates a volume of the local driver, unless it exists.
+    CreateVolume {
+        /// Its name.
+        name: String,
+        /// The options of the driver.
+        options: BTreeMap<String, String>,
+    },
     /// Removes a volume, if it exists.
     RemoveVolume(String),
     /// Pulls an image.

@@ -12,6 +12,7 @@ use std::time::Duration;
 use super::bootstrapper::check_same_version;
 use super::cluster::Cluster;
 use super::members::{Member, Settings};
+use super::storage::Storage;
 use crate::backup::tar;
 use crate::bundle::Entry;
 use crate::context::{OperationContext, Stop};
@@ -38,12 +39,7 @@ pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
 
 /// Returns the settings in the backup on standard input.
 pub(super) async fn read(context: &OperationContext) -> Result<Settings, Stop> {
-    let storage = [
-        "dtr-use-default-storage",
-        "dtr-storage-volume",
-        "nfs-storage-url",
-    ];
-    if !storage.iter().any(|flag| context.flags.has(flag)) {
+    if Storage::given(context).is_none() {
         return Err(Stop::Fatal("a storage flag is required".to_owned()));
     }
     let read = Action::ReadFile("/dev/stdin".to_owned());

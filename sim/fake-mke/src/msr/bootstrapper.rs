@@ -4,6 +4,7 @@ use super::PARTS;
 use super::cluster::{Cluster, needs, release};
 use super::members::{Member, Settings};
 use super::node;
+use super::storage::Storage;
 use super::task::Task;
 use crate::context::{OperationContext, Stop, identity_of};
 use crate::engine::{Action, Identity};
@@ -181,6 +182,9 @@ fn change(context: &OperationContext, settings: &mut Settings) -> Result<(), Sto
             return Err(Stop::Fatal(text.to_owned()));
         }
     }
+    if let Some(storage) = Storage::given(context) {
+        settings.storage = storage;
+    }
     settings.mke_authority = match context.flags.has("ucp-insecure-tls") {
         true => None,
         false => given("ucp-ca"),
@@ -199,8 +203,9 @@ async fn set_up(
     id: &str,
     member: &Member,
 ) -> Result<(), Stop> {
-    let replica = ["--replica-id", id];
-    let arguments: Vec<&str> = replica.into_iter().chain(ports_of(member)).collect();
+    let mut arguments = vec!["--replica-id", id];
+    arguments.extend(ports_of(member));
+    arguments.extend(member.settings.storage.arguments());
     cluster.work_on(node, &arguments).await
 }
 
@@ -300,6 +305,7 @@ fn check_hop(old: &str, new: &str) -> Result<(), Stop> {
     }
 }
 
+/// The vendor's reference requires all replicas that stay to be healthy, so lost ones must leave together.
 async fn remove(context: &OperationContext) -> Result<(), Stop> {
     let mut cluster = Cluster::connect(context).await?;
     let existing = cluster.existing()?.0.to_owned();

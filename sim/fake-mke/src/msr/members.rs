@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::storage::Storage;
 use crate::engine::{Action, Identity, Payload, View};
 
 /// The name prefix of the configs that hold the list. Configs are immutable, so each version is a new
@@ -37,6 +38,9 @@ pub struct Settings {
     pub server: Identity,
     /// The CA certificates for verifying MKE; `None` disables verification.
     pub mke_authority: Option<String>,
+    /// Where the images are.
+    #[serde(default)]
+    pub storage: Storage,
 }
 
 impl Members {

@@ -9,6 +9,7 @@
 //! | [`task`] | the supported commands and their flags |
 //! | [`members`] | the member list |
 //! | [`status`] | the health endpoints of a replica |
+//! | [`storage`] | the volume with the images |
 //! | `cluster` | the bootstrapper's access to the cluster |
 //! | `bootstrapper` | `install`, `join`, `upgrade`, `reconfigure`, `remove`, `destroy`, `emergency-repair`, `images` |
 //! | `backup` | the archive with the metadata |
@@ -39,6 +40,7 @@ mod cluster;
 pub mod members;
 mod node;
 pub mod status;
+pub mod storage;
 pub mod task;
 
 pub(crate) use bootstrapper::run;

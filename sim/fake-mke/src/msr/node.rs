@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::cluster::{PORT_TAKEN, needs, release};
+use super::storage::{NFS_VOLUME, Storage};
 use super::{ACCESS, NETWORK, PARTS, REPLICA, VERSION, VOLUMES};
 use crate::context::{OperationContext, Stop};
 use crate::engine::{Action, ContainerSpec, EngineError, ViewSection};
@@ -20,6 +21,7 @@ pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
     if context.flags.has("clear") {
         let volumes = VOLUMES
             .iter()
+            .chain([&NFS_VOLUME])
             .filter(|_| !context.flags.has("keep-volumes"));
         for name in volumes {
             let remove = Action::RemoveVolume(format!("{name}-{id}"));
@@ -27,6 +29,8 @@ pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
         }
         return Ok(());
     }
+    let storage = Storage::given(context).unwrap_or_default();
+    let storage = storage.prepare(context, id).await?;
     let view = context.look(&[ViewSection::Images]).await?;
     for (name, image) in PARTS {
         let image = release(context).named(image);
@@ -35,7 +39,7 @@ pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
             let pull = Action::PullImage { image, login: None };
             context.act(&what, pull).await?;
         }
-        let run = Action::RunContainer(container(context, name, id));
+        let run = Action::RunContainer(container(context, name, id, &storage));
         context.act(&format!("run {name}-{id}"), run).await?;
     }
     Ok(())
@@ -84,13 +88,18 @@ fn ports(context: &OperationContext) -> Vec<(u16, u16)> {
     vec![https, port("replica-http-port", 80)]
 }
 
-fn container(context: &OperationContext, name: &str, id: &str) -> ContainerSpec {
+fn container(context: &OperationContext, name: &str, id: &str, storage: &str) -> ContainerSpec {
     let release = release(context);
     let image = PARTS.iter().find(|(part, _)| *part == name);
     let image = release.named(image.map_or(name, |(_, image)| image));
     let is_nginx = name == "dtr-nginx";
     let volume = VOLUMES.iter().find(|volume| name.starts_with(**volume));
     let volume = volume.copied().unwrap_or("dtr-ca");
+    let mount = if name == "dtr-registry" {
+        (storage.to_owned(), "/storage".to_owned())
+    } else {
+        (format!("{volume}-{id}"), "/data".to_owned())
+    };
     let labels = [(VERSION, release.tag.as_str()), (REPLICA, id)];
     let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
     let environment = &context.world.environment;
@@ -106,7 +115,7 @@ fn container(context: &OperationContext, name: &str, id: &str) -> ContainerSpec 
         image,
         arguments: vec![if is_nginx { "serve" } else { "part" }.to_owned()],
         labels: BTreeMap::from(labels),
-        volumes: vec![(format!("{volume}-{id}"), "/data".to_owned())],
+        volumes: vec![mount],
         network: Some(NETWORK.to_owned()),
         ports: if is_nginx { ports(context) } else { Vec::new() },
         uses_host_network: false,

@@ -172,6 +172,8 @@ const REPAIR: &[Flag] = &[
 const NODE: &[Flag] = &[
     Flag::switch("check"),
     Flag::switch("clear"),
+    Flag::one("dtr-storage-volume"),
     Flag::switch("keep-volumes"),
+    Flag::one("nfs-storage-url"),
     Flag::one("replica-id"),
 ];

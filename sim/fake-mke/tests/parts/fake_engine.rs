@@ -284,6 +284,7 @@ impl FakeEngine {
             }
             Action::RestartContainer(name) => drop(view.container(&name)?),
             Action::RemoveContainer(name) => view.containers.retain(|one| one.name != name),
+            Action::CreateVolume { name, .. } => view.volumes.push(name),
             Action::RemoveVolume(name) => view.volumes.retain(|one| *one != name),
             Action::PullImage { image, .. } => view.images.push(image),
             Action::Connect(_) | Action::CreateNetwork(_) => {}

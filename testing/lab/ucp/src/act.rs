@@ -82,6 +82,12 @@ pub(crate) async fn carry_out(engine: &Engine, action: Action) -> Result<Reply, 
             let path = format!("/containers/{name}/restart");
             engine.call(Method::POST, &path, None).await?;
         }
+        Action::CreateVolume { name, options } => {
+            let volume = json!({ "Name": name, "DriverOpts": options });
+            engine
+                .call(Method::POST, "/volumes/create", Some(&volume))
+                .await?;
+        }
         Action::RemoveVolume(name) => remove(engine, &format!("/volumes/{name}?force=1")).await?,
         Action::PullImage { image, login } => {
             engine.within(PULL).pull(&image, login.as_ref()).await?;

@@ -12,6 +12,7 @@ use crate::daemon::swarm::node::{self, Update};
 use crate::daemon::swarm::raft::managed;
 use crate::daemon::swarm::{objects, service};
 use crate::daemon::{pull, volume};
+use crate::engine::Volume;
 use crate::engine::certificate;
 use crate::engine::container::{self, Mount, MountKind};
 use crate::engine::image::Reference;
@@ -88,6 +89,16 @@ pub(crate) fn carry_out(
         Action::RestartContainer(name) => {
             lifecycle::end(world, host, &name, 0, now)?;
             lifecycle::start(world, host, &name, now)?;
+        }
+        Action::CreateVolume { name, options } => {
+            let new = Volume {
+                name,
+                labels: BTreeMap::new(),
+                created: now,
+                is_anonymous: false,
+                options,
+            };
+            volume::create(world, host, new, now)?;
         }
         Action::RemoveVolume(name) => volume::remove(world, host, &name, true, now)?,
         Action::PullImage { image, login } => {
