@@ -91,11 +91,20 @@ struct Node {
     could_restart: bool,
 }
 
-/// Data on a host. The creation time distinguishes a recreated volume from the original.
+/// Data on a host.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Data {
     Container,
-    Volume(String, Duration),
+    Volume(String, Content),
+}
+
+/// What distinguishes two volumes of the same name.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Content {
+    /// The creation time: a recreated volume is empty.
+    Local(Duration),
+    /// The mount options: the data stays on the server.
+    Nfs(BTreeMap<String, String>),
 }
 
 /// An MSR replica.
@@ -415,7 +424,13 @@ fn plant(world: &mut World, host: HostId, now: Duration) {
 fn data_of(world: &World, host: HostId) -> BTreeSet<Data> {
     let engine = world.engine(host);
     let volumes = engine.volumes.values();
-    let volumes = volumes.map(|one| Data::Volume(one.name.clone(), one.created));
+    let volumes = volumes.map(|one| {
+        let content = match one.options.get("type").map(String::as_str) {
+            Some("nfs") => Content::Nfs(one.options.clone()),
+            Some(_) | None => Content::Local(one.created),
+        };
+        Data::Volume(one.name.clone(), content)
+    });
     let container = engine.find(CANARY).map(|_| Data::Container);
     volumes.chain(container).collect()
 }
