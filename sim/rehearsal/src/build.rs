@@ -370,6 +370,14 @@ fn add_outside(config: &Config, fleet: &Fleet) {
     for registry in std::iter::once(config.mke.registry()).chain(of_msr) {
         fleet.add_registry(registry.unwrap_or("docker.io"));
     }
+    // MSR has moved there with 2.10, and a later configuration may upgrade to that.
+    if config
+        .msr
+        .as_ref()
+        .is_some_and(|msr| !msr.has_custom_repo())
+    {
+        fleet.add_registry("registry.mirantis.com");
+    }
     for (name, value) in config.hosts.iter().flat_map(|host| &host.environment) {
         let name = name.to_ascii_lowercase();
         if name.ends_with("_proxy") && name != "no_proxy" {

@@ -610,3 +610,43 @@ spec:
     let applied = command.output().unwrap();
     assert!(applied.status.success(), "{}", text(&applied.stderr));
 }
+
+#[test]
+#[ignore = "slow"]
+fn serves_windows_over_ssh_and_the_next_release_of_msr() {
+    let home = tempfile::tempdir().unwrap();
+    let config = "{apiVersion: launchpad.mirantis.com/mke/v1.6, kind: mke+msr, metadata: {name: all}, spec: {
+        hosts: [{role: manager, ssh: {address: 10.0.0.11, user: ops}}, {role: msr, ssh: {address: 10.0.0.31, user: ops}},
+            {role: worker, name: win, ssh: {address: 10.0.0.21, user: ops}}],
+        mcr: {channel: stable-25.0}, msr: {version: 2.9.28},
+        mke: {version: 3.8.17, adminUsername: admin, adminPassword: placeholder, installFlags: [--san=mke.example.com]}}}";
+    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+    std::fs::write(
+        home.path().join("hosts.yaml"),
+        "hosts: [{host: win, os: windows-2022}]",
+    )
+    .unwrap();
+    let up = RunningFleet::start_in(
+        home,
+        &[
+            "--time",
+            "scaled=10",
+            "--from",
+            "installed",
+            "--scenario",
+            "hosts.yaml",
+        ],
+    );
+    let file = up.path("launchpad.yaml");
+    let config = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, config.replace("2.9.28", "2.10.0")).unwrap();
+
+    let plan = launchpad(&up.home)
+        .args(["plan", "-c"])
+        .arg(file)
+        .output()
+        .unwrap();
+
+    assert_eq!(plan.status.code(), Some(3), "{}", text(&plan.stderr));
+    assert!(text(&plan.stdout).contains("upgrade MSR 2.9.28"));
+}

@@ -101,8 +101,17 @@ fn key_algorithms(settings: &Settings, unknown: impl Fn(&str)) -> Vec<Algorithm>
     })
 }
 
-/// Returns the SSH version string, derived from the installed `openssh-server` package.
+/// Returns the SSH version string. On Linux, it is derived from the installed `openssh-server` package.
 fn version_of(host: &Host) -> String {
+    if let Some(windows) = &host.windows {
+        // Clients take any other OpenSSH for a POSIX system.
+        let name = if windows.names_itself {
+            "OpenSSH_for_Windows_9.5"
+        } else {
+            "sshd"
+        };
+        return format!("SSH-2.0-{name}");
+    }
     let installed = host.packages.get("openssh-server");
     let version = installed.map_or("1:9.2p1-2", |one| one.package.version.as_str());
     let version = version.split_once(':').map_or(version, |(_, rest)| rest);
