@@ -138,7 +138,7 @@ checks! {
     FailedUpgrade "failed-upgrade" Required Run "an upgrade of MKE has failed"
     RunningInstaller "running-installer" Required Run "a vendor installer is running"
     Certificate "certificate" Required Run "a certificate is expired, expires soon, or is unusable"
-    CertificateServed "certificate-served" Skippable Run "MKE does not serve a certificate that the run has installed"
+    CertificateServed "certificate-served" Skippable Run "MKE or MSR does not serve a certificate that the run has installed"
     EndOfLife "end-of-life" Required Run "a release is past its end of life"
     VersionSkew "version-skew" Required Run "versions differ between hosts, or from the configuration"
 
@@ -171,6 +171,8 @@ checks! {
     ReplicasLost "replicas-lost" Required Run "no replica of MSR answers, and a backup includes MSR"
     MsrReplicas "msr-replicas" Required Run "the number of replicas is even, or a replica is not in the configuration"
     MsrStorage "msr-storage" Required Run "replicas do not share their storage"
+    MsrRestoreStorage "msr-restore-storage" Skippable Run "a restore would change the storage of MSR, or that storage is unknown"
+    MsrUcpUrl "msr-ucp-url" Required Run "the run removes or demotes the manager through which MSR reaches MKE"
     MsrSettings "msr-settings" Required Run "a replica keeps a port or a CA that differs from the configuration"
 
     // Backups and recovery.

@@ -13,6 +13,7 @@
 //! | [`archive`] | file formats: image archives, offline bundles, manifests of backups |
 //! | [`facts`] | the observed state of one host, and the parser of the discovery script |
 //! | [`run`] | the immutable context of a run, connections, and the run lock |
+//! | [`server_certificate`] | checks the certificates of MKE and MSR: chain, names, key and dates |
 //! | [`catalogue`] | whose backup this is, which one is used, and which may be removed |
 //! | [`discovery`] | reads the facts of hosts |
 //! | [`ports`] | tests the ports between hosts |
@@ -66,6 +67,7 @@ mod recovery;
 mod restore;
 pub mod run;
 mod safety;
+pub mod server_certificate;
 pub mod status;
 pub mod support_bundle;
 pub mod swarm;

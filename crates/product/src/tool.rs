@@ -51,6 +51,11 @@ impl Tool {
         format!("{repository}/{}:{version}", self.image_name)
     }
 
+    /// Returns the key of the product in the configuration, such as `spec.mke`.
+    pub(crate) fn block(&self) -> String {
+        format!("spec.{}", self.product.to_lowercase())
+    }
+
     /// Returns the `docker run` options that all operations share.
     pub(crate) fn options(&self, selinux_enforcing: bool) -> Vec<String> {
         let mut options: Vec<String> = self
@@ -86,6 +91,9 @@ pub(crate) const CHECKS_OPERATION: &str = "upgrade-checks";
 /// The volume with the server certificate, which the user may have supplied.
 pub(crate) const MKE_SERVER_CERTIFICATES: &str = "ucp-controller-server-certs";
 
+/// The volume with the certificate of a node, and the CA of the cluster.
+pub(crate) const MKE_NODE_CERTIFICATES: &str = "ucp-node-certs";
+
 /// The container of etcd, and the volume with its data.
 pub(crate) const MKE_ETCD: &str = "ucp-kv";
 
@@ -106,7 +114,7 @@ pub(crate) const MKE_VOLUMES: [&str; 15] = [
     "ucp-kv-certs",
     "ucp-metrics-data",
     "ucp-metrics-inventory",
-    "ucp-node-certs",
+    MKE_NODE_CERTIFICATES,
 ];
 
 /// Services and containers that belong to MKE if their image is unknown.

@@ -4,7 +4,7 @@ use config::{Code, Compatibility, Config, Diagnostic, Loaded, Reads, Suggest};
 use phase::Warning;
 use product::check_id::CheckId;
 use product::commands::supported::{self, Purpose};
-use product::mke::server_certificates;
+use product::server_certificate;
 use report::phrases::count;
 
 use crate::error::{CliError, located};
@@ -110,7 +110,7 @@ pub(crate) fn refuse_unsupported(config: &Config, purpose: Purpose) -> Result<()
 
 /// Returns an error for each private key that does not match its server certificate.
 pub(crate) fn wrong_keys(config: &Config) -> Vec<Diagnostic> {
-    let found = server_certificates::wrong_keys(config).into_iter();
+    let found = server_certificate::wrong_keys(config).into_iter();
     found
         .map(|one| config.problem_at(Code::WrongKey, &one.path, one.message))
         .collect()

@@ -79,7 +79,7 @@ async fn login_check_never_pulls_the_installer() {
 
     let plan = site.expect("plan", 3).await;
 
-    assert_has(&plan.stderr, "cannot check the login to MKE");
+    assert!(!plan.stderr.contains("cannot check"), "{}", plan.stderr);
     assert_eq!(crate::sent(&site.fleet).1, 0);
 }
 

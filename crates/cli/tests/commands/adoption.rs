@@ -193,7 +193,8 @@ async fn file_of_an_installed_cluster_gives_an_empty_plan() {
     let ran = adopt(&site.fleet, INIT).await;
 
     assert_snapshot!(ran.transcript());
-    assert_eq!(sent(&site.fleet), (6, 0));
+    // One command for each host, and two for the storage of the replica.
+    assert_eq!(sent(&site.fleet), (8, 0));
     assert_empty_plan(&site.fleet, &ran.stdout).await;
     adopt(&site.fleet, &format!("{INIT} --trace --debug")).await;
 }

@@ -168,6 +168,14 @@ async fn failure_of_the_msr_part_is_a_warning_and_keeps_older_msr_backups() {
     assert_has(&ran.stderr, "the backup does not include MSR");
     assert_has(&ran.stderr, "images; volumes; the metadata of MSR");
     assert!(Path::new(complete.stdout.trim()).exists());
+    let status = run_in(ran.home, &hosts, msr::CONFIG, "status --all").await;
+    assert_has(
+        &status.stdout,
+        "does not include the cluster's MSR [backup-contents]",
+    );
+    let verified = run_in(status.home, &hosts, msr::CONFIG, "backup verify --quiet").await;
+    assert_has(&verified.stderr, "does not include the cluster's MSR");
+    assert_eq!((status.status, verified.status), (0, 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -186,4 +194,19 @@ async fn msr_is_backed_up_before_its_upgrade_unless_a_fresh_backup_includes_it()
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let files = backups(ran.home.path());
     assert_eq!(open_with_gpg(&files[4], &files[3]).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn msr_is_not_upgraded_if_its_backup_fails() {
+    let mut site = Site::installed(&["m1", "r1"], &[]).await;
+    let fail = r#"case "$*" in *' backup '*) exit 1 ;; esac"#;
+    crate::beliefs::wrap(&site, "r1", "docker", fail).await;
+    site.msr = "2.9.28";
+
+    let failed = site.expect("apply", 1).await;
+    let repeated = site.expect_after(failed, "apply", 1).await;
+
+    assert_has(&repeated.stderr, "with `--no-backup`");
+    site.on("r1", "docker ps | grep dtr-rethink:2.9.27").await;
+    site.expect("apply --no-backup", 0).await;
 }

@@ -59,7 +59,11 @@ pub(crate) async fn install_engine(hosts: &Fleet, host: HostId, channel: &str) {
 }
 
 /// Builds a bundle on the given connected hosts.
-async fn bundle(hosts: &Fleet, config: &str, from: &[&str]) -> (tempfile::TempDir, String) {
+pub(crate) async fn bundle(
+    hosts: &Fleet,
+    config: &str,
+    from: &[&str],
+) -> (tempfile::TempDir, String) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("site.tar").display().to_string();
     let mut words = vec!["bundle", "--out", &file];
@@ -110,9 +114,10 @@ async fn installs_an_air_gapped_cluster_from_a_bundle() {
     assert_eq!(after, before);
     assert_eq!(without.status, 1, "{}", without.stderr);
     assert_eq!(installed.status, 0, "{}", installed.stderr);
+    // The third command looks for the installer on the manager.
     assert_eq!(
         (again.status, sent(&hosts)),
-        (0, (2, 0)),
+        (0, (3, 0)),
         "{}",
         again.stderr
     );
@@ -250,7 +255,12 @@ async fn msr_is_installed_and_upgraded_from_a_bundle() {
 /// Returns a site with a Windows worker. The connected Windows host has a running engine.
 async fn site_with_windows() -> Fleet {
     let hosts = site_with("windows-2022", "stable-25.0").await;
-    hosts.host(CONNECTED[1], |host| {
+    install_windows_engine(&hosts, CONNECTED[1]).await;
+    hosts
+}
+
+pub(crate) async fn install_windows_engine(hosts: &Fleet, id: HostId) {
+    hosts.host(id, |host| {
         let root = Credentials::root();
         let programs = "/C:/Program Files/Docker";
         let made = host.files.make_dirs(programs, 0o755, &root, EPOCH);
@@ -270,8 +280,7 @@ async fn site_with_windows() -> Fleet {
         windows.containers = Feature::On;
         windows.engine = Some("25.0.14".to_owned());
     });
-    hosts.reboot(CONNECTED[1]).await;
-    hosts
+    hosts.reboot(id).await;
 }
 
 /// The internet-connected hosts: Windows first, then Linux.
@@ -435,4 +444,26 @@ async fn rehearsal_checks_that_the_bundle_has_what_the_hosts_need() {
         "{}",
         other.stderr
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bundle_from_a_mirror_works_without_that_mirror() {
+    let hosts = site_with("ubuntu-22.04", "stable-20.10").await;
+    hosts.add_registry("mirror.lab");
+    hosts.world(|world| {
+        world
+            .engines
+            .registries
+            .registry("mirror.lab")
+            .largest_layer = 1_000_000
+    });
+    let mirrored = CONFIG.replace(
+        "version: 3.8.8",
+        "version: 3.8.8\n    imageRepo: mirror.lab/mke",
+    );
+    let (_directory, file) = bundle(&hosts, &mirrored, &["lab@10.77.1.21"]).await;
+
+    let ran = apply(&hosts, CONFIG, &file).await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
 }

@@ -577,7 +577,7 @@ async fn wrong_password_is_reported_once_for_all_managers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pulls_the_bootstrapper_image_if_it_is_missing() {
+async fn pulls_the_installer_if_the_ca_is_not_on_the_disk() {
     let hosts = installed().await;
     let hook = CONFIG.replacen(
         "user: lab}",
@@ -586,6 +586,8 @@ async fn pulls_the_bootstrapper_image_if_it_is_missing() {
     );
     let removed = run(&hosts, &hook, "apply").await;
     assert_eq!(removed.status, 0, "{}", removed.stderr);
+    let remove = "rm /var/lib/docker/volumes/ucp-node-certs/_data/ca.pem";
+    assert_eq!(hosts.run_script(HostId(0), remove).await, 0);
     hosts.forget_counts();
 
     let ran = run(&hosts, CONFIG, "client-config").await;

@@ -1,4 +1,4 @@
-//! Tests what a plan says about each defect of the certificate for MKE.
+//! Tests what a plan says about each defect of the certificate for MKE, and that MSR gets the same checks.
 
 use fake_mke::quirk::Quirk;
 use rcgen::{
@@ -281,4 +281,78 @@ async fn plan_shows_the_subject_and_expiry_of_certificates() {
 
     assert_has(&ran.stdout, "+ ca.pem: `root`, valid until 2090-01-01\n");
     assert_has(&ran.stdout, "+ key.pem: [REDACTED]\n");
+}
+
+/// Returns the configuration of a site with a certificate for `MKE` or `MSR`.
+fn config_for(site: &Site, product: &str, ca: &Issued, chain: &[&Issued]) -> String {
+    let block = format!("{}: {{", product.to_lowercase());
+    let pem: String = chain.iter().map(|one| one.certificate.as_str()).collect();
+    let keys = format!(
+        "{block}caCertData: {:?}, certData: {pem:?}, keyData: {:?}, ",
+        ca.certificate, chain[0].key
+    );
+    let url = "2.9.27, installFlags: [--dtr-external-url=10.77.1.1]";
+    site.config().replace("2.9.27", url).replace(&block, &keys)
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_products_refuse_the_same_defects() {
+    let site = Site::installed(&["m1", "r1"], &[]).await;
+    let root = root();
+    let middle = issue(authority("middle", VALID), Some(&root));
+    let mut misnamed = server(VALID);
+    misnamed.subject_alt_names = vec![SanType::DnsName("other.lab".try_into().unwrap())];
+    let mut client = server(VALID);
+    client.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    for (params, issuer, words) in [
+        (server(VALID), &middle, "is not signed by the CA"),
+        (server(EXPIRED), &root, "has expired"),
+        (misnamed, &root, "has none of the names"),
+        (client, &root, "is not for a server"),
+    ] {
+        let leaf = issue(params, Some(issuer));
+        for product in ["MKE", "MSR"] {
+            let config = config_for(&site, product, &root, &[&leaf]);
+
+            let ran = run(&site.fleet, &config, "plan").await;
+
+            assert_eq!(ran.status, 1, "{}", ran.stderr);
+            assert_has(
+                &ran.stderr,
+                &format!("the certificate for {product} {words}"),
+            );
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deployed_chain_of_msr_only_warns_and_its_correction_is_deployed() {
+    let mut site = Site::installed(&["m1", "r1"], &["r2"]).await;
+    let root = root();
+    let middle = issue(authority("middle", VALID), Some(&root));
+    let leaf = issue(server(VALID), Some(&middle));
+    let fleet = site.fleet.clone();
+    let expect = async |config: &str, line: &str| {
+        let ran = run(&fleet, config, line).await;
+        assert_eq!(ran.status, 0, "{line}: {}{}", ran.stdout, ran.stderr);
+        ran
+    };
+    expect(&config_for(&site, "MSR", &middle, &[&leaf]), "apply").await;
+    site.hosts.insert("r2", "");
+    let broken = config_for(&site, "MSR", &root, &[&leaf]);
+    let complete = config_for(&site, "MSR", &root, &[&leaf, &middle]);
+
+    let joined = expect(&broken, "apply").await;
+    let status = expect(&broken, "status --all").await;
+    expect(&complete, "plan --skip-check certificate-served").await;
+    expect(&complete, "apply").await;
+
+    assert_has(&joined.stderr, "the certificate for MSR is not signed");
+    assert_has(&status.stdout, "the certificate for MSR is not signed");
+    assert_has(
+        &fleet.replica_certificate(site.id("r2"), 443).unwrap(),
+        middle.certificate.trim(),
+    );
+    expect(&complete, "plan").await;
+    expect(&broken, "plan").await;
 }

@@ -13,7 +13,7 @@ const SETTINGS: (&str, &str) = (
 );
 const UNKNOWN: &str = "Unknown: whether MKE has got";
 
-async fn create_config(site: &Site, name: &str, text: &str) {
+pub(crate) async fn create_config(site: &Site, name: &str, text: &str) {
     let print = rig::shell::show(["printf", "%s", text]);
     site.on("m1", &format!("{print} | docker config create {name} -"))
         .await;
@@ -36,7 +36,7 @@ async fn adopted() -> Site {
     site
 }
 
-fn license(days: u64) -> String {
+pub(crate) fn license(days: u64) -> String {
     let claims = format!(r#"{{"exp": {}}}"#, EPOCH.as_secs() + days * 86_400);
     format!(
         r#"{{"jwt": "eyJ.{}.signature"}}"#,
@@ -144,4 +144,17 @@ async fn the_license_of_an_adopted_cluster_is_compared_with_the_file() {
     site.expect("apply", 0).await;
     create_config(&site, "com.docker.license-11", &license(800)).await;
     assert_quiet(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_hint_for_a_license_names_the_upload_to_msr() {
+    let site = Site::installed(&["m1", "r1"], &[]).await;
+    create_config(&site, "com.docker.license-9", &license(20)).await;
+
+    let status = site.expect("status --all", 0).await;
+
+    assert_has(
+        &status.stdout,
+        "Admin Settings > License. Also upload it to MSR",
+    );
 }

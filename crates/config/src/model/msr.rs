@@ -54,6 +54,11 @@ impl Msr {
         }
     }
 
+    /// Returns the repository in which the vendor publishes a release.
+    pub fn vendor_repo(version: &Version) -> String {
+        image_repo(None, version)
+    }
+
     /// Returns the registry host of the image repository, or `None` for Docker Hub.
     pub fn registry(&self) -> Option<&str> {
         mke::registry_of(&self.image_repo)

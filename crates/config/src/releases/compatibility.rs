@@ -262,6 +262,12 @@ impl Compatibility {
         )
     }
 
+    /// Like [`Self::end_of_life`], for a release of MSR.
+    pub fn msr_end_of_life(&self, msr: &Version) -> Option<String> {
+        let release = self.registries.get(&(msr.major(), msr.minor()))?;
+        Some(release.end_of_life?.to_string())
+    }
+
     /// Describes those of the given releases that are past their end of life.
     pub(crate) fn ended(&self, mke: &Version, msr: Option<&Version>, today: Date) -> Vec<String> {
         let of_mke = self

@@ -10,6 +10,7 @@ use rig::Host;
 use crate::facts::parse::{ParseError, parse};
 use crate::facts::{Discovery, EngineState, Facts, ParseContext, Sudo, SwarmState};
 use crate::host::checks::privilege;
+use crate::msr::storage;
 use crate::ports;
 use crate::run::failure::explain_briefly;
 
@@ -39,7 +40,11 @@ pub struct Manager {
 ///
 /// Fails if the script fails, or if the login cannot become root, without which facts are missing.
 pub async fn read(host: &Host, address: &str, mark: &str) -> Result<Facts, Failure> {
-    gather(host, address, mark, HTTPS_PORT).await
+    let mut facts = gather(host, address, mark, HTTPS_PORT).await?;
+    if let Some(replica) = facts.replica_id() {
+        facts.probed.msr_storage = storage::read(host, replica).await?;
+    }
+    Ok(facts)
 }
 
 /// Reads the first manager.

@@ -10,7 +10,7 @@ use configurer::repository::{channel_of, url_of};
 use crate::adoption::Manager;
 use crate::adoption::members::Member;
 use crate::adoption::read::HTTPS_PORT;
-use crate::facts::Facts;
+use crate::facts::{Facts, MsrStorage};
 use crate::swarm::{LABEL_MSR, LABEL_SANS};
 
 fn read<'m>(members: &'m [Member<'_>]) -> impl Iterator<Item = &'m Facts> + Clone {
@@ -212,10 +212,32 @@ pub(super) fn msr(members: &[Member<'_>], notes: &mut Vec<String>) -> Option<Ado
         return None;
     };
     let port = most_common(replicas.filter_map(|msr| msr.port)).filter(|port| *port != HTTPS_PORT);
+    let mut flags = Vec::from_iter(port.map(|port| format!("--replica-https-port={port}")));
+    flags.extend(storage_flag(workers.clone(), notes));
     let mut ids = workers.filter_map(Facts::replica_id);
     Some(AdoptedMsr {
         version: version.to_string(),
-        flags: Vec::from_iter(port.map(|port| format!("--replica-https-port={port}"))),
+        flags,
         has_sequential_ids: ids.all(|id| id.starts_with("00000000")),
     })
+}
+
+/// Returns the flag for the storage of the replicas, or adds a note if none describes it.
+fn storage_flag<'f>(
+    replicas: impl Iterator<Item = &'f Facts>,
+    notes: &mut Vec<String>,
+) -> Option<String> {
+    let mut all = Vec::from_iter(replicas.filter_map(|facts| facts.probed.msr_storage.as_ref()));
+    all.dedup();
+    let state = match all[..] {
+        [MsrStorage::Default] => return None,
+        [one] if one.flag().is_some() => return one.flag(),
+        [] => "an unknown storage".to_owned(),
+        _ => Vec::from_iter(all.iter().map(ToString::to_string)).join(" and "),
+    };
+    notes.push(format!(
+        "MSR uses {state}; a restore needs its `--nfs-storage-url` or `--dtr-storage-volume` in \
+         `spec.msr.installFlags`"
+    ));
+    None
 }

@@ -48,6 +48,13 @@ impl ImageFile {
         names.any(|one| one == plain_name(name))
     }
 
+    /// Returns whether the archive has an image of this release of MKE.
+    pub fn has_mke(&self, version: &str) -> bool {
+        let names = self.images.iter().flat_map(|image| &image.names);
+        let mut names = names.filter_map(|name| name.rsplit_once(':'));
+        names.any(|(repository, tag)| repository.contains("/ucp") && tag == version)
+    }
+
     /// Returns whether any image is for this platform, or does not name one.
     pub fn runs_on(&self, platform: &str) -> bool {
         let mut all = self.images.iter().map(|image| image.platform.as_deref());

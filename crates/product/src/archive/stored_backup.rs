@@ -34,6 +34,8 @@ pub const MSR_VERSION: &str = "version";
 pub const MSR_REPLICA: &str = "replica";
 /// The detail of the part `Msr` that holds the host name of that replica.
 pub const MSR_HOSTNAME: &str = "hostname";
+/// The detail of the part `Msr` that says where the images are. Manifests before 0.5 lack it.
+pub const MSR_STORAGE: &str = "storage";
 /// The detail of the part `Swarm` that holds the manager's address. A restore needs the same one.
 pub const SWARM_ADDRESS: &str = "address";
 /// The detail of the part `Swarm` that holds the engine version. A restore needs the same one.

@@ -1,54 +1,32 @@
-//! Provides the installer image that makes a backup.
-//!
-//! No container uses this image, so the kubelet may have removed it. The backup also runs before
-//! the phases that load and pull images.
+//! Chooses the manager that makes a backup, by its health and by the image of the installer.
 
 use phase::{Context, Failure, Finding, HostId};
 
 use crate::archive::images::plain_name;
-use crate::host::upload::UploadProgress;
-use crate::images::pull::pull_installer;
-use crate::images::read_images::{all_archives, list_images};
-use crate::images::upload_images::load;
+use crate::images::installer_image::InstallerImage;
 use crate::images::{availability, installer_names};
 use crate::run::{Hosts, MkeDomain};
-use crate::tool::MKE;
 
 /// Returns a manager that has the installer of a release, and the name of the image there. If no
-/// manager has it, `chosen` loads it from a local archive, or else pulls it.
+/// manager has it, `chosen` gets it.
 pub(super) async fn provide(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
     chosen: HostId,
     version: &str,
 ) -> Result<(HostId, String), Failure> {
-    let names = installer_names(&cx.run, version);
+    let image = InstallerImage::of_mke(&cx.run, version);
     let mut others = healthy_managers(hosts);
     others.retain(|id| *id != chosen);
     for id in std::iter::once(chosen).chain(others) {
-        let images = list_images(cx.run.host(id)?).await?;
-        let is_present = |name: &&String| images.contains_key(plain_name(name));
-        if let Some(name) = names.iter().find(is_present) {
+        if let Some(name) = image.on_host(&cx.run, id).await? {
             return Ok((id, name.clone()));
         }
     }
-    let facts = &hosts[chosen].facts;
-    let archives = all_archives(&cx.run, chosen, facts)
-        .await
-        .unwrap_or_else(|failure| {
-            cx.warn(Some(chosen), failure.message, failure.hint.as_deref());
-            Vec::new()
-        });
-    for file in archives {
-        if let Some(name) = names.iter().find(|name| file.has(name)) {
-            load(cx, chosen, &file, &UploadProgress::new(file.bytes())).await?;
-            return Ok((chosen, name.clone()));
-        }
-    }
-    let [configured, ..] = names;
-    cx.progress(chosen, format!("pulling `{configured}`"));
-    pull_installer(&cx.run, chosen, facts, &MKE, &configured).await?;
-    Ok((chosen, configured))
+    image
+        .provide(cx, hosts, chosen, &hosts[chosen].facts)
+        .await?;
+    Ok((chosen, image.name))
 }
 
 /// Returns the healthy managers. Those that cannot write count only if there are no others.

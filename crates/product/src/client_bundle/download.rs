@@ -22,7 +22,7 @@ use crate::facts::{EngineState, Facts};
 use crate::images::installer_names;
 use crate::images::pull::pull;
 use crate::installer;
-use crate::mke::api::ca::client_with;
+use crate::mke::api::ca::{client_with, read_stored};
 use crate::mke::api::login::{Credentials, ErrorResponse, LoginError, log_in, log_out};
 use crate::mke::api::{Api, ApiError};
 use crate::mke::mke4;
@@ -191,6 +191,9 @@ impl Downloader<'_> {
             };
             let ca = ca.trim_end();
             return Ok(format!("{ca}\n{}", own.unwrap_or_default()));
+        }
+        if let Some(ca) = read_stored(host, facts).await {
+            return Ok(format!("{}\n{}", ca.trim_end(), own.unwrap_or_default()));
         }
         match own {
             Some(own) => Ok(own.to_owned()),

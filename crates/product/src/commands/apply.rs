@@ -158,12 +158,12 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
         Box::new(Rolling(UpgradeMkeOnWorkers, Role::Msr)),
         Box::new(UpgradeMsr),
     ]);
-    if !damage.has_lost_replica {
-        // Keep healthy replicas for the quorum until the others have been restarted and upgraded.
-        list.push(Box::new(RemoveMsrReplicas));
-    }
     list.push(Box::new(InstallMsr));
     list.push(Box::new(JoinMsrReplicas));
+    if !damage.has_lost_replica {
+        // Healthy replicas count for the quorum until their replacements have joined.
+        list.push(Box::new(RemoveMsrReplicas));
+    }
     let mut last = if damage.restarts_last {
         upgrades()
     } else {

@@ -150,6 +150,7 @@ checks! {
     engine::checks::conflicting_packages:   __         Yes    __          Yes      Yes      __       __;
     prune::findings:                        __         Yes    __          Errors   Errors   __       __;
     unlisted_nodes::left_out:               __         __     Yes         __       __       __       __;
+    swarm::msr_ucp_url::findings:           __         Yes    __          __       __       __       __;
     msr::checks::findings:                  __         Yes    __          __       __       __       __;
 }
 

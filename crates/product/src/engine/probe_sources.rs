@@ -14,11 +14,9 @@ use crate::engine::{configure_mcr, repeat_probes};
 use crate::facts::Facts;
 use crate::host::files;
 use crate::host::prepare_hosts::changes_proxies;
-use crate::images::{availability, has_release};
+use crate::images::{DOCKER_HUB, archive_gaps, availability, has_release};
 use crate::run::failure::explain;
 use crate::run::{MkeDomain, Run};
-
-const DOCKER_HUB: &str = "registry-1.docker.io";
 
 pub struct ProbeSources;
 
@@ -49,6 +47,14 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
     if pulls && !has_own_route && !is_outside {
         let registry = mke.registry().unwrap_or(DOCKER_HUB);
         names.insert(format!("https://{registry}/v2/"), registry.to_owned());
+    }
+    if !has_own_route {
+        for gap in archive_gaps::of(run, id, facts) {
+            names.insert(
+                format!("https://{}/v2/", gap.registry),
+                gap.registry.to_owned(),
+            );
+        }
     }
     let places = names.keys().cloned().collect();
     let uses_packages = !facts.capabilities().uses_installer && facts.has_root();

@@ -74,6 +74,10 @@ impl Certificate {
         of(self) == of(other) && self.issued < other.issued
     }
 
+    pub(crate) fn is_root(&self) -> bool {
+        self.subject == self.issuer
+    }
+
     /// Returns the expiry time as a duration since the Unix epoch.
     pub(crate) fn expires(&self) -> Duration {
         self.expires

@@ -65,6 +65,12 @@ pub struct Probed {
     /// The certificate served by the local replica. Only probed if one is configured for MSR.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub msr_certificate: Option<Certificate>,
+    /// The other certificates of the chain that the replica serves.
+    #[serde(skip)]
+    pub msr_issuers: Vec<Certificate>,
+    /// Where the local replica keeps its images. Only probed for a restore of MSR, and for an adoption.
+    #[serde(skip)]
+    pub msr_storage: Option<super::MsrStorage>,
     /// Whether the engine's data includes the state of a manager. Only probed by `recover`.
     #[serde(skip)]
     pub has_raft_state: bool,

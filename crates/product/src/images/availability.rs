@@ -9,7 +9,7 @@ use phase::{Failure, Finding, HostId};
 
 use crate::check_id::CheckId;
 use crate::facts::Facts;
-use crate::images::{installer_names, is_at_hand, login_for, needs_msr_images};
+use crate::images::{archive_gaps, gets_msr_release, installer_names, is_at_hand, login_for};
 use crate::run::Run;
 use crate::run::failure::explain;
 use crate::tool::{MKE, MSR};
@@ -21,7 +21,15 @@ pub(crate) fn is_needed(run: &Run, id: HostId, facts: &Facts) -> bool {
 
 /// Records the required images that the host lacks and cannot pull.
 pub(crate) async fn probe(run: &Run, id: HostId, facts: &mut Facts) -> Result<(), Failure> {
-    facts.probed.unavailable_images = look_up(run, id, &for_upgrade(run, id, facts)).await?;
+    let images = for_upgrade(run, id, facts);
+    facts.probed.unavailable_images.clear();
+    // MKE and MSR may have different registries, each with its own login.
+    for images in images.chunk_by(|one, other| one.split('/').next() == other.split('/').next()) {
+        facts
+            .probed
+            .unavailable_images
+            .extend(look_up(run, id, images).await?);
+    }
     let backup = Vec::from_iter(for_backup(run, facts));
     facts.probed.unavailable_backup_image = look_up(run, id, &backup).await?.pop();
     // The query may bypass the mirrors that a pull uses.
@@ -73,11 +81,19 @@ fn for_upgrade(run: &Run, id: HostId, facts: &Facts) -> Vec<String> {
         images.push(run.mke_installer());
         images.push(format!("{}/ucp-agent:{}", mke.image_repo, mke.version));
     }
-    let asks = facts.engine_runs() && !facts.is_windows() && run.may_change(id) && !is_bundled;
-    let msr = run
-        .msr()
-        .filter(|_| asks && needs_msr_images(run, id, facts));
-    images.extend(msr.map(|msr| MSR.image(&msr.image_repo, &msr.version)));
+    if facts.engine_runs() && !facts.is_windows() && run.may_change(id) {
+        if !is_bundled && gets_msr_release(run, id, facts) {
+            images.extend(
+                run.msr()
+                    .map(|msr| MSR.image(&msr.image_repo, &msr.version)),
+            );
+        }
+        for gap in archive_gaps::of(run, id, facts) {
+            if !images.contains(&gap.image) {
+                images.push(gap.image);
+            }
+        }
+    }
     images.retain(|image| !is_at_hand(facts, image));
     images
 }

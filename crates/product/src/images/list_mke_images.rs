@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use phase::{Context, Disruption, Effect, Failure, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 
+use crate::images::installer_image::InstallerImage;
 use crate::images::parse_listing;
 use crate::images::pull::pull;
 use crate::installer;
@@ -89,16 +90,24 @@ impl Phase<MkeDomain> for ListMkeImages {
     ) -> Result<(), Failure> {
         let host = cx.run.host(step.host)?;
         let has_windows = hosts.cluster.has_windows;
+        let leader = &hosts[step.host];
+        let version = cx.run.config.mke.version.as_str();
+        if cx.run.replaces_mke() || hosts.cluster.mke_version() == Some(version) {
+            let image = InstallerImage::of_mke(&cx.run, version);
+            image.provide(cx, hosts, step.host, &leader.facts).await?;
+        } else {
+            let images = std::slice::from_ref(&step.change.image);
+            pull(
+                &cx.run,
+                host,
+                &MKE,
+                leader.notes.logged_in,
+                images,
+                PULL_TIMEOUT,
+            )
+            .await?;
+        }
         let leader = &mut hosts[step.host];
-        pull(
-            &cx.run,
-            host,
-            &MKE,
-            leader.notes.logged_in,
-            std::slice::from_ref(&step.change.image),
-            PULL_TIMEOUT,
-        )
-        .await?;
         let mut arguments = vec!["images", "--list"];
         if cx.run.config.mke.install_flags.has("--swarm-only") {
             arguments.push("--swarm-only");

@@ -1,12 +1,15 @@
 //! Gets images onto hosts: registry logins, pulls, uploads from this machine, and copies between
 //! hosts. This file decides which hosts need images, and maps image names between repositories.
 
+pub(crate) mod archive_gaps;
 pub mod authenticate_docker;
 pub(crate) mod availability;
+pub(crate) mod installer_image;
 pub mod list_mke_images;
 pub(crate) mod pull;
 pub mod pull_mke_images;
 pub mod read_images;
+mod relay;
 pub(crate) mod sharing;
 mod unpacking;
 pub mod upload_images;
@@ -21,6 +24,12 @@ use crate::facts::Facts;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, RegistryLogin, Run};
 use crate::tool::MKE;
+
+pub(crate) const DOCKER_HUB: &str = "registry-1.docker.io";
+
+/// The second sentence of a hint for an image that cannot be pulled.
+pub(crate) const OFFLINE_HINT: &str = "Without internet access, add an archive with the image to the host's `imageDir`, \
+    or pass the bundle of that release to `apply` or `restore` with `--bundle`";
 
 /// Returns the MKE images that a host needs. Linux workers run only a few of them, so with the
 /// vendor's repositories they pull only new versions of the images they already have.
@@ -69,11 +78,22 @@ pub fn needs_msr_images(run: &Run, id: HostId, facts: &Facts) -> bool {
     is_msr_host && (is_new || run.is_msr_outdated(facts.msr.as_ref()))
 }
 
+/// Returns whether a host will run a release of MSR that it does not run yet.
+pub(crate) fn gets_msr_release(run: &Run, id: HostId, facts: &Facts) -> bool {
+    let running = facts.msr.as_ref().and_then(|msr| msr.version.as_deref());
+    needs_msr_images(run, id, facts) && running != run.msr().map(|msr| msr.version.as_str())
+}
+
 /// Returns whether the configured release's images are available without a registry, either on the
 /// host or in a local archive. Only the agent image is checked.
 pub fn has_release(run: &Run, facts: &Facts) -> bool {
     let system = if facts.is_windows() { "-win" } else { "" };
     let agent = format!("/ucp-agent{system}:{}", run.config.mke.version);
+    is_in_any_repository(facts, &agent)
+}
+
+/// Like [`is_at_hand`], for the last part of a name (`/ucp-agent:3.8.8`).
+fn is_in_any_repository(facts: &Facts, ending: &str) -> bool {
     let saved = facts
         .probed
         .image_files
@@ -82,7 +102,7 @@ pub fn has_release(run: &Run, facts: &Facts) -> bool {
     let mut names = saved
         .flat_map(|image| &image.names)
         .chain(facts.probed.images.keys());
-    names.any(|name| name.ends_with(&agent))
+    names.any(|name| name.ends_with(ending))
 }
 
 /// Returns whether an image is on a host, or in one of its local archives.

@@ -6,11 +6,9 @@ use configurer::docker;
 use phase::{Failure, HostId};
 use rig::{Command, Host};
 
-use crate::archive::images::plain_name;
 use crate::facts::Facts;
 use crate::images::authenticate_docker::log_in;
-use crate::images::login_for;
-use crate::images::read_images::list_images;
+use crate::images::{OFFLINE_HINT, login_for};
 use crate::run::Run;
 use crate::run::failure::{explain, explain_or};
 use crate::tool::Tool;
@@ -36,7 +34,7 @@ pub(crate) async fn pull(
 
 /// Pulls the image of an installer to a Linux host if it is missing. Does not depend on
 /// `authenticate-docker`: a login is made for this pull only, and removed afterwards.
-pub(crate) async fn pull_installer(
+pub(super) async fn pull_installer(
     run: &Run,
     id: HostId,
     facts: &Facts,
@@ -48,12 +46,14 @@ pub(crate) async fn pull_installer(
     let Some(login) = login_for(run, image) else {
         return run_command(host, tool, pull(None)).await;
     };
-    if list_images(host).await?.contains_key(plain_name(image)) {
-        return Ok(());
-    }
     let (platform, session) = (facts.platform()?, format!("{}-installer", run.run_id));
     let pulled = async {
-        log_in(host, &*platform, &session, &[login]).await?;
+        log_in(host, &*platform, &session, &[login])
+            .await
+            .map_err(|mut failure| {
+                failure.hint = failure.hint.map(|hint| format!("{hint}. {OFFLINE_HINT}"));
+                failure
+            })?;
         run_command(host, tool, pull(Some(&session))).await
     };
     let pulled = pulled.await;
@@ -72,7 +72,7 @@ pub(crate) async fn run_command(host: &Host, tool: &Tool, pull: Command) -> Resu
                  (`spec.{key}.imageRepo`), or run again later"
             ),
             false => format!(
-                "check `spec.{key}.version` and `spec.{key}.imageRepo`, and the registry's credentials"
+                "check `spec.{key}.version` and `spec.{key}.imageRepo`, and the registry's credentials. {OFFLINE_HINT}"
             ),
         };
         explain_or(&format!("cannot pull the images of {product}"), &error, hint)

@@ -16,6 +16,7 @@ use crate::archive::image_directory::{self, Listed, Listing};
 use crate::archive::images::{self, ImageFile, ImageFileError, names_and_ids};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
+use crate::images::installer_image::InstallerImage;
 use crate::images::{needs_msr_images, needs_new_images};
 use crate::run::failure::explain;
 use crate::run::{Hosts, MkeDomain, Run};
@@ -42,6 +43,7 @@ impl Observe<MkeDomain> for ReadImages {
         let may_have_some = facts.engine_runs() && run.needs_pulled_images(id, facts);
         run.host_config(id).image_dir.is_some()
             || run.inputs.bundle.is_some() && may_need_all(run, id, facts)
+            || bundled_installer(run, id, facts).is_some()
             || may_have_some && needs_new_images(run, id, facts)
     }
 
@@ -56,7 +58,7 @@ impl Observe<MkeDomain> for ReadImages {
         facts.probed.image_directory_error = None;
         let listing = match listing(run, id).await {
             // A running node does not depend on the directory, which this machine may lack.
-            Err(failure) if !needs_all || only_lags(run, id, facts) => {
+            Err(failure) if !lacks_release(run, id, facts) || only_lags(run, id, facts) => {
                 let message = format!("{}: {}", failure.message, failure.causes.join(": "));
                 facts.probed.image_directory_error = needs_all.then(|| message.clone());
                 if !run
@@ -77,6 +79,8 @@ impl Observe<MkeDomain> for ReadImages {
         let has_new = listed().any(is_new);
         let wanted: Vec<&Listed> = listed().filter(|one| needs_all || is_new(one)).collect();
         let (mut files, foreign) = open(run, facts, &wanted).await?;
+        let installer = bundled_installer(run, id, facts);
+        let may_reload = installer.is_some() || run.replaces_mke();
         if needs_all {
             files.extend(bundled(run, id, facts));
         }
@@ -84,8 +88,12 @@ impl Observe<MkeDomain> for ReadImages {
             && facts.engine_runs()
             && facts.mke.proxy_version.is_none()
             && !files.is_empty();
-        if may_be_emptied || facts.engine_runs() && (needs_new_images(run, id, facts) || has_new) {
+        let may_load = needs_new_images(run, id, facts) || has_new || may_reload;
+        if may_be_emptied || facts.engine_runs() && may_load {
             facts.probed.images = list_images(run.host(id)?).await?;
+        }
+        if !needs_all {
+            files.extend(installer.filter(|file| has_missing_installer(run, id, facts, file)));
         }
         facts.probed.lacks_mke_images = may_be_emptied && lacks_mke_images(run, facts, &files);
         facts.probed.image_files = Arc::new(files);
@@ -98,8 +106,36 @@ impl Observe<MkeDomain> for ReadImages {
 /// Returns whether a host may need archives that it has received before. Otherwise, images that
 /// the kubelet has removed since are not loaded again.
 fn may_need_all(run: &Run, id: HostId, facts: &Facts) -> bool {
+    // A restore also runs the images that a running MKE does not use.
+    lacks_release(run, id, facts) || run.replaces_mke()
+}
+
+/// Returns whether a host may not run the configured releases yet.
+fn lacks_release(run: &Run, id: HostId, facts: &Facts) -> bool {
     // A node that has just joined does not run MKE yet, so its release is unknown.
     needs_new_images(run, id, facts) || facts.mke.proxy_version.is_none()
+}
+
+/// Returns the archive of the bundle that has the installer of a host. `apply` loads it again, for
+/// commands that take no bundle. `imageDir` needs no such step, because every command reads it.
+fn bundled_installer(run: &Run, id: HostId, facts: &Facts) -> Option<ImageFile> {
+    run.inputs.bundle.as_ref()?;
+    let installer = InstallerImage::of_host(run, id)?;
+    let mut files = bundled(run, id, facts).into_iter();
+    files.find(|file| installer.find(|name| file.has(name)).is_some())
+}
+
+/// Returns whether an archive has the installer of a host, and the host lacks it.
+pub(super) fn has_missing_installer(
+    run: &Run,
+    id: HostId,
+    facts: &Facts,
+    file: &ImageFile,
+) -> bool {
+    InstallerImage::of_host(run, id).is_some_and(|installer| {
+        let on_host = installer.find(|name| facts.probed.images.contains_key(name));
+        on_host.is_none() && installer.find(|name| file.has(name)).is_some()
+    })
 }
 
 /// Returns whether `files` have an image of the configured MKE that the host lacks.

@@ -10,7 +10,7 @@ use rig::Host;
 use crate::archive::images::ImageFile;
 use crate::run::failure::explain;
 
-const UNPACK_ERROR: &str = "Error unpacking image";
+pub(super) const UNPACK_ERROR: &str = "Error unpacking image";
 
 /// Fails if the output of `docker load` has such an error. Removes the names of the broken images,
 /// so that the next run loads them again.

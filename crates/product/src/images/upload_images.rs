@@ -19,6 +19,7 @@ use crate::facts::Facts;
 use crate::host::actions::execute;
 use crate::host::upload::{Input, UploadProgress, megabytes, upload};
 use crate::images::needs_new_images;
+use crate::images::read_images::has_missing_installer;
 use crate::images::sharing::{Route, Sharing, Source, is_shareable};
 use crate::images::unpacking::check_unpacked;
 use crate::ports::free_between_hosts;
@@ -69,6 +70,8 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
     let needs_all =
         is_upgraded || facts.probed.lacks_mke_images || needs_new_images(run, id, facts);
     let is_due = |file: &&ImageFile| {
+        let needs_all =
+            needs_all || run.replaces_mke() && file.has_mke(run.config.mke.version.as_str());
         let mut lacked = file.images.iter().filter(|image| !has_image(facts, image));
         let lacks_some = lacked.clone().next().is_some();
         match &file.fingerprint {
@@ -78,7 +81,7 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
             }
             // An image without a name cannot be looked up, so the record has to suffice.
             Some(_) => needs_all && lacked.any(|image| !image.names.is_empty()),
-            None => needs_all && lacks_some,
+            None => needs_all && lacks_some || has_missing_installer(run, id, facts, file),
         }
     };
     let files: Vec<&ImageFile> = facts.probed.image_files.iter().filter(is_due).collect();

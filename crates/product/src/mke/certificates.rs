@@ -9,10 +9,10 @@ use secrecy::SecretString;
 use crate::check_id::CheckId;
 use crate::facts::Certificate;
 use crate::mke::api::handshake::served;
-use crate::mke::certificate_checks::decode;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{MkeDomain, Run};
+use crate::server_certificate::decode;
 
 /// Creates the volume if necessary, and atomically writes stdin to the file named `$1`. Prints the
 /// hash of the written file.

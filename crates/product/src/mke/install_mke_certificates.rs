@@ -15,10 +15,10 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::facts::{Certificate, Facts};
-use crate::mke::certificate_checks::decode;
 use crate::mke::certificates;
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::server_certificate::decode;
 use crate::swarm::health;
 
 pub struct InstallMkeCertificates;

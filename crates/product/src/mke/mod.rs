@@ -19,7 +19,6 @@ pub(crate) mod mke4;
 pub(crate) mod parts;
 pub(crate) mod readiness;
 pub(crate) mod remains;
-pub mod server_certificates;
 pub mod settings;
 pub mod uninstall_mke;
 mod upgrade_checks;

@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use crate::discovery::gather;
 use crate::facts::Facts;
+use crate::images::installer_image::InstallerImage;
 use crate::installer;
 use crate::installer::operation::Operation;
 use crate::mke::{parts, remains};
@@ -154,10 +155,17 @@ pub(crate) async fn run_uninstaller(
     // An attempt that has lost its connection may have started the uninstaller.
     facts.update(gather(&cx.run, step.host).await?);
     let operation = operation(&cx.run, version, id, configs);
-    match installer::run(cx, step.host, &operation, facts).await {
+    let image = InstallerImage::of_mke(&cx.run, version);
+    let uninstall = async {
+        image
+            .provide(cx, hosts, step.host, &hosts[step.host].facts)
+            .await?;
+        installer::run(cx, step.host, &operation, &mut hosts[step.host].facts).await
+    };
+    match uninstall.await {
         Ok(()) => {}
         // After an interrupt, the uninstaller keeps running; the next run attaches to it.
-        Err(failure) if is_running(facts) => return Err(failure),
+        Err(failure) if is_running(&hosts[step.host].facts) => return Err(failure),
         Err(failure) => cx.warn(
             Some(step.host),
             format!("{failure}; removing MKE without its uninstaller"),

@@ -11,20 +11,16 @@ use config::Suggest;
 use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 
-use crate::archive::images::plain_name;
 use crate::archive::stored_backup::{
-    Details, MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, Reason,
+    Details, MSR_HOSTNAME, MSR_REPLICA, MSR_STORAGE, MSR_VERSION, Part, Reason,
 };
 use crate::backup::back_up_mke::{BackUpMke, unwaived, warn_if_unproved};
 use crate::backup::store::BackupWriter;
 use crate::backup::stream::{IDLE_TIMEOUT, cannot_write};
 use crate::facts::Health;
-use crate::images::pull::pull_installer;
-use crate::images::read_images::list_images;
 use crate::msr;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
-use crate::tool::MSR;
 
 const BACK_UP: &str = include_str!("back_up.sh");
 const FAILED: &str = "cannot back up MSR";
@@ -105,6 +101,8 @@ impl Phase<MkeDomain> for BackUpMsr {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let is_replaced = self.0.reason == Reason::Replaced;
+        // An upgrade of MSR cannot be undone without this backup.
+        let is_upgraded = self.0.reason == Reason::Upgrade && hosts.cluster.outdated_msr.is_some();
         // The step has chosen the healthiest replica.
         let serves = hosts[step.host].facts.msr_health().is_healthy();
         match self.take(cx, step.host, step.change, hosts).await {
@@ -112,6 +110,7 @@ impl Phase<MkeDomain> for BackUpMsr {
                 Err(failure)
             }
             Err(failure) if is_replaced && serves => Err(unwaived(failure, "MSR").stopping_run()),
+            Err(failure) if is_upgraded => Err(not_upgraded(failure)),
             Err(failure) if !cx.stop.is_stopping() => {
                 let said = failure
                     .command
@@ -125,6 +124,15 @@ impl Phase<MkeDomain> for BackUpMsr {
             result => result,
         }
     }
+}
+
+fn not_upgraded(failure: Failure) -> Failure {
+    let advice = failure.hint.as_deref().unwrap_or("run again");
+    let hint = format!(
+        "the backup of MSR has failed, so the upgrade has not started: {advice}. To upgrade without \
+         a backup, run the same command with `--no-backup`"
+    );
+    failure.hint(hint).stopping_run()
 }
 
 impl BackUpMsr {
@@ -148,18 +156,17 @@ impl BackUpMsr {
         let operation = msr::operation(hosts, "backup", version, flags);
         let operation = msr::with_login(cx, hosts, operation).await?;
         let (image, facts) = (&operation.image, &hosts[id].facts);
-        if !list_images(cx.run.host(id)?)
-            .await?
-            .contains_key(plain_name(image))
-        {
-            pull_installer(&cx.run, id, facts, &MSR, image).await?;
-        }
+        msr::provide_installer(cx, id, hosts, version).await?;
         let details = [
             (MSR_VERSION, version),
             (MSR_REPLICA, replica),
             (MSR_HOSTNAME, &facts.system.hostname),
         ];
-        let details = Details::from(details.map(|(name, value)| (name.to_owned(), value.clone())));
+        let mut details =
+            Details::from(details.map(|(name, value)| (name.to_owned(), value.clone())));
+        if let Some(storage) = msr::storage::read(cx.run.host(id)?, replica).await? {
+            details.insert(MSR_STORAGE.to_owned(), storage.record());
+        }
         let writer = backups.store.open_part(Part::Msr, details).await;
         let mut archive = Archive {
             writer: writer.map_err(cannot_write)?,

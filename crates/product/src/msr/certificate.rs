@@ -3,38 +3,77 @@
 use std::time::Duration;
 
 use phase::{Context, Failure, Finding, HostId, Polled, Polling};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
-use secrecy::ExposeSecret;
 
 use crate::check_id::CheckId;
 use crate::facts::Certificate;
-use crate::mke::api::handshake::served;
+use crate::mke::api::handshake::served_chain;
 use crate::msr;
 use crate::run::{Hosts, MkeDomain, Run};
+use crate::server_certificate::{ServerCertificate, decode};
+use crate::tool::MSR;
 
 /// Timeout for all replicas to serve a new certificate.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Returns the configured MSR certificate, if its key is configured too.
-pub(crate) fn configured(run: &Run) -> Option<Certificate> {
+/// Returns the configured certificate with its requirements, if its key is configured too.
+pub(crate) fn wanted(run: &Run) -> Option<ServerCertificate<'_>> {
     let parts = &run.msr()?.certificates;
-    let text = parts
-        .cert
-        .data
-        .as_ref()
-        .filter(|_| parts.key.data.is_some())?;
-    let first = CertificateDer::from_pem_slice(text.expose_secret().as_bytes());
-    Certificate::read(&first.ok()?)
+    parts.key.data.as_ref()?;
+    Some(ServerCertificate {
+        tool: &MSR,
+        chain: parts.cert.data.as_ref()?,
+        ca: parts.ca.data.as_ref(),
+        names: Vec::from_iter(run.msr_external_host()),
+        names_flag: "--dtr-external-url",
+        other_names: Vec::new(),
+    })
 }
 
-/// Returns the configured certificate and the served certificate that it replaces. Returns `None`
-/// if all replicas already serve the configured certificate, or if the served one is newer.
+pub(crate) fn configured(run: &Run) -> Option<Certificate> {
+    wanted(run)?.leaf()
+}
+
+/// Returns the configured certificate and the served certificate that it replaces. They are equal
+/// if only the chain changes. Returns `None` if nothing changes, or if the served one is newer.
 pub(crate) fn renewal(hosts: &Hosts) -> Option<(Certificate, &Certificate)> {
-    let configured = configured(&hosts.run)?;
-    let mut others = served_by_hosts(hosts).filter(|served| **served != configured);
-    let served = others.next()?;
-    (!configured.precedes(served)).then_some((configured, served))
+    let run = &hosts.run;
+    let wanted = wanted(run)?;
+    let configured = wanted.leaf()?;
+    if let Some(served) = served_by_hosts(hosts).find(|served| **served != configured) {
+        return (!configured.precedes(served)).then_some((configured, served));
+    }
+    // The served chain may have been corrected in the web interface.
+    if wanted.defect(run).is_some() {
+        return None;
+    }
+    let all = hosts.facts().map(|(_, facts)| &facts.probed);
+    let mut others = all.filter(|probed| !is_configured_chain(run, &probed.msr_issuers));
+    Some((
+        configured,
+        others.find_map(|probed| probed.msr_certificate.as_ref())?,
+    ))
+}
+
+/// Returns the certificates that follow the configured one in its file.
+fn configured_issuers(run: &Run) -> Vec<Certificate> {
+    let chain = wanted(run).map(|wanted| decode(wanted.chain));
+    Vec::from_iter(chain.iter().flatten().skip(1).filter_map(Certificate::read))
+}
+
+/// Compares the issuers that a replica serves with the configured ones. MSR may add its CA or omit a
+/// root. If it changes more, skipping the check keeps every run from restarting it.
+fn is_configured_chain(run: &Run, served: &[Certificate]) -> bool {
+    let mut skipped = run.inputs.skipped_checks.iter().flatten();
+    if skipped.any(|id| id == CheckId::CertificateServed.as_str()) {
+        return true;
+    }
+    let configured = configured_issuers(run);
+    let ca = wanted(run).and_then(|wanted| wanted.ca).map(decode);
+    let ca = Vec::from_iter(ca.iter().flatten().filter_map(Certificate::read));
+    let is_sent = |one: &Certificate| one.is_root() || served.contains(one);
+    let is_known =
+        |one: &Certificate| one.is_root() || configured.contains(one) || ca.contains(one);
+    configured.iter().all(is_sent) && served.iter().all(is_known)
 }
 
 fn served_by_hosts(hosts: &Hosts) -> impl Iterator<Item = &Certificate> {
@@ -43,28 +82,26 @@ fn served_by_hosts(hosts: &Hosts) -> impl Iterator<Item = &Certificate> {
         .filter_map(|(_, facts)| facts.probed.msr_certificate.as_ref())
 }
 
-/// Reports a configured certificate that is not served yet and is either superseded or not valid
-/// today.
-pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    let configured = configured(&hosts.run)?;
-    let newer = served_by_hosts(hosts).find(|served| configured.precedes(served));
-    if let Some(served) = newer {
-        return Some(CheckId::Certificate.warning(
-            None,
-            format!(
-                "MSR serves a newer certificate ({served}) than the configured one, so it is not \
-                 replaced"
-            ),
-            "put the newer certificate and its key into `spec.msr`",
-        ));
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let Some(wanted) = wanted(&hosts.run) else {
+        return Vec::new();
+    };
+    if msr::existing(hosts).is_none() || renewal(hosts).is_some() {
+        return wanted.before_deployment(&hosts.run);
     }
-    let is_used = msr::existing(hosts).is_none() || renewal(hosts).is_some();
-    let now = Duration::from_secs_f64(hosts.run.clock.now().max(0.0));
-    let problem = configured.date_problem(now).filter(|_| is_used)?;
-    Some(CheckId::Certificate.error(
+    superseded(hosts).map_or_else(|| wanted.warnings(&hosts.run), |finding| vec![finding])
+}
+
+fn superseded(hosts: &Hosts) -> Option<Finding> {
+    let configured = configured(&hosts.run)?;
+    let served = served_by_hosts(hosts).find(|served| configured.precedes(served))?;
+    Some(CheckId::Certificate.warning(
         None,
-        format!("the certificate for MSR {problem}: {configured}"),
-        "set `spec.msr.certPath` and `spec.msr.keyPath` to a valid certificate and its key",
+        format!(
+            "MSR serves a newer certificate ({served}) than the configured one, so it is not \
+                 replaced"
+        ),
+        "put the newer certificate and its key into `spec.msr`",
     ))
 }
 
@@ -81,15 +118,32 @@ pub(crate) async fn wait(
 ) -> Result<(), Failure> {
     let all = with_replica(hosts);
     let what = "MSR to serve the new certificate";
-    cx.wait_until(id, what, Polling::until(RENEWAL_TIMEOUT), || async {
-        let trouble = trouble(cx, &all, wanted).await?;
-        Ok(trouble.map_or(Polled::Done(()), Polled::failed))
-    })
-    .await?;
-    for (id, _) in all {
-        hosts[id].facts.probed.msr_certificate = Some(wanted.clone());
+    // Only the first certificate is awaited: a replica loads its chain together with it.
+    let chains = cx.wait_until(id, what, Polling::until(RENEWAL_TIMEOUT), || async {
+        let chains = served_issuers(cx, &all, wanted).await?;
+        Ok(chains.map_or_else(Polled::failed, Polled::Done))
+    });
+    if !chains
+        .await?
+        .iter()
+        .all(|served| is_configured_chain(&cx.run, served))
+    {
+        let failure = Failure::new("MSR serves the new certificate, but not its configured chain")
+            .hint("upload the certificate in the web interface of MSR, under System > General");
+        cx.enforce(id, CheckId::CertificateServed.failure(failure))?;
     }
+    record(hosts, wanted);
     Ok(())
+}
+
+/// Stores in the facts that all replicas serve `wanted` with the configured chain.
+pub(crate) fn record(hosts: &mut Hosts, wanted: &Certificate) {
+    let issuers = configured_issuers(&hosts.run);
+    for (id, _) in with_replica(hosts) {
+        let probed = &mut hosts[id].facts.probed;
+        probed.msr_certificate = Some(wanted.clone());
+        probed.msr_issuers.clone_from(&issuers);
+    }
 }
 
 /// Returns whether all replicas serve `wanted`. Returns `false` if `wanted` is `None`, and fails if
@@ -102,25 +156,32 @@ pub(crate) async fn is_served(
     let Some(wanted) = wanted else {
         return Ok(false);
     };
-    let trouble = trouble(cx, &with_replica(hosts), wanted).await?;
-    Ok(trouble.is_none())
+    let chains = served_issuers(cx, &with_replica(hosts), wanted).await?;
+    Ok(chains.is_ok_and(|all| {
+        all.iter()
+            .all(|served| is_configured_chain(&cx.run, served))
+    }))
 }
 
-/// Describes the first host that does not serve `wanted`.
-async fn trouble(
+/// Returns the issuers that each replica sends, or describes the first that does not serve `wanted`.
+async fn served_issuers(
     cx: &Context<MkeDomain>,
     all: &[(HostId, u16)],
     wanted: &Certificate,
-) -> Result<Option<Failure>, Failure> {
+) -> Result<Result<Vec<Vec<Certificate>>, Failure>, Failure> {
+    let mut chains = Vec::new();
     for (id, port) in all {
-        let failure = match served(cx.run.host(*id)?, *port).await {
-            Ok(served) if served == *wanted => continue,
-            Ok(served) => Failure::new(format!("it serves {served}")),
+        let failure = match served_chain(cx.run.host(*id)?, *port).await {
+            Ok((served, issuers)) if served == *wanted => {
+                chains.push(issuers);
+                continue;
+            }
+            Ok((served, _)) => Failure::new(format!("it serves {served}")),
             Err(failure) => failure,
         };
-        return Ok(Some(failure.on_host(cx.roster.name(*id))));
+        return Ok(Err(failure.on_host(cx.roster.name(*id))));
     }
-    Ok(None)
+    Ok(Ok(chains))
 }
 
 /// Returns the hosts that have a replica, and the port of each replica.

@@ -11,6 +11,7 @@ use crate::engine::versions::needs_engine;
 use crate::facts::{Facts, Health, MsrProblem};
 use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
 use crate::run::Hosts;
+use crate::swarm::{LABEL_MSR, prune};
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if hosts.run.msr().is_none() {
@@ -24,7 +25,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(health(hosts));
     found.extend(unresponsive_replica(hosts));
     found.extend(without_images(hosts));
-    found.extend(certificate::finding(hosts));
+    found.extend(certificate::findings(hosts));
     found.extend(reconfigure_msr::finding(hosts));
     found.extend(parity(hosts));
     found.extend(local_storage(hosts));
@@ -33,6 +34,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(earlier_data(hosts));
     found.extend(lost_registry(hosts));
     found.extend(remove_msr_replicas::findings(hosts));
+    found.extend(remove_msr_replicas::early_removal(hosts));
     found
 }
 
@@ -380,24 +382,34 @@ fn unmanaged_on_new_engine(hosts: &Hosts) -> Option<Finding> {
 
 /// Reports an MSR installation that has no replica on any configured MSR host.
 fn only_on_unlisted_nodes(hosts: &Hosts) -> Option<Finding> {
-    let has_label = |node: &&crate::facts::Node| node.labels.contains_key(crate::swarm::LABEL_MSR);
-    let here = |id: &String| {
-        let mut all = hosts.facts();
-        all.any(|(host, facts)| {
-            facts.node_id() == Some(id.as_str()) && hosts.run.role(host) == Role::Msr
+    if msr::existing(hosts).is_some() {
+        return None;
+    }
+    // The facts of a listed host say more than its label.
+    let is_known = |id: &str| {
+        hosts.facts().any(|(host, facts)| {
+            facts.node_id() == Some(id)
+                && (hosts.run.role(host) == Role::Msr || !facts.has_replica())
         })
     };
-    let mut nodes = hosts.cluster.nodes.iter();
-    let (_, node) = nodes.find(|(id, node)| has_label(node) && !here(id))?;
-    let has_none = msr::existing(hosts).is_none();
-    has_none.then(|| {
-        CheckId::MsrReplicas.error(
-            None,
-            format!(
-                "the MSR replicas are on nodes that are not in the configuration, including `{}`",
-                node.hostname
-            ),
-            "add one of these hosts to the configuration: new replicas must join an existing one",
-        )
-    })
+    let removed = prune::removed(hosts);
+    let nodes = hosts.cluster.nodes.iter();
+    let nodes = nodes.filter(|(id, node)| node.labels.contains_key(LABEL_MSR) && !is_known(id));
+    let (lost, others): (Vec<_>, Vec<_>) =
+        nodes.partition(|(id, node)| removed.contains(id) && prune::is_gone(hosts, node));
+    if let Some((_, node)) = others.first() {
+        let name = &node.hostname;
+        return Some(CheckId::MsrReplicas.error(
+None,
+format!("the MSR replicas are on nodes that are not in the configuration, including `{name}`"),
+"add one of these hosts to the configuration: new replicas must join an existing one. If all \
+             are lost permanently, set `spec.cluster.prune: true`",
+));
+    }
+    let name = &lost.first()?.1.hostname;
+    Some(CheckId::MsrLost.warning(
+        None,
+        format!("all nodes of MSR are down, including `{name}`: an empty registry replaces them"),
+        "to keep its repositories, start and list one of these hosts, or use `restore --only-msr`",
+    ))
 }

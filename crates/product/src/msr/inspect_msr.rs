@@ -1,5 +1,5 @@
 //! Queries MSR replicas for the member list, and for their certificate if one is configured. On MSR
-//! hosts without a replica, searches for the data of an earlier replica.
+//! hosts without a replica, searches for the data of an earlier replica. A restore reads only the storage.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -46,6 +46,7 @@ impl Observe<MkeDomain> for InspectMsr {
         let is_asked = !facts.probed.msr_members.is_empty() || facts.msr_problem.is_some();
         self.members && !is_asked && msr::can_ask(run, id, facts)
             || self.volumes && may_have_volumes
+            || run.replaces_msr() && facts.has_replica()
     }
 
     async fn observe(
@@ -60,6 +61,14 @@ impl Observe<MkeDomain> for InspectMsr {
             facts.probed.msr_databases = names.filter(|name| name.starts_with(DATABASE)).collect();
             return Ok(());
         }
+        if cx.run.replaces_msr()
+            && let Some(replica) = facts.replica_id()
+        {
+            facts.probed.msr_storage = msr::storage::read(cx.run.host(id)?, replica).await?;
+        }
+        if !self.members {
+            return Ok(());
+        }
         let last = Mutex::new(None);
         let port = msr::port(&cx.run, facts.msr.as_ref());
         let mut known = members(cx, id, port, STARTUP_TIMEOUT, &last).await;
@@ -71,7 +80,9 @@ impl Observe<MkeDomain> for InspectMsr {
         match known {
             Ok(members) => {
                 facts.probed.msr_members = members;
-                facts.probed.msr_certificate = served_certificate(cx, id, port).await?;
+                let (leaf, issuers) = served_certificate(cx, id, port).await?.unzip();
+                facts.probed.msr_certificate = leaf;
+                facts.probed.msr_issuers = issuers.unwrap_or_default();
             }
             Err(failure) if failure.unreachable => return Err(failure),
             Err(_) => {
@@ -112,16 +123,16 @@ async fn members(
     known.await
 }
 
-/// Returns the certificate that a replica serves. Skipped if no certificate is configured.
+/// Returns the chain that a replica serves. Skipped if no certificate is configured.
 async fn served_certificate(
     cx: &Context<MkeDomain>,
     id: HostId,
     port: u16,
-) -> Result<Option<Certificate>, Failure> {
+) -> Result<Option<(Certificate, Vec<Certificate>)>, Failure> {
     if certificate::configured(&cx.run).is_none() {
         return Ok(None);
     }
-    let served = handshake::served(cx.run.host(id)?, port).await;
+    let served = handshake::served_chain(cx.run.host(id)?, port).await;
     Ok(match served {
         Ok(served) => Some(served),
         Err(trouble) => {

@@ -17,6 +17,7 @@ pub mod pull_msr_images;
 pub mod reconfigure_msr;
 pub mod remove_msr_replicas;
 pub mod repair_msr;
+pub(crate) mod storage;
 pub mod uninstall_msr;
 pub mod upgrade_msr;
 
@@ -33,6 +34,7 @@ use secrecy::SecretString;
 
 use crate::check_id::CheckId;
 use crate::facts::{Facts, MsrOnHost, MsrProblem, NodeState};
+use crate::images::installer_image::InstallerImage;
 use crate::installer;
 use crate::installer::operation::{Operation, Secret};
 use crate::mke::api::ca::{self, cluster_ca};
@@ -308,6 +310,20 @@ fn mke_address(hosts: &Hosts) -> String {
         },
         _ => place.to_owned(),
     }
+}
+
+/// Makes sure that a host has the installer of the installed `version`.
+pub(crate) async fn provide_installer(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    version: &str,
+) -> Result<(), Failure> {
+    let msr = cx.run.msr();
+    let msr = msr.ok_or_else(|| Failure::new("no host has the role `msr`"))?;
+    let image = InstallerImage::of_msr(msr, version);
+    let provided = image.provide(cx, hosts, id, &hosts[id].facts).await;
+    provided.map_err(|failure| failure.on_host(cx.run.name(id)))
 }
 
 /// Runs an installer operation on a host, adding the administrator's credentials and MKE's CA.

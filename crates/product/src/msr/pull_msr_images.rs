@@ -10,9 +10,9 @@ use phase::{
 use serde::Serialize;
 
 use crate::archive::images::plain_name;
-use crate::images::{in_repository, needs_msr_images, parse_listing, pull};
+use crate::images::{gets_msr_release, in_repository, needs_msr_images, parse_listing, pull};
 use crate::installer;
-use crate::installer::operation::Operation;
+use crate::msr;
 use crate::run::failure::explain;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
@@ -92,7 +92,11 @@ impl Phase<MkeDomain> for PullMsrImages {
             repository,
         } = step.change;
         let image = MSR.image(repository, version);
-        pull(cx, step.host, hosts, std::slice::from_ref(&image)).await?;
+        if gets_msr_release(&cx.run, step.host, &hosts[step.host].facts) {
+            pull(cx, step.host, hosts, std::slice::from_ref(&image)).await?;
+        } else {
+            msr::provide_installer(cx, step.host, hosts, version).await?;
+        }
         let host = cx.run.host(step.host)?;
         let facts = &hosts[step.host].facts;
         let arguments = ["images"];
@@ -126,19 +130,6 @@ impl Phase<MkeDomain> for PullMsrImages {
             )
         })
     }
-}
-
-/// Pulls the installer image for an operation, if the image is missing.
-pub(crate) async fn pull_tool(
-    cx: &Context<MkeDomain>,
-    id: HostId,
-    hosts: &Hosts,
-    operation: Option<&Operation>,
-) -> Result<(), Failure> {
-    let Some(operation) = operation else {
-        return Ok(());
-    };
-    pull::pull_installer(&cx.run, id, &hosts[id].facts, &MSR, &operation.image).await
 }
 
 /// Pulls only the images that the host does not have.

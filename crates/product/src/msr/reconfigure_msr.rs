@@ -14,7 +14,7 @@ use crate::check_id::CheckId;
 use crate::facts::Certificate;
 use crate::installer::operation::Found;
 use crate::mke::install_mke_certificates;
-use crate::msr::{self, certificate, pull_msr_images};
+use crate::msr::{self, certificate};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
@@ -103,6 +103,7 @@ impl Phase<MkeDomain> for ReconfigureMsr {
         }
         let renewal = certificate::renewal(hosts);
         let why = match &renewal {
+            Some((new, served)) if new == *served => "MSR serves it with another chain".to_owned(),
             Some((_, served)) => format!("MSR serves the certificate {served}"),
             None => "MSR verifies the certificate of MKE, which gets a new CA".to_owned(),
         };
@@ -129,11 +130,8 @@ impl Phase<MkeDomain> for ReconfigureMsr {
 
     fn predict(&self, step: &Step<&Reconfigure>, hosts: &mut Hosts) {
         hosts[step.host].facts.installers.remove(MSR.container);
-        let Some(certificate) = &step.change.certificate else {
-            return;
-        };
-        for (id, _) in certificate::with_replica(hosts) {
-            hosts[id].facts.probed.msr_certificate = Some(certificate.clone());
+        if let Some(wanted) = &step.change.certificate {
+            certificate::record(hosts, wanted);
         }
     }
 
@@ -181,7 +179,10 @@ async fn reconfigure(
     let found = operation
         .as_ref()
         .map(|operation| operation.compare(installer));
-    pull_msr_images::pull_tool(cx, host, hosts, operation.as_ref()).await?;
+    // The installer may start its second phase on any replica.
+    for (id, _) in certificate::with_replica(hosts) {
+        msr::provide_installer(cx, id, hosts, &step.change.version).await?;
+    }
     msr::operate(cx, host, hosts, operation).await?;
     msr::gate(cx, host, hosts).await?;
     Ok(found.unwrap_or(Found::Nothing))

@@ -1,5 +1,5 @@
 //! Removes MSR replicas that are not on any configured MSR host: lost replicas, and replicas on
-//! hosts that are being removed. Runs before new replicas join.
+//! hosts that are being removed. Runs after new replicas have joined, unless a lost one blocks that.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::check_id::CheckId;
 use crate::facts::Facts;
-use crate::msr::{self, Answer, pull_msr_images};
+use crate::msr::{self, Answer};
 use crate::run::failure::Classify as _;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
@@ -21,6 +21,7 @@ pub struct RemoveMsrReplicas;
 
 #[derive(Debug, Serialize)]
 pub struct RemoveReplica {
+    /// The value of `--replica-ids`: one id, or those of all lost replicas with commas between them.
     pub replica: String,
     /// The installed version of MSR.
     pub version: String,
@@ -30,7 +31,18 @@ pub struct RemoveReplica {
 impl fmt::Display for RemoveReplica {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lost = if self.is_lost { "lost " } else { "" };
-        write!(f, "remove the {lost}replica {} of MSR", self.replica)
+        write!(f, "remove the {lost}{} of MSR", self.name())
+    }
+}
+
+impl RemoveReplica {
+    fn name(&self) -> String {
+        let plural = if self.replica.contains(',') { "s" } else { "" };
+        format!("replica{plural} {}", self.replica.replace(',', ", "))
+    }
+
+    fn removes(&self, id: &str) -> bool {
+        self.replica.split(',').any(|one| one == id)
     }
 }
 
@@ -44,6 +56,24 @@ pub(crate) fn unlisted_replicas(hosts: &Hosts) -> Vec<(&str, bool)> {
     let members = msr::members(hosts).into_iter();
     let is_here = |id: &str| msr::on_hosts(hosts).any(|known| known == id);
     members.filter(|(id, _)| !is_here(id)).collect()
+}
+
+/// Warns if healthy replicas leave together with a lost one, and so before their replacements join.
+pub(crate) fn early_removal(hosts: &Hosts) -> Option<Finding> {
+    let unlisted = unlisted_replicas(hosts);
+    let healthy = unlisted.iter().filter(|(_, answers)| *answers).count();
+    let staying = msr::on_hosts(hosts).count();
+    let is_early = hosts.run.prunes() && 0 < healthy && healthy < unlisted.len();
+    (is_early && staying < hosts.run.msr_hosts().len()).then(|| {
+        let total = staying + unlisted.len();
+        CheckId::MsrReplicas.warning(
+            None,
+            format!(
+                "MSR has only {staying} of its {total} replicas until the new ones have joined"
+            ),
+            "to keep the healthy replicas until then, replace only the lost hosts in this run",
+        )
+    })
 }
 
 /// Warns about healthy unlisted replicas, which are kept because pruning is disabled.
@@ -95,22 +125,37 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         };
         let msr = hosts[leader].facts.msr.as_ref();
         let version = msr.and_then(|msr| msr.version.clone()).unwrap_or_default();
-        let prunes = hosts.run.prunes();
-        let unwanted = unlisted_replicas(hosts).into_iter();
-        let unwanted = unwanted.filter(|(_, answers)| !answers || prunes);
-        let steps = unwanted.map(|(id, answers)| {
+        let step = |replicas: &[(&str, bool)]| {
+            let ids = Vec::from_iter(replicas.iter().map(|(id, _)| *id));
             let change = RemoveReplica {
-                replica: id.to_owned(),
+                replica: ids.join(","),
                 version: version.clone(),
-                is_lost: !answers,
+                is_lost: replicas.iter().all(|(_, answers)| !answers),
             };
-            let why = "it is not on any configured host";
+            let name = change.name();
+            let why = if ids.len() == 1 {
+                "it is not on any configured host"
+            } else {
+                "they are not on any configured host"
+            };
             let step = Step::new(leader, change, why, Disruption::Destroy)
                 .needing([Need::MsrLogin])
-                .for_node(id, format!("replica {id}"));
-            step.losing(LossKind::MsrReplica, format!("the MSR replica {id}"))
-        });
-        Plan::steps_or_skip(steps.collect(), "no replica needs to be removed")
+                .for_node(ids.join(","), name);
+            ids.iter().fold(step, |step, id| {
+                step.losing(LossKind::MsrReplica, format!("the MSR replica {id}"))
+            })
+        };
+        let unlisted = unlisted_replicas(hosts).into_iter();
+        let (healthy, lost): (Vec<_>, Vec<_>) = unlisted.partition(|(_, answers)| *answers);
+        let mut steps = Vec::new();
+        // The installer requires all replicas that stay to be healthy, so the lost ones leave together.
+        if !lost.is_empty() {
+            steps.push(step(&lost));
+        }
+        if hosts.run.prunes() {
+            steps.extend(healthy.chunks(1).map(step));
+        }
+        Plan::steps_or_skip(steps, "no replica needs to be removed")
     }
 
     fn values(&self, _: &Step<&RemoveReplica>, _: &Hosts) -> Value {
@@ -118,19 +163,10 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
     }
 
     fn predict(&self, step: &Step<&RemoveReplica>, hosts: &mut Hosts) {
-        let all: Vec<_> = hosts.ids().collect();
-        for id in all {
-            if hosts[id]
-                .facts
-                .probed
-                .msr_members
-                .contains_key(&step.change.replica)
-            {
-                hosts[id]
-                    .facts
-                    .probed
-                    .msr_members
-                    .remove(&step.change.replica);
+        for id in hosts.run.msr_hosts() {
+            if hosts.facts_of(id).is_some() {
+                let members = &mut hosts[id].facts.probed.msr_members;
+                members.retain(|replica, _| !step.change.removes(replica));
             }
         }
     }
@@ -151,20 +187,19 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
             msr::flag("--replica-ids", &step.change.replica),
         ];
         let operation = msr::operation(hosts, "remove", &step.change.version, flags);
-        pull_msr_images::pull_tool(cx, step.host, hosts, operation.as_ref()).await?;
+        msr::provide_installer(cx, step.host, hosts, &step.change.version).await?;
         msr::operate(cx, step.host, hosts, operation).await?;
-        let (replica, port) = (
-            &step.change.replica,
-            msr::port(&cx.run, hosts[asked].facts.msr.as_ref()),
-        );
-        let what = format!("MSR to forget the replica {replica}");
+        let port = msr::port(&cx.run, hosts[asked].facts.msr.as_ref());
+        let what = format!("MSR to forget the {}", step.change.name());
         cx.wait_until(
             asked,
             &what,
             Polling::until(msr::HEALTH_TIMEOUT),
             || async {
                 Ok(match msr::ask(cx, asked, port).await? {
-                    Answer::Known(members) if !members.contains_key(replica) => Polled::Done(()),
+                    Answer::Known(members) if !members.keys().any(|id| step.change.removes(id)) => {
+                        Polled::Done(())
+                    }
                     Answer::Known(_) => Polled::NotYet("it is still listed".to_owned()),
                     Answer::Trouble(trouble) => trouble.polled(),
                 })
@@ -172,7 +207,7 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         )
         .await?;
         let mut left = hosts[step.host].facts.probed.msr_members.clone();
-        left.remove(replica);
+        left.retain(|id, _| !step.change.removes(id));
         msr::record_members(hosts, &left);
         Ok(())
     }

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, LossKind, Need, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
-use crate::msr::{self, pull_msr_images};
+use crate::msr;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 pub struct RepairMsr;
@@ -91,7 +91,7 @@ impl Phase<MkeDomain> for RepairMsr {
             "--yes".to_owned(),
         ];
         let operation = msr::operation(hosts, "emergency-repair", version, flags);
-        pull_msr_images::pull_tool(cx, step.host, hosts, operation.as_ref()).await?;
+        msr::provide_installer(cx, step.host, hosts, version).await?;
         msr::operate(cx, step.host, hosts, operation).await?;
         let port = msr::port(&cx.run, hosts[step.host].facts.msr.as_ref());
         let members = msr::wait(cx, step.host, &[(step.host, port)]).await?;

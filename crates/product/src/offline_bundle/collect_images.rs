@@ -162,7 +162,8 @@ async fn collect(
         windows_images.retain(|image| !listed.contains(image));
     }
     let mut pairs = mke_pairs(&cx.run, &listed);
-    pairs.push((image.clone(), image));
+    // The site may not have the mirror in its configuration.
+    pairs.extend(mke_pairs(&cx.run, &[image]));
     let version = config.mke.version.to_string();
     take(cx, draft, id, facts, pairs, (&MKE, version)).await?;
     if let Some(msr) = &config.msr {
@@ -171,7 +172,8 @@ async fn collect(
         let listed = list(cx, id, facts, (&MSR, &image), &["images"]).await?;
         let pairs = listed.into_iter();
         let pairs = pairs.map(|name| (in_repository(&msr.image_repo, &name), name));
-        let pairs = pairs.chain([(image.clone(), image)]).collect();
+        let published = MSR.image(&config::Msr::vendor_repo(&msr.version), &version);
+        let pairs = pairs.chain([(image, published)]).collect();
         take(cx, draft, id, facts, pairs, (&MSR, version)).await?;
     }
     hosts[id].notes.windows_images = windows_images;

@@ -1,5 +1,5 @@
 //! Checks, before any change is made, that the `--bundle` file has everything the hosts need.
-//! Also names the files in `imageDir` that are not loaded.
+//! Also names the files in `imageDir` that are not loaded, and the images that they lack.
 
 use config::Suggest;
 use phase::{Check, Finding, HostId};
@@ -8,7 +8,7 @@ use crate::archive::offline_bundle::OfflineBundle;
 use crate::check_id::CheckId;
 use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
-use crate::images::{has_release, needs_msr_images, needs_new_images, read_images};
+use crate::images::{archive_gaps, has_release, needs_msr_images, needs_new_images, read_images};
 use crate::run::{Hosts, MkeDomain, Run};
 
 pub struct ValidateBundle;
@@ -24,15 +24,20 @@ impl Check<MkeDomain> for ValidateBundle {
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let run = &hosts.run;
-        let unused = read_images::findings(hosts);
+        let mut of_archives = read_images::findings(hosts);
+        of_archives.extend(
+            hosts
+                .facts()
+                .filter_map(|(id, facts)| archive_gaps::finding(run, id, facts)),
+        );
         let Some(bundle) = &run.inputs.bundle else {
-            return unused;
+            return of_archives;
         };
         let found = hosts.facts().flat_map(|(id, facts)| {
             let packages = packages(run, bundle, id, facts);
             packages.into_iter().chain(images(run, bundle, id, facts))
         });
-        found.chain(unused).collect()
+        found.chain(of_archives).collect()
     }
 }
 

@@ -14,6 +14,7 @@ use serde::Serialize;
 use crate::archive::stored_backup::Part;
 use crate::backup::store::VerifiedBackup;
 use crate::catalogue::Catalogue;
+use crate::images::installer_image::InstallerImage;
 use crate::installer;
 use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::install_mke::settle;
@@ -157,6 +158,11 @@ impl Phase<MkeDomain> for RestoreMke {
     ) -> Result<(), Failure> {
         let managers = managers(hosts);
         let lineage = Catalogue::of(hosts).after_mke_restore(self.0.origin.as_ref());
+        // Another manager may have been the leader when the images were listed.
+        let image = InstallerImage::of_mke(&cx.run, cx.run.config.mke.version.as_str());
+        image
+            .provide(cx, hosts, step.host, &hosts[step.host].facts)
+            .await?;
         let (id, facts) = (step.host, &mut hosts[step.host].facts);
         mark(cx, id, facts, &self.0.labels(&cx.run)).await?;
         let input = read(&self.0, Part::Mke)?;

@@ -17,6 +17,7 @@ use crate::archive::stored_backup::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part
 use crate::backup::store::VerifiedBackup;
 use crate::catalogue::Catalogue;
 use crate::discovery::gather;
+use crate::facts::MsrStorage;
 use crate::installer;
 use crate::installer::operation::Operation;
 use crate::mke::readiness;
@@ -44,6 +45,7 @@ pub(crate) struct Restore {
     version: String,
     replica: String,
     backup: String,
+    storage: String,
 }
 
 impl fmt::Display for Restore {
@@ -52,10 +54,11 @@ impl fmt::Display for Restore {
             version,
             replica,
             backup,
+            storage,
         } = self;
         write!(
             f,
-            "restore MSR {version} from `{backup}` as the replica {replica}"
+            "restore MSR {version} from `{backup}` as the replica {replica}, with {storage}"
         )
     }
 }
@@ -85,13 +88,15 @@ impl Phase<MkeDomain> for RestoreMsr {
             return Plan::skip("the backup does not include MSR");
         };
         let first = || msr::hosts_of_msr(hosts).next().map(|(id, _)| id);
-        let Some(host) = original_host(hosts, &self.0).or_else(first) else {
+        let host = original_host(hosts, &self.0).or_else(first);
+        let Some((host, msr)) = host.zip(hosts.run.msr()) else {
             return Plan::skip("no host has the role `msr`");
         };
         let change = Restore {
             version: version.to_owned(),
             replica: replica.to_owned(),
             backup: self.0.file_name().to_owned(),
+            storage: MsrStorage::configured(&msr.install_flags).to_string(),
         };
         Step::new(host, change, REQUESTED, Disruption::Live)
             .doing([Effect::RestoresMsr])
@@ -160,7 +165,7 @@ fn operation(hosts: &Hosts, step: &Step<&Restore>) -> Option<Operation> {
     ));
     flags.push(msr::flag("--replica-id", &step.change.replica));
     // One of the three is required. The default is the backup's cloud storage, or the local volume.
-    if !given.has("--nfs-storage-url") && !given.has("--dtr-storage-volume") {
+    if MsrStorage::configured(&given) == MsrStorage::Default {
         flags.push("--dtr-use-default-storage".to_owned());
     }
     let mut operation = msr::operation(hosts, "restore", &step.change.version, flags)?;

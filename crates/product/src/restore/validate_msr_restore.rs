@@ -3,10 +3,10 @@
 use config::{MsrFit, Role, Suggest, Version};
 use phase::{Check, Finding};
 
-use crate::archive::stored_backup::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part};
+use crate::archive::stored_backup::{MSR_HOSTNAME, MSR_REPLICA, MSR_STORAGE, MSR_VERSION, Part};
 use crate::backup::store::VerifiedBackup;
 use crate::check_id::CheckId;
-use crate::facts::NodeState;
+use crate::facts::{MsrStorage, NodeState};
 use crate::msr;
 use crate::restore::restore_msr::original_host;
 use crate::restore::validate_backup::unlisted_part;
@@ -44,6 +44,11 @@ impl Check<MkeDomain> for ValidateMsrRestore {
         found.extend(unfit_engine(hosts));
         found.extend(running_installer(hosts, &MSR));
         found.extend(other_host(hosts, &self.0));
+        found.extend(storage(hosts, &self.0));
+        // A registry with a bad certificate is better than none.
+        if let Some(certificate) = msr::certificate::wanted(&hosts.run) {
+            found.extend(certificate.warnings(&hosts.run));
+        }
         found
     }
 }
@@ -127,10 +132,11 @@ fn absent_hosts(hosts: &Hosts) -> Vec<Finding> {
 fn other_replica(hosts: &Hosts) -> Option<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let listed = cluster.workers_with_replica.iter().copied();
+    // The facts of a listed host say more than its label.
     let is_listed = |node: &str| {
-        hosts
-            .facts()
-            .any(|(id, facts)| run.role(id) == Role::Msr && facts.node_id() == Some(node))
+        hosts.facts().any(|(id, facts)| {
+            facts.node_id() == Some(node) && (run.role(id) == Role::Msr || !facts.has_replica())
+        })
     };
     let unlisted = cluster.nodes.iter().filter(|(id, node)| {
         node.labels.contains_key(LABEL_MSR) && node.state == NodeState::Ready && !is_listed(id)
@@ -145,8 +151,68 @@ fn other_replica(hosts: &Hosts) -> Option<Finding> {
     ))
 }
 
+fn recorded_storage(backup: &VerifiedBackup) -> Option<MsrStorage> {
+    MsrStorage::parse(backup.detail(Part::Msr, MSR_STORAGE)?)
+}
+
+/// Compares the configured storage with that of the backup and of the replicas. With the wrong one,
+/// the registry would list all images, and have none of their layers.
+fn storage(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
+    let check = CheckId::MsrRestoreStorage;
+    let wanted = MsrStorage::configured(&hosts.run.msr()?.install_flags);
+    let running = Vec::from_iter(
+        hosts
+            .facts()
+            .filter_map(|(_, facts)| facts.probed.msr_storage.as_ref()),
+    );
+    let other = running.iter().find(|one| one.differs_from(&wanted));
+    let message = |state: String| format!("{state}, but the restore would use {wanted}");
+    Some(match (recorded_storage(backup), other) {
+        (Some(recorded), _) if recorded.differs_from(&wanted) => check.error(
+            None,
+            message(format!("MSR was backed up with {recorded}")),
+            storage_hint(&recorded),
+        ),
+        (None, Some(other)) => check.error(
+            None,
+            message(format!("MSR runs with {other}")),
+            storage_hint(other),
+        ),
+        // The replicas may be those of an empty install.
+        (Some(_), Some(other)) => check.warning(
+            None,
+            message(format!("MSR runs with {other}")),
+            format!(
+                "if the images were moved since the backup, {}",
+                storage_hint(other)
+            ),
+        ),
+        (None, None) if running.is_empty() => check.warning(
+            None,
+            format!("the storage of MSR in the backup is unknown; the restore uses {wanted}"),
+            "check `--nfs-storage-url` and `--dtr-storage-volume` in `spec.msr.installFlags`",
+        ),
+        (_, None) => return None,
+    })
+}
+
+fn storage_hint(storage: &MsrStorage) -> String {
+    let name = match storage {
+        MsrStorage::Default => {
+            return "remove the storage flag from `spec.msr.installFlags`".to_owned();
+        }
+        MsrStorage::Nfs(_) => "--nfs-storage-url",
+        MsrStorage::Volume(_) => "--dtr-storage-volume",
+    };
+    let flag = storage.flag().unwrap_or_else(|| name.to_owned());
+    format!("set `{flag}` as the storage flag in `spec.msr.installFlags`")
+}
+
 /// Warns if the images of the replica that was backed up may be on another host.
 fn other_host(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
+    if let Some(MsrStorage::Nfs(_)) = recorded_storage(backup) {
+        return None;
+    }
     let (name, replica) = backup
         .detail(Part::Msr, MSR_HOSTNAME)
         .zip(backup.detail(Part::Msr, MSR_REPLICA))?;

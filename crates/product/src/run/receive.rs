@@ -70,7 +70,7 @@ pub(crate) async fn receive(
     } = attached.map_err(|error| explain(transfer.failed, &error))?;
     let copy = copy(cx, id, &mut stdout, transfer, sink);
     // The command cannot exit until its output is read. If the copy fails, do not wait for stderr.
-    let stderr = match tokio::try_join!(copy, async { Ok(read_stderr(stderr).await) }) {
+    let stderr = match tokio::try_join!(copy, async { Ok(read_beginning(stderr).await) }) {
         Ok(((), stderr)) => stderr,
         Err(failure) => {
             ending.end().await;
@@ -122,14 +122,14 @@ async fn copy(
     }
 }
 
-/// Reads standard error to the end, and keeps only its beginning.
-async fn read_stderr(mut stderr: Box<dyn AsyncRead + Send + Unpin>) -> String {
+/// Reads a stream to the end, and keeps only its beginning.
+pub(crate) async fn read_beginning(mut stream: Box<dyn AsyncRead + Send + Unpin>) -> String {
     let mut kept = Vec::new();
     // Ignore read errors: the exit status reports the outcome of the command.
-    let _ = (&mut stderr)
+    let _ = (&mut stream)
         .take(MAX_STDERR_BYTES)
         .read_to_end(&mut kept)
         .await;
-    let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
+    let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
     String::from_utf8_lossy(&kept).into_owned()
 }

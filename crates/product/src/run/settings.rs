@@ -250,9 +250,28 @@ impl Run {
         msr.filter(|_| !self.msr_hosts().is_empty())
     }
 
+    /// Returns the name or address at which the configuration lets MSR reach MKE.
+    pub(crate) fn mke_host_for_msr(&self) -> Option<String> {
+        self.msr()?;
+        host_of(&self.config.mke_url())
+    }
+
+    /// Returns the name in `--dtr-external-url`. Without that flag, MSR's own settings may have any name.
+    pub(crate) fn msr_external_host(&self) -> Option<String> {
+        self.msr()?.install_flags.value("--dtr-external-url")?;
+        host_of(&self.config.msr_url()?)
+    }
+
     /// Returns whether a replica is older than the configured MSR version.
     pub(crate) fn is_msr_outdated(&self, found: Option<&MsrOnHost>) -> bool {
         let installed = found.and_then(|found| Version::parse(found.version.as_deref()?).ok());
         installed.is_some_and(|installed| self.msr().is_some_and(|msr| installed < msr.version))
     }
+}
+
+/// Returns the host of a URL, or `None` for a shell expression, which only a host can evaluate.
+fn host_of(url: &str) -> Option<String> {
+    let url: hyper::Uri = url.parse().ok()?;
+    let host = url.host()?.trim_matches(['[', ']']);
+    (!host.contains('$')).then(|| host.to_owned())
 }

@@ -279,16 +279,14 @@ impl Quorum {
     }
 
     /// Checks that the group keeps its quorum if a member is removed. The quorum is based on the
-    /// size after the removal.
-    pub(super) fn without_member(&self, id: &str) -> Result<(), Hazard> {
-        if !self.members.contains_key(id) {
+    /// size after the removal. Members that leave together have commas between their ids.
+    pub(super) fn without_member(&self, ids: &str) -> Result<(), Hazard> {
+        let size = self.others(ids).count();
+        let up = self.up_except(ids);
+        if size == self.size() || up > size / 2 {
             return Ok(());
         }
-        let (up, size) = (self.up_except(id), self.size() - 1);
-        match up > size / 2 {
-            true => Ok(()),
-            false => Err(self.hazard(id, up, size)),
-        }
+        Err(self.hazard(ids, up, size))
     }
 
     /// Checks that the group can take a host as a new member, which raises the quorum before it
@@ -331,9 +329,13 @@ impl Quorum {
         }))
     }
 
+    fn others(&self, ids: &str) -> impl Iterator<Item = (&String, &Member)> {
+        let all = self.members.iter();
+        all.filter(move |(other, _)| ids.split(',').all(|id| id != other.as_str()))
+    }
+
     fn up_except(&self, id: &str) -> usize {
-        let others = self.members.iter().filter(|(other, _)| *other != id);
-        others
+        self.others(id)
             .filter(|(_, member)| member.health.is_healthy())
             .count()
     }
@@ -346,7 +348,7 @@ impl Quorum {
             state,
             ..
         } = self.kind;
-        let others = self.members.iter().filter(|(id, _)| *id != target);
+        let others = self.others(target);
         let down = others.filter(|(_, member)| !member.health.is_healthy());
         let down: Vec<&str> = down.map(|(_, member)| member.name.as_str()).collect();
         let needed = size / 2 + 1;

@@ -1,4 +1,4 @@
-//! Reports a missing, old or expired backup.
+//! Reports a missing, old, incomplete or expired backup.
 
 use config::Suggest;
 use serde::Serialize;
@@ -33,6 +33,15 @@ pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Opt
                 None,
                 &message,
                 catalogue.with_search(&run_hint(&hosts.run, Suggest::Backup)),
+            ));
+        }
+        let has_msr = hosts.run.msr().is_some() && !catalogue.has_lost_msr();
+        if has_msr && last.is_some_and(|last| !catalogue.has_current_msr(last)) {
+            let backup = run_hint(&hosts.run, Suggest::Backup);
+            problems.push(CheckId::BackupContents.warning(
+                None,
+                "the last backup does not include the cluster's MSR",
+                format!("{backup}, and read its warnings"),
             ));
         }
         let swarm = catalogue.usable().find(|backup| backup.has(Part::Swarm));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use config::Suggest;
+use config::{Role, Suggest};
 use phase::HostId;
 
 use super::problem::Problems;
@@ -13,8 +13,10 @@ use crate::check_id::CheckId;
 use crate::diagnosis::hint::{exec_hint, run_hint};
 use crate::facts::{Certificate, Facts, Health};
 use crate::mke::api::renewal_hint;
-use crate::mke::certificates::configured;
+use crate::mke::certificate_checks;
+use crate::msr;
 use crate::run::Run;
+use crate::server_certificate::ServerCertificate;
 
 const NOTICE: Duration = Duration::from_secs(86_400).saturating_mul(super::NOTICE_DAYS);
 
@@ -89,7 +91,11 @@ pub(super) fn check(
     let run = &survey.hosts.run;
     let time = Duration::from_secs(now.try_into().unwrap_or_default());
     let mut first = BTreeMap::new();
-    not_configured(survey, problems);
+    let of_mke = certificate_checks::wanted(&survey.hosts).map(|wanted| (Role::Manager, wanted));
+    let of_msr = msr::certificate::wanted(run).map(|wanted| (Role::Msr, wanted));
+    for (role, wanted) in of_mke.into_iter().chain(of_msr) {
+        compare(survey, role, &wanted, time, problems);
+    }
     for (id, facts) in survey.hosts.facts() {
         for (kind, read) in of_host(survey, id, facts) {
             let (key, name) = kind.names();
@@ -130,20 +136,37 @@ pub(super) fn check(
     first
 }
 
-/// Warns about managers that do not serve the configured certificate.
-fn not_configured(survey: &Survey, problems: &mut Problems<'_>) {
+/// Warns about servers that do not have the configured certificate, or have it although it is unusable.
+fn compare(
+    survey: &Survey,
+    role: Role,
+    wanted: &ServerCertificate<'_>,
+    now: Duration,
+    problems: &mut Problems<'_>,
+) {
     let run = &survey.hosts.run;
-    let Some(wanted) = configured(run) else {
+    let product = wanted.tool.product;
+    let Some(leaf) = wanted.leaf() else {
         return;
     };
-    for (id, served) in survey.served.iter().filter(|(id, _)| run.is_manager(**id)) {
-        if served.as_ref().is_ok_and(|served| *served != wanted) {
-            let hint = format!(
-                "{}. If that changes nothing, upload the certificate in the web interface of MKE",
-                run_hint(run, Suggest::Plan)
-            );
-            let message = "MKE serves a different certificate than the configured one";
-            problems.push(CheckId::Certificate.warning(*id, message, &hint));
+    for (id, served) in survey
+        .served
+        .iter()
+        .filter(|(id, _)| run.role(**id) == role)
+    {
+        match served {
+            Ok(served) if *served != leaf => {
+                let plan = run_hint(run, Suggest::Plan);
+                let hint = format!(
+                    "{plan}. If that changes nothing, upload the certificate in the web interface of {product}"
+                );
+                let message =
+                    format!("{product} serves a different certificate than the configured one");
+                problems.push(CheckId::Certificate.warning(*id, message, hint));
+            }
+            Ok(served) if served.date_problem(now).is_none() => problems.extend(wanted.defect(run)),
+            // These are errors, also without a configured certificate.
+            Ok(_) | Err(_) => {}
         }
     }
 }

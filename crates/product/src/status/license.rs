@@ -9,6 +9,9 @@ use crate::mke::license::Validity;
 use crate::run::Hosts;
 use crate::swarm::install_settings::UPLOAD_LICENSE;
 
+const UPLOAD_TO_MSR: &str =
+    ". Also upload it to MSR, under System > General: MSR refuses pushes without a valid license";
+
 /// Both fields are `None` if the cluster has no license.
 #[derive(Debug, Default, Serialize)]
 pub struct License {
@@ -30,10 +33,11 @@ pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Opt
     let days = seconds / DAY_SECONDS - now / DAY_SECONDS;
     if days <= NOTICE_DAYS.into() {
         let verb = if days < 0 { "expired" } else { "expires" };
-        let msr = hosts
-            .run
-            .msr()
-            .map_or("", |_| ". MSR refuses pushes without a valid license");
+        let msr = if hosts.run.msr().is_some() {
+            UPLOAD_TO_MSR
+        } else {
+            ""
+        };
         problems.push(CheckId::License.warning(
             None,
             format!("the license {verb} on {date}"),

@@ -32,8 +32,7 @@ pub(super) fn installer_image(run: &Run, facts: &Facts) -> String {
     MKE.image(&mke.image_repo, version.unwrap_or(mke.version.as_str()))
 }
 
-/// Returns a client for a manager, or `None` if the manager lacks the image of the installer, which
-/// prints the CA.
+/// Returns a client for a manager, or `None` if its CA cannot be read.
 pub(super) async fn client(
     run: &Arc<Run>,
     (id, facts): (HostId, &Facts),
@@ -41,8 +40,11 @@ pub(super) async fn client(
     let (host, mke) = (run.host(id)?, &run.config.mke);
     let image = installer_image(run, facts);
     let selinux = facts.system.selinux_enforcing;
-    let printed = installer::print_ca(host, &image, selinux).await?;
-    let Some(mut trusted) = printed else {
+    let mut found = installer::print_ca(host, &image, selinux).await?;
+    if found.is_none() {
+        found = ca::read_stored(host, facts).await;
+    }
+    let Some(mut trusted) = found else {
         return Ok(None);
     };
     if let Some(own) = &mke.certificates {

@@ -76,6 +76,8 @@ pub struct Status {
     pub license: Option<License>,
     /// Of the oldest running release of MKE, as `YYYY-MM-DD`. `None` if it is not known.
     pub end_of_life: Option<String>,
+    /// The same for MSR.
+    pub msr_end_of_life: Option<String>,
     /// Whether the hosts show which swarm they belong to, and so which backups are its own.
     #[serde(skip)]
     pub is_identified: bool,
@@ -99,9 +101,8 @@ impl Status {
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);
         let last_backup = backups::check(hosts, now, &mut problems);
-        let release = versions
-            .get("mke")
-            .and_then(|all| Version::parse(all.first()?).ok());
+        let oldest = |product: &str| Version::parse(versions.get(product)?.first()?).ok();
+        let releases = &hosts.run.inputs.compatibility;
         if let Some(finding) = mke4::finding(hosts) {
             problems = Problems::new(&hosts.run);
             problems.push(finding);
@@ -111,8 +112,8 @@ impl Status {
             managers: Group::of_managers(hosts, etcd.as_ref()),
             etcd,
             license,
-            end_of_life: release
-                .and_then(|release| hosts.run.inputs.compatibility.end_of_life(&release)),
+            end_of_life: oldest("mke").and_then(|mke| releases.end_of_life(&mke)),
+            msr_end_of_life: oldest("msr").and_then(|msr| releases.msr_end_of_life(&msr)),
             cluster: hosts.run.config.name.clone(),
             healthy: problems.is_healthy(),
 

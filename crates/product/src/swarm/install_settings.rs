@@ -45,6 +45,8 @@ pub(crate) struct Setting {
 /// The label for the flags of MKE, whose hash the install also writes to `owned.json`.
 const MKE_FLAGS: &str = "com.mirantis.launchpad.installed.mke-flags";
 
+pub(super) const MSR_FLAGS: &str = "com.mirantis.launchpad.installed.msr-flags";
+
 pub(crate) const UPLOAD_LICENSE: &str =
     "upload the license in the web interface of MKE, under Admin Settings > License";
 
@@ -101,7 +103,7 @@ const SETTINGS: [Setting; 6] = [
         procedure: "run the new commands with `docker` on a manager",
     },
     Setting {
-        label: "com.mirantis.launchpad.installed.msr-flags",
+        label: MSR_FLAGS,
         keys: "`spec.msr.installFlags`",
         role: Role::Msr,
         value: |run| {
@@ -116,7 +118,7 @@ const SETTINGS: [Setting; 6] = [
 ];
 
 /// The flags of MSR that are not recorded: those that configure a run of the installer and not MSR,
-/// and the port, which is compared with that of each replica.
+/// and the port, which is compared with that of each replica. `msr_ucp_url` covers `--ucp-url`.
 const MSR_OTHER_FLAGS: [&str; 8] = [
     "--ucp-url",
     "--ucp-username",

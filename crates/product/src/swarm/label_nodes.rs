@@ -19,7 +19,9 @@ use crate::facts::{LABEL_CONFIGURED, Node};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::configured_labels::{self, Labels};
 use crate::swarm::node_changes::Change;
-use crate::swarm::{LABEL_MANAGED, LABEL_MSR, LABEL_SANS, health, install_settings, nodes};
+use crate::swarm::{
+    LABEL_MANAGED, LABEL_MSR, LABEL_SANS, health, install_settings, msr_ucp_url, nodes,
+};
 
 pub struct LabelNodes;
 
@@ -86,9 +88,22 @@ impl SetLabels {
         let settings = install_settings::records(hosts, id);
         let accept = install_settings::accepted(&present).filter(|key| settings.contains_key(key));
         let accept = accept.map(str::to_owned).collect();
-        let records = settings.into_iter().map(|(key, value)| (key, Some(value)));
+        let mut remove = configured.remove;
+        let mut obsolete = Vec::new();
+        if present.contains_key(LABEL_MSR) && has_left_msr(hosts, id) {
+            obsolete.extend([(LABEL_MSR, None), (install_settings::MSR_FLAGS, None)]);
+            // Only then does the label block `prune`, which makes its removal a change of its own.
+            if hosts.run.msr_hosts().is_empty() {
+                remove.push(LABEL_MSR.to_owned());
+            }
+        }
+        let records = settings
+            .into_iter()
+            .chain(msr_ucp_url::record(hosts, id))
+            .map(|(key, value)| (key, Some(value)));
         let records = records
             .chain([(LABEL_CONFIGURED, configured.record)])
+            .chain(obsolete)
             .filter(|(key, value)| present.get(*key) != value.as_ref());
         let (mut shown, mut replaced) = (Labels::new(), Labels::new());
         let mask = hosts.run.mask(id, Section::Labels);
@@ -101,7 +116,7 @@ impl SetLabels {
         Self {
             renews_certificate: present.contains_key(LABEL_SANS) && labels.contains_key(LABEL_SANS),
             labels,
-            remove: configured.remove,
+            remove,
             release: configured.release,
             accept,
             records: records
@@ -139,6 +154,12 @@ impl SetLabels {
         let removed = self.remove.iter();
         set.chain(removed.map(|key| (key.clone(), Some(REDACTED.to_owned()), None)))
     }
+}
+
+/// Returns whether a host is known to have no replica, and gets none.
+fn has_left_msr(hosts: &Hosts, id: HostId) -> bool {
+    let msr = hosts[id].facts.msr.as_ref();
+    hosts.run.role(id) != Role::Msr && msr.is_some_and(|msr| msr.containers == 0)
 }
 
 /// Gives a manager's list of `nodes` the labels that they have after this phase.

@@ -13,6 +13,7 @@ pub mod leave_swarm;
 pub(crate) mod lineage_label;
 pub(crate) mod majority;
 pub(crate) mod markers;
+pub(crate) mod msr_ucp_url;
 pub(crate) mod node;
 pub(crate) mod node_changes;
 pub(crate) mod nodes;

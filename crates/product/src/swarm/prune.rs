@@ -79,16 +79,23 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             // With `--only`, the old node is not removed, but the host would still join.
             Some(host) if !is_removed || !hosts.run.prunes() => Some(old_node(hosts, host, node)),
             None if !is_removed => Some(kept_node(hosts, id, node)),
-            _ => (has_no_replica && node.labels.contains_key(LABEL_MSR)).then(|| {
-                CheckId::MsrReplicas.error(
-                    None,
-                    format!("{}, and has a replica of MSR", about(node)),
-                    "add the host to the configuration with the role `msr`, or remove MSR first, as docs/msr.md says",
-                )
-            }),
+            _ if has_no_replica && node.labels.contains_key(LABEL_MSR) && !is_gone(hosts, node) => {
+                Some(labelled_replica(id, node))
+            }
+            _ => None,
         }
     };
     orphans(hosts).into_iter().filter_map(finding).collect()
+}
+
+/// Refuses to remove a node that may run the last replica. Without its host, only the label is known.
+fn labelled_replica(id: &str, node: &Node) -> Finding {
+    let hint = format!(
+        "add the host to the configuration with the role `msr`, or remove MSR first, as docs/msr.md says. \
+         If MSR is gone from that host, run `docker node update --label-rm {LABEL_MSR} {id}` on a manager"
+    );
+    let message = format!("{}, and has a replica of MSR", about(node));
+    CheckId::MsrReplicas.error(None, message, hint)
 }
 
 /// Returns a hazard if a manager or an MSR host would join beside its old node.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use config::{Config, Reads};
+use config::{Config, Reads, Role, Suggest};
 use jiff::Timestamp;
 use product::archive::stored_backup::{
     Condition, Details, Origin, Part, Reason, SWARM_EXPIRES, StoredBackup, UNPROVED,
 };
+use product::backup::store::VerifiedBackup;
 use product::catalogue;
 use report::printable::printable;
 use serde::Serialize;
@@ -116,9 +117,9 @@ pub(super) async fn verify(
     file: Option<&Path>,
     options: &StoredOptions,
 ) -> Result<u8, CliError> {
-    let (file, settings) = match file {
+    let (file, config) = match file {
         Some(path) if !backups::is_bare_name(world, path) => {
-            (path.to_owned(), optional_settings(world, options).await?)
+            (path.to_owned(), optional_config(world, options).await?)
         }
         Some(_) | None => {
             let config = configuration::load(world, &options.cluster, Reads::Backups).await?;
@@ -126,13 +127,20 @@ pub(super) async fn verify(
                 Some(name) => backups::locate(world, &config, &options.backup, name),
                 None => newest(world, &config, options)?,
             };
-            (file, config.backup)
+            (file, Some(config))
         }
     };
+    let settings = config
+        .as_ref()
+        .map(|config| config.backup.clone())
+        .unwrap_or_default();
     let backup = backups::verify(world, &file, (&settings, &options.backup)).await?;
     let all = [Part::Mke, Part::Msr, Part::Swarm];
     if let Some(error) = backups::unproved(&backup, &all).or(backups::unlisted_parts(&backup)) {
         return Err(error);
+    }
+    if let Some(config) = &config {
+        warn_without_msr(world, config, &backup);
     }
     let verdict = match backup.origin {
         Some(_) => "The backup is intact: the whole archive was read",
@@ -151,15 +159,28 @@ pub(super) async fn verify(
     Ok(DONE)
 }
 
-/// Returns `spec.backup` if there is a valid configuration. The path of a backup needs none.
-async fn optional_settings(
+/// Warns if a backup of the configured cluster lacks its MSR.
+fn warn_without_msr(world: &mut World, config: &Config, backup: &VerifiedBackup) {
+    let has_msr = config.hosts.iter().any(|host| host.role == Role::Msr);
+    let name = backup.origin.as_ref().map(Origin::current_name);
+    if has_msr && name == Some(config.name.as_str()) && !backup.parts.contains_key(&Part::Msr) {
+        let command = config.command_line(Suggest::Backup);
+        world.say_with_hint(
+            "warning: the backup does not include the cluster's MSR",
+            &format!("run `{command}`, and read its warnings"),
+        );
+    }
+}
+
+/// Returns the configuration if there is a valid one. The path of a backup needs none.
+async fn optional_config(
     world: &mut World,
     options: &StoredOptions,
-) -> Result<config::Backup, CliError> {
+) -> Result<Option<Config>, CliError> {
     match configuration::load_quietly(world, &options.cluster, Reads::Backups).await {
-        Ok(loaded) => Ok(loaded.config.backup),
+        Ok(loaded) => Ok(Some(loaded.config)),
         Err(error @ CliError::Interrupted(_)) => Err(error),
-        Err(_) => Ok(config::Backup::default()),
+        Err(_) => Ok(None),
     }
 }
 

@@ -101,14 +101,20 @@ fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
                 "License",
                 or_unknown(status.license.iter().map(license).collect()),
             ),
-            (
-                "End of life",
-                or_unknown(status.end_of_life.iter().cloned().collect()),
-            ),
+            ("End of life", end_of_life(status)),
         ]);
     }
     all.push(("Last backup", backup));
     all
+}
+
+fn end_of_life(status: &Status) -> String {
+    let mke = status.end_of_life.as_deref().unwrap_or("unknown");
+    if !status.versions.contains_key("msr") {
+        return mke.to_owned();
+    }
+    let msr = status.msr_end_of_life.as_deref().unwrap_or("unknown");
+    format!("MKE {mke}, MSR {msr}")
 }
 
 fn etcd(etcd: &Etcd) -> String {

@@ -229,7 +229,7 @@ fn products(lines: &mut Lines, adopted: &Adopted) {
         }
         lines.comment(
             4,
-            "Before you add a replica, add the flags for shared storage and the external URL, if MSR has them.",
+            "Before a restore, add the flags for the external URL and for options of NFS, if MSR has them.",
         );
         install_flags(lines, &msr.flags);
     }

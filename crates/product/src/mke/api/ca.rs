@@ -4,19 +4,19 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use phase::{Context, Failure, HostId};
-use rig::Command;
+use rig::{Command, Host};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use secrecy::ExposeSecret;
 
 use crate::discovery::gather;
-use crate::facts::Facts;
+use crate::facts::{Certificate, Facts};
+use crate::images::installer_image::InstallerImage;
 use crate::images::installer_names;
-use crate::images::pull::pull_installer;
 use crate::installer;
 use crate::mke::api::Api;
 use crate::run::{Hosts, MkeDomain, Run};
-use crate::tool::{MKE, MKE_SERVER_CERTIFICATES};
+use crate::tool::{MKE_NODE_CERTIFICATES, MKE_SERVER_CERTIFICATES};
 
 #[derive(Default)]
 struct ClusterCa(tokio::sync::OnceCell<String>);
@@ -86,16 +86,32 @@ async fn read_installed(
     facts: Option<&Facts>,
 ) -> Option<CertificateDer<'static>> {
     let facts = facts.filter(|facts| facts.certificates.contains_key("cert.pem"))?;
+    let host = run.host(manager).ok()?;
+    let text = read_file(host, facts, MKE_SERVER_CERTIFICATES, "cert.pem").await?;
+    CertificateDer::from_pem_slice(text.as_bytes()).ok()
+}
+
+/// Reads the CA from the manager's disk, which needs no installer. Unlike the answer to `GET /ca`,
+/// these files cannot come from another program that listens on the port.
+pub(crate) async fn read_stored(host: &Host, facts: &Facts) -> Option<String> {
+    for volume in [MKE_SERVER_CERTIFICATES, MKE_NODE_CERTIFICATES] {
+        let text = read_file(host, facts, volume, "ca.pem").await;
+        if text.as_deref().and_then(Certificate::from_pem).is_some() {
+            return text;
+        }
+    }
+    None
+}
+
+/// Returns `None` after any failure, because each caller has another way.
+async fn read_file(host: &Host, facts: &Facts, volume: &str, name: &str) -> Option<String> {
     let data = facts.engine_data();
     let command = Command::new("cat", rig::Effect::Read)
-        .arg(format!(
-            "{data}/volumes/{MKE_SERVER_CERTIFICATES}/_data/cert.pem"
-        ))
-        .title("read the server certificate of MKE")
+        .arg(format!("{data}/volumes/{volume}/_data/{name}"))
+        .title("read a certificate of MKE")
         .timeout(Duration::from_secs(10))
         .elevated();
-    let output = run.host(manager).ok()?.run(command).await.ok()?;
-    CertificateDer::from_pem_slice(output.stdout_text().as_bytes()).ok()
+    Some(host.run(command).await.ok()?.stdout_text().into_owned())
 }
 
 /// Returns all names and addresses in the cluster.
@@ -117,6 +133,24 @@ pub(crate) fn names(hosts: &Hosts) -> Vec<String> {
 
 /// Reads and caches the CA, unless that requires pulling an image. Returns whether the CA is known.
 pub(crate) async fn load_without_pull(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+) -> Result<bool, Failure> {
+    if load_printed(cx, leader, hosts).await? {
+        return Ok(true);
+    }
+    let facts = facts_of(cx, leader, hosts).await?;
+    let Some(ca) = read_stored(cx.run.host(leader)?, &facts).await else {
+        return Ok(false);
+    };
+    let cached = cx.run.cache::<ClusterCa>();
+    cached.0.get_or_init(|| async { ca }).await;
+    Ok(true)
+}
+
+/// Like [`load_without_pull`], but asks only the installer.
+pub(crate) async fn load_printed(
     cx: &Context<MkeDomain>,
     leader: HostId,
     hosts: &Hosts,
@@ -164,7 +198,7 @@ async fn find_ca(
     Ok(None)
 }
 
-/// Reads the CA. If no manager has an installer image, pulls one on the leader.
+/// Reads the CA. The leader gets an installer only if there is no other way.
 async fn dump_ca(
     cx: &Context<MkeDomain>,
     leader: HostId,
@@ -173,10 +207,13 @@ async fn dump_ca(
     if let Some(ca) = find_ca(cx, leader, hosts).await? {
         return Ok(ca);
     }
-    let wanted = cx.run.mke_installer();
     let facts = facts_of(cx, leader, hosts).await?;
-    pull_installer(&cx.run, leader, &facts, &MKE, &wanted).await?;
-    let ca = ask(cx, leader, hosts, &wanted).await?;
+    if let Some(ca) = read_stored(cx.run.host(leader)?, &facts).await {
+        return Ok(ca);
+    }
+    let image = InstallerImage::of_mke(&cx.run, cx.run.config.mke.version.as_str());
+    image.provide(cx, hosts, leader, &facts).await?;
+    let ca = ask(cx, leader, hosts, &image.name).await?;
     ca.ok_or_else(|| Failure::new("no manager has the image of the MKE installer"))
 }
 

@@ -21,6 +21,23 @@ pub(crate) async fn served(host: &Host, port: u16) -> Result<Certificate, Failur
 
 /// Like [`served`], without parsing the certificate.
 pub(crate) async fn served_der(host: &Host, port: u16) -> Result<CertificateDer<'static>, Failure> {
+    let leaf = chain_der(host, port).await?.into_iter().next();
+    leaf.ok_or_else(|| Failure::new("the server presents no certificate"))
+}
+
+/// Like [`served`], and also returns the issuers that the server sends.
+pub(crate) async fn served_chain(
+    host: &Host,
+    port: u16,
+) -> Result<(Certificate, Vec<Certificate>), Failure> {
+    let chain = chain_der(host, port).await?;
+    let mut chain = chain.iter().map(Certificate::read);
+    let leaf = chain.next().flatten();
+    let leaf = leaf.ok_or_else(|| Failure::new("the certificate cannot be read"))?;
+    Ok((leaf, chain.flatten().collect()))
+}
+
+async fn chain_der(host: &Host, port: u16) -> Result<Vec<CertificateDer<'static>>, Failure> {
     let shown = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake(host, port)).await;
     shown.unwrap_or_else(|_| {
         let seconds = HANDSHAKE_TIMEOUT.as_secs();
@@ -42,7 +59,7 @@ pub(crate) async fn is_healthy(host: &Host, port: u16, limit: Duration) -> bool 
     Health::of_ping(answer.ok().map(|answer| answer.status.as_u16())).is_healthy()
 }
 
-async fn handshake(host: &Host, port: u16) -> Result<CertificateDer<'static>, Failure> {
+async fn handshake(host: &Host, port: u16) -> Result<Vec<CertificateDer<'static>>, Failure> {
     let dialed = host.dial("127.0.0.1", port).await;
     let stream = dialed.map_err(|error| error.failure())?.stream;
     // Verification is unnecessary: no data is sent, and the connection closes after the handshake.
@@ -52,6 +69,5 @@ async fn handshake(host: &Host, port: u16) -> Result<CertificateDer<'static>, Fa
     let stream = connector.connect(name, stream).await;
     let stream = stream.map_err(|error| Failure::of(&error))?;
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-    let read = chain.first().cloned();
-    read.ok_or_else(|| Failure::new("the server presents no certificate"))
+    Ok(chain.to_vec())
 }

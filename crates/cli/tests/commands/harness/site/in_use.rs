@@ -11,7 +11,7 @@ use super::{Site, settle};
 /// How long the slow workloads take to become ready. The script below has the same value.
 const STARTS_IN: Duration = Duration::from_secs(20);
 
-const SITE_KEYS: &str = "hostDefaults: {all: {labels: {site: east}, files: [{dst: /etc/site/motd, data: Welcome to the site}], \
+pub(crate) const SITE_KEYS: &str = "hostDefaults: {all: {labels: {site: east}, files: [{dst: /etc/site/motd, data: Welcome to the site}], \
     hooks: {maintenance: {before: [hostname], after: [hostname]}}}}\n  cluster:";
 
 const SERVICES: &str = r#"set -e
