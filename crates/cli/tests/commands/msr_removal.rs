@@ -75,12 +75,6 @@ async fn a_host_is_pruned_after_msr_was_removed_from_it() {
 async fn the_dead_host_of_the_only_replica_can_be_pruned() {
     let mut site = Site::installed(&["m1", "r1"], &["r2"]).await;
     site.fleet.power_off(site.id("r1"));
-    // The database is lost with the host, but the fake keeps it in the swarm.
-    site.on(
-        "m1",
-        "docker config rm $(docker config ls --format '{{.Name}}' | grep dtr-members)",
-    )
-    .await;
     settle().await;
     site.hosts = [("m1", ""), ("r2", "")].into();
     site.expect_refusal("apply", "lost permanently, set `spec.cluster.prune: true`")

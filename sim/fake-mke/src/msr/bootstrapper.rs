@@ -75,10 +75,16 @@ async fn add(context: &OperationContext, task: Task) -> Result<(), Stop> {
         change(context, &mut settings)?;
         // The real MSR keeps this list in its database, which was lost with the old replicas.
         cluster.members.0.clear();
-    } else if let Some(id) = cluster.members.0.keys().next() {
+    } else if let Some((id, _)) = cluster
+        .members
+        .0
+        .iter()
+        .find(|(_, one)| cluster.is_alive(one))
+    {
         let text = format!("there is a replica already: {id}. Use join");
         return Err(Stop::Fatal(text));
     } else {
+        cluster.members.0.clear();
         settings.server = own_certificate(context).await?;
         change(context, &mut settings)?;
     }
