@@ -37,7 +37,8 @@ async fn a_restore_changes_the_storage_only_on_request() {
         let backup = Backup::of(&site, "backup").await;
         let restore = backup.restore("--only-msr --yes --no-backup");
 
-        site.expect(&restore, 0).await;
+        let kept = site.expect(&restore, 0).await;
+        assert!(!kept.log().contains("--dtr-use-default-storage"));
         assert_volume(&site, "r1", volume).await;
         site.edits.clear();
         let refused = site.expect_refusal(&restore, flag).await;

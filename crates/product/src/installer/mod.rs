@@ -228,7 +228,7 @@ pub(crate) async fn ask_with(
 ) -> Result<Option<String>, Failure> {
     let question = arguments.join(" ");
     let what = format!("cannot ask {tool} for `{question}`");
-    let command = Command::script(ASK, Effect::Read)
+    let mut command = Command::script(ASK, Effect::Read)
         .arg(image)
         .args(options)
         .arg(image)
@@ -236,6 +236,10 @@ pub(crate) async fn ask_with(
         .title(format!("ask {tool} for {question}"))
         .timeout(Duration::from_secs(300))
         .docker();
+    // The help lists every flag, so a search of the log could not tell which ones a run has passed.
+    if arguments.contains(&"--help") {
+        command = command.sensitive_output();
+    }
     let output = match host.run(command).await {
         Ok(output) => output,
         Err(error)
