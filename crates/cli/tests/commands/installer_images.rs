@@ -88,7 +88,7 @@ async fn both_installers_come_from_image_dir_as_the_hint_says() {
     ] {
         let site = offline().await;
         let mut cured = site.clone();
-        let _directory = archive(&mut cured, hosts[0], image, hosts).await;
+        let _directory = archive(&mut cured, hosts[0], image, &hosts[1..2]).await;
         prune_images(&site, hosts).await;
 
         let failed = site.expect("backup", status).await;

@@ -71,7 +71,7 @@ impl InstallerImage {
     }
 
     /// Makes sure that a host has the image. The sources are, in this order: the host itself, its
-    /// `imageDir` and the bundle, another host, and the registry.
+    /// `imageDir`, the bundle, the `imageDir` of its peers, another host, and the registry.
     pub(crate) async fn provide(
         &self,
         cx: &Context<MkeDomain>,
@@ -111,13 +111,18 @@ impl InstallerImage {
         facts: &Facts,
     ) -> Result<&String, Failure> {
         let run = &cx.run;
-        // This machine may lack the directory, and there are other sources.
-        let archives = all_archives(run, id, facts)
-            .await
-            .unwrap_or_else(|failure| {
-                cx.warn(Some(id), failure.to_string(), failure.hint.as_deref());
-                Vec::new()
-            });
+        let mut archives = Vec::new();
+        // The upload to a peer may not have happened yet, or not be a part of this command.
+        for owner in [vec![id], peers(hosts, id)].concat() {
+            match all_archives(run, owner, facts).await {
+                Ok(files) => archives.extend(files),
+                // This machine may lack the directory, and there are other sources.
+                Err(failure) if owner == id => {
+                    cx.warn(Some(id), failure.to_string(), failure.hint.as_deref())
+                }
+                Err(failure) => cx.progress(id, failure.to_string()),
+            }
+        }
         for file in archives {
             if let Some(name) = self.find(|name| file.has(name)) {
                 cx.progress(
