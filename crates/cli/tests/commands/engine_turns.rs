@@ -55,7 +55,10 @@ async fn the_run_and_status_name_a_pending_proxy() {
     settle().await;
     let status = site.expect("status", 0).await;
 
-    assert_has(&ran.stderr, "the new proxy settings of w1 take effect");
+    assert_has(
+        &ran.stderr,
+        "the new proxy or service settings of w1 take effect",
+    );
     assert_has(&status.stdout, "has not yet started with the settings");
 }
 
@@ -159,4 +162,19 @@ async fn a_network_that_covers_a_host_or_the_client_is_a_warning() {
 
     assert_has(&plan.stderr, "would cover 10.77.1.11, the address of w1");
     assert_has(&plan.stderr, "172.18.0.0/16 would cover 172.18.4.4");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bip_that_moves_to_a_drop_in_is_checked_and_reported_as_pending() {
+    let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    site.hosts
+        .extend(["w1", "w2"].map(|name| (name, "mcrConfig: {bip: 172.26.0.1/16}")));
+    site.expect("apply", 0).await;
+    let drop_in = r#"files: [{dst: /etc/systemd/system/docker.service.d/bip.conf, data: "[Service]\nExecStart=\nExecStart=/usr/bin/dockerd -H fd:// --bip 10.77.1.0/29\n"}]"#;
+    site.hosts.extend([("w1", drop_in), ("w2", drop_in)]);
+
+    let ran = site.expect("apply", 1).await;
+
+    assert_has(&ran.stderr, "would cover 10.77.1.1, the address of m1");
+    assert_has(&ran.stderr, "the new proxy or service settings of w");
 }

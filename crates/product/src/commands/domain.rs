@@ -157,7 +157,7 @@ impl Domain for MkeDomain {
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
-        turn::report_pending_proxies(cx, hosts);
+        turn::report_pending(cx, hosts);
         workloads::wait::conclusion::conclude(cx, hosts).await
     }
 

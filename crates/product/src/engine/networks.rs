@@ -7,6 +7,7 @@ use std::net::IpAddr;
 
 use async_trait::async_trait;
 use config::Network;
+use configurer::service::Start;
 use phase::{ConcurrencyClass, Context, Failure, Finding, HostId, Observe};
 use serde_json::{Map, Value};
 
@@ -123,10 +124,22 @@ fn gets_networks(run: &Run, id: HostId, facts: &Facts) -> bool {
                 .any(|key| key == BIP || key == POOLS)
         })
     };
+    let changes_flag = || {
+        let bip = |start: &Start| {
+            start
+                .flags()
+                .iter()
+                .find(|flag| flag.name == BIP)
+                .and_then(|flag| flag.value)
+                .map(str::to_owned)
+        };
+        !facts.probed.service_edits.is_empty()
+            && bip(&service::planned(facts)) != bip(&service::found(facts))
+    };
     // Windows chooses the networks of its containers itself.
     facts.system.init != Init::Windows
         && run.may_change(id)
-        && (facts.engine.state == EngineState::Absent || changes_networks())
+        && (facts.engine.state == EngineState::Absent || changes_networks() || changes_flag())
 }
 
 fn is_bridge(interface: &str) -> bool {

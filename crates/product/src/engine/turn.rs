@@ -179,21 +179,23 @@ async fn read(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<Fact
     Ok(facts)
 }
 
-/// Names the hosts that have not had their turn, but have new proxies, which are written at once.
-pub(crate) fn report_pending_proxies(cx: &Context<MkeDomain>, hosts: &Hosts) {
-    let pending = hosts
-        .iter()
-        .filter(|(_, host)| host.notes.has_pending_proxies && host.facts.engine.needs_restart);
+/// Names the hosts that have not had their turn, but have settings that are written at once: proxies,
+/// or a daemon.json that must change together with a drop-in.
+pub(crate) fn report_pending(cx: &Context<MkeDomain>, hosts: &Hosts) {
+    let pending = hosts.iter().filter(|(_, host)| {
+        (host.notes.has_pending_proxies || !host.facts.probed.service_edits.is_empty())
+            && host.facts.engine.needs_restart
+    });
     let names = Vec::from_iter(pending.map(|(id, _)| hosts.run.name(id)));
-    if names.is_empty() {
+    if names.is_empty() || hosts.run.inputs.is_dry_run {
         return;
     }
     let message = format!(
-        "the new proxy settings of {} take effect when the engine next starts",
+        "the new proxy or service settings of {} take effect when the engine next starts",
         phase::fold::some(&names)
     );
     let hint = format!(
-        "complete the change, or revert `environment`, before a reboot; `{}` shows what is left",
+        "complete the change, or revert it, before a reboot; `{}` shows what is left",
         hosts.run.config.command_line(Suggest::Plan)
     );
     cx.warn_of(CheckId::EngineSettings.as_str(), None, message, Some(&hint));
