@@ -170,3 +170,24 @@ async fn status_names_a_running_roll_and_advises_no_repair() {
         "{text}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replacement_that_exits_at_once_has_not_finished() {
+    let program = "busybox sh -c 'test -e /host/broken || sleep 1000000'";
+    let site = with_web(
+        TWO,
+        &format!("--mode global --restart-condition on-failure {program}"),
+    )
+    .await;
+
+    for _ in 0..2 {
+        let ran = site
+            .expect("roll --yes --only worker --sudo -- touch /etc/broken", 1)
+            .await;
+
+        assert_has(&ran.stderr, "and on any other host that has had it");
+    }
+
+    site.on("w2", "test ! -e /etc/broken").await;
+    assert_has(&site.expect("status", 0).await.stdout, "web (1/2)");
+}

@@ -22,6 +22,10 @@ pub(crate) struct Baseline {
     /// Whether an exit with 0 can be the end of its work.
     #[serde(skip_serializing_if = "Not::not")]
     pub(crate) may_finish: bool,
+    /// Whether a replacement must stay ready before it may finish. Several running replicas suggest a
+    /// worker, which the swarm does not restart if a change makes it exit with 0.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub(crate) must_last: bool,
     /// Whether its restart delay exceeds the timeout. The plan says that it is not awaited.
     #[serde(skip_serializing_if = "Not::not")]
     pub(crate) is_slow: bool,
@@ -33,6 +37,8 @@ impl Baseline {
     /// `was_crashing` is whether an open record says that all its replicas were in a crash loop.
     pub(crate) fn of(now: &Workload, timeout: Duration, was_crashing: bool) -> Self {
         let mut baseline = Self::without_history(now, timeout);
+        baseline.must_last =
+            baseline.may_finish && !baseline.is_slow && !now.is_periodic && now.total() > 1;
         baseline.may_finish |= now.is_periodic && !is_server(now);
         let is_looping = |slot: &Slot| match slot.pattern {
             Pattern::CrashLoop => true,
@@ -56,6 +62,7 @@ impl Baseline {
         Self {
             looping: BTreeSet::new(),
             may_finish: (is_slow || runs_once) && !is_server(now),
+            must_last: false,
             is_slow,
             has_health_check: now.has_health_check,
         }

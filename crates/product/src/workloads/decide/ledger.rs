@@ -12,7 +12,7 @@ use super::sightings::{PROVEN, Sightings};
 use super::terms::{Interruption, Terms};
 use super::verdict::{Case, SETTLE_TIME, Seen, Verdict};
 use crate::facts::{LABEL_DRAINED, NodeState};
-use crate::workloads::census::{Census, Place, Presence, Workload};
+use crate::workloads::census::{Census, Place, Presence, Source, Workload};
 use crate::workloads::rules::Nodes;
 
 /// The id of a node, and the key of a workload.
@@ -30,7 +30,7 @@ pub(crate) struct Ledger {
     listed: Nodes,
     pub(crate) terms: Terms,
     pub(crate) timeout: Duration,
-    /// The tasks that downtimes have stopped.
+    /// The tasks that downtimes have stopped, or that their changes have broken.
     pub(crate) stopped: BTreeSet<String>,
     /// The first entry of each workload that the plan or an override has closed, with its node. The
     /// end of the run names those that are still down.
@@ -124,6 +124,11 @@ impl Ledger {
         self.crashing.extend(record.crashing.iter().cloned());
         for entry in record.workloads.values() {
             self.stopped.extend(entry.replicas.iter().cloned());
+            if entry.kind.source() == Source::Swarm
+                && let Some(relapse) = &entry.relapse
+            {
+                self.stopped.extend(relapse.attempts.iter().cloned());
+            }
             self.baselines
                 .insert(scope(&entry.workload(), node), entry.baseline.clone());
         }

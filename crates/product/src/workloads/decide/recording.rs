@@ -9,7 +9,7 @@ use super::ledger::{Account, Ledger, scope};
 use super::record::Entry;
 use super::sightings::PROVEN;
 use super::terms::Interruption;
-use super::verdict::REPEATED;
+use super::verdict::{REPEATED, SETTLE_TIME};
 use crate::workloads::census::{Census, Exit, Kind, Place, Slot, Source, Workload};
 
 /// Maximum number of characters of an error in a record.
@@ -125,15 +125,20 @@ impl Ledger {
     /// Notes that a downtime has not stopped the tasks of its node after all.
     pub(crate) fn spare_tasks(&mut self, node: &str, tasks: &BTreeSet<String>) {
         self.stopped.retain(|task| !tasks.contains(task));
-        let entries = self
-            .nodes
-            .get_mut(node)
-            .into_iter()
-            .flat_map(|one| one.record.workloads.values_mut());
-        let replicas = entries.flat_map(|one| &mut one.replicas);
-        replicas
-            .filter(|task| tasks.contains(*task))
-            .for_each(String::clear);
+        let Some(Account { record, .. }) = self.nodes.get_mut(node) else {
+            return;
+        };
+        for entry in record.workloads.values_mut() {
+            let spared = entry
+                .replicas
+                .iter_mut()
+                .filter(|task| tasks.contains(*task));
+            let spared = Vec::from_iter(spared.map(std::mem::take));
+            // They are no replacements, so they may finish at any time.
+            if entry.baseline.as_ref().is_some_and(|one| one.must_last) {
+                record.earlier.get_or_insert_default().extend(spared);
+            }
+        }
     }
 
     /// Adds an observation: annotates its replicas, and stores their failures with the changed nodes on
@@ -148,7 +153,7 @@ impl Ledger {
             let baseline = self.baseline(now, node);
             baseline.excuse(now);
             let away = Vec::from_iter(away.iter().filter_map(|place| now.node_name(place)));
-            let proven = self
+            let uptimes = self
                 .sightings
                 .entry(scope)
                 .or_default()
@@ -158,12 +163,17 @@ impl Ledger {
                 && (now.is_vendor || !baseline.looping.is_empty());
             for slot in now.slots.values() {
                 for exit in &slot.exits {
-                    let is_failure = has_had_downtime
-                        && !(is_erratic || slot.is_excused || proven.contains(&exit.attempt))
-                        && (exit.error.is_some() || !baseline.may_finish);
-                    if let Some(node) = self.take_exit(now, exit)
-                        && is_failure
-                    {
+                    let Some(node) = self.take_exit(now, exit) else {
+                        continue;
+                    };
+                    let uptime = uptimes.get(&exit.attempt).copied().unwrap_or_default();
+                    let has_returned =
+                        uptime >= SETTLE_TIME && self.entry(&(node.clone(), now.key())).is_none();
+                    let has_finished = exit.error.is_none()
+                        && baseline.may_finish
+                        && (has_returned || !baseline.must_last);
+                    let is_own_fault = is_erratic || slot.is_excused || uptime >= PROVEN;
+                    if has_had_downtime && !has_finished && !is_own_fault {
                         self.add_failure(&node, now, exit, &baseline);
                     }
                 }
@@ -212,6 +222,9 @@ impl Ledger {
             }
             None => "new replicas exit".to_owned(),
         });
+        if baseline.must_last {
+            self.stopped.insert(exit.attempt.clone());
+        }
     }
 
     /// Returns the entry of a workload on a node, and opens it if necessary. Returns `None` unless a

@@ -97,12 +97,21 @@ impl Shortfall {
         let rules = now.rules.as_deref();
         let name = rig::shell::show([now.name.as_str()]);
         let restart = format!("`docker service update --force {name}`");
+        let revert = format!(
+            "revert or correct the change on {host}, and on any other host that has had it"
+        );
         if rules.is_some_and(Rules::has_paused_update) {
             self.cure = Cure::Command(format!("`docker service rollback {name}`"));
             return Some("new tasks get the specification of its failed update".to_owned());
         }
         if verdict == Verdict::Abandoned {
-            self.cure = Cure::Command(restart);
+            // An update would move working replicas to the hosts that are still broken.
+            self.cure = match case.entry.relapse {
+                Some(_) => {
+                    Cure::Advice(format!("first {revert}; then, on a manager, run {restart}"))
+                }
+                None => Cure::Command(restart),
+            };
             let limits = rules.and_then(Rules::restart_limits);
             let limits = limits.as_deref().unwrap_or("its restart policy");
             return Some(format!(
@@ -123,7 +132,7 @@ impl Shortfall {
                     "`kubectl rollout restart` spreads the pods".to_owned(),
                 )
             };
-            let mut advice = format!("see {see}, and revert or correct the change on {host}");
+            let mut advice = format!("see {see}, and {revert}");
             if !now.kind.is_per_node() {
                 advice +=
                     &format!(". After a repair by hand, a replica must stay ready there: {place}");

@@ -26,24 +26,26 @@ struct Sighting {
 impl Sightings {
     /// Sets the uptimes, and completes the exits. What is reported of the nodes that are `away` is stale.
     ///
-    /// Returns the attempts that have ended after they had proven themselves.
+    /// Returns the attempts that have ended, each with the longest time for which it was ready.
     pub(super) fn update(
         &mut self,
         now: &mut Workload,
         away: &[&str],
         time: Instant,
-    ) -> Vec<String> {
+    ) -> BTreeMap<String, Duration> {
         let is_service = now.is_service();
         let mut earlier = std::mem::take(&mut self.0);
         earlier.retain(|_, one| !away.contains(&one.node.as_str()));
-        let mut proven = Vec::new();
+        let mut uptimes = BTreeMap::new();
         for (name, slot) in &mut now.slots {
             let mut previous = earlier.remove(name);
             if let Some(ended) = previous.take_if(|one| Some(&one.attempt) != slot.attempt.as_ref())
             {
-                if ended.longest_uptime >= Some(PROVEN) {
-                    proven.push(ended.attempt);
-                } else if is_service || ended.longest_uptime.is_some() {
+                uptimes.insert(
+                    ended.attempt.clone(),
+                    ended.longest_uptime.unwrap_or_default(),
+                );
+                if is_service || ended.longest_uptime.is_some() {
                     // The containers of a pod restart one by one, so only one that was ready has failed.
                     ended.add_exit(slot, time);
                 }
@@ -69,7 +71,7 @@ impl Sightings {
             slot.uptime = uptime.unwrap_or_default();
             self.0.insert(name.clone(), sighting);
         }
-        proven
+        uptimes
     }
 }
 

@@ -184,6 +184,7 @@ fn each_observation_has_one_verdict() {
         ("its sibling", "any", looping, "w1?d w1.a, w2+b, w3+c", 5, Lacking),
         ("periodic", "any", periodic, "w1?f w1.e w1.d w1.a", 0, Back),
         ("finished", "on-failure", "w1+a", "w1.d w1!a", 0, Back),
+        ("a worker exits", "on-failure", HEALTHY, "w1.d w1!a, w2+b, w3+c", 5, Abandoned),
         ("ended by the run", "on-failure", "w1+a", "w1.a", 5, Abandoned),
     ];
     for (name, condition, before, after, seconds, expected) in cases {

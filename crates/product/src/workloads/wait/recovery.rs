@@ -189,11 +189,11 @@ impl Wait<'_> {
             })
         };
         let late = Vec::from_iter(open.iter().filter(is_late).cloned());
+        // A run that is stopping still waits a moment for replicas that are ready.
+        let may_settle = !self.cx.stop.is_stopping() || start.elapsed() <= READ_TIMEOUT;
         Ok(if open.is_empty() || !late.is_empty() {
             Polled::Done(Some(late))
-        } else if !open.iter().any(|(_, one)| one.is_bad)
-            && !(self.cx.stop.is_stopping() && start.elapsed() > READ_TIMEOUT)
-        {
+        } else if may_settle && open.iter().all(|(_, one)| !one.is_bad) {
             Polled::NotYet("all are ready".to_owned())
         } else if self.cx.stop.is_stopping() {
             Polled::Done(None)
