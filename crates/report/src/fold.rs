@@ -410,9 +410,9 @@ impl Fold {
     }
 
     /// Returns the current activities, longest-running first: the running steps (or commands, if no
-    /// step is running), held steps and pending retries.
+    /// step is running or held), held steps and pending retries.
     pub fn busy(&self) -> Vec<Busy<'_>> {
-        let mut busy: Vec<Busy<'_>> = if self.steps.is_empty() {
+        let mut busy: Vec<Busy<'_>> = if self.steps.is_empty() && self.held.is_empty() {
             let asked = self.commands.values().map(Busy::command);
             asked.chain(self.silent()).collect()
         } else {

@@ -121,6 +121,17 @@ impl Ledger {
 
     /// Continues from a stored record.
     pub(crate) fn adopt(&mut self, node: &str, record: Record) -> &mut Account {
+        for (other, name) in &record.predecessors {
+            if !self.nodes.contains_key(other) {
+                let empty = Record {
+                    kubernetes_name: name.clone(),
+                    earlier: record.earlier.clone(),
+                    change: record.change.clone(),
+                    ..Record::default()
+                };
+                self.adopt(other, empty);
+            }
+        }
         self.crashing.extend(record.crashing.iter().cloned());
         for entry in record.workloads.values() {
             self.stopped.extend(entry.replicas.iter().cloned());

@@ -30,6 +30,10 @@ pub(crate) struct Record {
     /// do not depend on clocks. `None` if they are not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) earlier: Option<BTreeSet<String>>,
+    /// Some nodes that got the same change just before, each with its name in Kubernetes. Their records
+    /// have closed, but the replicas of this node may move there. `earlier` covers them, too.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) predecessors: BTreeMap<String, Option<String>>,
     /// A digest of the change that the node gets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) change: Option<String>,
@@ -99,7 +103,13 @@ impl Record {
         }
         let mut record = self.clone();
         record.crashing = self.crashing.iter().take(MAX_CRASHING).cloned().collect();
-        record.earlier.take_if(|all| all.len() > MAX_EARLIER);
+        if record
+            .earlier
+            .take_if(|all| all.len() > MAX_EARLIER)
+            .is_some()
+        {
+            record.predecessors.clear();
+        }
         loop {
             let text = serde_json::json!(record).to_string();
             if text.len() <= MAX_SIZE || record.workloads.pop_last().is_none() {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tokio::time::Instant;
 
 use super::baseline::Baseline;
-use super::ledger::{Account, Ledger, scope};
+use super::ledger::{Account, Ledger, NodeDown, scope};
 use super::record::Entry;
 use super::sightings::PROVEN;
 use super::terms::Interruption;
@@ -14,6 +14,9 @@ use crate::workloads::census::{Census, Exit, Kind, Place, Slot, Source, Workload
 
 /// Maximum number of characters of an error in a record.
 const MAX_ERROR: usize = 200;
+
+/// Maximum number of other nodes that a record names.
+const MAX_PREDECESSORS: usize = 8;
 
 impl Ledger {
     /// Records what an admitted node is about to stop.
@@ -42,7 +45,39 @@ impl Ledger {
                 self.record(&down.place, now);
             }
         }
+        self.note_predecessors(&down);
         self.down.insert(node.to_owned(), down);
+    }
+
+    /// Lets a later run continue to watch the nodes that have returned last.
+    fn note_predecessors(&mut self, down: &NodeDown) {
+        let mut others = Vec::from_iter(self.nodes.values().filter(|one| {
+            !one.is_away && one.exempt.is_empty() && one.record.change == down.change
+        }));
+        others.sort_by_cached_key(|one| one.closed.values().map(|(_, time)| *time).max());
+        let places = Vec::from_iter(
+            others
+                .iter()
+                .rev()
+                .take(MAX_PREDECESSORS)
+                .map(|one| one.place.clone()),
+        );
+        let record = &mut self
+            .nodes
+            .entry(down.place.swarm_id.clone())
+            .or_default()
+            .record;
+        for place in &places {
+            let exits = down.workloads.values().flat_map(|now| now.exits_on(place));
+            record
+                .earlier
+                .get_or_insert_default()
+                .extend(exits.map(|exit| exit.attempt.clone()));
+        }
+        record.predecessors = places
+            .into_iter()
+            .map(|one| (one.swarm_id, one.kubernetes_name))
+            .collect();
     }
 
     /// Begins to count the failures on a node. Those in `census` precede its change.
@@ -62,9 +97,7 @@ impl Ledger {
             .filter(|(_, one)| one.kind.source() != Source::Engine)
         {
             earlier.extend(now.exits_on(place).map(|exit| exit.attempt.clone()));
-            let current = now
-                .slots_on(place)
-                .filter(|slot| slot.ready.is_none() || !now.is_service() && now.is_awaitable());
+            let current = now.slots_on(place).filter(|slot| slot.ready.is_none());
             earlier.extend(current.filter_map(|slot| slot.attempt.clone()));
             // An exit with 0 may come from a restart of the engine, unless its successor is not ready either.
             let is_pending = now.slots_on(place).any(Slot::is_pending);
@@ -241,8 +274,8 @@ impl Ledger {
                 .filter(|one| !one.exempt.contains(&key))?,
         ) {
             Some(own) => own,
-            None if now.kind.is_per_node() => return None,
-            // The replica has moved here from another node.
+            None if now.kind.is_local() => return None,
+            // The replica has moved here, or an earlier run has closed its entry.
             None => Entry {
                 replicas: Vec::new(),
                 relapse: None,

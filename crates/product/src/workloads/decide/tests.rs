@@ -256,16 +256,25 @@ fn failures_outlast_their_history_until_the_node_gets_another_change() {
 
 #[test]
 fn a_replica_that_moves_to_a_changed_node_and_fails_reopens_its_record() {
-    let mut trial = Trial::ordinary();
-    let emptied = "w2+d w1.a, w2+b, w3+c";
-    assert_eq!(trial.verdict(emptied, 5), Verdict::Back);
+    for is_interrupted in [false, true] {
+        let mut trial = Trial::ordinary();
+        let emptied = "w2+d w1.a, w2+b, w3+c";
+        assert_eq!(trial.verdict(emptied, 5), Verdict::Back);
 
-    trial.change("w2", "bad", emptied);
+        trial.change("w2", "bad", emptied);
+        if is_interrupted {
+            trial.restart();
+        }
 
-    assert_eq!(
-        trial.verdict("w3+g w1!e, w3+h w1!f, w3+c", 5),
-        Verdict::Avoided
-    );
+        assert_eq!(
+            trial.verdict("w3+g w1!e w1.a, w1?f, w3+c", 5),
+            Verdict::Lacking
+        );
+        assert_eq!(
+            trial.verdict("w3+g w1!e, w3+h w1!f, w3+c", 5),
+            Verdict::Avoided
+        );
+    }
 }
 
 #[test]
