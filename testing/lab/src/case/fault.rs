@@ -171,6 +171,17 @@ END
         },
     },
     Fault {
+        name: "bad-setting-left",
+        case: "hard/turns",
+        moment: "run-failed",
+        about: "a host keeps the bad setting",
+        sign: "does not survive a reboot",
+        plant: |lab| {
+            let script = r#"echo '{"bip": "172.26.0.0/16"}' >/etc/docker/daemon.json; sync"#;
+            Box::pin(on(lab, "m1", script))
+        },
+    },
+    Fault {
         name: "port-opened",
         case: "hard/diagnosis",
         moment: "port-closed",

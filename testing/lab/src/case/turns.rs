@@ -75,6 +75,7 @@ async fn bad_setting(test: &mut TestContext) -> Result<()> {
     test.check(text.contains("running with the previous"), || {
         format!("the run does not restore the first host:\n{text}")
     });
+    test.moment("run-failed").await?;
     for host in &hosts {
         host.cut_power().await?;
         host.restore_power().await?;
