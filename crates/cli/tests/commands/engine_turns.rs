@@ -170,7 +170,7 @@ async fn a_bip_that_moves_to_a_drop_in_is_checked_and_reported_as_pending() {
     site.hosts
         .extend(["w1", "w2"].map(|name| (name, "mcrConfig: {bip: 172.26.0.1/16}")));
     site.expect("apply", 0).await;
-    let drop_in = r#"files: [{dst: /etc/systemd/system/docker.service.d/bip.conf, data: "[Service]\nExecStart=\nExecStart=/usr/bin/dockerd -H fd:// --bip 10.77.1.0/29\n"}]"#;
+    let drop_in = r#"files: [{dst: /etc/systemd/system/docker.service.d/bip.conf, data: "[Service]\nExecStart=\nExecStart=/usr/bin/dockerd -H fd:// --bip 10.77.1.6/29\n"}], hooks: {maintenance: {before: [exit 1]}}"#;
     site.hosts.extend([("w1", drop_in), ("w2", drop_in)]);
 
     let ran = site.expect("apply", 1).await;
