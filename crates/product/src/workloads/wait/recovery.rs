@@ -150,7 +150,7 @@ impl Wait<'_> {
                 );
                 unread.extend(unknown.into_iter().map(|(id, _)| id));
             }
-            let title = if late.iter().all(|(_, one)| one.verdict.is_final()) {
+            let title = if late.iter().all(|(_, one)| is_hopeless(one)) {
                 format!("{} will not return by themselves", self.subject)
             } else {
                 format!(
@@ -204,11 +204,16 @@ impl Wait<'_> {
     }
 }
 
+/// A slot also has no task for a moment after each failure.
+fn is_hopeless(finding: &Finding) -> bool {
+    finding.verdict.is_final() && finding.since.elapsed() >= SETTLE_TIME
+}
+
 /// `overtime` is the time since the timeout, if that has expired.
 fn is_overdue(finding: &Finding, probation: Duration, overtime: Option<Duration>) -> bool {
     match finding.verdict {
         verdict if verdict.is_closed() => false,
-        verdict if verdict.is_final() && finding.since.elapsed() >= SETTLE_TIME => true,
+        _ if is_hopeless(finding) => true,
         // Replicas that were ready in time may still show that they stay so.
         Verdict::Unstable => overtime >= Some(probation + SETTLE_TIME * 2),
         _ => overtime.is_some(),
