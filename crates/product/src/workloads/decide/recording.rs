@@ -51,8 +51,11 @@ impl Ledger {
 
     /// Lets a later run continue to watch the nodes that have returned last.
     fn note_predecessors(&mut self, down: &NodeDown) {
+        // A later run would not know that a workload had failed on a node before its change.
         let mut others = Vec::from_iter(self.nodes.values().filter(|one| {
-            !one.is_away && one.exempt.is_empty() && one.record.change == down.change
+            !one.is_away
+                && one.exempt.iter().all(|key| !down.stops(key))
+                && one.record.change == down.change
         }));
         others.sort_by_cached_key(|one| one.closed.values().map(|(_, time)| *time).max());
         let places = Vec::from_iter(
