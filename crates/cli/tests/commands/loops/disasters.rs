@@ -264,7 +264,7 @@ impl Trial {
                     self.operator.repair_access().await;
                     None
                 }
-                Some("node-address") => {
+                Some("node-address" | "backup-contents") => {
                     for line in hint.commands() {
                         self.count()?;
                         must_succeed(&self.operator.launchpad(line).await?)?;
