@@ -63,7 +63,7 @@ pub use model::mke_settings::{Agreement, ComparedSetting, MkeSettings, NotToml};
 pub use model::msr::{Msr, ReplicaIds};
 pub use model::networks::KubernetesNetwork;
 pub use model::update::{Drain, DrainPolicy, Engines, Share, Update, duration};
-pub use parsing::flags::Flags;
+pub use parsing::flags::{Flags, InvalidSwitch};
 pub use releases::channel::{compare as compare_with_channel, is_fips, version_in};
 pub use releases::compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath};
 pub use releases::route::Versions;

@@ -3,7 +3,7 @@
 use clap::Args;
 use config::{Code, Config, Diagnostic, Diagnostics, Endpoint, Severity};
 use product::commands::supported::{Purpose, unsupported_settings};
-use product::installer::switches;
+use product::commands::switches;
 use serde_json::json;
 
 use crate::error::{self, CliError};

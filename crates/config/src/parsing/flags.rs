@@ -12,6 +12,9 @@ use crate::diagnostics::secret;
 /// The prefix of a PEM certificate or key.
 const PEM: &str = "-----BEGIN ";
 
+/// The values that Go's `strconv.ParseBool` reads as true.
+const TRUE: [&str; 6] = ["true", "True", "TRUE", "t", "T", "1"];
+
 /// An ordered list of flags. A name may occur more than once.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Flags(Vec<Flag>);
@@ -38,7 +41,19 @@ pub(crate) enum FlagError {
     BarePem,
 }
 
+/// A switch that has something other than `=` and a boolean after its name.
+#[derive(Debug)]
+pub struct InvalidSwitch {
+    /// The switch without shell quoting.
+    pub text: String,
+    /// Go reads `--name true` as the switch and an argument, which a program may ignore.
+    pub may_work: bool,
+}
+
 impl Flags {
+    /// The switch that makes the installer of MKE accept small hosts, and any engine.
+    pub const FORCE_MINIMUMS: &'static str = "--force-minimums";
+
     /// The values that Go's `strconv.ParseBool` reads as false.
     pub const FALSE: [&'static str; 6] = ["false", "False", "FALSE", "f", "F", "0"];
 
@@ -85,6 +100,14 @@ impl Flags {
     /// Returns whether a switch that is off by default, such as `--swarm-only`, is turned on.
     pub fn is_on(&self, name: &str) -> bool {
         self.switch(name) == Some(true)
+    }
+
+    /// Returns the occurrences of a switch that Go would not read as intended.
+    pub fn invalid_switches(&self, name: &str) -> impl Iterator<Item = InvalidSwitch> {
+        self.0
+            .iter()
+            .filter(move |flag| flag.is_called(name))
+            .filter_map(Flag::as_invalid_switch)
     }
 
     /// Returns the unquoted value of the first flag called `name`.
@@ -206,6 +229,22 @@ impl Flag {
     /// Go programs also accept `-name` for `--name`.
     fn is_called(&self, name: &str) -> bool {
         self.name == name || name.strip_prefix('-') == Some(self.name.as_str())
+    }
+
+    fn as_invalid_switch(&self) -> Option<InvalidSwitch> {
+        // Only the shell of the host knows the result of a substitution.
+        if self.raw.contains(['$', '`']) {
+            return None;
+        }
+        let value = self.value.as_deref()?;
+        let text = unquoted(&self.raw);
+        let is_true = TRUE.contains(&value);
+        let is_boolean = is_true || Flags::FALSE.contains(&value);
+        if is_boolean && text == format!("{}={value}", self.name) {
+            return None;
+        }
+        let may_work = is_true && !text.contains('=');
+        Some(InvalidSwitch { text, may_work })
     }
 
     fn with_value(name: &str, value: &str) -> Self {

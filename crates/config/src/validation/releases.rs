@@ -6,12 +6,10 @@ use crate::model::config::Config;
 use crate::model::mcr::Mcr;
 use crate::model::mke::Mke;
 use crate::model::msr::Msr;
+use crate::parsing::flags::Flags;
 use crate::releases::channel::{engine_of, version_in};
 use crate::releases::compatibility::{Compatibility, Fit, MsrFit};
 use crate::releases::version::Version;
-
-/// The flag that makes the MKE installer accept any engine version.
-const FORCE: &str = "--force-minimums";
 
 /// An incompatibility between the configured releases.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,18 +34,20 @@ pub(crate) fn incompatibility(
     }
     let engine = engine_of(channel)?;
     match compatibility.fits(version, &engine) {
-        Fit::Refused { least } if !mke.install_flags.is_on(FORCE) => Some(Incompatibility {
-            message: format!(
-                "MKE {version} needs MCR {least} or newer, but the channel `{channel}` has an \
+        Fit::Refused { least } if !mke.install_flags.is_on(Flags::FORCE_MINIMUMS) => {
+            Some(Incompatibility {
+                message: format!(
+                    "MKE {version} needs MCR {least} or newer, but the channel `{channel}` has an \
                  older one"
-            ),
-            hint: format!(
-                "set `spec.mcr.channel: stable-{}.{}`",
-                least.major(),
-                least.minor()
-            ),
-            is_refused: true,
-        }),
+                ),
+                hint: format!(
+                    "set `spec.mcr.channel: stable-{}.{}`",
+                    least.major(),
+                    least.minor()
+                ),
+                is_refused: true,
+            })
+        }
         Fit::Untested { since } => Some(Incompatibility {
             message: format!(
                 "MKE {version} is not known to run on MCR {}, which the channel `{channel}` has",

@@ -9,11 +9,11 @@ use phase::{
 
 use crate::check_id::CheckId;
 use crate::commands::route;
+use crate::commands::switches;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::engine::turn;
 use crate::facts::{Facts, NodeState, Notes};
 use crate::host::file_checks;
-use crate::installer::switches;
 use crate::maintenance::hooks;
 use crate::mke::{inspect_mke, mke4, readiness};
 use crate::msr;

@@ -21,6 +21,7 @@ mod route;
 pub(crate) mod selection;
 pub mod support_bundle;
 pub mod supported;
+pub mod switches;
 pub mod validate_facts;
 pub mod validate_hosts;
 pub(crate) mod windows_checks;

@@ -13,7 +13,6 @@ mod input;
 pub(crate) mod inventory;
 pub mod log;
 pub mod operation;
-pub mod switches;
 
 use std::collections::VecDeque;
 use std::io::Read;

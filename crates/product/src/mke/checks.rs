@@ -10,7 +10,6 @@ use crate::check_id::CheckId;
 use crate::engine::versions;
 use crate::host::checks::resources;
 use crate::installer::operation::{Found, Operation};
-use crate::mke::upgrade_checks::FORCE_MINIMUMS;
 use crate::mke::{hops, install_mke, upgrade_mke};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
@@ -72,12 +71,19 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
     let flags = &hosts.run.config.mke.upgrade_flags;
     let old = old_engines(hosts).into_iter();
     let mut found = Vec::from_iter(old.map(|finding| unless_forced(finding, flags)));
-    if hosts.run.config.mke.install_flags.is_on(FORCE_MINIMUMS) && !flags.is_on(FORCE_MINIMUMS) {
+    if hosts
+        .run
+        .config
+        .mke
+        .install_flags
+        .is_on(Flags::FORCE_MINIMUMS)
+        && !flags.is_on(Flags::FORCE_MINIMUMS)
+    {
         found.push(CheckId::MkeUpgradeFlags.warning(None,
         "`--force-minimums` is only in `installFlags`: on small hosts, the installer refuses the upgrade of MKE, after that of the engines",
         "if a host has less than 8 GB of memory or 40 GB of disk, add the flag to `spec.mke.upgradeFlags`"));
     }
-    if !flags.is_on(FORCE_MINIMUMS) {
+    if !flags.is_on(Flags::FORCE_MINIMUMS) {
         found.extend(small_hosts(hosts));
     }
     if let Some((message, hint)) = upgrade_mke::held_back(hosts) {
@@ -101,8 +107,9 @@ fn small_hosts(hosts: &Hosts) -> Vec<Finding> {
     let warning = |finding: Finding| Finding {
         severity: Severity::Warning,
         hint: Some(format!(
-            "the installer may refuse to upgrade MKE. Correct this first, or add `{FORCE_MINIMUMS}` to \
-             `spec.mke.upgradeFlags`"
+            "the installer may refuse to upgrade MKE. Correct this first, or add `{}` to \
+             `spec.mke.upgradeFlags`",
+            Flags::FORCE_MINIMUMS
         )),
         ..finding
     };
@@ -140,7 +147,7 @@ fn old_channel(run: &Run) -> Option<Finding> {
 
 /// With `--force-minimums`, the installer accepts an old engine, but MKE may still not work on it.
 fn unless_forced(mut finding: Finding, flags: &Flags) -> Finding {
-    if flags.is_on(FORCE_MINIMUMS) {
+    if flags.is_on(Flags::FORCE_MINIMUMS) {
         finding.severity = Severity::Warning;
     }
     finding

@@ -1,5 +1,6 @@
 //! Runs `upgrade checks`, the dry run of the MKE installer, as the vendor's playbooks do.
 
+use config::Flags;
 use phase::{Context, Failure, HostId};
 use rig::Host;
 
@@ -15,8 +16,6 @@ use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION};
 
 const COMMAND: [&str; 2] = ["upgrade", "checks"];
 
-pub(super) const FORCE_MINIMUMS: &str = "--force-minimums";
-
 /// The switches that override a check, each with the phrases by which we recognise its refusal. The
 /// real messages are not public, so the hint for an unknown refusal names all of them.
 const OVERRIDES: [(&str, &[&str]); 3] = [
@@ -29,7 +28,7 @@ const OVERRIDES: [(&str, &[&str]); 3] = [
         &["ports are blocked", "port is blocked", "required ports"],
     ),
     (
-        FORCE_MINIMUMS,
+        Flags::FORCE_MINIMUMS,
         &["have enough memory", "minimum requirement"],
     ),
 ];
@@ -65,15 +64,20 @@ pub(super) async fn run(
     };
     let given = &cx.run.config.mke.upgrade_flags;
     // These flags of the upgrade affect its checks. launchpad may have added the last two itself.
-    let flags = [FORCE_MINIMUMS, FORCE_PORTS, FORCE_BACKUP, "--pull=never"]
-        .into_iter()
-        .filter(|flag| {
-            let flag = (*flag).to_owned();
-            let is_on = given
-                .switch(&flag)
-                .unwrap_or_else(|| upgrade.flags.contains(&flag));
-            is_on && help::unlisted(&[flag], &text).is_empty()
-        });
+    let flags = [
+        Flags::FORCE_MINIMUMS,
+        FORCE_PORTS,
+        FORCE_BACKUP,
+        "--pull=never",
+    ]
+    .into_iter()
+    .filter(|flag| {
+        let flag = (*flag).to_owned();
+        let is_on = given
+            .switch(&flag)
+            .unwrap_or_else(|| upgrade.flags.contains(&flag));
+        is_on && help::unlisted(&[flag], &text).is_empty()
+    });
     let arguments = Vec::from_iter(COMMAND.into_iter().chain(flags));
     let mut options = tool.options(facts.system.selinux_enforcing);
     options.push(format!("--name={}", tool.container));
@@ -192,7 +196,7 @@ mod tests {
             ),
             (
                 "Your system does not have enough memory",
-                Some(FORCE_MINIMUMS),
+                Some(Flags::FORCE_MINIMUMS),
             ),
         ] {
             assert_eq!(switches_for(line), Vec::from_iter(flag), "{line}");

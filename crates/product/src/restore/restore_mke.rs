@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use config::Suggest;
+use config::{Flags, Suggest};
 use phase::step::REQUESTED;
 use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
@@ -32,7 +32,7 @@ const RESTORE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// The flags of `install` that `restore` also has. The backup contains the other settings.
 const SHARED_FLAGS: [&str; 7] = [
     "--data-path-addr",
-    "--force-minimums",
+    Flags::FORCE_MINIMUMS,
     "--host-address",
     "--san",
     "--swarm-grpc-port",

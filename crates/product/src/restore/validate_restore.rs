@@ -1,6 +1,6 @@
 //! Checks that the hosts are ready for the restore of a backup.
 
-use config::{Fit, Suggest, Version};
+use config::{Fit, Flags, Suggest, Version};
 use phase::phases::Severity;
 use phase::{Check, Finding};
 
@@ -68,6 +68,7 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
     let wanted = &mke.version;
     let installed = hosts.cluster.mke_version();
     let replaces_other_release = installed.is_some_and(|it| it != wanted.as_str());
+    let is_forced = mke.install_flags.is_on(Flags::FORCE_MINIMUMS);
     let unfit = hosts.facts().filter_map(|(id, facts)| {
         let engine = Version::parse(facts.engine_version()?).ok()?;
         let (problem, is_refused) = match inputs.compatibility.fits(wanted, &engine) {
@@ -76,26 +77,23 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
             Fit::Refused { .. } => ("does not run", true),
         };
         let message = format!("MKE {wanted} {problem} on the engine {engine} of this host");
-        Some(match is_refused && !mke.install_flags.is_on("--force-minimums") {
-            true => {
-                let hint = format!(
-                    "{OTHER_ENGINE_HINT}. To try it anyway, add `--force-minimums` to `spec.mke.installFlags`"
-                );
-                CheckId::MkeEngineVersion.error(id, message, hint)
-            }
-            false => CheckId::MkeEngineVersion.warning(id, message, OTHER_ENGINE_HINT),
-        })
+        if is_forced || !is_refused {
+            return Some(CheckId::MkeEngineVersion.warning(id, message, OTHER_ENGINE_HINT));
+        }
+        let hint = format!(
+            "{OTHER_ENGINE_HINT}. To try it anyway, add `--force-minimums` to `spec.mke.installFlags`"
+        );
+        Some(CheckId::MkeEngineVersion.error(id, message, hint))
     });
-    let unlisted = hops::outdated_nodes(hosts, wanted)
-        .filter(|_| !mke.install_flags.is_on("--force-minimums"));
-    let unlisted = unlisted.map(|(node, engine)| {
-        unfit_engine(
-            node,
-            &format!("MKE {wanted} does not run on its engine {engine}"),
-        )
-    });
-    unfit
-        .chain(unlisted)
+    let mut findings = Vec::from_iter(unfit);
+    if !is_forced {
+        for (node, engine) in hops::outdated_nodes(hosts, wanted) {
+            let problem = format!("MKE {wanted} does not run on its engine {engine}");
+            findings.push(unfit_engine(node, &problem));
+        }
+    }
+    findings
+        .into_iter()
         .min_by_key(|finding| finding.severity != Severity::Error)
 }
 

@@ -64,9 +64,10 @@ pub(super) async fn run(context: &OperationContext) -> Result<(), Stop> {
 
 /// Rolls the new release out to the nodes.
 async fn roll(context: &OperationContext, view: &View, installed: &Service) -> Result<(), Stop> {
-    let changes = match is_phased(context) {
-        true => managers_first(context, view, installed),
-        false => all_nodes(view, &context.release),
+    let changes = if is_phased(context) {
+        managers_first(context, view, installed)
+    } else {
+        all_nodes(view, &context.release)
     };
     for change in changes {
         context.act("update the agents", change).await?;

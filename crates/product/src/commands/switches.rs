@@ -1,22 +1,22 @@
 //! Finds switches of the installers whose value is not a boolean of Go. An installer would reject
 //! them only after the engines have changed.
 
-use config::{Code, Config, Diagnostic, Flags, Severity};
-use phase::{Context, Finding, PlanReport};
+use config::{Code, Config, Diagnostic, Flags, InvalidSwitch, Severity};
+use phase::{Context, Effect, Finding, Need, PlanReport, PlannedStep, StepKind};
 
 use crate::check_id::CheckId;
+use crate::installer::operation::FORCE_BACKUP;
+use crate::mke::worker_upgrade::MANUAL;
+use crate::ports::FORCE_PORTS;
 use crate::run::MkeDomain;
-
-/// The values that Go's `strconv.ParseBool` reads as true.
-const TRUE: [&str; 6] = ["true", "True", "TRUE", "t", "T", "1"];
 
 /// Known switches in one list of flags.
 struct Group {
     key: &'static str,
     flags: fn(&Config) -> Option<&Flags>,
     names: &'static [&'static str],
-    /// The phases whose installer would fail. Other runs keep working with such a configuration.
-    phases: &'static [&'static str],
+    /// Whether the installer of a step gets them. Other runs keep working with an invalid one.
+    is_passed_by: fn(&PlannedStep) -> bool,
 }
 
 const GROUPS: &[Group] = &[
@@ -25,64 +25,49 @@ const GROUPS: &[Group] = &[
         flags: |config| Some(&config.mke.upgrade_flags),
         names: &[
             "--debug",
-            "--force-minimums",
-            "--force-port-check",
-            "--force-recent-backup",
-            "--manual-worker-upgrade",
+            Flags::FORCE_MINIMUMS,
+            FORCE_PORTS,
+            FORCE_BACKUP,
+            MANUAL,
         ],
-        phases: &["upgrade-mke"],
+        // A recovery follows the installer that an earlier run has started.
+        is_passed_by: |step| step.has(Effect::UpgradesMke) && step.kind != StepKind::Recovery,
     },
     Group {
         key: "spec.mke.installFlags",
         flags: |config| Some(&config.mke.install_flags),
-        names: &["--force-minimums", "--swarm-only"],
-        phases: &["install-mke", "restore-mke"],
+        names: &[Flags::FORCE_MINIMUMS, "--swarm-only"],
+        is_passed_by: |step| step.has(Effect::InstallsMke) || step.has(Effect::RestoresMke),
     },
     Group {
         key: "spec.mke.installFlags",
         flags: |config| Some(&config.mke.install_flags),
         names: &["--debug", "--unmanaged-cni"],
-        phases: &["install-mke"],
+        is_passed_by: |step| step.has(Effect::InstallsMke),
     },
     Group {
         key: "spec.msr.installFlags",
         flags: |config| config.msr.as_ref().map(|msr| &msr.install_flags),
         names: &["--ucp-insecure-tls"],
-        phases: &[
-            "install-msr",
-            "join-msr-replicas",
-            "reconfigure-msr",
-            "remove-msr-replicas",
-            "repair-msr",
-            "restore-msr",
-            "upgrade-msr",
-        ],
+        is_passed_by: |step| step.needs.contains(&Need::MsrLogin) || step.has(Effect::RestoresMsr),
     },
 ];
 
 struct Mistake {
     group: &'static Group,
     name: &'static str,
-    /// The text after the name, without quotes.
-    rest: String,
+    switch: InvalidSwitch,
 }
 
 impl Mistake {
-    /// Go reads `--name true` as the switch and an argument, which an installer may ignore.
-    fn may_work(&self) -> bool {
-        TRUE.contains(&self.rest.trim_start())
-    }
-
     fn affects(&self, plan: &PlanReport) -> bool {
-        plan.steps
-            .iter()
-            .any(|step| self.group.phases.contains(&step.phase.as_str()))
+        plan.steps.iter().any(self.group.is_passed_by)
     }
 
     fn message(&self) -> String {
         format!(
-            "`{}{}` in `{}` is not a valid switch",
-            self.name, self.rest, self.group.key
+            "`{}` in `{}` is not a valid switch",
+            self.switch.text, self.group.key
         )
     }
 
@@ -105,7 +90,7 @@ pub fn diagnostics(config: &Config) -> Vec<Diagnostic> {
 pub(crate) fn check_plan(config: &Config, plan: &PlanReport) -> Vec<Finding> {
     mistakes(config)
         .into_iter()
-        .filter(|one| one.affects(plan) && !one.may_work())
+        .filter(|one| one.affects(plan) && !one.switch.may_work)
         .map(|one| CheckId::InstallerSwitch.error(None, one.message(), one.hint()))
         .collect()
 }
@@ -113,7 +98,7 @@ pub(crate) fn check_plan(config: &Config, plan: &PlanReport) -> Vec<Finding> {
 /// Warns of those that [`check_plan`] lets pass, because they may work.
 pub(crate) fn warn(cx: &Context<MkeDomain>, plan: &PlanReport) {
     for one in mistakes(&cx.run.config) {
-        if one.affects(plan) && one.may_work() {
+        if one.affects(plan) && one.switch.may_work {
             cx.warn_of(
                 CheckId::InstallerSwitch.as_str(),
                 None,
@@ -131,23 +116,14 @@ fn mistakes(config: &Config) -> Vec<Mistake> {
             continue;
         };
         for &name in group.names {
-            for word in flags.only(&[name]).shell_words() {
-                found.extend(invalid_value(&word).map(|rest| Mistake { group, name, rest }));
+            for switch in flags.invalid_switches(name) {
+                found.push(Mistake {
+                    group,
+                    name,
+                    switch,
+                });
             }
         }
     }
     found
-}
-
-/// Returns the text after the name of a switch, unless it is valid, or only the host's shell knows it.
-fn invalid_value(word: &str) -> Option<String> {
-    if word.contains(['$', '`']) {
-        return None;
-    }
-    let text = word.replace(['"', '\'', '\\'], "");
-    let rest = text.get(text.find(['=', ' '])?..)?;
-    let is_valid = rest
-        .strip_prefix('=')
-        .is_some_and(|value| TRUE.contains(&value) || Flags::FALSE.contains(&value));
-    (!is_valid).then(|| rest.to_owned())
 }
