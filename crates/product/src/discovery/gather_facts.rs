@@ -9,8 +9,7 @@ use serde_json::{Value, json};
 
 use crate::discovery::watched_paths::gather_with_files;
 use crate::discovery::{emit_fact, emit_products, emit_versions, gather, run_script};
-use crate::facts::parse::unknown::is_absence;
-use crate::facts::{Facts, NodeState};
+use crate::facts::{Cause, Facts, NodeState};
 use crate::run::failure::log_unknown;
 use crate::run::{MkeDomain, Run};
 
@@ -110,7 +109,7 @@ impl Observe<MkeDomain> for GatherFacts {
             }
         }
         for (subject, cause) in &facts.unknown {
-            if !is_absence(facts, subject, cause) {
+            if let Cause::Failed(cause) = cause {
                 log_unknown(cx, id, subject, cause);
             }
         }

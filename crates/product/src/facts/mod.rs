@@ -82,7 +82,7 @@ pub struct Facts {
     pub msr_problem: Option<MsrProblem>,
     /// The cause of each failed query that only leaves something unknown, by its subject.
     #[serde(skip)]
-    pub unknown: BTreeMap<String, String>,
+    pub unknown: BTreeMap<String, Cause>,
     /// Installer containers that have not been removed yet, by name. For compatibility, plans show
     /// only the MKE installer, under its original key.
     #[serde(rename = "bootstrap", serialize_with = "products::installer_of_mke")]
@@ -105,6 +105,22 @@ pub struct ObservedLock {
     /// Time since the holder's last heartbeat, measured by the clock of this host.
     pub age_seconds: u64,
     pub record: phase::lock::LockRecord,
+}
+
+/// Why a fact is unknown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Cause {
+    /// The host lacks the file or the product. That is normal, so runs do not log it.
+    Absent(String),
+    Failed(String),
+}
+
+impl Cause {
+    pub fn text(&self) -> &str {
+        match self {
+            Self::Absent(text) | Self::Failed(text) => text,
+        }
+    }
 }
 
 impl Facts {

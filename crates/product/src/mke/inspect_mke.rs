@@ -8,7 +8,7 @@ use phase::{Context, Failure, HostId, Observe, Polled};
 
 use crate::check_id::CheckId;
 use crate::discovery::poll_facts;
-use crate::facts::{Facts, Health};
+use crate::facts::{Cause, Facts, Health};
 use crate::mke::validate_mke_health::starting;
 use crate::run::failure::{log_unknown, with_stderr};
 use crate::run::{Hosts, MkeDomain, Run};
@@ -50,9 +50,10 @@ pub(crate) async fn ask_others(run: &Run, id: HostId, nodes: &[String], facts: &
         facts.probed.other_managers.insert(node.clone(), health);
         if health == Health::Unknown {
             let name = facts.nodes.get(node).map_or(node, |node| &node.hostname);
-            facts
-                .unknown
-                .insert(format!("the health of MKE on {name}"), answer);
+            facts.unknown.insert(
+                format!("the health of MKE on {name}"),
+                Cause::Failed(answer),
+            );
         }
     }
 }
@@ -102,7 +103,7 @@ impl Observe<MkeDomain> for InspectMke {
         ask_others(&cx.run, id, self.0.as_deref().unwrap_or_default(), facts).await;
         for (subject, cause) in &facts.unknown {
             if !gathered.contains_key(subject) {
-                log_unknown(cx, id, subject, cause);
+                log_unknown(cx, id, subject, cause.text());
             }
         }
         Ok(())

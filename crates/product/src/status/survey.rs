@@ -19,7 +19,7 @@ use crate::diagnosis::hint::{TOO_LATE, run_hint};
 use crate::discovery::gather_with;
 use crate::engine::inspect_engine_storage;
 use crate::facts::etcd::Reading;
-use crate::facts::{Certificate, Facts, MsrProblem};
+use crate::facts::{Cause, Certificate, Facts, MsrProblem};
 use crate::mke::api::handshake;
 use crate::mke::api::login::Credentials;
 use crate::mke::api::nodes::NodeList;
@@ -134,7 +134,7 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
             hosts[leader]
                 .facts
                 .unknown
-                .insert(subject, TOO_LATE.to_owned());
+                .insert(subject, Cause::Failed(TOO_LATE.to_owned()));
         }
     }
     let login = asking.login.lock().await.take();
@@ -226,9 +226,10 @@ impl Asking<'_> {
             );
             facts.probed.etcd = etcd;
             if let Some(failure) = self.without_ca.lock().await.get(&id) {
-                facts
-                    .unknown
-                    .insert("the CA of MKE".to_owned(), with_stderr(failure));
+                facts.unknown.insert(
+                    "the CA of MKE".to_owned(),
+                    Cause::Failed(with_stderr(failure)),
+                );
             }
             return Ok((facts, Some(certificate)));
         }

@@ -57,7 +57,7 @@ fn of_host<'f>(facts: &'f Facts, status: &Status) -> Vec<(&'f str, String)> {
         facts
             .unknown
             .iter()
-            .map(|(subject, cause)| (subject.as_str(), cause.clone())),
+            .map(|(subject, cause)| (subject.as_str(), cause.text().to_owned())),
     );
     if !status.versions.contains_key("mke") {
         return all;

@@ -10,8 +10,8 @@ use crate::facts::parse::part::{Part, hashes};
 use crate::facts::parse::unknown::{failed_parts, why_failed};
 use crate::facts::swarm::SWARM_NOT_LISTED;
 use crate::facts::{
-    Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, NodePlatform,
-    Swarm, UnitState,
+    Cause, Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node,
+    NodePlatform, Swarm, UnitState,
 };
 use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION, MKE_ETCD, MKE_KUBELET, TOOLS, is_mke_part};
 
@@ -158,7 +158,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         error.get_or_insert_with(|| SWARM_NOT_LISTED.to_owned());
         facts.unknown.insert(
             "the list of nodes and services".to_owned(),
-            why_unlisted(&swarm),
+            Cause::Failed(why_unlisted(&swarm)),
         );
     }
     facts.nodes = swarm
@@ -191,7 +191,8 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         EngineState::Absent | EngineState::Running => Some(msr(&containers, &part("replica-ping"))),
     };
     facts.certificates = hashes(&part("certificates"));
-    facts.unknown.extend(failed_parts(part));
+    let has_mke = facts.mke.proxy_version.is_some();
+    facts.unknown.extend(failed_parts(part, has_mke));
 }
 
 /// Returns the node id, the address and the port of each manager.
