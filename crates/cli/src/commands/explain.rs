@@ -88,14 +88,10 @@ fn check_page(check: CheckId) -> String {
     )];
     let details = sections().filter(|(ids, _)| ids.contains(&check.as_str()));
     paragraphs.extend(details.map(|(_, text)| text.to_owned()));
-    if check == CheckId::MkeUpgradeChecks {
-        paragraphs.push(format!(
-            "`--skip-check {check}` omits only the dry run: the upgrade repeats the checks."
-        ));
-    } else if check.is_skippable() {
-        paragraphs.push(format!(
-            "`--skip-check {check}` turns the error into a warning."
-        ));
+    // The details describe an override that has another effect.
+    let skip = format!("`--skip-check {check}`");
+    if check.is_skippable() && !paragraphs.iter().any(|text| text.contains(&skip)) {
+        paragraphs.push(format!("{skip} turns the error into a warning."));
     }
     paragraphs.push(format!("See docs/{} in the manual.", guide(check)));
     paragraphs.join("\n\n") + "\n"
@@ -179,14 +175,13 @@ fn guide(check: CheckId) -> &'static str {
         FailedUpgrade => "upgrade.md#if-the-upgrade-fails",
         NoLeader | MkeStore | UnfinishedRecovery | LostManagers | RecoverySource
         | NeedlessRecovery => "recovery.md#recover-a-lost-majority",
-        NoSwarm | ManagersLost => "recovery.md#restore-on-new-hosts",
+        NoSwarm | ManagersLost | RestoreTarget => "recovery.md#restore-on-new-hosts",
         FormerManager => "recovery.md#an-old-manager-returns",
         Autolock => "safety.md#autolock",
         PodNetwork | InstallSettings => "configuration.md#settings-that-only-an-install-reads",
-        MkeState | OtherMkeRelease | RestoreTarget | UnfinishedRestore => "recovery.md#restore-mke",
+        MkeState | OtherMkeRelease | MkeLeftovers | UnfinishedRestore => "recovery.md#restore-mke",
         MkeHealth | MkeNodeReady | VersionSkew => "troubleshooting.md#status",
         Mke4 => "mke4.md#after-the-migration",
-        MkeLeftovers => "recovery.md#restore-mke",
         MkeSettings => "mke.md#change-a-setting",
         Etcd => "mke.md#check-etcd",
         License => "mke.md#renew-the-license",
