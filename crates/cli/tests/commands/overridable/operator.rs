@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use crate::site::{Site, settle};
 use crate::{Ran, run_in, sent};
 
-/// The simulated time that the last run may take. Two upgrades of MKE fit, but not a timeout for each of two nodes.
-const RUN_LIMIT: Duration = Duration::from_mins(20);
+/// The simulated time that the last run may take for each hop. An upgrade of MKE fits, but not with a timeout.
+const HOP_LIMIT: Duration = Duration::from_mins(15);
 
 /// The seconds that a skipped wait may take.
 const WAIT_LIMIT: u64 = 60;
@@ -92,7 +92,12 @@ pub(super) async fn operate(mut site: Site, chosen: &[&str]) -> Result<(), Breac
     if !unused.is_empty() {
         return Err(Breach::UnusedOverride);
     }
-    if elapsed > RUN_LIMIT || !chosen.is_empty() && has_long_wait(&ran) {
+    let hops = if chosen.contains(&"--multi-hop") {
+        2
+    } else {
+        1
+    };
+    if elapsed > HOP_LIMIT * hops || !chosen.is_empty() && has_long_wait(&ran) {
         return Err(Breach::TooSlow(elapsed));
     }
 
