@@ -88,8 +88,8 @@ pub(crate) async fn query(run: &Run, id: HostId, data_root: &str) -> Result<Outp
 pub(crate) fn alarm_hint(alarm: &str) -> &'static str {
     match alarm {
         "NOSPACE" => {
-            "etcd refuses all writes. Follow \"Manage etcd\" in the vendor's manual: delete Kubernetes events, \
-            compact the history, defragment each member, and disarm the alarm"
+            "etcd refuses all writes. Compact the history, defragment each member, and disarm the alarm: \
+            docs/mke.md#free-space-in-etcd has the commands"
         }
         _ => "follow \"Manage etcd\" in the vendor's manual before you restart any manager",
     }

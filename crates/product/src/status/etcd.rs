@@ -54,8 +54,8 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Etcd> 
         .quota_bytes
         .and_then(|quota| etcd.size_bytes.saturating_mul(100).checked_div(quota));
     if let Some(percent @ FULL_PERCENT..) = percent.filter(|_| etcd.alarms.is_empty()) {
-        let hint = "a full etcd refuses all writes. Follow \"Manage etcd\" in the vendor's manual: delete Kubernetes events, \
-            compact the history and defragment, or raise `etcd_storage_quota`";
+        let hint = "a full etcd refuses all writes. Compact the history and defragment, as in \
+            docs/mke.md#free-space-in-etcd, or raise `etcd_storage_quota`";
         problems.push(CheckId::Etcd.warning(
             None,
             format!("etcd uses {percent}% of its quota"),

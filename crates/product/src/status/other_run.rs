@@ -31,7 +31,7 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
         by.owner, by.command, by.started_at
     );
     let hint = format!(
-        "run `{}` again after that run has ended",
+        "run `{}` again after that run has ended. If it was killed, its lock expires within a minute",
         hosts.run.config.command_line(Suggest::Status)
     );
     problems.push(CheckId::OtherRun.warning(None, message, hint));
