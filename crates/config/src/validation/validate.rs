@@ -18,7 +18,7 @@ use crate::releases::compatibility::Compatibility;
 use crate::text::node::{self, Node};
 use crate::text::shown::quoted;
 use crate::text::source::Span;
-use crate::validation::releases;
+use crate::validation::{redacted, releases};
 
 /// Runs all checks and records their problems.
 pub(crate) fn check(
@@ -42,6 +42,7 @@ pub(crate) fn check(
     check.engine_settings(config);
     check.releases(config, compatibility);
     check.cloud_provider(config);
+    redacted::check(root, problems);
 }
 
 struct Check<'a> {

@@ -182,6 +182,7 @@ codes! {
     0105 Error RemoteBackups "the backup directory is not a local path"
     // Secrets.
     0106 Warning Placeholder "a secret is missing or a placeholder, and is not checked"
+    0107 Error Redacted "a value is the mask that `describe config` prints for a secret"
     // Files on hosts.
     0111 Error FileEntry "invalid entry of `files`"
     0112 Error Destination "`dst` is not the absolute path of a file"

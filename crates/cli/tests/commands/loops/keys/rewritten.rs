@@ -120,6 +120,27 @@ async fn rewritten_configuration_has_the_same_plan() {
     assert_eq!(plan(&described.stdout).await, plan(&site.config()).await);
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_masks_of_a_described_configuration_are_not_installed() {
+    let mut site = Site::bare(&["m1"], &[]);
+    let defaults = "hostDefaults: {all: {files: [{dst: /etc/a, data: a}], \
+        environment: {HTTP_PROXY: 'http://me:hunter22@proxy'}, \
+        hooks: {apply: {after: ['sed s/x/[REDACTED]/ /etc/a']}}}}\n  cluster:";
+    site.edits.push(("cluster:", defaults));
+    let described = site.expect("describe config", 0).await;
+
+    let ran = run(&site.fleet, &described.stdout, "apply").await;
+
+    assert_eq!(ran.status, 2, "{}", ran.stderr);
+    assert_eq!(
+        ran.stderr.matches("error[LP-C0107]").count(),
+        3,
+        "{}",
+        ran.stderr
+    );
+    assert_has(&ran.stderr, "warning[LP-C0107]");
+}
+
 fn assert_keeps_meaning(text: &str) {
     let original = load(text, "/work");
     let migrated = config::migrated(source(text), &Machine("/work"))
