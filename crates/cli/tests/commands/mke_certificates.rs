@@ -209,6 +209,22 @@ async fn defects_of_an_intermediate_certificate_are_named() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_certificate_need_not_cover_the_listeners_of_a_fleet() {
+    let root = root();
+    let leaf = issue(server(VALID), Some(&root));
+    let real =
+        config(&root.certificate, &[&leaf], &leaf.key).replace("--san=", "--san=127.77.0.1 --san=");
+    let copy = format!("{}\n{real}", config::SIMULATED);
+
+    for (config, warns) in [(real, true), (copy, false)] {
+        let ran = run(&bare(), &config, "plan").await;
+
+        assert_eq!(ran.status, 3, "{}", ran.stderr);
+        assert_eq!(ran.stderr.contains("`127.77.0.1`"), warns, "{}", ran.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_expired_ca_is_named() {
     let root = issue(authority("root", EXPIRED), None);
     let leaf = issue(server(VALID), Some(&root));

@@ -1,5 +1,7 @@
 //! Applies the check of server certificates to MKE.
 
+use std::net::IpAddr;
+
 use phase::Finding;
 
 use crate::check_id::CheckId;
@@ -14,12 +16,17 @@ pub(crate) fn wanted(hosts: &Hosts) -> Option<ServerCertificate<'_>> {
     let configured = hosts.run.config.mke.certificates.as_ref()?;
     let mut other_names = ca::names(hosts);
     other_names.push("127.0.0.1".to_owned());
+    let mut names = hosts.run.sans();
+    // `fleet up` adds the addresses of its listeners, which the real certificate cannot have.
+    if hosts.run.config.is_simulated() {
+        names.retain(|name| !name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()));
+    }
     Some(ServerCertificate {
         tool: &MKE,
         chain: &configured.cert,
         ca: Some(&configured.ca),
         served_issuers: Vec::new(),
-        names: hosts.run.sans(),
+        names,
         names_flag: "--san",
         other_names,
     })
