@@ -231,3 +231,21 @@ async fn the_headline_of_a_report_names_the_upgrades() {
     assert!(headline.contains(changes), "{headline}");
     assert!(page.contains("<td>r1</td><td>msr</td>"), "{page}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_headline_of_a_report_names_removals_reboots_and_backups() {
+    let mut site = crate::site::Site::installed(&["m1", "w1"], &[]).await;
+    site.hosts.remove("w1");
+    site.cluster = "prune: true";
+    for (line, headline) in [
+        ("apply --yes", ": 1 worker removed; no host changed</h1>"),
+        ("roll --reboot --yes", ": 1 reboot; 1 host changed</h1>"),
+        ("backup", ": backup made; no host changed</h1>"),
+    ] {
+        let ran = site.expect(line, 0).await;
+
+        let reported = site.expect_after(ran, "report --out -", 0).await;
+
+        crate::site::assert_has(&reported.stdout, headline);
+    }
+}

@@ -1,6 +1,6 @@
 //! The report header: result, changes, duration and next step.
 
-use phase::{Disruption, Effect, Ending};
+use phase::{Disruption, Effect, Ending, LossKind};
 
 use super::RunStatus;
 use super::history::{History, changes};
@@ -92,25 +92,77 @@ fn outcome(history: &History) -> String {
     let results = hosts::results(history);
     let with_images = results.iter().filter(|one| one.1 == HostResult::Images);
     // A step that has failed or is unfinished may have made a part of its change.
-    let has_begun = history.work.iter().any(|work| changes(&work.step));
-    let mut changed = match history.changed_hosts().len() {
-        0 if has_begun => "no change was completed".to_owned(),
+    let has_begun = history
+        .work
+        .iter()
+        .any(|work| work.ok != Some(true) && changes(&work.step));
+    let mut highlights = releases::changed(history);
+    highlights.extend(other_highlights(history));
+    let mut changed = match count_changed_hosts(history) {
+        0 if has_begun && highlights.is_empty() => "no change was completed".to_owned(),
+        0 if has_begun => "no other change was completed".to_owned(),
         0 if history.work.is_empty() => "nothing was changed".to_owned(),
         0 => "no host changed".to_owned(),
         changed if changed == all => format!("{} changed", count(all, "host")),
         changed => format!("{changed} of {} changed", count(all, "host")),
     };
     if let only @ 1.. = with_images.count() {
-        changed = format!("{changed}, {only} only received images");
+        changed = format!("{changed}, {} only received images", count(only, "host"));
     }
-    let versions = releases::changed(history);
-    if !versions.is_empty() {
-        changed = format!("{}; {changed}", versions.join(", "));
+    if !highlights.is_empty() {
+        changed = format!("{}; {changed}", highlights.join(", "));
     }
     match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done | Ending::Planned) => format!("in {took}: {changed}"),
         _ => format!("after {took}: {changed}"),
     }
+}
+
+/// Leaves out the removed nodes that are not among the hosts of the run.
+fn count_changed_hosts(history: &History) -> usize {
+    let mut changed = history.changed_hosts();
+    for work in &history.work {
+        if work.step.disruption == Disruption::Destroy
+            && let Some(node) = &work.step.node_name
+            && let Some(run) = &history.fold.run
+            && !run.hosts.contains(node)
+        {
+            changed.remove(node.as_str());
+        }
+    }
+    changed.len()
+}
+
+/// Names the completed changes that the versions do not show.
+fn other_highlights(history: &History) -> Vec<String> {
+    let done = history.work.iter().filter(|work| work.ok == Some(true));
+    let steps = Vec::from_iter(done.map(|work| &work.step));
+    let mut all = Vec::new();
+    if history.has_done(Effect::ForcesSwarm) {
+        all.push("new swarm forced".to_owned());
+    }
+    for (kind, noun, verb) in [
+        (LossKind::Manager, "manager", "removed"),
+        (LossKind::ManagerRole, "manager", "demoted"),
+        (LossKind::Worker, "worker", "removed"),
+    ] {
+        let of_nodes = steps.iter().filter(|step| step.node_name.is_some());
+        let losses = of_nodes.flat_map(|step| &step.losses);
+        if let number @ 1.. = losses.filter(|loss| loss.kind == kind).count() {
+            all.push(format!("{} {verb}", count(number, noun)));
+        }
+    }
+    let reboots = steps
+        .iter()
+        .filter(|step| step.disruption == Disruption::Reboot);
+    if let number @ 1.. = reboots.count() {
+        all.push(count(number, "reboot"));
+    }
+    // Before a change, a backup is only a precaution.
+    if history.has_done(Effect::BacksUp) && !history.work.iter().any(|work| changes(&work.step)) {
+        all.push("backup made".to_owned());
+    }
+    all
 }
 
 /// Returns the next step for the user.

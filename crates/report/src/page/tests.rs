@@ -193,7 +193,7 @@ fn hosts_that_only_received_images_do_not_count_as_changed() {
         ("upgrade-mke", "m1", "restart", "upgrade", false),
     ]));
 
-    let headline = "after 40s: no change was completed, 2 only received images</h1>";
+    let headline = "after 40s: no change was completed, 2 hosts only received images</h1>";
     assert!(page.contains(headline), "{page}");
 }
 

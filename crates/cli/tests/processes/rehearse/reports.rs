@@ -121,7 +121,10 @@ fn rehearse_tutorial(command: &str) -> (TempDir, String) {
 #[test]
 #[ignore = "slow"]
 fn report_of_a_restore_shows_the_outage_and_the_restored_mke() {
-    for (command, hosts, shown) in [("restore", 5, "5"), ("recover", 3, "3 of 5")] {
+    for (command, hosts, shown) in [
+        ("restore", 5, "; 5"),
+        ("recover", 3, ", new swarm forced; 3 of 5"),
+    ] {
         let (home, out) = rehearse_tutorial(command);
 
         let page = report_of(&home, command);
@@ -129,7 +132,7 @@ fn report_of_a_restore_shows_the_outage_and_the_restored_mke() {
         assert!(!page.contains(">removed<"), "{page}");
         assert!(page.contains(">3.8.8, restored<"), "{page}");
         assert!(
-            page.contains(&format!(": MKE 3.8.8 restored; {shown} hosts changed")),
+            page.contains(&format!(": MKE 3.8.8 restored{shown} hosts changed")),
             "{page}"
         );
         let (_, seen) = page.split_once("API seen down</dt><dd>").unwrap();
