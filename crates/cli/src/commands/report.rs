@@ -94,7 +94,7 @@ pub(crate) fn page(path: &Path) -> Result<(String, u64), CliError> {
 }
 
 /// Returns the path of the event file of the selected run.
-fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError> {
+fn find(world: &mut World, arguments: &ReportArguments) -> Result<PathBuf, CliError> {
     if let Some(name) = &arguments.run {
         let path = world.current_dir.join(name);
         if path.is_dir() {
@@ -109,10 +109,19 @@ fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError>
         runs.retain(|run| run.cluster == *cluster);
     }
     let Some(name) = &arguments.run else {
+        runs.retain(|run| !run.reads_only());
         // A later drill does not take the place of the real cluster's last run.
-        runs.sort_by_key(|run| is_separate_run(&run.directory));
-        let newest = runs.iter().find(|run| !run.reads_only());
-        return newest.map(StoredRun::events).ok_or_else(|| {
+        let index = runs
+            .iter()
+            .position(|run| !is_separate_run(&run.directory))
+            .unwrap_or(0);
+        if index > 0 {
+            world.inform(&format!(
+                "A drill has run later. For its report, pass its id: {}",
+                runs[0].id
+            ));
+        }
+        return runs.get(index).map(StoredRun::events).ok_or_else(|| {
             CliError::Usage(format!(
                 "there are only read-only runs so far; `{}` lists them",
                 Suggest::ListRuns

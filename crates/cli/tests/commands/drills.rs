@@ -8,7 +8,7 @@ use serde_json::Value;
 use self::Kind::{Drill, Real};
 use crate::harness::binary;
 use crate::site::{Site, assert_has, settle};
-use crate::{Given, run_words};
+use crate::{Given, run_in, run_words};
 
 #[derive(Clone, Copy)]
 enum Kind {
@@ -114,6 +114,8 @@ async fn drill_beside_a_real_cluster_gets_its_own_directory_and_context() {
         .run(Drill, "report --cluster toy:drill --out -", 0)
         .await;
     assert_has(&page, "simulated hosts");
+    let ran = run_in(machine.home.unwrap(), &machine.site.fleet, "", "report").await;
+    assert_has(&ran.stderr, "A drill has run later");
 }
 
 #[tokio::test(start_paused = true)]
@@ -185,6 +187,8 @@ async fn backups_stay_apart_in_a_shared_directory() {
         .await;
 
     assert_has(&refusal, "is from a drill");
+    let verify = format!("backup verify {} -c launchpad.yaml", drill.display());
+    assert_has(&machine.run(Real, &verify, 1).await, "is from a drill");
     assert_eq!(machine.backups(Real).await, [real]);
     assert_eq!(machine.backups(Drill).await, [drill]);
 }

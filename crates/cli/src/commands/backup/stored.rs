@@ -141,6 +141,10 @@ pub(super) async fn verify(
     }
     if let Some(config) = &config {
         if let Some(error) = backups::from_drill(config, &backup) {
+            // The file in the current directory may only be the one that the fleet was started from.
+            if options.cluster.config.is_some() {
+                return Err(error);
+            }
             world.say(&error.text_as("warning"));
         }
         warn_without_msr(world, config, &backup);
