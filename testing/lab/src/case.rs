@@ -111,15 +111,6 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(upgrade::run(test)),
     },
     Case {
-        name: "recovery",
-        about: "recover after two lost managers, and a swarm backup restored on new ones, keep workloads and settings",
-        hosts: &["m1", "m2", "m3", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        run: |test| Box::pin(recovery::run(test)),
-    },
-    Case {
         name: "secrets",
         about: "an install and a reboot with a sudo password; passwords reach only the programs that need them",
         hosts: &["m1", "w1"],
@@ -364,6 +355,15 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(upgrade::power_cut(test)),
+    },
+    Case {
+        name: "hard/recovery",
+        about: "recover after two lost managers, and a swarm backup restored on new ones, keep workloads and settings",
+        hosts: &["m1", "m2", "m3", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(recovery::run(test)),
     },
     Case {
         name: "hard/recovery-refusals",

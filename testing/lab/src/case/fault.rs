@@ -215,7 +215,7 @@ END
     },
     Fault {
         name: "service-lost",
-        case: "recovery",
+        case: "hard/recovery",
         moment: "after-recover",
         about: "a service is replaced during the recovery",
         sign: "after recover, the swarm and its objects",
