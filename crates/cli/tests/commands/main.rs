@@ -99,6 +99,7 @@ mod recordings;
 mod recover;
 mod recover_evidence;
 mod registries;
+mod released_state;
 mod reset;
 mod restarts;
 mod restore;

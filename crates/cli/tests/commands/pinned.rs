@@ -155,17 +155,20 @@ async fn reviewed_steps_that_do_not_run_are_listed() {
     assert_snapshot!(ran.transcript());
 }
 
+fn read_sample(name: &str) -> String {
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/data/released-plans");
+    std::fs::read_to_string(samples.join(name)).unwrap()
+}
+
 /// Applies the plans that `data/released-plans/record.sh` has saved with a release, in their order.
 async fn apply_plans_of(release: &str) -> (Site, String) {
-    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/data/released-plans");
-    let read = |name: &str| std::fs::read_to_string(samples.join(name)).unwrap();
     let id_after = |start: &str, plan: &str| Some(plan.split_once(start)?.1[..25].to_owned());
     let site = Site::bare(&["m1", "r1", "w1", "w2"], &[]);
-    let mut config = read("launchpad.yaml");
-    for line in read("changes.txt").lines() {
+    let mut config = read_sample("launchpad.yaml");
+    for line in read_sample("changes.txt").lines() {
         let [name, old, new] = Vec::from_iter(line.split('|')).try_into().unwrap();
         config = config.replace(old, new);
-        let mut plan = read(&format!("{release}/{name}.json"));
+        let mut plan = read_sample(&format!("{release}/{name}.json"));
         // Ids are random. Digests cover the id of the swarm, so the hosts take that of the sample.
         site.fleet.world(|world| {
             if let Some(id) = id_after("--id=", &plan) {
@@ -195,9 +198,11 @@ async fn apply_plans_of(release: &str) -> (Site, String) {
     (site, config)
 }
 
-/// Gives the nodes the labels that a release has written, with a lineage and a pending hook on w1.
-async fn assert_labels_are_read(site: &Site, config: &str, sample: &str) {
-    let nodes: BTreeMap<String, BTreeMap<String, String>> = serde_json::from_str(sample).unwrap();
+/// Applies the plans of a release, and gives the nodes its labels, with a lineage and a pending hook on w1.
+async fn assert_plans_and_labels_work(release: &str) {
+    let (site, config) = apply_plans_of(release).await;
+    let sample = read_sample(&format!("{release}/labels.json"));
+    let nodes: BTreeMap<String, BTreeMap<String, String>> = serde_json::from_str(&sample).unwrap();
     for (node, labels) in &nodes {
         for (name, value) in labels {
             let update = format!("docker node update --label-add '{name}={value}' {node}");
@@ -238,35 +243,23 @@ async fn plans_of_32c7200a_still_run() {
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn plans_and_labels_of_0_2_0_still_work() {
-    let (site, config) = apply_plans_of("0.2.0").await;
-    assert_labels_are_read(
-        &site,
-        &config,
-        include_str!("data/released-plans/0.2.0/labels.json"),
-    )
-    .await;
+    assert_plans_and_labels_work("0.2.0").await;
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn plans_and_labels_of_0_3_0_still_work() {
-    let (site, config) = apply_plans_of("0.3.0").await;
-    assert_labels_are_read(
-        &site,
-        &config,
-        include_str!("data/released-plans/0.3.0/labels.json"),
-    )
-    .await;
+    assert_plans_and_labels_work("0.3.0").await;
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn plans_and_labels_of_0_4_0_still_work() {
-    let (site, config) = apply_plans_of("0.4.0").await;
-    assert_labels_are_read(
-        &site,
-        &config,
-        include_str!("data/released-plans/0.4.0/labels.json"),
-    )
-    .await;
+    assert_plans_and_labels_work("0.4.0").await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn plans_and_labels_of_0_5_0_still_work() {
+    assert_plans_and_labels_work("0.5.0").await;
 }

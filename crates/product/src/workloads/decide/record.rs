@@ -206,9 +206,24 @@ mod tests {
         "g":{"name":"cache","kind":{"container":{"was_healthy":true}},"ready":1,"replicas":[""],
              "relapse":{"nodes":[""],"seconds":40}}}}"#;
 
+    /// The keys of release 0.5.0 that its recorded sample lacks.
+    const RARE_KEYS: &str = r#"{"kubernetes_name":null,"is_partial":false,"crashing":["b"],
+        "has_unfinished_command":true,"workloads":{
+        "service/web":{"name":"web","kind":"replicated","ready":3,"replicas":["t1"],"baseline":
+            {"looping":["2"],"may_finish":true,"must_last":true,"is_slow":true,"has_health_check":true}}}}"#;
+
     #[test]
-    fn a_stored_record_opens_whole() {
-        let label = Record::parse(STORED).label().unwrap();
+    fn stored_records_open_whole() {
+        let samples = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../cli/tests/commands/data/released-state"
+        );
+        let mut labels = vec![STORED.to_owned(), RARE_KEYS.to_owned()];
+        for release in ["0.4.0", "0.5.0"] {
+            labels.push(
+                std::fs::read_to_string(format!("{samples}/{release}/downtime.json")).unwrap(),
+            );
+        }
 
         // Entries now have the key of their workload instead of its id.
         let content = |text: &str| {
@@ -218,7 +233,11 @@ mod tests {
             entries.sort_by_key(|entry| entry["name"].to_string());
             (record, entries)
         };
-        assert_eq!(content(&label), content(STORED));
+        for stored in labels {
+            let label = Record::parse(&stored).label().unwrap();
+
+            assert_eq!(content(&label), content(&stored));
+        }
     }
 
     #[test]
