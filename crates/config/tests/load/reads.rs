@@ -44,6 +44,7 @@ const STOPS: &[(Code, &str)] = &[
     (Code::Certificates, "s"),
     (Code::CloudConfig, "s"),
     (Code::RemoteBackups, "s"),
+    (Code::Redacted, "sl"),
     (Code::UnlikelyMode, ""),
     (Code::ControllerPort, "scl"),
     (Code::Network, "s"),
