@@ -34,9 +34,9 @@ impl Node {
         Ok(node)
     }
 
-    /// Returns the node of a worker whose engine hangs, while its containers may still serve.
-    pub(crate) fn of_slow_worker(host: HostId, hosts: &Hosts) -> Option<Self> {
-        if hosts.run.is_manager(host) || !is_slow(hosts, host) {
+    /// Returns the node of a host whose engine hangs, while its containers may still serve.
+    pub(crate) fn of_slow_host(host: HostId, hosts: &Hosts) -> Option<Self> {
+        if hosts.cluster.leader == Some(host) || !is_slow(hosts, host) {
             return None;
         }
         let (id, listed) = hosts.cluster.nodes.get_key_value(node_of(hosts, host)?)?;

@@ -378,3 +378,19 @@ async fn the_tasks_of_a_slow_engine_return_before_the_next_one_restarts() {
     assert_has(&ran.stderr, "`web` has no ready replica on w");
     assert_eq!(ran.stderr.matches("going out of service").count(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_tasks_of_a_slow_manager_must_return() {
+    let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    create(
+        &site,
+        "web",
+        "--mode global --health-cmd true --health-interval 4m",
+    )
+    .await;
+    site.hang_engine("m3").await;
+
+    let ran = site.expect("apply --drain-timeout 30s", 1).await;
+
+    assert_has(&ran.stderr, "`web` has no ready replica on m3");
+}

@@ -129,7 +129,7 @@ fn interruptions(hosts: &Hosts, plan: &PlanReport) -> Interruptions {
         let interruption = Interruption::of(&effects, step.changes_host())?;
         let node = match step.node() {
             Some(id) => Node::listed(host, id, step.subject(), hosts),
-            None if hosts[host].facts.is_hanging() => Node::of_slow_worker(host, hosts)?,
+            None if hosts[host].facts.is_hanging() => Node::of_slow_host(host, hosts)?,
             None => Node::of(host, hosts).ok()?,
         };
         Some((node, interruption))

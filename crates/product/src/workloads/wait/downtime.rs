@@ -200,7 +200,7 @@ impl Downtime {
             )),
             _ if hosts[first.host].facts.is_hanging() => {
                 let failure = Failure::new("the engine does not respond");
-                let node = Node::of_slow_worker(first.host, hosts);
+                let node = Node::of_slow_host(first.host, hosts);
                 let what = if node.is_some() {
                     Source::Engine.noun()
                 } else {
