@@ -10,7 +10,8 @@ use fleet::daemon::clock::enter;
 use fleet::daemon::mke::kubernetes::{self, Kind, Kubernetes, Workload};
 use fleet::engine::container::{self, Container, Status};
 use fleet::engine::swarm::Swarm;
-use fleet::engine::swarm::service::Service;
+use fleet::engine::swarm::node::{Availability, Node};
+use fleet::engine::swarm::service::{Service, Task};
 use fleet::world::World;
 use fleet::{Fleet, HostId};
 
@@ -115,12 +116,25 @@ fn is_ready(container: &Container, now: Duration) -> bool {
 
 fn wanted(swarm: &Swarm, service: &Service, now: Duration) -> usize {
     let desired = swarm.replicas(service, now).1;
-    let nodes = swarm.nodes.values().filter(|node| service.fits(node));
-    let per_node = match service.spec.max_per_node {
-        0 => desired,
-        most => most as usize,
+    let per_node = match (service.spec.replicas, service.spec.max_per_node) {
+        (None, _) => 1,
+        (Some(_), 0) => desired,
+        (Some(_), most) => most as usize,
     };
-    desired.min(per_node * nodes.count())
+    let room = |node: &Node| {
+        if node.availability == Availability::Active {
+            return per_node;
+        }
+        // A paused node keeps its tasks, but gets no new ones.
+        let is_here =
+            |task: &&Task| task.service == service.id && task.node.as_ref() == Some(&node.id);
+        let tasks = swarm.tasks.values().filter(is_here);
+        tasks
+            .filter(|task| swarm.is_running(task, now) && task.unreported.is_none())
+            .count()
+    };
+    let nodes = swarm.nodes.values().filter(|node| service.fits(node));
+    desired.min(nodes.map(room).sum())
 }
 
 /// A Deployment keeps its name across its ReplicaSets.
