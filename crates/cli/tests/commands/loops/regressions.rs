@@ -487,6 +487,13 @@ fn an_old_crash_loop_is_recognised_after_the_plan() {
     assert_passes(crate::loops::changes::run(35));
 }
 
+/// This seed stops the leader. If the simulation starts the next task's program late, the loop looks stable.
+#[test]
+#[ignore = "slow"]
+fn a_crash_loop_continues_after_an_election() {
+    assert_passes(crate::loops::changes::run(72));
+}
+
 fn assert_passes(result: Result<(), String>) {
     result.unwrap_or_else(|why| panic!("{why}"));
 }

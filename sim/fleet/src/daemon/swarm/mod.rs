@@ -41,4 +41,5 @@ pub(crate) fn soon(world: &mut World, swarm: usize, now: Duration) {
 /// Schedules a reconciliation for the time `at`.
 pub(crate) fn at(world: &mut World, swarm: usize, at: Duration) {
     world.engines.queue.put(at, Event::Reconcile { swarm });
+    tasks::wake_all_at(world, swarm, at);
 }

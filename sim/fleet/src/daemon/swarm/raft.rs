@@ -69,6 +69,7 @@ pub(crate) fn is_settled(world: &World, now: Duration) -> bool {
 /// Schedules a re-evaluation of a swarm for the time `at`.
 pub(crate) fn soon(world: &mut World, swarm: usize, at: Duration) {
     world.engines.queue.put(at, Event::Members { swarm });
+    swarm::tasks::wake_all_at(world, swarm, at);
 }
 
 fn takes_part(world: &World, swarm: usize, node: &str, host: HostId, now: Duration) -> bool {

@@ -60,7 +60,6 @@ pub(crate) fn container_ended(
         (true, 0) => TaskState::Complete,
         (true, _) => TaskState::Failed,
     };
-    let service = task.service.clone();
     if task.state == TaskState::Failed {
         task.error = format!("task: non-zero exit ({status})");
         if is_unhealthy {
@@ -68,7 +67,6 @@ pub(crate) fn container_ended(
         }
         swarm::schedule::note_failure(world.swarm_mut(swarm), id, now);
     }
-    swarm::tasks::wake_at(world, swarm, &service, now + swarm::SOON);
     swarm::soon(world, swarm, now);
 }
 
@@ -106,6 +104,7 @@ pub fn create(
         failures: BTreeMap::new(),
     };
     state.services.insert(id.clone(), service);
+    // A reconciliation that is already pending may have no alarm.
     swarm::tasks::wake_at(world, swarm, &id, now + swarm::SOON);
     swarm::soon(world, swarm, now);
     Ok(id)
@@ -167,6 +166,7 @@ pub fn update(
             }
         }
     }
+    // A reconciliation that is already pending may have no alarm.
     swarm::tasks::wake_at(world, swarm, &id, now + swarm::SOON);
     swarm::soon(world, swarm, now);
     Ok(id)

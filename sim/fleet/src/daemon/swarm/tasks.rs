@@ -128,17 +128,27 @@ pub(super) fn later(world: &mut World, swarm: usize, id: &str, at: Duration) {
 
 /// Has the events up to `at` processed on time, if the tasks of a service run a program of the user.
 pub(super) fn wake_at(world: &mut World, swarm: usize, service: &str, at: Duration) {
-    let spec = world
+    if world
         .swarm(swarm)
         .services
         .get(service)
-        .map(|one| &one.spec);
-    if let Some(spec) = spec
-        && (!spec.arguments.is_empty() || spec.health.can_fail())
-        && !spec.image.contains("/ucp")
+        .is_some_and(runs_program)
     {
         world.engines.alarms.push(at);
     }
+}
+
+/// Like [`wake_at`], for an event that can create tasks of any service. Otherwise, such a task would be
+/// `running` from that time on, but its program would start only with the next command.
+pub(super) fn wake_all_at(world: &mut World, swarm: usize, at: Duration) {
+    if world.swarm(swarm).services.values().any(runs_program) {
+        world.engines.alarms.push(at);
+    }
+}
+
+fn runs_program(service: &Service) -> bool {
+    let spec = &service.spec;
+    (!spec.arguments.is_empty() || spec.health.can_fail()) && !spec.image.contains("/ucp")
 }
 
 /// Moves a task to `preparing` for the duration of the pull. A local image is not pulled again.
