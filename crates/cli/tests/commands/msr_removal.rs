@@ -1,5 +1,7 @@
 //! Tests the removal of replicas, of their nodes, and of the manager that MSR depends on.
 
+use std::time::Duration;
+
 use crate::site::{Site, assert_has, settle};
 
 const PRUNE: &str = "prune: true";
@@ -48,6 +50,27 @@ async fn healthy_replicas_leave_after_their_replacements_have_joined_or_the_plan
         );
         assert_has(&site.expect("status", 0).await.stdout, "3 of 3 healthy");
     }
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_replica_that_is_lost_after_the_plan_is_replaced_by_the_next_run() {
+    let mut site = Site::installed(&["m1", "r1", "r2", "r3"], &["r4"]).await;
+    site.hosts.remove("r3");
+    site.hosts.insert("r4", "");
+    site.cluster = PRUNE;
+    let lose_during_the_install = async {
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        site.fleet.power_off(site.id("r3"));
+    };
+
+    let (first, ()) = tokio::join!(site.expect("apply", 1), lose_during_the_install);
+    let second = site.expect("apply", 0).await;
+
+    assert_has(&first.stderr, "does not answer");
+    assert_has(&first.stderr, "run the same command again");
+    assert_has(&second.stderr, "remove the lost replica");
+    assert_has(&site.expect("status", 0).await.stdout, "3 of 3 healthy");
 }
 
 #[tokio::test(start_paused = true)]

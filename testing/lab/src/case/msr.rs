@@ -6,6 +6,8 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
 use super::TestContext;
+use super::interrupted::wait_for;
+use crate::lab::config::ADMIN_PASSWORD;
 use crate::lab::services::MSR_VERSIONS;
 use crate::lab::{Config, Flavour, Host};
 use crate::progress::seconds;
@@ -34,6 +36,9 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
 
     let lost = test.lab.host(OTHERS[1].0)?.clone();
     test.lab.lose(&lost).await?;
+    // Until MSR notices the loss, the plan keeps the replica for the join of its replacement.
+    let has_noticed = format!("{} | grep 'not reachable'", status_command());
+    wait_for(test.lab.host(OTHERS[0].0)?, &has_noticed).await?;
     let new = [NEW.parse()?];
     test.lab.add_hosts(&new, Flavour::Bare).await?;
     apply(test, MSR_VERSIONS[1], "the replacement of a lost host").await?;
@@ -84,15 +89,19 @@ async fn apply(test: &mut TestContext, version: &str, what: &str) -> Result<()> 
     Ok(())
 }
 
+fn status_command() -> String {
+    format!("curl -ks -u admin:{ADMIN_PASSWORD} https://127.0.0.1/api/v0/meta/cluster_status")
+}
+
 /// Checks that every replica runs `version`, and reports all replicas as healthy.
 async fn check(test: &mut TestContext, version: &str) -> Result<()> {
     let hosts = registries(test);
     for host in &hosts {
         let label = "{{index .Config.Labels \"com.docker.dtr.version\"}}";
         let script = format!(
-            "curl -ks -u admin:{} https://127.0.0.1/api/v0/meta/cluster_status; echo
+            "{}; echo
             docker inspect --format '{label}' $(docker ps -q --filter name=dtr-rethinkdb)",
-            crate::lab::config::ADMIN_PASSWORD
+            status_command()
         );
         let said = host.sh(&script).await?.stdout;
         let mut lines = said.lines();
