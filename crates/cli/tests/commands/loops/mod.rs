@@ -38,6 +38,7 @@ mod uutils;
 mod windows;
 
 use std::ops::Range;
+use std::panic::catch_unwind;
 
 /// Number of seeds that `./dev test --slow` runs. `./dev check full` continues from here.
 const SEEDS: u64 = 10;
@@ -94,7 +95,10 @@ fn whatever_is_repeated_no_further_replica_is_lost() {
 
 fn run_trials(trial: fn(u64) -> Result<(), String>) {
     let failures = in_parallel(seeds().collect(), |seed| {
-        let why = trial(seed).err()?;
+        // A panic must not hide its seed, or the failures of the other seeds.
+        let why = catch_unwind(|| trial(seed))
+            .unwrap_or_else(|_| Err("the trial panicked; its message is above".to_owned()))
+            .err()?;
         Some(format!(
             "seed {seed}: {why}\nagain: ./dev simulate --seed {seed}"
         ))
