@@ -161,6 +161,7 @@ impl Trial {
                     line = last.printed_commands().into_iter().rev().cycle().nth(index)
                 }
                 Action::DeployAgain => {
+                    wait_for_engines(&site).await?;
                     let had_replica = self.workload.replicas(&site) > 0;
                     self.workload.deploy_again(&site).await;
                     is_own_fault |= had_replica && self.workload.replicas(&site) == 0;
@@ -294,6 +295,26 @@ impl Trial {
     }
 }
 
+/// After a second Ctrl-C, a host may still be rebooting, and nobody can deploy to it.
+async fn wait_for_engines(site: &Site) -> Result<(), String> {
+    for &name in site.hosts.keys() {
+        let probe = if name == "m1" {
+            "docker node ls"
+        } else {
+            "docker ps"
+        };
+        let answers = async {
+            while site.fleet.run_script(site.id(name), probe).await != 0 {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(600), answers)
+            .await
+            .map_err(|_| format!("the engine of {name} stays down"))?;
+    }
+    Ok(())
+}
+
 /// Requires that the printed commands complete a harmless change.
 async fn finish(series: &Series, words: &[&str], runs: &mut Vec<Trace>) -> Result<(), String> {
     for _ in 0..TRIES {
@@ -361,6 +382,25 @@ fn a_crash_loop_stays_exempt_after_an_interrupted_run_has_evicted_its_pod() {
         change: Change::Harmless,
         interruption: (5, 1),
         ..Trial::example()
+    };
+
+    assert_eq!(trial.run(), Ok(()));
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_operator_deploys_again_after_quitting_during_the_reboot_of_the_manager() {
+    let trial = Trial {
+        workers: 4,
+        workload: Fragile {
+            shape: Shape::Replicated,
+            failure: Failure::Unhealthy,
+        },
+        rollout: REBOOT,
+        change: Change::Harmless,
+        interruption: (21, 2),
+        actions: vec![Action::DeployAgain],
+        cures: false,
     };
 
     assert_eq!(trial.run(), Ok(()));
