@@ -405,3 +405,40 @@ fn the_operator_deploys_again_after_quitting_during_the_reboot_of_the_manager() 
 
     assert_eq!(trial.run(), Ok(()));
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_free_slot_is_not_used_while_a_replica_is_unready_on_a_changed_host() {
+    for shape in [Shape::DaemonSet, Shape::Deployment, Shape::Container] {
+        let trial = Trial {
+            workload: Fragile {
+                shape,
+                failure: Failure::Unhealthy,
+            },
+            rollout: IN_PAIRS,
+            actions: Vec::new(),
+            ..Trial::example()
+        };
+
+        assert_eq!(trial.run(), Ok(()));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_repetition_spares_the_node_to_which_the_replicas_are_returning() {
+    for failure in [Failure::Exit(0), Failure::LateCrash] {
+        let trial = Trial {
+            workers: 2,
+            workload: Fragile {
+                shape: Shape::Replicated,
+                failure,
+            },
+            rollout: DRAIN,
+            cures: true,
+            ..Trial::example()
+        };
+
+        assert_eq!(trial.run(), Ok(()));
+    }
+}

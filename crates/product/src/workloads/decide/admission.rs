@@ -84,6 +84,8 @@ impl Ledger {
                 && now.slots_on(&node.place).any(|slot| match entry {
                     _ if slot.ready.is_none() => false,
                     Some(entry) if entry.relapse.is_some() => has_outlived(now, slot, entry),
+                    // The history of a task follows it from the node on which it has crashed.
+                    _ if now.is_service() && now.exits_on(&node.place).next().is_none() => true,
                     _ => slot.pattern != Pattern::CrashLoop,
                 })
         })
@@ -106,8 +108,10 @@ impl Candidate<'_> {
                 continue;
             }
             if let Some(down) = self.ledger.down.get(other) {
-                // `--concurrency` permits the rest, as long as nothing has failed.
-                if down.may_cure || entry.failures() > 0 {
+                // `--concurrency` permits the rest. A replica that never becomes ready does not exit,
+                // and cannot be told from a slow one.
+                let is_unready = down.is_back && account.lacks(key);
+                if down.may_cure || entry.failures() > 0 || is_unready {
                     return Some(Obstacle::Queued(format!("{name} is changed first")));
                 }
             } else if account.is_down(key) {
@@ -128,10 +132,24 @@ impl Candidate<'_> {
     fn endangers(&self, account: &Account, key: &String, entry: &Entry) -> bool {
         let is_stable = self.ledger.has_stable_replica(self.node, key);
         if account.place.swarm_id != self.node.place.swarm_id {
-            return is_stable || self.unread.contains(&entry.kind.source());
+            return is_stable
+                || self.unread.contains(&entry.kind.source())
+                || self.repeats_failure(account, key, entry);
         }
         // A node can cure its own record, unless the last replicas work there, and fail elsewhere.
         is_stable && !self.is_pending_here(key) && self.node.gathered().any(|(own, _)| own == key)
+    }
+
+    /// Returns whether the node would get the change with which its workload fails elsewhere. That is no
+    /// cure, and the replicas may be on their way back to this node.
+    fn repeats_failure(&self, account: &Account, key: &String, entry: &Entry) -> bool {
+        let own = self
+            .ledger
+            .entry(&(self.node.place.swarm_id.clone(), key.clone()));
+        let can_work_here = own.map_or(self.node.workloads.contains_key(key), |own| {
+            own.failures() == 0
+        });
+        can_work_here && entry.failures() > 0 && account.record.change == self.node.change
     }
 
     fn is_pending_here(&self, key: &str) -> bool {

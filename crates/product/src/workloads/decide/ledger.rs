@@ -333,6 +333,10 @@ impl Account {
         self.findings.get(key).is_some_and(|one| one.is_down)
     }
 
+    pub(crate) fn lacks(&self, key: &str) -> bool {
+        self.findings.get(key).is_some_and(|one| one.is_bad)
+    }
+
     pub(crate) fn is_stranded(&self, key: &str) -> bool {
         self.is_away
             && self

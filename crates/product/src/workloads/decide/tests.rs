@@ -106,8 +106,8 @@ impl Trial {
         Self::after(Kind::Replicated, restarting("any"), HEALTHY)
     }
 
-    fn change(&mut self, node: &str, digest: &str, before: &str) {
-        let down = NodeDown {
+    fn candidate(&mut self, node: &str, digest: &str, before: &str) -> NodeDown {
+        NodeDown {
             place: Place {
                 swarm_id: node.to_owned(),
                 kubernetes_name: None,
@@ -117,7 +117,11 @@ impl Trial {
             workloads: self.observe(before),
             may_cure: false,
             is_back: false,
-        };
+        }
+    }
+
+    fn change(&mut self, node: &str, digest: &str, before: &str) {
+        let down = self.candidate(node, digest, before);
         self.ledger.down.insert(node.to_owned(), down);
         self.ledger.open_record(node);
         self.observe(before);
@@ -272,6 +276,24 @@ fn a_replica_that_moves_to_a_changed_node_and_fails_reopens_its_record() {
         assert_eq!(
             trial.verdict("w3+g w1!e, w3+h w1!f, w3+c", 5),
             Verdict::Avoided
+        );
+    }
+}
+
+#[test]
+fn a_task_that_has_crashed_only_on_another_node_works() {
+    for (slots, is_stable) in [
+        ("w2+g w1!f w1!e w1!d", true),
+        ("w2+g w2!f w2!e w2!d", false),
+    ] {
+        let mut trial = Trial::ordinary();
+
+        let node = trial.candidate("w2", "other", slots);
+
+        assert_eq!(
+            trial.ledger.has_stable_replica(&node, "service/web"),
+            is_stable,
+            "{slots}"
         );
     }
 }
