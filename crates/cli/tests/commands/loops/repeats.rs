@@ -442,3 +442,25 @@ fn a_repetition_spares_the_node_to_which_the_replicas_are_returning() {
         assert_eq!(trial.run(), Ok(()));
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_container_that_fails_just_after_ctrl_c_stops_the_next_run() {
+    for (workers, failure, rollout, second) in [
+        (4, Failure::Indirect, COMMAND, 33),
+        (3, Failure::LateCrash, IN_PAIRS, 26),
+    ] {
+        let trial = Trial {
+            workers,
+            workload: Fragile {
+                shape: Shape::Container,
+                failure,
+            },
+            rollout,
+            interruption: (second, 1),
+            ..Trial::example()
+        };
+
+        assert_eq!(trial.run(), Ok(()));
+    }
+}

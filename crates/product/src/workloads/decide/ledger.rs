@@ -15,6 +15,9 @@ use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::workloads::census::{Census, Place, Presence, Source, Workload};
 use crate::workloads::rules::Nodes;
 
+/// With the engine's default settings, a failing health check takes 90 seconds to show.
+const UNPROVEN: Duration = Duration::from_mins(2);
+
 /// The id of a node, and the key of a workload.
 pub(crate) type EntryId = (String, String);
 
@@ -353,6 +356,16 @@ impl Account {
     /// Stops watching the workloads that have been back for long enough.
     pub(crate) fn forget_proven(&mut self, time: Instant) {
         self.closed.retain(|_, (_, since)| time < *since + PROVEN);
+    }
+
+    /// Leaves the replicas that have only just returned to the next run, which would otherwise take
+    /// their failure for an old one. An entry for replicas that can move would excuse other nodes.
+    pub(crate) fn reopen_unproven(&mut self, time: Instant) {
+        for (key, (entry, since)) in std::mem::take(&mut self.closed) {
+            if entry.kind.is_per_node() && time < since + UNPROVEN && !self.exempt.contains(&key) {
+                self.record.workloads.entry(key).or_insert(entry);
+            }
+        }
     }
 
     /// Forgets the workloads of a node that leaves the cluster.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use phase::{Context, Failure, HostId};
+use phase::{Context, Failure, HostId, StopReason};
 use tokio::time::{Instant, timeout};
 
 use super::lookout::{Lookout, Wanted};
@@ -165,6 +165,14 @@ async fn still_down(cx: &Context<MkeDomain>, state: &State, hosts: &Hosts) -> Fi
         down.push((id, finding));
     }
     drop(view);
+    if matches!(
+        cx.stop.reason(),
+        Some(StopReason::Signal(_) | StopReason::Timeout)
+    ) {
+        for account in state.ledger().nodes.values_mut() {
+            account.reopen_unproven(Instant::now());
+        }
+    }
     if let Some(leader) = hosts.cluster.leader {
         state.save_all(cx, leader, Some(leader), "").await;
     }
