@@ -270,6 +270,14 @@ impl Workload {
             .filter(|slot| slot.has_failed && slot.ready.is_none())
     }
 
+    /// Returns the nodes that try to run a replica, and have no ready one.
+    pub(crate) fn unready_nodes(&self) -> impl Iterator<Item = &String> {
+        let pending = self.slots.values().filter(|slot| slot.is_pending());
+        pending
+            .map(|slot| &slot.node)
+            .filter(|node| !self.ready.contains_key(*node))
+    }
+
     /// Returns the name of a node in [`Self::ready`] and [`Self::slots`].
     pub(crate) fn node_name<'p>(&self, place: &'p Place) -> Option<&'p str> {
         match self.kind.source() {

@@ -9,7 +9,7 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-use crate::harness::trace::{self, Series, Signals, Trace, block_on_simulated};
+use crate::harness::trace::{Series, Signals, Trace, block_on_simulated};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
 use crate::site::fragile::{
     BREAKING_COMMAND, BREAKING_SETTINGS, CURING_COMMAND, Failure, Fragile, Shape, is_broken,
@@ -237,7 +237,13 @@ impl Trial {
     /// Undoes the change with the same kind of rollout.
     async fn cure(&self, site: &Site) -> Result<(), String> {
         let (config, words) = self.command(site, "{}", CURING_COMMAND);
-        let ran = trace::run(&site.fleet, config, &words, None).await?;
+        let series = Series::new(&site.fleet, config);
+        let mut ran = series.run(&words, None).await?;
+        // The cure must not exceed the limit on unavailable hosts by itself.
+        if let Some((_, rest)) = ran.printed.split_once("complete the pending hooks with `") {
+            must_succeed(&series.paste(rest.split('`').next().unwrap()).await?)?;
+            ran = series.run(&words, None).await?;
+        }
         check_run(&site.fleet, &ran)?;
         must_succeed(&ran)?;
         if let Some(name) = site
@@ -435,6 +441,30 @@ fn a_repetition_spares_the_node_to_which_the_replicas_are_returning() {
                 failure,
             },
             rollout: DRAIN,
+            cures: true,
+            ..Trial::example()
+        };
+
+        assert_eq!(trial.run(), Ok(()));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn pending_hooks_do_not_block_the_cure_of_the_host_to_which_a_pod_has_moved() {
+    for (workers, failure, rollout, interruption) in [
+        (4, Failure::Exit(0), DRAIN, (0, 0)),
+        (4, Failure::Unhealthy, DRAIN, (0, 0)),
+        (2, Failure::Exit(0), COMMAND, (53, 2)),
+    ] {
+        let trial = Trial {
+            workers,
+            workload: Fragile {
+                shape: Shape::StatefulSet,
+                failure,
+            },
+            rollout,
+            interruption,
             cures: true,
             ..Trial::example()
         };

@@ -29,6 +29,8 @@ pub(crate) struct Ledger {
     pub(crate) down: BTreeMap<String, NodeDown>,
     /// The host names of all nodes.
     pub(crate) names: BTreeMap<String, String>,
+    /// The ids of the nodes that the plan takes down, by their lower-case host names.
+    pub(crate) planned: BTreeMap<String, String>,
     /// The nodes as the managers have listed them for the plan.
     listed: Nodes,
     pub(crate) terms: Terms,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tokio::time::Instant;
 
 use super::baseline::Baseline;
-use super::ledger::{Account, Ledger, NodeDown, scope};
+use super::ledger::{Account, Evidence, Ledger, NodeDown, scope};
 use super::record::Entry;
 use super::sightings::PROVEN;
 use super::terms::Interruption;
@@ -194,6 +194,10 @@ impl Ledger {
                 .entry(scope)
                 .or_default()
                 .update(now, &away, time);
+            // Only the swarm ends a replica whose health check fails.
+            if now.kind.is_local() && !baseline.may_finish {
+                self.reopen_where_unready(now);
+            }
             // Upgrades of MKE restart its pods, and the successor of a crashing pod cannot be told from the others.
             let is_erratic = matches!(now.kind, Kind::Pods(_))
                 && (now.is_vendor || !baseline.looping.is_empty());
@@ -217,27 +221,65 @@ impl Ledger {
         }
     }
 
+    /// Stores the pods that are not ready with the nodes to which they have moved, if these were changed or
+    /// will be. Kubernetes never moves a pod back, so its old node would otherwise hold up the cure.
+    pub(crate) fn follow_pods(&mut self, evidence: &dyn Evidence) {
+        for id in self.select(|_, _, entry| matches!(entry.kind, Kind::Pods(_))) {
+            let Some(Ok(Some(now))) = self.entry(&id).map(|entry| evidence.seen(&id, entry)) else {
+                continue;
+            };
+            for name in now.unready_nodes() {
+                if self.account(now, name).is_none()
+                    && let Some(node) = self.planned.get(name)
+                {
+                    let place = Place {
+                        swarm_id: node.clone(),
+                        kubernetes_name: Some(name.clone()),
+                    };
+                    self.watch(&place, &Census::new());
+                }
+            }
+            self.reopen_where_unready(now);
+        }
+    }
+
+    /// Opens the entries of a workload on the watched nodes that are in service, but fail to run it.
+    fn reopen_where_unready(&mut self, now: &Workload) {
+        for name in now.unready_nodes() {
+            if let Some(account) = self.account(now, name).filter(|one| !one.is_away) {
+                let node = account.place.swarm_id.clone();
+                self.reopen(&node, now);
+            }
+        }
+    }
+
+    /// Finds a node by the name that the orchestrator of a workload uses.
+    fn account(&self, now: &Workload, name: &str) -> Option<&Account> {
+        if now.kind.source() != Source::Kubernetes {
+            return self.nodes.get(name);
+        }
+        self.nodes
+            .values()
+            .find(|one| now.node_name(&one.place) == Some(name))
+    }
+
     /// Returns the node of an exit, if that node is back from a change, and the exit is new since then.
     fn take_exit(&mut self, now: &Workload, exit: &Exit) -> Option<String> {
-        let account = if now.kind.source() == Source::Kubernetes {
-            self.nodes
-                .values()
-                .find(|one| now.node_name(&one.place) == Some(&exit.node))
-        } else {
-            self.nodes.get(&exit.node)
-        };
+        let account = self.account(now, &exit.node);
         if account.is_some_and(|one| one.is_away) || self.stopped.contains(&exit.attempt) {
             return None;
         }
+        let is_earlier = |account: &Account| {
+            let earlier = account.record.earlier.as_ref();
+            earlier.map_or(exit.is_old, |all| all.contains(&exit.attempt))
+        };
+        let node = account
+            .filter(|one| !is_earlier(one))
+            .map(|one| one.place.swarm_id.clone());
         let counted = self.counted.entry(exit.node.clone()).or_default();
         // The exit of a container is seen only once, and its number recurs after a restart of the engine.
         let is_new = now.kind.source() == Source::Engine || counted.insert(exit.attempt.clone());
-        let Account { record, place, .. } = account?;
-        let is_earlier = record
-            .earlier
-            .as_ref()
-            .map_or(exit.is_old, |all| all.contains(&exit.attempt));
-        (is_new && !is_earlier).then(|| place.swarm_id.clone())
+        node.filter(|_| is_new)
     }
 
     fn add_failure(&mut self, node: &str, now: &Workload, exit: &Exit, baseline: &Baseline) {

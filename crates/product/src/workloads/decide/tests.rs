@@ -299,6 +299,30 @@ fn a_task_that_has_crashed_only_on_another_node_works() {
 }
 
 #[test]
+fn a_pod_of_a_daemon_set_that_becomes_unready_reopens_its_entry() {
+    let place = Place {
+        swarm_id: "w1".to_owned(),
+        kubernetes_name: Some("w1".to_owned()),
+    };
+    let pod = |slots| service(&Kind::DaemonSet, &restarting("any"), slots);
+    let key = pod("w1+a").key();
+    let entry = Entry::before_downtime(&pod("w1+a"), &place, &Baseline::default()).unwrap();
+    let mut ledger = Ledger::default();
+    let account = ledger.watch(&place, &Census::new());
+    account.closed.insert(key.clone(), (entry, Instant::now()));
+
+    for (slots, open) in [("w1+b", 0), ("w1?b", 1)] {
+        ledger.observe(
+            &mut [(key.clone(), pod(slots))].into(),
+            "w1",
+            Instant::now(),
+        );
+
+        assert_eq!(ledger.open().count(), open, "{slots}");
+    }
+}
+
+#[test]
 fn a_record_of_release_0_4_0_keeps_protecting() {
     let label = r#"{"is_partial":false,"kubernetes_name":null,"workloads":{
         "q3x8k0v1m2zt":{"kind":"replicated","name":"web","ready":3,"replicas":["a"]}}}"#;

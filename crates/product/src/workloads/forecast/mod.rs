@@ -59,13 +59,18 @@ pub(crate) async fn announce(
     if plan.steps.is_empty() {
         return Ok(());
     }
+    let nodes = interruptions(hosts, plan);
+    state.ledger().planned = nodes
+        .iter()
+        .filter(|(_, how)| *how != Interruption::Removal)
+        .map(|(node, _)| (node.hostname.to_lowercase(), node.id.clone()))
+        .collect();
     let open = Box::pin(unfinished::open(cx, hosts, kubernetes.clone())).await;
     if !open.is_empty() {
         present(cx, plan, 0, Cause::Unfinished, open)?;
         let notice = unfinished::cure_first(hosts, plan);
         plan.steps[0].notices.extend(notice);
     }
-    let nodes = interruptions(hosts, plan);
     let is_relevant = |step: &PlannedStep| {
         let changes_role = step.has(Effect::Promotes) || step.has(Effect::Demotes);
         !nodes.is_empty() && Interruption::of(&step.effects, step.changes_host()).is_some()

@@ -68,6 +68,8 @@ pub(super) async fn open(
     );
     let view = lookout.look().await;
     let mut ledger = state.ledger();
+    ledger.follow_pods(&view);
+    let ids = ledger.select(|_, _, _| true);
     let mut names: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for ((node, _), finding) in ledger.judge(&ids, &view, Instant::now()) {
         if finding.is_bad {

@@ -421,9 +421,11 @@ impl Downtime {
             // Only the next observation counts the failures on the node.
             return None;
         }
-        let ledger = state.ledger();
+        let mut ledger = state.ledger();
         let mut ids = own.to_vec();
-        if !ledger.down[id].may_cure {
+        if ledger.down[id].may_cure {
+            ledger.follow_pods(view);
+        } else {
             ids.extend(ledger.select(|account, key, entry| {
                 let is_shared = !entry.kind.is_per_node() && own.iter().any(|(_, own)| own == key);
                 is_shared && !account.is_away && !ledger.down.contains_key(&account.place.swarm_id)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::{Arc, Mutex};
 
-use config::DrainPolicy;
+use config::{DrainPolicy, Suggest};
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
 
@@ -12,6 +12,7 @@ use super::lookout::{self, Lookout, Wanted};
 use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::kubernetes::Kubernetes;
+use crate::maintenance::hooks;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node::Node;
 use crate::workloads::census::{Census, Kind, Place, Source, Workload};
@@ -98,7 +99,8 @@ impl Turn {
                         ids,
                         Some(&self.sources),
                     ))
-                    .await?;
+                    .await
+                    .map_err(|failure| self.offer_slot(hosts, failure))?;
                     continue;
                 }
                 Delay::Blocked(Obstacle::Starting(key, why)) => {
@@ -123,6 +125,25 @@ impl Turn {
             }
             heed = Heed::OtherNodes;
         }
+    }
+
+    /// A host with pending hooks counts as unavailable, so the host that it waits for may get no turn.
+    fn offer_slot(&self, hosts: &Hosts, mut failure: Failure) -> Failure {
+        let is_in_the_way = hooks::is_pending(hosts, self.host)
+            && !hosts.run.is_manager(self.host)
+            && !self.state.ledger().needs_cure(&self.id);
+        if is_in_the_way
+            && failure.stops_run
+            && let Some(hint) = &mut failure.hint
+        {
+            let name = rig::shell::show([hosts.run.name(self.host)]);
+            let apply = hosts.run.config.command_line(Suggest::Apply);
+            *hint = format!(
+                "{name} still counts as unavailable. To change the failing host first, raise `--concurrency`, \
+                 or complete the pending hooks with `{apply} --only {name}`. For the workloads: {hint}"
+            );
+        }
+        failure
     }
 
     pub(super) fn do_without(
