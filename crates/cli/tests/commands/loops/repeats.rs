@@ -301,7 +301,7 @@ impl Trial {
     }
 }
 
-/// After a second Ctrl-C, a host may still be rebooting, and nobody can deploy to it.
+/// After a second Ctrl-C, a host may still be rebooting, so a deployment would fail.
 async fn wait_for_engines(site: &Site) -> Result<(), String> {
     for &name in site.hosts.keys() {
         let probe = if name == "m1" {

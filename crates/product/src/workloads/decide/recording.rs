@@ -279,7 +279,7 @@ impl Ledger {
         let counted = self.counted.entry(exit.node.clone()).or_default();
         // The exit of a container is seen only once, and its number recurs after a restart of the engine.
         let is_new = now.kind.source() == Source::Engine || counted.insert(exit.attempt.clone());
-        node.filter(|_| is_new)
+        if is_new { node } else { None }
     }
 
     fn add_failure(&mut self, node: &str, now: &Workload, exit: &Exit, baseline: &Baseline) {
