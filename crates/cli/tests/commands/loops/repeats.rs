@@ -316,7 +316,7 @@ async fn wait_for_engines(site: &Site) -> Result<(), String> {
         };
         tokio::time::timeout(Duration::from_secs(600), answers)
             .await
-            .map_err(|_| format!("the engine of {name} stays down"))?;
+            .map_err(|elapsed| format!("the engine of {name} stays down: {elapsed}"))?;
     }
     Ok(())
 }
