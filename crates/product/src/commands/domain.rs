@@ -21,7 +21,7 @@ use crate::msr::health::Answer;
 use crate::ports::check_ports;
 use crate::run::retry::retry;
 use crate::run::standing::Standing;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster, lock};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster, has_pending_hooks, lock};
 use crate::safety::{self, needs, preconditions};
 use crate::swarm::install_settings;
 use crate::swarm::unlisted_nodes::is_slow;
@@ -98,7 +98,7 @@ impl Domain for MkeDomain {
         facts.is_unresponsive() && !is_slow(hosts, host)
             || node.is_some_and(|node| node.state == NodeState::Down)
             || hosts.cluster.standing(host) == Standing::CutOff
-            || hooks::is_pending(hosts, host)
+            || has_pending_hooks(hosts, host)
     }
 
     /// The change may be the cure for the workloads that the other hosts would wait for.

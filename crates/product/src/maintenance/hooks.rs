@@ -16,7 +16,7 @@ use crate::check_id::CheckId;
 use crate::drain::Node;
 use crate::facts::LABEL_PENDING_HOOKS;
 use crate::host::run_hooks;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{Hosts, MkeDomain, Run, has_pending_hooks};
 use crate::swarm::node_changes::Change;
 
 const PENDING: &str =
@@ -161,7 +161,7 @@ pub(super) async fn undo(
 /// Predicts that the `after` hooks of a host remove the label of its node.
 pub(super) fn predict_end(id: HostId, hosts: &mut Hosts) {
     // A phase that sees only this host cannot update the managers' list of nodes.
-    if is_pending(hosts, id) {
+    if has_pending_hooks(hosts, id) {
         hosts[id].notes.has_completed_hooks = true;
     }
     let Some(node) = hosts[id].facts.node_id().map(str::to_owned) else {
@@ -176,11 +176,6 @@ pub(super) fn predict_end(id: HostId, hosts: &mut Hosts) {
             listed.labels.remove(LABEL_PENDING_HOOKS);
         }
     }
-}
-
-/// Returns whether an earlier run has left a host out of service, and this one has not returned it.
-pub(crate) fn is_pending(hosts: &Hosts, id: HostId) -> bool {
-    hosts.cluster.pending_hooks.contains(&id) && !hosts[id].notes.has_completed_hooks
 }
 
 /// Returns the hint for those hosts in `down` that wait for their hooks, if there are any.

@@ -198,3 +198,8 @@ impl Run {
             .collect()
     }
 }
+
+/// Returns whether an earlier run has left a host out of service, and this one has not returned it.
+pub(crate) fn has_pending_hooks(hosts: &Hosts, id: HostId) -> bool {
+    hosts.cluster.pending_hooks.contains(&id) && !hosts[id].notes.has_completed_hooks
+}

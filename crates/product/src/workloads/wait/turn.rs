@@ -12,8 +12,7 @@ use super::lookout::{self, Lookout, Wanted};
 use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::kubernetes::Kubernetes;
-use crate::maintenance::hooks;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{Hosts, MkeDomain, has_pending_hooks};
 use crate::swarm::node::Node;
 use crate::workloads::census::{Census, Kind, Place, Source, Workload};
 use crate::workloads::decide::admission::{Candidate, Obstacle};
@@ -129,7 +128,7 @@ impl Turn {
 
     /// A host with pending hooks counts as unavailable, so the host that it waits for may get no turn.
     fn offer_slot(&self, hosts: &Hosts, mut failure: Failure) -> Failure {
-        let is_in_the_way = hooks::is_pending(hosts, self.host)
+        let is_in_the_way = has_pending_hooks(hosts, self.host)
             && !hosts.run.is_manager(self.host)
             && !self.state.ledger().needs_cure(&self.id);
         if is_in_the_way
