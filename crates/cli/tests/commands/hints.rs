@@ -49,6 +49,7 @@ fn every_kind_of_suggestion_parses_and_keeps_its_values() {
     let options = &["--force-drain".to_owned()];
     let on_cluster = [
         Apply,
+        ApplyOnly { host },
         Backup,
         BackUpSwarm,
         Bundle,

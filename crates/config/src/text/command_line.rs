@@ -15,6 +15,9 @@ pub type KeptFlags = BTreeMap<String, Vec<String>>;
 #[derive(Debug, Clone, Copy)]
 pub enum Suggest<'a> {
     Apply,
+    ApplyOnly {
+        host: &'a str,
+    },
     Backup,
     BackUpSwarm,
     /// With a placeholder for the host to download on.
@@ -95,6 +98,7 @@ impl Suggest<'_> {
     fn start(self) -> (&'static str, Vec<String>) {
         match self {
             Self::Apply => ("apply", vec![]),
+            Self::ApplyOnly { host } => ("apply", option("only", host)),
             Self::Backup => ("backup", vec![]),
             Self::BackUpSwarm => ("backup", owned(&["--swarm"])),
             Self::Bundle => ("bundle", option("from", "HOST")),

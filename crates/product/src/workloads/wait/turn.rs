@@ -127,6 +127,7 @@ impl Turn {
     }
 
     /// A host with pending hooks counts as unavailable, so the host that it waits for may get no turn.
+    /// A host that is skipped frees its slot.
     fn offer_slot(&self, hosts: &Hosts, mut failure: Failure) -> Failure {
         let is_in_the_way = has_pending_hooks(hosts, self.host)
             && !hosts.run.is_manager(self.host)
@@ -135,11 +136,11 @@ impl Turn {
             && failure.stops_run
             && let Some(hint) = &mut failure.hint
         {
-            let name = rig::shell::show([hosts.run.name(self.host)]);
-            let apply = hosts.run.config.command_line(Suggest::Apply);
+            let host = hosts.run.name(self.host);
+            let apply = hosts.run.config.command_line(Suggest::ApplyOnly { host });
             *hint = format!(
-                "{name} still counts as unavailable. To change the failing host first, raise `--concurrency`, \
-                 or complete the pending hooks with `{apply} --only {name}`. For the workloads: {hint}"
+                "{host} still counts as unavailable. To change the failing host first, raise `--concurrency`, \
+                 or complete the pending hooks with `{apply}`. For the workloads: {hint}"
             );
         }
         failure
