@@ -122,6 +122,7 @@ pub trait Domain: Send + Sync + Sized + 'static {
     fn is_down(hosts: &Hosts<Self>, host: HostId) -> bool;
 
     /// Returns whether the other hosts of a rollout wait until this one has completed the phase.
+    /// This is asked before the first phase, and again whenever such a host completes a rollout.
     fn goes_first(_hosts: &Hosts<Self>, _host: HostId) -> bool {
         false
     }

@@ -102,10 +102,27 @@ impl FromStr for Bound {
 /// All phases share one window, so that two overlapping phases cannot double the limit.
 pub(crate) struct Window {
     unavailable: Mutex<BTreeMap<HostId, Unavailable>>,
-    /// The hosts that go first, each with the index of the phase that it has reached.
-    first: Mutex<BTreeMap<HostId, usize>>,
+    order: Mutex<Order>,
     /// A `watch` channel would wake hosts in random order and make rehearsals non-deterministic.
     changed: Notify,
+}
+
+#[derive(Default)]
+struct Order {
+    /// The hosts that go first.
+    first: BTreeSet<HostId>,
+    /// The index of the phase that each host has reached.
+    reached: BTreeMap<HostId, usize>,
+}
+
+impl Order {
+    /// Returns whether `host` must wait for another host to complete the phase at `index`.
+    fn holds_back(&self, host: HostId, index: usize, rollout: &Rollout) -> bool {
+        let is_due = |one: &HostId| {
+            rollout.includes(*one) && self.reached.get(one).is_none_or(|at| *at <= index)
+        };
+        !self.first.contains(&host) && self.first.iter().any(is_due)
+    }
 }
 
 /// The reason why a host is unavailable, which determines whether it can still recover.
@@ -137,19 +154,23 @@ impl Window {
         let lost = left.iter().map(|host| (*host, Unavailable::Lost));
         Self {
             unavailable: Mutex::new(down.chain(lost).collect()),
-            first: Mutex::default(),
+            order: Mutex::default(),
             changed: Notify::new(),
         }
     }
 
     /// Makes the other hosts of each rollout wait until these have completed its phase.
-    pub(crate) fn with_first(self, hosts: impl Iterator<Item = HostId>) -> Self {
-        self.first().extend(hosts.map(|host| (host, 0)));
-        self
+    pub(crate) fn put_first(&self, hosts: impl IntoIterator<Item = HostId>) {
+        self.order().first.extend(hosts);
+        self.changed.notify_waiters();
     }
 
-    fn first(&self) -> MutexGuard<'_, BTreeMap<HostId, usize>> {
-        self.first.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn is_first(&self, host: HostId) -> bool {
+        self.order().first.contains(&host)
+    }
+
+    fn order(&self) -> MutexGuard<'_, Order> {
+        self.order.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<HostId, Unavailable>> {
@@ -189,12 +210,7 @@ impl Window {
         most: usize,
     ) -> Option<Entry> {
         let mut unavailable = self.lock();
-        let first = self.first();
-        let is_ahead = |(one, at): (&HostId, &usize)| rollout.includes(*one) && *at <= index;
-        if !unavailable.contains_key(&host)
-            && !first.contains_key(&host)
-            && first.iter().any(is_ahead)
-        {
+        if !unavailable.contains_key(&host) && self.order().holds_back(host, index, rollout) {
             return None;
         }
         let others = unavailable
@@ -229,8 +245,8 @@ impl Window {
 
     /// Records that a host has reached the phase at `index`.
     pub(crate) fn reached(&self, host: HostId, index: usize) {
-        if let Some(at) = self.first().get_mut(&host) {
-            *at = index;
+        self.order().reached.insert(host, index);
+        if self.is_first(host) {
             self.changed.notify_waiters();
         }
         if let Some(Unavailable::Down { at }) = self.lock().get_mut(&host) {
@@ -242,9 +258,8 @@ impl Window {
     /// Records that a host has left the run. It stays unavailable if it `is_down` or was being
     /// changed.
     pub(crate) fn lose(&self, host: HostId, is_down: bool) {
-        if self.first().remove(&host).is_some() {
-            self.changed.notify_waiters();
-        }
+        // No phase waits for it any longer.
+        self.reached(host, usize::MAX);
         let mut unavailable = self.lock();
         if is_down || unavailable.contains_key(&host) {
             unavailable.insert(host, Unavailable::Lost);
@@ -259,10 +274,9 @@ mod tests {
 
     #[test]
     fn a_skipped_host_no_longer_goes_first() {
-        let (window, rollout) = (
-            Window::new(&[], &[]).with_first([HostId(0)].into_iter()),
-            Rollout::default(),
-        );
+        let window = Window::new(&[], &[]);
+        let rollout = Rollout::default();
+        window.put_first([HostId(0)]);
         assert_eq!(window.try_enter(HostId(1), 0, &rollout, 1), None);
 
         window.skip(HostId(0));
@@ -271,6 +285,18 @@ mod tests {
             window.try_enter(HostId(1), 0, &rollout, 1),
             Some(Entry::Open)
         );
+    }
+
+    #[test]
+    fn no_host_waits_for_one_that_is_put_first_too_late() {
+        let window = Window::new(&[], &[]);
+        window.reached(A, 1);
+        window.skip(B);
+
+        window.put_first([A, B]);
+
+        assert_eq!(window.try_enter(C, 1, &all(), 1), None);
+        assert_eq!(window.try_enter(C, 0, &all(), 1), Some(Entry::Open));
     }
 
     const A: HostId = HostId(0);
@@ -315,7 +341,8 @@ mod tests {
 
     #[test]
     fn hosts_that_go_first_hold_the_others_back_within_the_limit() {
-        let window = Window::new(&[], &[]).with_first([B, C].into_iter());
+        let window = Window::new(&[], &[]);
+        window.put_first([B, C]);
 
         assert_eq!(window.try_enter(A, 3, &all(), 1), None);
         assert_eq!(window.try_enter(B, 3, &all(), 1), Some(Entry::Open));

@@ -79,8 +79,7 @@ pub async fn walk<D: Domain>(
             .iter()
             .map(|phase| PhaseState::new(hosts.states.len(), due(phase.id(), rules.shown, &ids)))
             .collect(),
-        window: Window::new(&down(&cx.roster, &hosts), &absent)
-            .with_first(hosts.ids().filter(|host| D::goes_first(&hosts, *host))),
+        window: Window::new(&down(&cx.roster, &hosts), &absent),
         state: Mutex::new(State {
             cluster: Arc::clone(&hosts.cluster),
             known: hosts.states.clone(),
@@ -90,6 +89,7 @@ pub async fn walk<D: Domain>(
             budget: rules.budget,
         }),
     };
+    walks.reorder();
     let mut running: FuturesUnordered<_> = hosts
         .ids()
         .map(|host| walks.one(host, hosts.only(&[host])))
@@ -244,6 +244,15 @@ async fn admit<D: Domain>(
 }
 
 impl<D: Domain> Walker<'_, D> {
+    /// Asks the domain which hosts go first.
+    fn reorder(&self) {
+        let first = self
+            .start
+            .ids()
+            .filter(|host| D::goes_first(&self.start, *host));
+        self.window.put_first(first);
+    }
+
     /// Runs all phases for one host. `own` contains only that host.
     async fn one(&self, host: HostId, mut own: Hosts<D>) -> Hosts<D> {
         for (index, phase) in self.list.iter().enumerate() {
@@ -434,6 +443,10 @@ impl<D: Domain> Walker<'_, D> {
             }
         }
         if let Some((host, rollout)) = alone {
+            // The repair of one host can reveal that another needs it, too.
+            if rollout.max_unavailable.is_some() && self.window.is_first(host) {
+                self.reorder();
+            }
             // With `max_unavailable` set, the last step has already waited for the host to recover.
             let is_up = || !D::is_down(hosts, host);
             if rollout.max_unavailable.is_some() || is_up() {
