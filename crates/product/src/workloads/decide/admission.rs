@@ -149,7 +149,13 @@ impl Candidate<'_> {
         let can_work_here = own.map_or(self.node.workloads.contains_key(key), |own| {
             own.failures() == 0
         });
-        can_work_here && entry.failures() > 0 && account.record.change == self.node.change
+        can_work_here && entry.failures() > 0 && self.gets_change_of(account) == Some(true)
+    }
+
+    /// Returns `None` if the record has no digest: it is from 0.4.0, or a pod has only moved to its node.
+    fn gets_change_of(&self, account: &Account) -> Option<bool> {
+        let recorded = account.record.change.as_ref()?;
+        Some(self.node.change.as_ref() == Some(recorded))
     }
 
     fn is_pending_here(&self, key: &str) -> bool {
@@ -174,8 +180,7 @@ impl Candidate<'_> {
     /// An open entry counts against the limit for the change that has caused it. Otherwise, each
     /// repetition would break the workloads of one more node.
     fn takes_slot(&self, account: &Account, key: &str) -> bool {
-        let is_same = account.record.change.is_none() || account.record.change == self.node.change;
-        is_same
+        self.gets_change_of(account) != Some(false)
             && self.is_peer(&account.place.swarm_id)
             && !account.is_down(key)
             && !account.is_stranded(key)
