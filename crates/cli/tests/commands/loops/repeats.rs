@@ -65,6 +65,8 @@ enum Change {
     Breaking,
     /// The command of `roll` fails, which leaves its host drained.
     Failing,
+    /// `roll` runs a script that breaks the hosts. The cure corrects it, and has the same command line.
+    Scripted,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -76,6 +78,8 @@ enum Action {
     DeployAgain,
     /// Runs a script on the manager, and then repeats the command.
     Tamper(&'static str),
+    /// Changes the host names, which Kubernetes does not follow, and then repeats the command.
+    RenameHosts,
 }
 
 pub(crate) fn run(seed: u64) -> Result<(), String> {
@@ -144,6 +148,7 @@ impl Trial {
             Change::Harmless => self.command(&site, "{debug: true}", "true"),
             Change::Breaking => self.command(&site, BREAKING_SETTINGS, BREAKING_COMMAND),
             Change::Failing => self.command(&site, "{}", "false"),
+            Change::Scripted => self.command(&site, "{}", script(&site, BREAKING_COMMAND).await),
         };
         let series = Series::new(&site.fleet, config);
         runs.push(series.run(&words, self.signals()).await?);
@@ -167,6 +172,13 @@ impl Trial {
                     is_own_fault |= had_replica && self.workload.replicas(&site) == 0;
                 }
                 Action::Tamper(script) => site.on("m1", script).await,
+                Action::RenameHosts => {
+                    for name in site.hosts.keys() {
+                        site.fleet.host(site.id(name), |host| {
+                            host.hardware.host_name = format!("new-{name}");
+                        });
+                    }
+                }
             }
             runs.push(match line {
                 Some(line) => series.paste(&line).await?,
@@ -236,7 +248,12 @@ impl Trial {
 
     /// Undoes the change with the same kind of rollout.
     async fn cure(&self, site: &Site) -> Result<(), String> {
-        let (config, words) = self.command(site, "{}", CURING_COMMAND);
+        let command = if self.change == Change::Scripted {
+            script(site, CURING_COMMAND).await
+        } else {
+            CURING_COMMAND
+        };
+        let (config, words) = self.command(site, "{}", command);
         let series = Series::new(&site.fleet, config);
         let mut ran = series.run(&words, None).await?;
         // The cure must not exceed the limit on unavailable hosts by itself.
@@ -299,6 +316,28 @@ impl Trial {
             cures: false,
         }
     }
+
+    /// A drain moves a pod to a host that a command has broken, and the operator undoes the change.
+    fn moved_pod() -> Self {
+        Self {
+            workers: 4,
+            workload: Fragile {
+                shape: Shape::StatefulSet,
+                failure: Failure::Exit(0),
+            },
+            rollout: COMMAND,
+            cures: true,
+            ..Self::example()
+        }
+    }
+}
+
+/// Writes a script to all hosts, and returns the command that runs it.
+async fn script(site: &Site, text: &str) -> &'static str {
+    for name in site.hosts.keys() {
+        site.on(name, &format!("echo '{text}' >/etc/job")).await;
+    }
+    "sh /etc/job"
 }
 
 /// After a second Ctrl-C, a host may still be rebooting, so a deployment would fail.
@@ -493,4 +532,40 @@ fn a_container_that_fails_just_after_ctrl_c_stops_the_next_run() {
 
         assert_eq!(trial.run(), Ok(()));
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_cure_follows_a_pod_to_a_host_with_another_name_in_kubernetes() {
+    for rollout in [DRAIN, COMMAND] {
+        let trial = Trial {
+            rollout,
+            actions: vec![Action::RenameHosts],
+            ..Trial::moved_pod()
+        };
+
+        assert_eq!(trial.run(), Ok(()));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_cure_continues_with_the_broken_host_to_which_it_has_moved_a_pod() {
+    let trial = Trial {
+        rollout: (COMMAND.0, SKIPPING.1),
+        ..Trial::moved_pod()
+    };
+
+    assert_eq!(trial.run(), Ok(()));
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_corrected_script_cures_pods_under_the_same_command_line() {
+    let trial = Trial {
+        change: Change::Scripted,
+        ..Trial::moved_pod()
+    };
+
+    assert_eq!(trial.run(), Ok(()));
 }

@@ -27,10 +27,10 @@ pub(crate) struct Ledger {
     pub(crate) nodes: BTreeMap<String, Account>,
     /// The nodes between their admission and the end of their last step.
     pub(crate) down: BTreeMap<String, NodeDown>,
-    /// The host names of all nodes.
+    /// The host names of the nodes, by their ids and by the keys of `planned`.
     pub(crate) names: BTreeMap<String, String>,
-    /// The ids of the nodes that the plan takes down, by their lower-case host names.
-    pub(crate) planned: BTreeMap<String, String>,
+    /// The ids of the nodes that the plan takes down, by their names in Kubernetes.
+    pub(super) planned: BTreeMap<String, String>,
     /// The nodes as the managers have listed them for the plan.
     listed: Nodes,
     pub(crate) terms: Terms,
@@ -165,6 +165,14 @@ impl Ledger {
             Some(None) => Baseline::without_history(now, self.timeout),
             None => Baseline::of(now, self.timeout, self.crashing.contains(&now.id)),
         }
+    }
+
+    /// Notes that the plan takes down a node, which can have any name in Kubernetes.
+    pub(crate) fn note_planned(&mut self, node: &str, kubernetes_name: &str) {
+        self.planned
+            .insert(kubernetes_name.to_owned(), node.to_owned());
+        self.names
+            .insert(kubernetes_name.to_owned(), self.name(node).to_owned());
     }
 
     pub(crate) fn name<'a>(&'a self, node: &'a str) -> &'a str {

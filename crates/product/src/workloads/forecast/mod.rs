@@ -60,12 +60,7 @@ pub(crate) async fn announce(
         return Ok(());
     }
     let nodes = interruptions(hosts, plan);
-    state.ledger().planned = nodes
-        .iter()
-        .filter(|(_, how)| *how != Interruption::Removal)
-        .map(|(node, _)| (node.hostname.to_lowercase(), node.id.clone()))
-        .collect();
-    let open = Box::pin(unfinished::open(cx, hosts, kubernetes.clone())).await;
+    let open = Box::pin(unfinished::open(cx, hosts, kubernetes.clone(), &nodes)).await;
     if !open.is_empty() {
         present(cx, plan, 0, Cause::Unfinished, open)?;
         let notice = unfinished::cure_first(hosts, plan);

@@ -12,6 +12,7 @@ use super::Interruptions;
 use crate::check_id::CheckId;
 use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::kubernetes::Kubernetes;
+use crate::kubernetes::objects::KubeNode;
 use crate::run::{Hosts, Job, MkeDomain};
 use crate::swarm::node::Node;
 use crate::workloads::census::Source;
@@ -46,6 +47,7 @@ pub(super) async fn open(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
     mut kubernetes: Option<Arc<Kubernetes>>,
+    nodes: &Interruptions,
 ) -> BTreeMap<String, Option<String>> {
     let state = &*cx.run.cache::<State>();
     let ids = state.ledger().select(|_, _, _| true);
@@ -56,6 +58,21 @@ pub(super) async fn open(
             .await
             .ok()
             .map(Arc::new);
+    }
+    // Without this list, a pod stays on the record of the node that it has left.
+    if let Some(kubernetes) = kubernetes.as_ref().filter(|_| !ids.is_empty())
+        && let Ok(all) = kubernetes.nodes().await
+    {
+        for (node, _) in nodes
+            .iter()
+            .filter(|(_, how)| *how != Interruption::Removal)
+        {
+            if let Some(index) = KubeNode::position(&all, &node.hostname, &node.addresses) {
+                state
+                    .ledger()
+                    .note_planned(&node.id, &all[index].metadata.name);
+            }
+        }
     }
     let lookout = Lookout::new(
         cx,
@@ -99,14 +116,13 @@ pub(super) fn cure_first(hosts: &Hosts, plan: &PlanReport) -> Option<String> {
             .map(|id| hosts.run.name(id)),
     );
     let cure = steps.find(|step| failing.contains(step.host.as_str()))?;
-    let mut command = format!("--only {}", rig::shell::show([cure.host.as_str()]));
-    if matches!(hosts.run.inputs.job, Job::Apply(_)) {
-        command = format!(
-            "{} {command}",
-            hosts.run.config.command_line(Suggest::Apply)
-        );
-    }
-    (cure.phase != first.phase).then(|| format!("Other hosts come before {}. If its change is the cure, make it first, with `{command}`.", cure.host))
+    let host = cure.host.as_str();
+    let command = if matches!(hosts.run.inputs.job, Job::Apply(_)) {
+        hosts.run.config.command_line(Suggest::ApplyOnly { host })
+    } else {
+        format!("--only {}", rig::shell::show([host]))
+    };
+    (cure.phase != first.phase).then(|| format!("Other hosts come before {host}. If its change is the cure, make it first, with `{command}`."))
 }
 
 /// Returns the nodes that an earlier run has drained, and that this one does not return to service.
