@@ -60,7 +60,8 @@ pub(super) async fn open(
             .map(Arc::new);
     }
     // Without this list, a pod stays on the record of the node that it has left.
-    if let Some(kubernetes) = kubernetes.as_ref().filter(|_| !ids.is_empty())
+    if !ids.is_empty()
+        && let Some(kubernetes) = &kubernetes
         && let Ok(all) = kubernetes.nodes().await
     {
         for (node, _) in nodes
