@@ -9,7 +9,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`check_id`] | the ids of all checks, and which of them can be skipped |
-//! | [`tool`] | the table of the vendor's installers |
+//! | [`tool`] | the vendor's installers, names and messages |
 //! | [`archive`] | file formats: image archives, offline bundles, manifests of backups |
 //! | [`facts`] | the observed state of one host, and the parser of the discovery script |
 //! | [`run`] | the immutable context of a run, connections, and the run lock |

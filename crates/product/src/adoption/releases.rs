@@ -11,7 +11,8 @@ use crate::adoption::Manager;
 use crate::adoption::members::Member;
 use crate::adoption::read::HTTPS_PORT;
 use crate::facts::{Facts, MsrStorage};
-use crate::swarm::{LABEL_MSR, LABEL_SANS};
+use crate::swarm::LABEL_MSR;
+use crate::tool::names::{LABEL_SANS, MKE_CONTROLLER};
 
 fn read<'m>(members: &'m [Member<'_>]) -> impl Iterator<Item = &'m Facts> + Clone {
     members.iter().filter_map(|member| member.facts.ok())
@@ -183,7 +184,7 @@ fn is_internal(name: &str) -> bool {
     [
         "localhost",
         "proxy.local",
-        "ucp-controller",
+        MKE_CONTROLLER,
         "kubernetes",
         "172.17.0.1",
         "10.96.0.1",

@@ -29,6 +29,7 @@ use crate::mke::api::{Api, ApiError};
 use crate::mke::mke4;
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain, Run};
+use crate::tool::names::MKE_CONTROLLER;
 
 /// Maximum number of managers to contact concurrently.
 const MAX_CONCURRENT: usize = 8;
@@ -335,5 +336,7 @@ fn api_failure(error: &ApiError) -> Failure {
 }
 
 fn with_controller_hint(failure: Failure) -> Failure {
-    failure.hint("see `docker ps -a` and `docker logs ucp-controller` on that manager")
+    failure.hint(format!(
+        "see `docker ps -a` and `docker logs {MKE_CONTROLLER}` on that manager"
+    ))
 }

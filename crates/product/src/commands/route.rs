@@ -14,9 +14,10 @@ use crate::facts::{Facts, LABEL_DRAINED};
 use crate::mke::upgrade_mke;
 use crate::mke::worker_upgrade::WorkerUpgrade;
 use crate::run::{ApplyJob, Hosts, Job, MkeDomain, Run};
-use crate::swarm::node_changes::{LABEL_HELD, chosen_availability};
+use crate::swarm::node_changes::chosen_availability;
 use crate::swarm::unlisted_nodes::orphans;
 use crate::swarm::{label_nodes, record_cluster_name};
+use crate::tool::names::LABEL_HELD;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, Tool, UPGRADE_OPERATION};
 
 /// The versions that one hop leads to.

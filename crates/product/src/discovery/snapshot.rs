@@ -12,12 +12,13 @@ use serde_json::{Map, Value, json};
 
 use crate::facts::{Facts, LABEL_CONFIGURED};
 use crate::run::Hosts;
+use crate::tool::names::MKE_LABEL_PREFIX;
 
 /// The version of the file format.
 pub const FORMAT: u32 = 1;
 
 /// Prefixes of the labels that MKE and launchpad set.
-const OWN_LABELS: [&str; 2] = ["com.docker.ucp.", "com.mirantis.launchpad."];
+const OWN_LABELS: [&str; 2] = [MKE_LABEL_PREFIX, "com.mirantis.launchpad."];
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Snapshot {

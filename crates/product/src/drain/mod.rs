@@ -28,6 +28,7 @@ use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
 pub(crate) use crate::swarm::node::Node;
 use crate::swarm::node_changes::Change;
+use crate::tool::names::MKE_KUBELET;
 use crate::workloads::text::summarise;
 use crate::workloads::wait::moves::{self, Pace};
 
@@ -248,7 +249,7 @@ impl Node {
                 Err(error) => error.polled(),
             })
         });
-        let hint = format!("see `docker logs ucp-kubelet` on the node; {RETURN_HINT}");
+        let hint = format!("see `docker logs {MKE_KUBELET}` on the node; {RETURN_HINT}");
         let enforce = |failure: Failure| {
             cx.enforce(host, CheckId::KubeletReady.failure(failure.or_hint(hint)))
         };

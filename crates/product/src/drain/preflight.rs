@@ -12,6 +12,7 @@ use crate::kubernetes::objects::KubeNode;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::MkeDomain;
 use crate::run::failure::Classify as _;
+use crate::tool::names::MKE_KUBELET;
 
 /// Timeout for the queries, and for the kubelet of a new node to register.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -47,8 +48,8 @@ pub(crate) async fn check(
         ))
         .hint("move or delete these pods, or pass `--force-drain` to discard them"),
         Err(failure) => failure.or_hint(
-            "compare `kubectl get nodes -o wide` with the hosts, and see `docker logs ucp-kubelet` \
-             on a host that is missing; `--force-drain` continues without moving its pods",
+            format!("compare `kubectl get nodes -o wide` with the hosts, and see `docker logs {MKE_KUBELET}` \
+             on a host that is missing; `--force-drain` continues without moving its pods"),
         ),
     };
     if cx.run.drain_policy() == DrainPolicy::Stop {

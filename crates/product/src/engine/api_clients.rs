@@ -16,7 +16,7 @@ use crate::engine::versions::{installed, outdated, release, target_major};
 use crate::facts::Facts;
 use crate::run::failure::explain;
 use crate::run::{Hosts, MkeDomain, Run};
-use crate::tool::is_mke_part;
+use crate::tool::names::is_mke_part;
 
 /// The first major version that rejects API 1.24 by default.
 const STRICT_MAJOR: u64 = 29;

@@ -8,6 +8,7 @@ use phase::Failure;
 use serde_json::{Map, Value};
 
 use crate::engine::service::with_suspects;
+use crate::tool::messages::{START_ERRORS, contains_any};
 
 /// Returns a hint for rejected settings: which key to change, and where.
 ///
@@ -53,9 +54,9 @@ pub(crate) fn with_hint(
 
 /// Returns the last journal line that explains why the engine failed to start.
 fn error_message(output: &str) -> Option<&str> {
-    let mut lines = output.lines().filter(|line| {
-        line.contains("unable to configure") || line.contains("failed to start daemon")
-    });
+    let mut lines = output
+        .lines()
+        .filter(|line| contains_any(line, START_ERRORS));
     lines.next_back()
 }
 

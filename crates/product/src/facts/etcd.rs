@@ -4,6 +4,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::parse::beginning;
+use crate::tool::messages::ETCD_NO_LEADER;
 
 const STATE: &str = "the state of etcd";
 pub(crate) const QUOTA: &str = "the quota of etcd";
@@ -68,7 +69,11 @@ impl Reading {
                 .flatten()
                 .map(|one| one.status);
             all.filter(|one| {
-                one.has_leader() || one.errors.iter().any(|error| error.contains("no leader"))
+                one.has_leader()
+                    || one
+                        .errors
+                        .iter()
+                        .any(|error| error.contains(ETCD_NO_LEADER))
             })
         };
         let mut members = part::<MemberList>(output, "members ")

@@ -31,6 +31,8 @@ use phase::{Failure, Known};
 use rig::access::Place;
 use serde::Serialize;
 
+use crate::tool::messages::{NO_LEADER_ERRORS, contains_any};
+
 pub use certificate::Certificate;
 pub use engine::{Engine, EngineState, UnitState};
 pub use health::Health;
@@ -288,9 +290,7 @@ impl Facts {
     /// Returns whether this is a manager whose engine reports that the swarm has no leader.
     pub fn reports_no_leader(&self) -> bool {
         let error = self.swarm.error.as_deref().unwrap_or_default();
-        // Which error a manager without a quorum reports depends on the request that fails first.
-        let errors = ["does not have a leader", "context deadline exceeded"];
-        self.swarm.is_manager && errors.iter().any(|text| error.contains(text))
+        self.swarm.is_manager && contains_any(error, NO_LEADER_ERRORS)
     }
 
     /// Returns whether a manager failed to list nodes and services, but reports no swarm error.

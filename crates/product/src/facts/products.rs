@@ -6,7 +6,8 @@ use config::Agreement;
 use phase::Known;
 use serde::{Serialize, Serializer};
 
-use crate::tool::{MKE, MKE_ETCD, MKE_KUBELET};
+use crate::tool::MKE;
+use crate::tool::names::{MKE_ETCD, MKE_KUBELET};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct MkeOnHost {

@@ -7,6 +7,7 @@ use crate::facts::Facts;
 use crate::images::{DOCKER_HUB, gets_msr_release, has_release, is_at_hand, is_in_any_repository};
 use crate::run::Run;
 use crate::tool::MSR;
+use crate::tool::names::{MSR_DATABASE_IMAGE, agent_image};
 
 /// An image that is neither on the host nor in its archives.
 pub(crate) struct Gap<'r> {
@@ -43,11 +44,8 @@ fn of_mke<'r>(run: &'r Run, id: HostId, facts: &Facts) -> Vec<Gap<'r>> {
         images.push(run.mke_installer());
     }
     if is_new && lacks_release {
-        let system = if facts.is_windows() { "-win" } else { "" };
-        images.push(format!(
-            "{}/ucp-agent{system}:{}",
-            mke.image_repo, mke.version
-        ));
+        let agent = agent_image(facts.is_windows());
+        images.push(format!("{}/{agent}:{}", mke.image_repo, mke.version));
     }
     let registry = mke.registry().unwrap_or(DOCKER_HUB);
     Vec::from_iter(images.into_iter().map(|image| Gap { image, registry }))
@@ -59,7 +57,7 @@ fn of_msr<'r>(run: &'r Run, id: HostId, facts: &Facts) -> Option<Gap<'r>> {
         return None;
     }
     let installer = MSR.image(&msr.image_repo, &msr.version);
-    let database = format!("/dtr-rethink:{}", msr.version);
+    let database = format!("/{MSR_DATABASE_IMAGE}:{}", msr.version);
     let image = if !is_at_hand(facts, &installer) {
         installer
     } else if !is_in_any_repository(facts, &database) {

@@ -13,6 +13,8 @@ use crate::images::installer_image::InstallerImage;
 use crate::images::{archive_gaps, gets_msr_release, installer_names, is_at_hand, login_for};
 use crate::run::failure::explain;
 use crate::run::{Hosts, Run};
+use crate::tool::messages::REGISTRY_TIMEOUT;
+use crate::tool::names::MKE_AGENT_IMAGE;
 use crate::tool::{MKE, MSR};
 
 const HINT: &str = "check `version` and `imageRepo` of the product, and the login (`REGISTRY_USERNAME`, \
@@ -47,7 +49,7 @@ pub(crate) async fn probe(run: &Run, id: HostId, facts: &mut Facts) -> Result<()
         if let Some(image) = &mut unavailable {
             // The firewall of an offline site drops the request. Before an upgrade, `probe-sources`
             // refuses that.
-            image.is_certain |= image.error.contains("Client.Timeout exceeded");
+            image.is_certain |= image.error.contains(REGISTRY_TIMEOUT);
         }
         facts.probed.unavailable_restore_image = unavailable;
     }
@@ -118,7 +120,10 @@ fn for_upgrade(run: &Run, id: HostId, facts: &Facts) -> Vec<String> {
     let is_bundled = run.inputs.bundle.is_some();
     if outdated_on_leader(run, facts).is_some() && (!is_bundled || mke.has_custom_repo()) {
         images.push(run.mke_installer());
-        images.push(format!("{}/ucp-agent:{}", mke.image_repo, mke.version));
+        images.push(format!(
+            "{}/{MKE_AGENT_IMAGE}:{}",
+            mke.image_repo, mke.version
+        ));
     }
     if facts.engine_runs() && !facts.is_windows() && run.may_change(id) {
         if !is_bundled && gets_msr_release(run, id, facts) {

@@ -24,6 +24,7 @@ use crate::facts::Facts;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, RegistryLogin, Run};
 use crate::tool::MKE;
+use crate::tool::names::agent_image;
 
 pub(crate) const DOCKER_HUB: &str = "registry-1.docker.io";
 
@@ -91,8 +92,8 @@ pub(crate) fn gets_msr_release(run: &Run, id: HostId, facts: &Facts) -> bool {
 /// Returns whether the configured release's images are available without a registry, either on the
 /// host or in a local archive. Only the agent image is checked.
 pub fn has_release(run: &Run, facts: &Facts) -> bool {
-    let system = if facts.is_windows() { "-win" } else { "" };
-    let agent = format!("/ucp-agent{system}:{}", run.config.mke.version);
+    let name = agent_image(facts.is_windows());
+    let agent = format!("/{name}:{}", run.config.mke.version);
     is_in_any_repository(facts, &agent)
 }
 

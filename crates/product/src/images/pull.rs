@@ -12,9 +12,7 @@ use crate::images::{OFFLINE_HINT, login_for};
 use crate::run::Run;
 use crate::run::failure::{explain, explain_or};
 use crate::tool::Tool;
-
-/// What an engine reports if a registry limits the request rate, with the classic and the containerd store.
-const RATE_LIMIT_ERRORS: [&str; 2] = ["toomanyrequests", "429 Too Many Requests"];
+use crate::tool::messages::{RATE_LIMIT_ERRORS, contains_any};
 
 /// Timeout for pulling the image of an installer.
 const INSTALLER_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -66,7 +64,7 @@ pub(crate) async fn run_command(host: &Host, tool: &Tool, pull: Command) -> Resu
     let (product, key) = (tool.product, tool.product.to_lowercase());
     host.run(pull).await.map(drop).map_err(|error| {
         let stderr = error.exited().map_or("", |(_, _, stderr)| stderr);
-        let hint = match RATE_LIMIT_ERRORS.iter().any(|words| stderr.contains(words)) {
+        let hint = match contains_any(stderr, RATE_LIMIT_ERRORS) {
             true => format!(
                 "log in (`REGISTRY_USERNAME`, `REGISTRY_PASSWORD`), pull from a registry of your own \
                  (`spec.{key}.imageRepo`), or run again later"

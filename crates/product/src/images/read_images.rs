@@ -20,6 +20,7 @@ use crate::images::installer_image::InstallerImage;
 use crate::images::{needs_msr_images, needs_new_images};
 use crate::run::failure::explain;
 use crate::run::{Hosts, MkeDomain, Run};
+use crate::tool::names::MKE_PREFIX;
 
 const DIRECTORY_HINT: &str = "add archives created by `docker save`, or remove `imageDir`";
 
@@ -144,7 +145,7 @@ fn lacks_mke_images(run: &Run, facts: &Facts, files: &[ImageFile]) -> bool {
     let images = files.iter().flat_map(|file| &file.images);
     images
         .flat_map(|image| &image.names)
-        .filter(|name| name.contains("/ucp-") && name.ends_with(&tag))
+        .filter(|name| name.contains(&format!("/{MKE_PREFIX}")) && name.ends_with(&tag))
         .any(|name| !facts.probed.images.contains_key(name))
 }
 

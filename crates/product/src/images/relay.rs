@@ -10,10 +10,10 @@ use rig::attached::Attached;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use crate::images::unpacking::UNPACK_ERROR;
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
 use crate::run::receive::{ChunkSink, Transfer, read_beginning, receive};
+use crate::tool::messages::UNPACK_ERROR;
 
 /// Timeout for the whole copy. An installer has about 50 MB.
 const COPY_TIMEOUT: Duration = Duration::from_secs(30 * 60);

@@ -9,8 +9,7 @@ use rig::Host;
 
 use crate::archive::images::ImageFile;
 use crate::run::failure::explain;
-
-pub(super) const UNPACK_ERROR: &str = "Error unpacking image";
+use crate::tool::messages::UNPACK_ERROR;
 
 /// Fails if the output of `docker load` has such an error. Removes the names of the broken images,
 /// so that the next run loads them again.

@@ -10,6 +10,7 @@ use crate::facts::{Inventory, Object};
 use crate::run::MkeDomain;
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
+use crate::tool::names::{is_mke_name, is_msr_name};
 
 const LIST: &str = include_str!("scripts/list_objects.sh");
 
@@ -28,11 +29,10 @@ pub(crate) enum Product {
 
 impl Product {
     fn owns(self, name: &str) -> bool {
-        let (installer, prefixes) = match self {
-            Self::Mke => ("ucp", &["ucp-", "k8s_", "com.docker.ucp"][..]),
-            Self::Msr => ("dtr", &["dtr-"][..]),
-        };
-        name == installer || prefixes.iter().any(|prefix| name.starts_with(prefix))
+        match self {
+            Self::Mke => is_mke_name(name),
+            Self::Msr => is_msr_name(name),
+        }
     }
 }
 

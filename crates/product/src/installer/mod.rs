@@ -34,6 +34,7 @@ use crate::installer::operation::{Found, Operation};
 use crate::run::failure::{Classify as _, explain};
 use crate::run::retry::run_with_retry;
 use crate::run::{MkeDomain, Run};
+use crate::tool::messages::{CONTAINER_NAME_IN_USE, NO_SUCH_CONTAINER};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, Tool};
 
 /// The number of log lines that a failure shows.
@@ -80,7 +81,7 @@ pub async fn run(
         match start(host, operation, facts).await {
             Ok(()) => {}
             // An earlier attempt started the container, but its response was lost.
-            Err(failure) if stderr_contains(&failure, "is already in use by container") => {
+            Err(failure) if stderr_contains(&failure, CONTAINER_NAME_IN_USE) => {
                 facts.update(gather(&cx.run, host_id).await?);
                 found = operation.compare(facts.installers.get(name));
             }
@@ -452,7 +453,7 @@ async fn remove(cx: &Context<MkeDomain>, host: HostId, tool: &Tool) -> Result<()
     let failed = format!("cannot remove the container of {tool}");
     match run_with_retry(cx, host, &failed, command).await {
         // An earlier attempt removed the container, but its response was lost.
-        Err(failure) if stderr_contains(&failure, "No such container") => Ok(()),
+        Err(failure) if stderr_contains(&failure, NO_SUCH_CONTAINER) => Ok(()),
         removed => removed.map(drop),
     }
 }

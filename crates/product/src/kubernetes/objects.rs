@@ -8,6 +8,7 @@ use serde::de::IgnoredAny;
 
 use crate::kubernetes::container_status::ContainerStatus;
 use crate::kubernetes::placement::{LabelSelector, Placement, Taint};
+use crate::tool::names::{MKE_POD_NAMESPACES, MKE_POD_PREFIXES};
 
 /// The annotation on nodes that launchpad has cordoned, and must uncordon later.
 pub(crate) const CORDONED: &str = "com.mirantis.launchpad.cordoned";
@@ -223,9 +224,10 @@ impl Pod {
         let Metadata {
             name, namespace, ..
         } = &self.metadata;
-        let prefixes = ["calico-", "coredns", "kube-dns", "ucp-"];
-        matches!(namespace.as_str(), "kube-system" | "node-feature-discovery")
-            && prefixes.iter().any(|prefix| name.starts_with(prefix))
+        MKE_POD_NAMESPACES.contains(&namespace.as_str())
+            && MKE_POD_PREFIXES
+                .iter()
+                .any(|prefix| name.starts_with(prefix))
     }
 
     /// Returns the node of the pod, unless the pod is ending.

@@ -18,7 +18,8 @@ use crate::mke::hops;
 use crate::mke::worker_upgrade::{self, WorkerUpgrade};
 use crate::msr;
 use crate::run::{Hosts, MkeDomain, Run};
-use crate::swarm::node_changes::{Change, LABEL_HELD, chosen_availability};
+use crate::swarm::node_changes::{Change, chosen_availability};
+use crate::tool::names::LABEL_HELD;
 
 pub struct UpgradeMkeOnWorkers;
 

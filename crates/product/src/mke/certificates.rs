@@ -13,6 +13,7 @@ use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{MkeDomain, Run};
 use crate::server_certificate::decode;
+use crate::tool::names::MKE_CONTROLLER;
 
 /// Creates the volume if necessary, and atomically writes stdin to the file named `$1`. Prints the
 /// hash of the written file.
@@ -43,7 +44,9 @@ pub(crate) async fn wait_until_served(cx: &Context<MkeDomain>, id: HostId) -> Re
             Err(failure) => Polled::failed(failure),
         })
     });
-    let hint = "see `docker logs ucp-controller` on that manager, or upload the certificate in the web interface of MKE";
+    let hint = format!(
+        "see `docker logs {MKE_CONTROLLER}` on that manager, or upload the certificate in the web interface of MKE"
+    );
     done.await.or_else(|failure| {
         let failure = failure.on_host(cx.run.name(id)).or_hint(hint);
         cx.enforce(id, CheckId::CertificateServed.failure(failure))

@@ -13,8 +13,8 @@ use crate::installer::operation::{Found, Operation};
 use crate::mke::{hops, install_mke, upgrade_mke};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
-use crate::swarm::LABEL_SANS;
 use crate::swarm::unlisted_nodes::unfit_engine;
+use crate::tool::names::{LABEL_SANS, MKE_PROXY};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 /// Checks that the configured release can be reached from the installed one in a single upgrade.
@@ -28,7 +28,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
         return vec![CheckId::MkeVersion.error(
             cluster.leader,
             format!("cannot parse the installed MKE version `{text}`"),
-            "see the image of the container `ucp-proxy` on the managers",
+            format!("see the image of the container `{MKE_PROXY}` on the managers"),
         )];
     };
     let hops = match run.inputs.compatibility.path(&installed, wanted) {

@@ -10,6 +10,7 @@ use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::node_changes::chosen_availability;
 use crate::swarm::unlisted_nodes;
+use crate::tool::names::MKE_PROXY;
 
 /// One upgrade in the path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -35,7 +36,7 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
         return Err(CheckId::MkeState.error(None, message, hint));
     };
     let from = Version::parse(installed).map_err(|error| {
-        let hint = "see the image of the container `ucp-proxy` on the managers";
+        let hint = format!("see the image of the container `{MKE_PROXY}` on the managers");
         CheckId::MkeVersion.error(hosts.cluster.leader, error.to_string(), hint)
     })?;
     let compatibility = &hosts.run.inputs.compatibility;

@@ -26,6 +26,7 @@ use crate::mke::installer_config;
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::lineage_label;
+use crate::tool::names::{MKE_CONFIG_PREFIX, MKE_INSTALLER_CONFIG, MKE_PREFIX, MKE_PROXY};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -196,7 +197,7 @@ impl Phase<MkeDomain> for InstallMke {
             Some(Earlier::Keep) => step,
             Some(Earlier::Remove) => step.on_failure(cleanup).losing_all(
                 LossKind::Data,
-                "the containers, configs and secrets of the unfinished MKE (`ucp-*`, `com.docker.ucp.*`)",
+                format!("the containers, configs and secrets of the unfinished MKE (`{MKE_PREFIX}*`, `{MKE_CONFIG_PREFIX}.*`)"),
                 crate::mke::remains::NAMES,
             ),
             None => step.on_failure(cleanup),
@@ -322,7 +323,7 @@ impl Phase<MkeDomain> for InstallMke {
 /// Returns whether an object of an earlier install can be removed. Volumes and the config may be
 /// the user's.
 fn is_left_by_installer(object: &Object) -> bool {
-    object.kind != "volume" && object.name != installer_config::NAME
+    object.kind != "volume" && object.name != MKE_INSTALLER_CONFIG
 }
 
 /// Reads the log of the failed installer, which may have a generated password, and waits for MKE.
@@ -358,7 +359,7 @@ async fn keep(
 /// Removes the configuration that was created for the installer. A failure is only a warning.
 async fn remove_config(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
     if let Err(error) = installer_config::remove(&cx.run.manager(id)?).await {
-        let name = installer_config::NAME;
+        let name = MKE_INSTALLER_CONFIG;
         let warning = format!("the swarm config `{name}` is still there: {error}");
         cx.warn(Some(id), warning, None);
     }
@@ -378,7 +379,7 @@ pub(crate) async fn settle(
                 Polled::Done(facts)
             }
             Some(version) => Polled::NotYet(format!("version {version}")),
-            None => Polled::NotYet("no container ucp-proxy".to_owned()),
+            None => Polled::NotYet(format!("no container {MKE_PROXY}")),
         })
     })
     .await

@@ -20,6 +20,7 @@ use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::server_certificate::decode;
 use crate::swarm::health;
+use crate::tool::names::MKE_CONTROLLER;
 
 pub struct InstallMkeCertificates;
 
@@ -172,7 +173,7 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
             facts.certificates.insert(name.to_owned(), seen);
         }
         let containers = &hosts[step.host].facts.mke.containers;
-        if !containers.iter().any(|name| name == "ucp-controller") {
+        if !containers.iter().any(|name| name == MKE_CONTROLLER) {
             hosts[step.host].notes.has_unverified_certificate = true;
             return Ok(());
         }

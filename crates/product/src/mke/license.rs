@@ -11,6 +11,7 @@ use x509_cert::der::DateTime;
 
 use crate::run::Run;
 use crate::run::failure::Classify as _;
+use crate::tool::messages::{LICENSE_EXPIRED, LICENSE_MISSING, LICENSE_VALID};
 
 const READ: &str = include_str!("scripts/read_license.sh");
 
@@ -27,13 +28,13 @@ pub(crate) enum Validity {
 
 impl Validity {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        if text.starts_with("Unlicensed") {
+        if text.starts_with(LICENSE_MISSING) {
             return Some(Self::Unlicensed);
         }
         // Newer engines append ` for SUBJECT`.
         let date = text
-            .strip_prefix("Valid until ")
-            .or(text.strip_prefix("Expired on "))?
+            .strip_prefix(LICENSE_VALID)
+            .or(text.strip_prefix(LICENSE_EXPIRED))?
             .split_whitespace()
             .next()?;
         let start: DateTime = format!("{date}T00:00:00Z").parse().ok()?;

@@ -15,7 +15,8 @@ use crate::facts::{Facts, MkeOnHost};
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
-use crate::tool::{MKE, MKE_NAMESPACE, MKE_VOLUMES};
+use crate::tool::MKE;
+use crate::tool::names::{MKE_NAMESPACE, MKE_VOLUMES};
 
 /// Timeout for a removal, which is retried because agents may create containers while stopping.
 const TIMEOUT: Duration = Duration::from_secs(300);

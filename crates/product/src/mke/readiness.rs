@@ -23,6 +23,7 @@ use crate::mke::api::{Api, ca};
 use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::chosen_availability;
+use crate::tool::names::MKE_KUBELET;
 
 /// A node needs up to 90 s to register and to be configured, plus the time to pull its images.
 const POLLING: Polling = Polling {
@@ -300,8 +301,8 @@ fn missing_part(seen: &MkeOnHost, needs_kubelet: bool, release: Option<&str>) ->
     let is_other = |tag: &str| Version::parse(tag).is_ok() && release.is_some_and(|new| new != tag);
     match seen.kubelet_version.as_deref() {
         _ if seen.proxy_version.is_none() => Some("MKE does not run on the host".to_owned()),
-        None if needs_kubelet => Some("`ucp-kubelet` does not run".to_owned()),
-        Some(tag) if is_other(tag) => Some(format!("`ucp-kubelet` still has version {tag}")),
+        None if needs_kubelet => Some(format!("`{MKE_KUBELET}` does not run")),
+        Some(tag) if is_other(tag) => Some(format!("`{MKE_KUBELET}` still has version {tag}")),
         None | Some(_) => None,
     }
 }

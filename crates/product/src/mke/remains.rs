@@ -11,17 +11,22 @@ use crate::mke::parts;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{Hosts, MkeDomain};
+use crate::tool::names::{MKE_CONFIG_PREFIX, MKE_PREFIX};
 
 /// Removes the services of MKE and its uninstaller, so that the swarm does not recreate containers.
 const REMOVE_SERVICES: &str = include_str!("scripts/remove_mke_services.sh");
 
 /// Describes what [`remove`] destroys. It selects by name, so it also removes objects of users.
-pub(crate) const LOSS: &str = "every service, config, secret, container and volume named `ucp-*` or \
-    `com.docker.ucp*`, including Interlock's and your own";
+pub(crate) fn loss() -> String {
+    format!(
+        "every service, config, secret, container and volume named `{MKE_PREFIX}*` or \
+         `{MKE_CONFIG_PREFIX}*`, including Interlock's and your own"
+    )
+}
 
 pub(crate) const NAMES: [Resource; 2] = [
-    Resource::Prefixed("ucp-"),
-    Resource::Prefixed("com.docker.ucp"),
+    Resource::Prefixed(MKE_PREFIX),
+    Resource::Prefixed(MKE_CONFIG_PREFIX),
 ];
 
 /// Removes MKE from all hosts.

@@ -15,6 +15,7 @@ use crate::mke::api::session::{Session, SessionError};
 use crate::mke::api::{Answer, ca};
 use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain, Run};
+use crate::tool::names::MKE_CONTROLLER;
 
 pub const PATH: &str = "/api/ucp/config-toml";
 
@@ -52,7 +53,7 @@ pub(super) async fn read(
         })?;
     let hint = match answer.status.as_u16() {
         401 | 403 => "check that `spec.mke.adminUsername` is an administrator",
-        500.. => "see `docker logs ucp-controller` on that manager",
+        500.. => &format!("see `docker logs {MKE_CONTROLLER}` on that manager"),
         _ => return Ok(parse(&answer)),
     };
     Err(Failure::new(format!("MKE answers with {}", ErrorResponse::of(&answer))).hint(hint))

@@ -80,7 +80,7 @@ impl Phase<MkeDomain> for UninstallMke {
         };
         let loss = "MKE, with its users, its settings and all Kubernetes workloads";
         step.losing_all(LossKind::Cluster, loss, [Resource::Mke])
-            .losing_all(LossKind::Cluster, remains::LOSS, remains::NAMES)
+            .losing_all(LossKind::Cluster, remains::loss(), remains::NAMES)
             .into()
     }
 

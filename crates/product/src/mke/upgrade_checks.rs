@@ -12,6 +12,9 @@ use crate::installer::{ask_with, help, stderr_contains};
 use crate::mke::worker_upgrade::{MANUAL, WorkerUpgrade};
 use crate::ports::FORCE_PORTS;
 use crate::run::{MkeDomain, Run};
+use crate::tool::messages::{
+    CONTAINER_NAME_IN_USE, MANUAL_UPGRADE_REFUSALS, MINIMUM_REFUSALS, PORT_REFUSALS, contains_any,
+};
 use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION};
 
 const COMMAND: [&str; 2] = ["upgrade", "checks"];
@@ -19,18 +22,9 @@ const COMMAND: [&str; 2] = ["upgrade", "checks"];
 /// The switches that override a check, each with the phrases by which we recognise its refusal. The
 /// real messages are not public, so the hint for an unknown refusal names all of them.
 const OVERRIDES: [(&str, &[&str]); 3] = [
-    (
-        MANUAL,
-        &["manual upgrade of workers", "manual worker upgrade"],
-    ),
-    (
-        FORCE_PORTS,
-        &["ports are blocked", "port is blocked", "required ports"],
-    ),
-    (
-        Flags::FORCE_MINIMUMS,
-        &["have enough memory", "minimum requirement"],
-    ),
+    (MANUAL, MANUAL_UPGRADE_REFUSALS),
+    (FORCE_PORTS, PORT_REFUSALS),
+    (Flags::FORCE_MINIMUMS, MINIMUM_REFUSALS),
 ];
 
 /// The sentence for a refusal that we do not recognise.
@@ -86,7 +80,7 @@ pub(super) async fn run(
         return Ok(());
     };
     // An earlier attempt has started the checks or the upgrade, which repeats them.
-    if stderr_contains(&failure, "is already in use by container") {
+    if stderr_contains(&failure, CONTAINER_NAME_IN_USE) {
         return Ok(());
     }
     refuse(cx, id, failure, "failed")
@@ -170,8 +164,7 @@ pub(super) fn override_hint(run: &Run, failure: &Failure) -> Option<String> {
 fn switches_for(line: &str) -> Vec<&'static str> {
     let line = line.to_lowercase();
     let found = OVERRIDES.iter().filter(|(flag, phrases)| {
-        line.contains(flag.trim_start_matches('-'))
-            || phrases.iter().any(|phrase| line.contains(*phrase))
+        line.contains(flag.trim_start_matches('-')) || contains_any(&line, phrases)
     });
     found.map(|(flag, _)| *flag).collect()
 }

@@ -26,9 +26,10 @@ use crate::mke::upgrade_checks;
 use crate::mke::worker_upgrade::{self, MANUAL, WorkerUpgrade};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::node_changes::{Change, LABEL_HELD};
+use crate::swarm::node_changes::Change;
 use crate::swarm::unlisted_nodes::{about, unlisted};
 use crate::swarm::{health, nodes};
+use crate::tool::names::LABEL_HELD;
 use crate::tool::{MKE, UPGRADE_OPERATION};
 
 /// Timeout for the upgrade of all nodes.

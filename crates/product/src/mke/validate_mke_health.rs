@@ -16,6 +16,7 @@ use crate::mke::certificates;
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::report;
+use crate::tool::names::MKE_CONTROLLER;
 
 /// Timeout for all managers to respond after a change or a restart.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -125,7 +126,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
             .map_err(|failure| {
                 let status = cx.run.config.command_line(Suggest::Status);
                 failure.or_hint(format!(
-                    "see `{status}`, and `docker logs ucp-controller` on that manager"
+                    "see `{status}`, and `docker logs {MKE_CONTROLLER}` on that manager"
                 ))
             })?;
         managers.iter().for_each(|id| report(cx, *id, "well"));

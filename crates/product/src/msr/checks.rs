@@ -13,6 +13,7 @@ use crate::facts::{Facts, Health, MsrProblem};
 use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
 use crate::run::Hosts;
 use crate::swarm::{LABEL_MSR, prune};
+use crate::tool::names::MSR_PREFIX;
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if hosts.run.msr().is_none() {
@@ -215,11 +216,11 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
                  they are lost permanently, `--repair-msr` rebuilds the registry from one \
                  remaining replica, and deletes the data of all others"
             }
-            MsrProblem::CannotServe(_) if is_without_quorum => {
+            MsrProblem::CannotServe(_) if is_without_quorum => &format!(
                 "`--repair-msr` does not apply, because the hosts or containers of most replicas \
                  still exist. On each MSR host, start the engine and the containers that `docker \
-                 ps -a --filter name=dtr-` lists, and check the network between the hosts"
-            }
+                 ps -a --filter name={MSR_PREFIX}` lists, and check the network between the hosts"
+            ),
             MsrProblem::Login if hosts.run.config.mke.certificates.is_some() => {
                 "check `spec.mke.adminUsername` and `spec.mke.adminPassword`. If they are correct, MSR may not know the \
                  CA of MKE's certificate: run the vendor's `reconfigure` with `--ucp-ca`"
@@ -228,10 +229,10 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
                 "set `spec.mke.adminUsername` and `spec.mke.adminPassword` to the current MKE \
                  credentials"
             }
-            MsrProblem::CannotServe(_) | MsrProblem::Silent(_) => {
-                "see `docker ps -a --filter name=dtr-` on the host, and start the stopped \
+            MsrProblem::CannotServe(_) | MsrProblem::Silent(_) => &format!(
+                "see `docker ps -a --filter name={MSR_PREFIX}` on the host, and start the stopped \
                  containers"
-            }
+            ),
         };
         let message = format!("the replica of MSR on this host does not serve: {trouble}");
         CheckId::MsrHealth.error(id, message, hint)
@@ -265,9 +266,9 @@ fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
             format!(
                 "the host has the database of an earlier MSR (volume `{volume}`), but not its containers"
             ),
-            "to bring that registry back, run the vendor's `emergency-repair`. To install an empty one instead, \
-             remove the volumes that `docker volume ls --filter name=dtr-` lists: this deletes the images and \
-             the database of the earlier registry",
+            format!("to bring that registry back, run the vendor's `emergency-repair`. To install an empty one instead, \
+             remove the volumes that `docker volume ls --filter name={MSR_PREFIX}` lists: this deletes the images and \
+             the database of the earlier registry"),
         ))
     };
     hosts.facts().filter_map(finding).collect()

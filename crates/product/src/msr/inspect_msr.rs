@@ -16,12 +16,10 @@ use crate::installer::inventory::{self, Product};
 use crate::mke::api::handshake;
 use crate::msr::{self, Answer, certificate};
 use crate::run::{MkeDomain, Run};
+use crate::tool::names::MSR_DATABASE_VOLUME;
 
 /// Timeout for a newly started replica to respond.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The name prefix of a replica's database volume.
-const DATABASE: &str = "dtr-rethink-";
 
 pub struct InspectMsr {
     /// Whether replicas are asked for the health of all members.
@@ -58,7 +56,9 @@ impl Observe<MkeDomain> for InspectMsr {
         if !facts.has_replica() {
             let objects = inventory::list(cx, id, Product::Msr).await?.into_iter();
             let names = objects.map(|object| object.name);
-            facts.probed.msr_databases = names.filter(|name| name.starts_with(DATABASE)).collect();
+            facts.probed.msr_databases = names
+                .filter(|name| name.starts_with(MSR_DATABASE_VOLUME))
+                .collect();
             return Ok(());
         }
         if cx.run.replaces_msr()

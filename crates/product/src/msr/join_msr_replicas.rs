@@ -16,6 +16,7 @@ use crate::installer::inventory::Product;
 use crate::mke::readiness;
 use crate::msr::{self, ReplicaIdSequence, new_replica};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::tool::names::MSR_REGISTRY;
 
 pub struct JoinMsrReplicas;
 
@@ -165,7 +166,7 @@ async fn remove_former(
         return Err(Failure::new(message).hint("run the same command again"));
     }
     let is_of_former = |object: &Object| {
-        let holds_images = object.kind == "volume" && object.name.starts_with("dtr-registry-");
+        let holds_images = object.kind == "volume" && object.name.starts_with(MSR_REGISTRY);
         new_replica::replica_of(object) == Some(former) && !holds_images
     };
     let removed = inventory::remove(cx, id, Product::Msr, is_of_former).await;

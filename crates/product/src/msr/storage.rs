@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 
 use crate::facts::MsrStorage;
 use crate::run::failure::explain;
+use crate::tool::names::{MSR_NFS_VOLUMES, MSR_REGISTRY};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -25,7 +26,7 @@ struct Mount {
 
 /// Returns `None` if the storage is unknown. Fails only if the connection is lost.
 pub(crate) async fn read(host: &Host, replica: &str) -> Result<Option<MsrStorage>, Failure> {
-    let registry = format!("dtr-registry-{replica}");
+    let registry = format!("{MSR_REGISTRY}{replica}");
     let mounts: Option<Vec<Mount>> =
         inspect(host, "container", &registry, "{{json .Mounts}}").await?;
     let mut mounts = mounts.into_iter().flatten();
@@ -34,9 +35,8 @@ pub(crate) async fn read(host: &Host, replica: &str) -> Result<Option<MsrStorage
     };
     let volume = mount.name.unwrap_or(mount.source);
     Ok(Some(match volume.strip_suffix(replica) {
-        Some("dtr-registry-") => MsrStorage::Default,
-        // The vendor's manual has both names.
-        Some("dtr-registry-nfs-" | "dtr-nfs-registry-") => {
+        Some(MSR_REGISTRY) => MsrStorage::Default,
+        Some(prefix) if MSR_NFS_VOLUMES.contains(&prefix) => {
             let options = inspect(host, "volume", &volume, "{{json .Options}}").await?;
             MsrStorage::Nfs(options.as_ref().and_then(nfs_url))
         }

@@ -15,7 +15,8 @@ use crate::run::standing::Standing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::join_swarm::{Join, JoinSwarm};
 use crate::swarm::{health, leave};
-use crate::tool::{MKE, MKE_SERVER_CERTIFICATES, MKE_VOLUMES};
+use crate::tool::MKE;
+use crate::tool::names::{MKE_SERVER_CERTIFICATES, MKE_VOLUMES};
 
 pub(crate) enum LeaveOldSwarm {
     FormerManagers,

@@ -18,6 +18,7 @@ use crate::run::marker::Marker;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::markers::mark;
 use crate::tool::MSR;
+use crate::tool::names::MSR_METADATA_VOLUMES;
 
 pub(crate) struct RemoveMsr(pub(crate) VerifiedBackup);
 
@@ -95,10 +96,9 @@ pub(super) fn hosts_with_parts(hosts: &Hosts) -> impl Iterator<Item = HostId> {
 /// Selects volumes by their exact kinds, because the user may have named a volume for images
 /// `dtr-…` (`--dtr-storage-volume`).
 fn is_removed(object: &Object) -> bool {
-    const METADATA: [&str; 4] = ["dtr-ca", "dtr-notary", "dtr-postgres", "dtr-rethink"];
-    let kind = object.name.rsplit_once('-').map_or("", |(kind, _)| kind);
+    let kind = object.name.trim_end_matches(|letter| letter != '-');
     object.kind == "container"
-        || METADATA.contains(&kind) && new_replica::replica_of(object).is_some()
+        || MSR_METADATA_VOLUMES.contains(&kind) && new_replica::replica_of(object).is_some()
 }
 
 #[cfg(test)]

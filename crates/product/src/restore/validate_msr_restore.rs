@@ -14,6 +14,7 @@ use crate::restore::validate_restore::{OTHER_ENGINE_HINT, running_installer};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
+use crate::tool::names::MSR_REGISTRY;
 
 pub(crate) struct ValidateMsrRestore(pub(crate) VerifiedBackup);
 
@@ -221,7 +222,7 @@ fn other_host(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
             None,
             format!("the backup contains no images, and its source host `{name}` is not an MSR \
                  host"),
-            format!("unless MSR uses shared storage, copy the volume `dtr-registry-{replica}` to the first host of MSR"),
+            format!("unless MSR uses shared storage, copy the volume `{MSR_REGISTRY}{replica}` to the first host of MSR"),
         )
     })
 }

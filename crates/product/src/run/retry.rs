@@ -8,21 +8,7 @@ use rig::{Command, Output};
 
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
-
-/// Errors from busy managers, and from the docker CLI while an engine restarts.
-///
-/// `update out of sequence` means that the object changed after it was read. The docker CLI does
-/// not retry in that case.
-const TEMPORARY: &[&str] = &[
-    "update out of sequence",
-    "does not have a leader",
-    "context deadline exceeded",
-    "code = Unavailable",
-    "code = DeadlineExceeded",
-    "Cannot connect to the Docker daemon",
-    "failed to connect to the docker API",
-    "error during connect",
-];
+use crate::tool::messages::{TEMPORARY_ERRORS, contains_any};
 
 /// Retries an idempotent operation for up to a minute if managers are busy, an engine restarts, or
 /// the connection is lost. Retry events are attributed to `host`. Fails with the last error.
@@ -42,7 +28,7 @@ where
         // A fixed seed keeps rehearsals deterministic.
         seed: Some(host.0 as u64),
     };
-    let is_temporary = |line: &String| TEMPORARY.iter().any(|words| line.contains(words));
+    let is_temporary = |line: &String| contains_any(line, TEMPORARY_ERRORS);
     let is_retryable = |failure: &Failure| {
         !failure.is_permanent() && (failure.unreachable || error_lines(failure).any(is_temporary))
     };

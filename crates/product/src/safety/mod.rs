@@ -33,6 +33,7 @@ use crate::safety::quorum::Quorum;
 use crate::swarm::cluster_name;
 use crate::swarm::majority::Leaderless;
 use crate::swarm::unlisted_nodes::presumed_node;
+use crate::tool::names::MSR_PREFIX;
 
 /// Returns the hosts whose facts are needed to check that a step preserves quorum.
 pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
@@ -288,8 +289,10 @@ fn check_earlier_registry(start: &Hosts, before: &Facts, after: &Facts) -> Resul
     }
     Err(Hazard::new(
         format!("the new engine has started the replica {id} of an earlier MSR"),
-        "check the address of the host. To delete that registry with its images, remove what `docker ps -a --filter \
-         name=dtr-` and `docker volume ls --filter name=dtr-` list on the host, then run again",
+        format!(
+            "check the address of the host. To delete that registry with its images, remove what `docker ps -a --filter \
+         name={MSR_PREFIX}` and `docker volume ls --filter name={MSR_PREFIX}` list on the host, then run again"
+        ),
     ))
 }
 

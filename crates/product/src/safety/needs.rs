@@ -18,6 +18,7 @@ use crate::mke::api::session::Session;
 use crate::msr;
 use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain};
+use crate::tool::names::MKE_CONTROLLER;
 
 /// Timeout for each check. Short, because the manager responded during discovery.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -180,6 +181,6 @@ async fn wait_for_login<F: Future<Output = Result<(), LoginError>>>(
             result => Polled::Done(result),
         })
     });
-    let hint = "see `docker ps -a` and `docker logs ucp-controller` on that manager";
+    let hint = format!("see `docker ps -a` and `docker logs {MKE_CONTROLLER}` on that manager");
     answered.await.map_err(|failure| failure.or_hint(hint))
 }

@@ -12,6 +12,7 @@ use crate::run::situation::OldManagers;
 use crate::run::standing::Standing;
 use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::belongs_to;
+use crate::tool::names::MKE_CONTROLLER;
 
 /// The largest group size at which restarting one member loses the majority.
 const TOO_SMALL: usize = 2;
@@ -32,7 +33,7 @@ struct Kind {
     /// Describes a member that is not up. A running replica does not serve without a quorum.
     state: &'static str,
     /// How to get a member back.
-    repair: &'static str,
+    repair: fn() -> String,
     /// Instructions for removing a permanently lost member.
     removal: &'static str,
 }
@@ -42,15 +43,19 @@ const SWARM: Kind = Kind {
     members: "managers",
     service: "the cluster's API",
     state: "down",
-    repair: "start or reconnect the manager that is down",
+    repair: || "start or reconnect the manager that is down".to_owned(),
     removal: "replace its host in `spec.hosts`, set `spec.cluster.prune: true`, and run `apply` without `--only`: this \
               removes its node",
 };
 
 const MKE: Kind = Kind {
     state: "MKE is not healthy",
-    repair: "repair MKE there first (see `docker logs ucp-controller`; restart that container if it hangs; if it \
-             fails or is stopped, `--only` can restart that manager alone)",
+    repair: || {
+        format!(
+            "repair MKE there first (see `docker logs {MKE_CONTROLLER}`; restart that container if it hangs; if it \
+             fails or is stopped, `--only` can restart that manager alone)"
+        )
+    },
     ..SWARM
 };
 
@@ -59,7 +64,7 @@ const MSR: Kind = Kind {
     members: "MSR replicas",
     service: "the registry",
     state: "not serving",
-    repair: "start the MSR replica that is down",
+    repair: || "start the MSR replica that is down".to_owned(),
     removal: "replace its host in `spec.hosts`, and run `apply`: this removes its replica",
 };
 
@@ -369,7 +374,10 @@ impl Quorum {
         let removal = self.removal.as_deref().unwrap_or(removal);
         Hazard::new(
             format!("{reason} ({state}: {})", down.join(", ")),
-            format!("{repair}, then run again. If it is lost permanently, {removal}"),
+            format!(
+                "{}, then run again. If it is lost permanently, {removal}",
+                repair()
+            ),
         )
     }
 }

@@ -6,12 +6,13 @@ use crate::diagnosis::hint::exec_hint;
 use crate::facts::Health;
 use crate::mke::etcd::{Etcd, alarm_hint};
 use crate::run::Hosts;
+use crate::tool::names::MKE_ETCD;
 
 /// The vendor's own monitoring warns at this share of the quota.
 const FULL_PERCENT: u64 = 85;
 
 pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Etcd> {
-    let log = |id| exec_hint(&hosts.run, id, "docker logs --tail 50 ucp-kv");
+    let log = |id| exec_hint(&hosts.run, id, &format!("docker logs --tail 50 {MKE_ETCD}"));
     let Some(etcd) = Etcd::probed(hosts) else {
         // A manager on which MKE is unhealthy has its own problem.
         let stopped = hosts
@@ -32,8 +33,10 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Etcd> 
         ));
     }
     if etcd.leader.is_none() {
-        let hint = "start the managers and the containers `ucp-kv` that are down. If a majority of them is lost, the \
-            vendor's procedure is to restore a backup of MKE";
+        let hint = format!(
+            "start the managers and the containers `{MKE_ETCD}` that are down. If a majority of them is lost, the \
+            vendor's procedure is to restore a backup of MKE"
+        );
         problems.push(CheckId::Etcd.error(None, "etcd has no leader", hint));
     }
     for member in etcd.with_health(Health::Unhealthy) {

@@ -16,6 +16,7 @@ use crate::run::Hosts;
 use crate::run::standing::Standing;
 use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::node_of;
+use crate::tool::names::MKE_PREFIX;
 
 /// The numbers of the swarm's nodes.
 #[derive(Debug, Serialize)]
@@ -82,7 +83,11 @@ fn not_ready_in_mke(
     problems: &mut Problems<'_>,
 ) {
     let hint = match owner {
-        Some(id) => exec_hint(&hosts.run, id, "docker ps -a -f name=ucp-"),
+        Some(id) => exec_hint(
+            &hosts.run,
+            id,
+            &format!("docker ps -a -f name={MKE_PREFIX}"),
+        ),
         None => "see the node in the web interface of MKE".to_owned(),
     };
     problems.add(

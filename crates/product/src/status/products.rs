@@ -18,6 +18,7 @@ use crate::msr;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
 use crate::swarm::unlisted_nodes::unlisted;
+use crate::tool::names::{MKE_CONTROLLER, MKE_PREFIX, MSR_PREFIX};
 
 pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
     let run = &hosts.run;
@@ -74,7 +75,7 @@ pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
         Some(Ok(Login::Accepted(Ok(_)))) => {}
         Some(Ok(Login::Accepted(Err(reason)))) => {
             let message = format!("the state of the nodes in MKE is unknown: {reason}");
-            let hint = exec_hint(run, manager, "docker logs ucp-controller");
+            let hint = exec_hint(run, manager, &format!("docker logs {MKE_CONTROLLER}"));
             problems.push(CheckId::MkeNodeReady.error(None, &message, &hint));
         }
         Some(Ok(Login::Rejected(error))) => {
@@ -127,7 +128,7 @@ fn mke_on_host(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems
         // A drained node may have no agent.
         _ if facts.mke.proxy_version.is_none() && node.availability == Availability::Active => {
             if facts.mke.recently_started.is_some() {
-                let hint = containers(&hosts.run, id, "ucp-");
+                let hint = containers(&hosts.run, id, MKE_PREFIX);
                 return problems.push(CheckId::MkeHealth.warning(
                     id,
                     "MKE is starting on the node",
@@ -138,7 +139,7 @@ fn mke_on_host(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems
         }
         _ => return,
     };
-    problems.push(CheckId::MkeHealth.error(id, &message, containers(&hosts.run, id, "ucp-")));
+    problems.push(CheckId::MkeHealth.error(id, &message, containers(&hosts.run, id, MKE_PREFIX)));
 }
 
 fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
@@ -176,7 +177,7 @@ fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>
         None if members.get(own.as_str()) == Some(&true) => return,
         None => "MSR does not list the replica as healthy".to_owned(),
     };
-    problems.push(CheckId::MsrHealth.error(id, &message, containers(run, id, "dtr-")));
+    problems.push(CheckId::MsrHealth.error(id, &message, containers(run, id, MSR_PREFIX)));
 }
 
 /// Reports MKE on the running managers that the configuration omits.
@@ -193,7 +194,9 @@ fn other_managers(hosts: &Hosts, problems: &mut Problems<'_>) {
                 "the health of MKE is unknown: it does not answer the other managers"
             }
         };
-        let hint = "add the host to `spec.hosts`, and see `docker ps -a -f name=ucp-` on it";
+        let hint = format!(
+            "add the host to `spec.hosts`, and see `docker ps -a -f name={MKE_PREFIX}` on it"
+        );
         problems.add(
             Some(&node.hostname),
             CheckId::MkeHealth.error(None, message, hint),

@@ -30,7 +30,7 @@ use crate::run::connect::Connecting;
 use crate::run::failure::with_stderr;
 use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
-use crate::tool::MKE_ETCD;
+use crate::tool::names::MKE_ETCD;
 use crate::workloads::shortages::{self, Shortages, Unfinished};
 
 /// Keeps the deadline within the range of the clock.

@@ -18,6 +18,7 @@ use crate::run::cluster::Mke;
 use crate::run::failure::Classify as _;
 use crate::run::standing::Standing;
 use crate::run::{Hosts, MkeDomain, Run};
+use crate::tool::names::MKE_PROXY;
 
 /// Number of consecutive rounds in which all managers must be healthy.
 const HEALTHY_ROUNDS: u32 = 3;
@@ -252,9 +253,9 @@ pub(crate) async fn proxy_id(cx: &Context<MkeDomain>, host: HostId) -> Option<St
             "container",
             "--format",
             "{{.Id}}",
-            "ucp-proxy",
+            MKE_PROXY,
         ])
-        .title("docker inspect ucp-proxy")
+        .title(format!("docker inspect {MKE_PROXY}"))
         .timeout(Duration::from_secs(30))
         .docker();
     // Without the id, a rollback looks like an upgrade that never started.

@@ -19,9 +19,8 @@ use crate::facts::{LABEL_CONFIGURED, Node};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::configured_labels::{self, Labels};
 use crate::swarm::node_changes::Change;
-use crate::swarm::{
-    LABEL_MANAGED, LABEL_MSR, LABEL_SANS, health, install_settings, msr_ucp_url, nodes,
-};
+use crate::swarm::{LABEL_MANAGED, LABEL_MSR, health, install_settings, msr_ucp_url, nodes};
+use crate::tool::names::LABEL_SANS;
 
 pub struct LabelNodes;
 

@@ -36,6 +36,7 @@ use crate::run::failure::{explain, explain_or};
 use crate::run::linux_host::LinuxHost;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
+use crate::tool::messages::{JOIN_IN_PROGRESS, contains_any};
 
 /// Timeout for a node to join. If 30 hosts join at the same time, some take a minute.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(300);
@@ -44,8 +45,6 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 pub const LABEL_MANAGED: &str = "com.mirantis.launchpad.managed";
 /// Label of nodes with an MSR replica.
 pub const LABEL_MSR: &str = "com.mirantis.launchpad.managed.dtr";
-/// Label from which MKE reads the names (SANs) for a manager's certificate.
-pub const LABEL_SANS: &str = "com.docker.ucp.SANs";
 
 /// Creates a swarm. `$1` is the address to advertise. `$2` holds the user's flags, which are
 /// expanded by the shell, as they are in the Go Launchpad.
@@ -182,11 +181,10 @@ pub async fn join(
     joined.await.map_err(|failure| failure.or_hint(hint))
 }
 
-/// Returns whether the join continues in the background. The engine ends the request after 20 s,
-/// and reports "already part of a swarm" while an earlier request is still in progress.
+/// Returns whether the join continues in the background.
 fn is_join_in_progress(error: &CommandError) -> bool {
     let stderr = error.exited().map_or("", |(_, _, stderr)| stderr);
-    stderr.contains("continue in the background") || stderr.contains("already part of a swarm")
+    contains_any(stderr, JOIN_IN_PROGRESS)
 }
 
 /// Makes a node leave its swarm. Succeeds if it has already left.

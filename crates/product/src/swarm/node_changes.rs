@@ -17,6 +17,7 @@ use crate::facts::{self, Availability, LABEL_DRAINED};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::marker::Marker;
+use crate::tool::names::LABEL_HELD;
 
 /// Prints a JSON object for each node id in its arguments.
 const READ: &str = include_str!("scripts/read_nodes.sh");
@@ -25,9 +26,6 @@ const READ: &str = include_str!("scripts/read_nodes.sh");
 const UPDATE: &str = include_str!("scripts/update_nodes.sh");
 
 const FAILED: &str = "cannot change the node";
-
-/// Label of workers that keep their MKE release while the managers are upgraded.
-pub(crate) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";
 
 /// Maximum number of ids in [`Marker::Pruned`], which every discovery reads.
 const MAX_PRUNED: usize = 50;

@@ -13,7 +13,12 @@ use crate::facts::{
     Cause, Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node,
     NodePlatform, Swarm, UnitState,
 };
-use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION, MKE_ETCD, MKE_KUBELET, TOOLS, is_mke_part};
+use crate::tool::names::{
+    MKE_ETCD, MKE_KUBELET, MKE_MANAGER_AGENTS, MKE_PREFIX, MKE_PROXY, MKE_WINDOWS_AGENT_IMAGE,
+    MKE_WORKER_AGENTS, MSR_DATABASE, MSR_NGINX, MSR_PREFIX, MSR_REPLICA_LABEL, MSR_VERSION_LABEL,
+    POD_PREFIX, is_mke_part,
+};
+use crate::tool::{CHECKS_OPERATION, LABEL_OPERATION, TOOLS};
 
 /// The API responses in one part of the output. Each body is followed by its HTTP status and URL.
 struct Responses {
@@ -438,7 +443,7 @@ impl ApiContainer {
 
     /// Returns whether the container is a task of an MKE agent service.
     fn is_agent(&self) -> bool {
-        ["ucp-agent", "ucp-worker-agent"]
+        MKE_WORKER_AGENTS
             .iter()
             .any(|service| self.name().starts_with(service))
     }
@@ -484,35 +489,38 @@ fn mke(
     ping: &Part,
 ) -> MkeOnHost {
     // Windows workers run only an agent, whose name depends on how MKE was upgraded.
+    let windows_agent = format!("/{MKE_WINDOWS_AGENT_IMAGE}:");
     let is_proxy =
-        |one: &ApiContainer| one.name() == "ucp-proxy" || one.image.contains("/ucp-agent-win:");
+        |one: &ApiContainer| one.name() == MKE_PROXY || one.image.contains(&windows_agent);
     let mut running = containers.iter().filter(|one| one.is_running());
     let agents = running.clone().filter(|one| one.is_agent()).count();
     let kubelet = running.clone().find(|one| one.name() == MKE_KUBELET);
     let proxy = running.find(|one| is_proxy(one));
     // If a tag has moved, the container list shows the image id, but `inspect` still shows the tag.
-    let inspected: Option<Value> = responses.get("/containers/ucp-proxy/json").pop();
+    let inspected: Option<Value> = responses
+        .get(&format!("/containers/{MKE_PROXY}/json"))
+        .pop();
     let named = inspected
         .as_ref()
         .and_then(|one| one.pointer("/Config/Image"));
     let named = named.and_then(Value::as_str);
     let mut names: Vec<String> = containers
         .iter()
-        .filter(|one| one.is_mke_part() || one.name().starts_with("k8s_"))
+        .filter(|one| one.is_mke_part() || one.name().starts_with(POD_PREFIX))
         .map(|one| one.name().to_owned())
         .collect();
     names.sort();
     let services: Vec<ApiService> = swarm.get("/services");
     let agent = services
         .iter()
-        .find(|one| matches!(one.spec.name.as_str(), "ucp-agent" | "ucp-manager-agent"));
+        .find(|one| MKE_MANAGER_AGENTS.contains(&one.spec.name.as_str()));
     let agent_service = agent.and_then(|one| one.id.clone());
     let deployed_version = agent.and_then(ApiService::image).map(tag);
     let has_prefixed_names = services
         .iter()
         .map(|one| one.spec.name.as_str())
         .chain(containers.iter().map(ApiContainer::name))
-        .any(|name| name.starts_with("ucp-"));
+        .any(|name| name.starts_with(MKE_PREFIX));
     let mut services: Vec<String> = services
         .into_iter()
         .filter(|one| is_mke_part(&one.spec.name, one.image().unwrap_or_default()))
@@ -549,19 +557,17 @@ fn mke(
 /// the replica id is taken from the suffix of the container name.
 fn msr(containers: &[ApiContainer], ping: &Part) -> MsrOnHost {
     let own = containers.iter();
-    let own = own.filter(|one| one.name().starts_with("dtr-") && !one.name().contains('.'));
-    let store = own
-        .clone()
-        .find(|one| one.name().starts_with("dtr-rethinkdb-"));
+    let own = own.filter(|one| one.name().starts_with(MSR_PREFIX) && !one.name().contains('.'));
+    let store = own.clone().find(|one| one.name().starts_with(MSR_DATABASE));
     let label = |name: &str| store?.labels.as_ref()?.get(name).cloned();
     let named = store.and_then(|one| one.name().rsplit('-').next());
-    let replica = label("com.docker.dtr.replica").or(named.map(str::to_owned));
-    let nginx = own.clone().find(|one| one.name().starts_with("dtr-nginx-"));
+    let replica = label(MSR_REPLICA_LABEL).or(named.map(str::to_owned));
+    let nginx = own.clone().find(|one| one.name().starts_with(MSR_NGINX));
     let mut ports = nginx.into_iter().flat_map(|one| one.ports.iter().flatten());
     let port = ports.find(|port| port.private_port == 443 && port.public_port != 0);
     MsrOnHost {
         replica: replica.map(Known::Is),
-        version: label("com.docker.dtr.version").or(store.map(|one| tag(&one.image))),
+        version: label(MSR_VERSION_LABEL).or(store.map(|one| tag(&one.image))),
         containers: own.count(),
         ping: ping
             .good()

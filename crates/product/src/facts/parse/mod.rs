@@ -22,7 +22,7 @@ use crate::facts::parse::part::{ParseContext, Part, hashes, os, text_hash, with_
 use crate::facts::{
     Facts, FileHashes, Files, Machine, Network, ObservedLock, Packages, System, Texts,
 };
-use crate::tool::MKE_NAMESPACE;
+use crate::tool::names::MKE_NAMESPACE;
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum ParseError {

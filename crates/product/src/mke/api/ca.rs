@@ -20,7 +20,7 @@ use crate::installer;
 use crate::mke::api::Api;
 use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain, Run};
-use crate::tool::{MKE_NODE_CERTIFICATES, MKE_SERVER_CERTIFICATES};
+use crate::tool::names::{MKE_NODE_CERTIFICATES, MKE_SERVER_CERTIFICATES};
 
 #[derive(Default)]
 struct ClusterCa(OnceCell<String>);
