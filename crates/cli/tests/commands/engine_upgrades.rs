@@ -88,7 +88,14 @@ async fn one_apply_finishes_a_failed_upgrade() {
 #[tokio::test(start_paused = true)]
 async fn the_cure_for_old_api_clients_works_in_the_upgrade() {
     let mut site = between(["stable-25.0", "stable-29.2"], "3.9.7", "ubuntu-22.04", "").await;
-    site.on("m1", "docker service create --quiet --name edge --mount type=bind,src=/var/run/docker.sock,dst=/s nginx").await;
+    for name in ["edge", "ucp-interlock"] {
+        let mount = "type=bind,src=/var/run/docker.sock,dst=/s";
+        site.on(
+            "m1",
+            &format!("docker service create --quiet --name {name} --mount {mount} nginx"),
+        )
+        .await;
+    }
 
     let plan = site.expect("plan", 3).await;
     site.hosts

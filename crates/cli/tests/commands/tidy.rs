@@ -314,6 +314,42 @@ fn distribution_names_appear_only_in_the_family_table() {
     }
 }
 
+/// Returns the names of the vendor's objects in a line, without flags such as `--ucp-url`.
+fn vendor_names(line: &str) -> impl Iterator<Item = &str> {
+    let prefixes = ["ucp-", "dtr-", "k8s_", "com.docker.ucp", "com.docker.dtr"];
+    line.split(|one: char| !one.is_ascii_alphanumeric() && !"-_.".contains(one))
+        .map(|word| word.trim_end_matches('.'))
+        .filter(move |word| prefixes.iter().any(|prefix| word.starts_with(prefix)))
+}
+
+/// Scripts and `configurer` cannot use the constants, so they must agree with them instead.
+#[test]
+fn the_names_of_the_vendor_are_defined_in_one_file() {
+    const NAMES: &str = "crates/product/src/tool/names.rs";
+    let all = files(&["rs", "sh", "ps1"]);
+    let defined =
+        Vec::from_iter(code(&all[Path::new(NAMES)]).flat_map(|(_, line)| vendor_names(line)));
+    let mut violations = Vec::new();
+    for (path, text) in &all {
+        let is_product = path.starts_with("crates/product/src");
+        // The assumptions are prose for the manual.
+        let is_exempt =
+            is_test(path) || path.ends_with(NAMES) || path.ends_with("vendor/assumptions.rs");
+        if is_exempt || !is_product && !path.starts_with("crates/configurer/src") {
+            continue;
+        }
+        let can_import = is_product && path.extension().is_some_and(|one| one == "rs");
+        for (number, line) in code(text).filter(|(_, line)| !line.trim().starts_with("//")) {
+            let wrong = vendor_names(line).filter(|name| can_import || !defined.contains(name));
+            violations.extend(wrong.map(|name| format!("{}:{number}: {name}", path.display())));
+        }
+    }
+    assert!(
+        violations.is_empty(),
+        "take these from {NAMES}: {violations:#?}"
+    );
+}
+
 /// A copied script would go stale when the original changes, so the recording would test old code.
 #[test]
 fn recordings_contain_no_copies_of_scripts() {

@@ -169,3 +169,27 @@ async fn unusable_mke_certificates_reach_no_manager() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_has(&ran.stderr, "is not valid for `ui.lab`");
 }
+
+#[tokio::test(start_paused = true)]
+async fn workloads_of_the_user_are_protected_despite_a_prefix_of_the_vendor() {
+    const FRAGILE: &str = "--mount type=bind,src=/etc,dst=/host busybox sh -c 'test ! -e /host/patched && sleep 1000000'";
+    const SERVICE: &str = "service create --quiet --mode global --constraint node.role==worker";
+    const CONTAINER: &str = "run --detach --restart always";
+    for (host, create, name) in [
+        ("m1", SERVICE, "ucp-exporter"),
+        ("w1", CONTAINER, "ucp-logs"),
+        ("w1", CONTAINER, "dtr-cache"),
+    ] {
+        let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+        site.on(host, &format!("docker {create} --name {name} {FRAGILE}"))
+            .await;
+        settle().await;
+
+        let roll =
+            "roll --yes --reboot --only worker --drain-timeout 30s --sudo -- touch /etc/patched";
+        let ran = site.expect(roll, 1).await;
+
+        assert_has(&ran.stderr, &format!("`{name}`"));
+        site.on("w2", "test ! -e /etc/patched").await;
+    }
+}

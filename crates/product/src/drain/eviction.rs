@@ -108,11 +108,14 @@ impl<'a> Eviction<'a> {
     }
 }
 
-/// Names the pods whose eviction destroys data or work.
+/// Names the user's pods whose eviction destroys data or work.
 fn losses(pods: &[Pod]) -> impl Iterator<Item = String> {
     let warning = |what: &str, applies: fn(&Pod) -> bool| {
         let is_evicted = |pod: &&Pod| pod.controller().is_some() && !pod.is_terminating();
-        let affected = pods.iter().filter(is_evicted).filter(|pod| applies(pod));
+        let affected = pods
+            .iter()
+            .filter(is_evicted)
+            .filter(|pod| !pod.is_vendor() && applies(pod));
         let names: Vec<String> = affected.map(Pod::to_string).collect();
         (!names.is_empty()).then(|| format!("evicting pods {what}: {}", names.join(", ")))
     };

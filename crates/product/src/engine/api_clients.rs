@@ -16,7 +16,7 @@ use crate::engine::versions::{installed, outdated, release, target_major};
 use crate::facts::Facts;
 use crate::run::failure::explain;
 use crate::run::{Hosts, MkeDomain, Run};
-use crate::tool::names::is_mke_part;
+use crate::tool::origin::Origin;
 
 /// The first major version that rejects API 1.24 by default.
 const STRICT_MAJOR: u64 = 29;
@@ -85,7 +85,7 @@ fn socket_user(service: &Value) -> Option<String> {
         )
     });
     let image = container["Image"].as_str().unwrap_or_default();
-    (has_socket && !is_mke_part(name, image)).then(|| name.to_owned())
+    (has_socket && !Origin::of(name, image).is_vendor()).then(|| name.to_owned())
 }
 
 async fn socket_users(run: &Run, id: HostId) -> Result<Vec<String>, Failure> {

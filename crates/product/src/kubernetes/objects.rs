@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 
 use crate::kubernetes::container_status::ContainerStatus;
 use crate::kubernetes::placement::{LabelSelector, Placement, Taint};
-use crate::tool::names::{MKE_POD_NAMESPACES, MKE_POD_PREFIXES};
+use crate::tool::origin::Origin;
 
 /// The annotation on nodes that launchpad has cordoned, and must uncordon later.
 pub(crate) const CORDONED: &str = "com.mirantis.launchpad.cordoned";
@@ -85,6 +85,13 @@ struct PodSpec {
     #[serde(flatten)]
     placement: Placement,
     volumes: Vec<BTreeMap<String, IgnoredAny>>,
+    containers: Vec<ContainerSpec>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct ContainerSpec {
+    image: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -219,15 +226,16 @@ impl Pod {
         self.metadata.deletion_timestamp.is_some()
     }
 
-    /// Returns whether the pod is a part of MKE. Users also install add-ons in `kube-system`.
-    pub(crate) fn is_vendor(&self) -> bool {
+    pub(crate) fn origin(&self) -> Origin {
         let Metadata {
             name, namespace, ..
         } = &self.metadata;
-        MKE_POD_NAMESPACES.contains(&namespace.as_str())
-            && MKE_POD_PREFIXES
-                .iter()
-                .any(|prefix| name.starts_with(prefix))
+        let image = self.spec.containers.first().map_or("", |one| &one.image);
+        Origin::of(&format!("{namespace}/{name}"), image)
+    }
+
+    pub(crate) fn is_vendor(&self) -> bool {
+        self.origin().is_vendor()
     }
 
     /// Returns the node of the pod, unless the pod is ending.

@@ -5,6 +5,7 @@
 
 pub(crate) mod messages;
 pub(crate) mod names;
+pub(crate) mod origin;
 
 use std::fmt;
 

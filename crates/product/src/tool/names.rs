@@ -29,11 +29,17 @@ pub(crate) const POD_PREFIX: &str = "k8s_";
 /// The namespaces of MKE's pods. Users also install software in `kube-system`.
 pub(crate) const MKE_POD_NAMESPACES: &[&str] = &["kube-system", "node-feature-discovery"];
 
-/// The prefixes of MKE's pods in those namespaces.
-pub(crate) const MKE_POD_PREFIXES: &[&str] = &["calico-", "coredns", "kube-dns", MKE_PREFIX];
+/// The prefixes of MKE's pods in those namespaces, besides [`MKE_PREFIX`].
+pub(crate) const MKE_POD_PREFIXES: &[&str] = &["calico-", "coredns", "kube-dns"];
 
 /// The prefix of the services of Interlock, MKE's layer 7 routing.
 pub(crate) const MKE_INTERLOCK: &str = "ucp-interlock";
+
+/// The organisations that publish MKE's images.
+pub(crate) const MKE_IMAGE_OWNERS: &[&str] = &["mirantis", "docker"];
+
+/// The start of the tags of MKE's images.
+pub(crate) const MKE_TAG_PREFIX: &str = "3.";
 
 /// The image that every Linux node needs.
 pub(crate) const MKE_AGENT_IMAGE: &str = "ucp-agent";
@@ -195,7 +201,7 @@ pub(crate) fn is_mke_part(name: &str, image: &str) -> bool {
 }
 
 /// Returns `name` of `registry:5000/path/name:tag@digest`, or `None` for an id or an empty string.
-fn image_name(image: &str) -> Option<&str> {
+pub(super) fn image_name(image: &str) -> Option<&str> {
     let id = image.strip_prefix("sha256:").unwrap_or(image);
     if matches!(id.len(), 0 | 12 | 64) && id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;

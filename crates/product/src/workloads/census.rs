@@ -22,6 +22,8 @@ pub(crate) struct Workload {
     pub(crate) kind: Kind,
     /// Whether it is a part of MKE, so that the user cannot act on advice about it.
     pub(crate) is_vendor: bool,
+    /// Whether it is an optional part of MKE, which the waits for MKE do not cover.
+    pub(crate) is_add_on: bool,
     pub(crate) desired: usize,
     /// The ids of the ready tasks or containers on each node, by the name that its orchestrator uses.
     pub(crate) ready: BTreeMap<String, Vec<String>>,
@@ -241,8 +243,7 @@ impl Workload {
 
     /// Returns whether it is an agent of MKE. The waits for MKE's health cover these.
     pub(crate) fn is_agent(&self) -> bool {
-        let serves_users =
-            matches!(self.kind, Kind::Pods(_)) || self.name.starts_with("ucp-interlock");
+        let serves_users = matches!(self.kind, Kind::Pods(_)) || self.is_add_on;
         self.is_vendor && !serves_users
     }
 

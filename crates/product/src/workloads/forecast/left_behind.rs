@@ -27,6 +27,8 @@ struct Listed {
     id: String,
     /// `/NODE/NAME`, and longer aliases of links.
     names: Vec<String>,
+    #[serde(default)]
+    image: String,
     status: String,
 }
 
@@ -114,6 +116,6 @@ impl Listed {
             .iter()
             .filter_map(|name| name.strip_prefix(&prefix));
         let name = names.find(|name| !name.contains('/'))?;
-        Some(Container::new(&self.id, name, &self.status))
+        Some(Container::new(&self.id, name, &self.image, &self.status))
     }
 }

@@ -8,6 +8,8 @@ use rig::Command;
 use super::history::{CRASHES, parse_age};
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
+use crate::tool::names::POD_PREFIX;
+use crate::tool::origin::Origin;
 use crate::workloads::census::{Census, Kind, Pattern, Place, Slot, Workload};
 
 /// How late a restarted engine may report the tasks that it has stopped.
@@ -22,6 +24,7 @@ pub(crate) struct Container {
     pub(crate) name: String,
     /// As `docker ps` shows it.
     pub(crate) status: String,
+    origin: Origin,
     /// Known only after [`meant_to_run`].
     restarts: usize,
 }
@@ -128,7 +131,7 @@ pub(crate) async fn list(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Co
         "--all",
         "--no-trunc",
         "--format",
-        "{{.ID}} {{.Names}} {{.Status}}",
+        "{{.ID}} {{.Names}} {{.Image}} {{.Status}}",
     ]);
     let text = docker(cx, host, "list the containers", command).await?;
     let unexpected = |line| {
@@ -159,18 +162,21 @@ pub(crate) async fn docker(
 impl Container {
     fn parse(line: &str) -> Option<Self> {
         let (id, rest) = line.split_once(' ').filter(|(id, _)| id.len() == 64)?;
-        let (names, status) = rest.split_once(' ')?;
+        let (names, rest) = rest.split_once(' ')?;
+        let (image, status) = rest.split_once(' ')?;
         // The other names are aliases of links.
         let name = names.split(',').find(|name| !name.contains('/'))?;
-        Some(Self::new(id, name, status))
+        Some(Self::new(id, name, image, status))
     }
 
-    pub(crate) fn new(id: &str, name: &str, status: &str) -> Self {
+    pub(crate) fn new(id: &str, name: &str, image: &str, status: &str) -> Self {
+        let origin = Origin::of(name, image);
         let [id, name, status] = [id, name, status].map(str::to_owned);
         Self {
             id,
             name,
             status,
+            origin,
             restarts: 0,
         }
     }
@@ -252,11 +258,11 @@ impl Container {
 
     /// Returns whether neither an orchestrator nor the agent of MKE looks after it.
     pub(crate) fn is_standalone(&self) -> bool {
-        self.task().is_none() && !self.name.starts_with("k8s_") && !self.name.starts_with("ucp-")
+        self.task().is_none() && !self.name.starts_with(POD_PREFIX) && self.origin != Origin::Mke
     }
 
     pub(crate) fn is_of_msr(&self) -> bool {
-        self.name.starts_with("dtr-")
+        self.origin == Origin::Msr
     }
 }
 
@@ -275,7 +281,7 @@ mod tests {
             ("Exited (128) 3 seconds ago", State::Stopped),
             ("Created", State::Stopped),
         ] {
-            let line = format!("{} web/link,db {status}", "0".repeat(64));
+            let line = format!("{} web/link,db redis:7 {status}", "0".repeat(64));
 
             let container = Container::parse(&line).unwrap();
 

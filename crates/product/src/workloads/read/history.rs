@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::tool::messages::NO_SUCH_CONTAINER;
 use crate::workloads::census::{Exit, Pattern};
 
 /// How many crashes in a row make a loop. By default, the swarm keeps five tasks of each slot.
@@ -132,7 +133,7 @@ impl EndedTask {
 
     fn was_lost(&self) -> bool {
         // Docker 20.10 can remove the container of a task while it stops.
-        self.error.starts_with("No such container")
+        self.error.starts_with(NO_SUCH_CONTAINER)
     }
 }
 

@@ -9,6 +9,7 @@ use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::Run;
 use crate::run::failure::Classify as _;
 use crate::swarm::node::Node;
+use crate::tool::origin::Origin;
 use crate::workloads::census::{
     Census, Controller, Exit, Kind, Label, Pattern, Place, Slot, Workload,
 };
@@ -27,6 +28,7 @@ pub(crate) fn workload(pod: &Pod) -> Option<Workload> {
     let owner = pod.replicator()?;
     Some(Workload {
         id: owner.uid.clone(),
+        is_add_on: pod.origin() == Origin::AddOn,
         ..Workload::new(name(pod, owner), kind(pod, owner), pod.is_vendor())
     })
 }

@@ -1,12 +1,12 @@
-# Prints the services of the swarm, without the global ones of MKE, which have a task on each node.
+# Prints the services of the swarm, without the agents of MKE, which have a task on each node.
 #
 # $1 `tasks` to add their tasks, and the nodes that get no new ones
 #    `rules` to add also the specifications, which can contain secrets
 #    `incomplete` to add the tasks and specifications only of services that may lack tasks
 set -eu
 detail=$1
-services=$(docker service ls --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}}')
-services=$(printf '%s\n' "$services" | sed '/^service [^ ]* ucp-[^ ]* global /d')
+services=$(docker service ls --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}} {{json .Image}}')
+services=$(printf '%s\n' "$services" | sed '/^service [^ ]* ucp-[^ ]* global .*ucp-agent.*:3[.]/d')
 [ -n "$services" ] || exit 0
 printf '%s\n' "$services"
 if [ "$detail" = incomplete ]; then

@@ -11,6 +11,7 @@ use super::history::{EndedTask, History, parse_age};
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
 use crate::run::retry::retry;
+use crate::tool::origin::Origin;
 use crate::workloads::census::{Census, Kind, Presence, Slot, Workload};
 use crate::workloads::rules::Rules;
 
@@ -108,6 +109,9 @@ impl Services {
 
     /// Adds the history to each slot, and replaces the ids in the census with keys.
     fn interpret(&mut self) {
+        // The global services of MKE cannot move, and the waits for MKE cover them.
+        self.census
+            .retain(|_, one| one.kind != Kind::Global || !one.is_agent());
         for (name, history) in std::mem::take(&mut self.history) {
             let service = name.get(..SHORT_ID).and_then(|id| self.census.get_mut(id));
             let Some((service, latest)) = service.zip(history.0.first()) else {
@@ -145,13 +149,13 @@ impl Services {
     fn add(&mut self, words: &str, json: &str) -> Option<()> {
         match *Vec::from_iter(words.split(' ')) {
             ["service", id, name, _, "job", count, ..] => {
-                self.add_service(id, name, Kind::Job, count)?
+                self.add_service(id, name, Kind::Job, count, json)?
             }
             ["service", id, name, "replicated", count, ..] => {
-                self.add_service(id, name, Kind::Replicated, count)?
+                self.add_service(id, name, Kind::Replicated, count, json)?
             }
             ["service", id, name, "global", count, ..] => {
-                self.add_service(id, name, Kind::Global, count)?
+                self.add_service(id, name, Kind::Global, count, json)?
             }
             [
                 "task",
@@ -214,9 +218,18 @@ impl Services {
         Some(())
     }
 
-    fn add_service(&mut self, id: &str, name: &str, kind: Kind, count: &str) -> Option<()> {
+    fn add_service(
+        &mut self,
+        id: &str,
+        name: &str,
+        kind: Kind,
+        count: &str,
+        image: &str,
+    ) -> Option<()> {
+        let origin = Origin::of(name, serde_json::from_str(image).ok()?);
         let (running, desired) = count.split_once('/')?;
-        let mut service = Workload::new(name.to_owned(), kind, name.starts_with("ucp-"));
+        let mut service = Workload::new(name.to_owned(), kind, origin.is_vendor());
+        service.is_add_on = origin == Origin::AddOn;
         service.desired = desired.parse().ok()?;
         let id = id.get(..SHORT_ID)?;
         id.clone_into(&mut service.id);
@@ -242,12 +255,12 @@ mod tests {
 
         for (words, json) in [
             (
-                "service aaaaaaaaaaaa web replicated 2/4 (max 2 per node)",
-                "",
+                "service aaaaaaaaaaaa web replicated 2/4 (max 2 per node) ",
+                r#""nginx:1""#,
             ),
             (
-                "service bbbbbbbbbbbb batch replicated job 0/1 (0/5 completed)",
-                "",
+                "service bbbbbbbbbbbb batch replicated job 0/1 (0/5 completed) ",
+                r#""alpine:3""#,
             ),
             (
                 "task t0 aaaaaaaaaaaa0123.1 n2 Shutdown Running 9 minutes ago ",
