@@ -51,7 +51,7 @@ checks! {
     ClockSkew "clock-skew" Skippable Changes "the clocks of the hosts differ by more than 5 s"
     Memory "memory" Required Run "the host has less memory than MKE needs"
     DiskSpace "disk-space" Skippable Run "the host has too little free disk space"
-    PortInUse "port-in-use" Skippable Run "another program listens on a port of MKE"
+    PortInUse "port-in-use" Skippable Run "another program listens on a port of MKE or MSR"
     ClosedPort "closed-port" Skippable Run "hosts cannot reach each other on a port of the swarm or MKE"
     Firewall "firewall" Required Run "a firewall runs on the host"
     PodInterfaces "pod-interfaces" Required Run "NetworkManager manages the interfaces of pods"

@@ -2,6 +2,7 @@
 
 use fleet::port::Firewall;
 
+use super::site::{Site, assert_has};
 use super::*;
 
 /// Returns a bare manager and two bare workers, and their configuration.
@@ -142,4 +143,66 @@ async fn closed_port_stops_the_first_apply_before_engines_are_installed() {
     assert_eq!(engines, [false; 3]);
     assert_eq!(open.status, 0, "{}", open.stderr);
     assert_eq!(again.status, 0, "{}{}", again.stdout, again.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn metrics_ports_are_tested_between_hosts_but_local_ports_are_not() {
+    let site = Site::bare(&["m1", "m2", "w1"], &[]);
+    let local = "6444/tcp 9099/tcp 10248/tcp 12378/tcp 12389/tcp";
+    site.fleet.set_firewall(site.id("w1"), wall(local, true));
+    site.fleet
+        .set_firewall(site.id("m2"), wall("9055/tcp 9094/tcp 9100/tcp", true));
+
+    let ran = site.expect("check ports", 0).await;
+
+    assert_has(&ran.stdout, "m2: 9055/tcp and 9100/tcp are closed to m1");
+    assert!(!ran.stdout.contains("w1:"), "{}", ran.stdout);
+}
+
+#[tokio::test(start_paused = true)]
+async fn listeners_on_the_ports_of_monitoring_and_msr_warn_before_an_install() {
+    let mut site = Site::bare(&["m1", "r1", "w1"], &[]);
+    site.edits.push((
+        "msr: {",
+        "msr: {installFlags: [--replica-https-port=8443], ",
+    ));
+    let _held = [
+        ("w1", "9100/tcp"),
+        ("w1", "80/tcp"),
+        ("r1", "80/tcp"),
+        ("r1", "443/tcp"),
+        ("r1", "8443/tcp"),
+    ]
+    .map(|(name, port)| {
+        site.fleet
+            .listen(site.id(name), port.parse().unwrap())
+            .unwrap()
+    });
+
+    let plan = site.expect("plan", 3).await.stderr;
+
+    assert_has(&plan, "monitoring needs are already in use: 9100 [");
+    assert_has(&plan, "MSR needs are already in use: 80, 8443 [");
+    assert_eq!(plan.matches("[port-in-use]").count(), 2, "{plan}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_listener_warns_only_before_the_upgrade_that_starts_to_use_its_port() {
+    let mut site = Site::bare(&["m1"], &[]);
+    let _held = site
+        .fleet
+        .listen(site.id("m1"), "9100/tcp".parse().unwrap())
+        .unwrap();
+    for (release, warns) in [
+        ("3.6.11", false),
+        ("3.7.25", true),
+        ("3.7.25", false),
+        ("3.8.8", false),
+    ] {
+        site.mke = release;
+
+        let log = site.expect("apply", 0).await.stderr;
+
+        assert_eq!(log.contains("[port-in-use]"), warns, "{release}: {log}");
+    }
 }

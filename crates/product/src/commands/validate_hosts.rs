@@ -7,6 +7,7 @@ use crate::engine::{self, configure_mcr};
 use crate::facts::EngineState;
 use crate::host::checks::{self};
 use crate::host::{conflicts, file_checks};
+use crate::ports::listeners;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm;
@@ -49,6 +50,7 @@ impl Check<MkeDomain> for ValidateHosts {
                 found.extend(checks::firewall(run, id, facts));
                 found.extend(checks::pod_interfaces(run, id, facts));
             }
+            found.extend(listeners::findings(hosts, id, facts));
             found.extend(engine::checks::sources(id, facts));
             found.extend(checks::files(run, id, facts));
             found.extend(file_checks::findings(run, id, facts));

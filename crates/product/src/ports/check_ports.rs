@@ -17,9 +17,7 @@ use tokio::time::Instant;
 
 use crate::check_id::CheckId;
 use crate::facts::Facts;
-use crate::ports::{
-    Closed, FORCE_PORTS, Participant, Tested, Untested, needs, needs_of_upgrade, test_needs,
-};
+use crate::ports::{Closed, FORCE_PORTS, Participant, Tested, Untested, test_needs};
 use crate::run::failure::fail_with_all;
 use crate::run::{Cluster, Hosts, Job, MkeDomain, Run};
 
@@ -204,20 +202,13 @@ impl Phase<MkeDomain> for CheckPorts {
     }
 }
 
-/// Tests the ports that this run needs on the hosts in `targets`.
+/// Tests the ports of the hosts in `targets`.
 async fn test(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
     targets: &BTreeSet<HostId>,
 ) -> Result<Tested, Failure> {
-    let run = &cx.run;
-    let parties = parties(cx, hosts, targets)?;
-    let needs = if installer_tests(hosts) {
-        needs_of_upgrade(&run.config)
-    } else {
-        needs(&run.config)
-    };
-    Ok(test_needs(run, parties, &needs).await)
+    Ok(test_needs(&cx.run, parties(cx, hosts, targets)?).await)
 }
 
 /// Returns all hosts as participants. Hosts outside `tested` dial others, but are not tested.

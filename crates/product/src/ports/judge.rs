@@ -7,7 +7,7 @@ use phase::{Failure, HostId};
 
 use crate::ports::routes::Route;
 use crate::ports::session::HostReport;
-use crate::ports::{FORCE_PORTS, Peer, UPGRADE_PORTS};
+use crate::ports::{FORCE_PORTS, Peer, is_for_monitoring};
 
 /// Maximum number of hosts that a message lists by name. Larger groups are shown as a count.
 const MAX_NAMED_HOSTS: usize = 3;
@@ -24,12 +24,8 @@ pub struct Closed {
 }
 
 impl Closed {
-    pub(super) fn is_only_for_upgrades(&self) -> bool {
-        !self.is_required
-            && self
-                .ports
-                .iter()
-                .all(|port| UPGRADE_PORTS.contains(&port.number))
+    pub(super) fn is_only_for_monitoring(&self) -> bool {
+        !self.is_required && self.ports.iter().all(|port| is_for_monitoring(*port))
     }
 
     /// Adds the override of the installer to the hint. The command for the firewall stays last.
@@ -147,9 +143,9 @@ fn closed(
             // Ports have different callers, so group all ports that no caller could reach.
             let some = (dialled.closed_to != dialled.by).then_some(&dialled.closed_to);
             // These must not become a part of an error.
-            let is_for_upgrades = !dialled.is_required && UPGRADE_PORTS.contains(&port.number);
+            let only_warns = !dialled.is_required && is_for_monitoring(*port);
             groups
-                .entry((is_for_upgrades, blocked, some))
+                .entry((only_warns, blocked, some))
                 .or_default()
                 .push(*port);
         }

@@ -6,13 +6,15 @@
 
 pub mod check_ports;
 mod judge;
+pub(crate) mod listeners;
 mod routes;
 mod session;
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use config::{Config, Flags, Role};
+use config::{Config, Flags, Role, Version};
 use configurer::ports::{Firewall, Port};
 use phase::{Failure, HostId};
 use rig::{Command, Host};
@@ -31,7 +33,6 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(600);
 enum On {
     All,
     Managers,
-    Workers,
 }
 
 impl On {
@@ -39,7 +40,6 @@ impl On {
         match self {
             Self::All => true,
             Self::Managers => is_manager,
-            Self::Workers => !is_manager,
         }
     }
 }
@@ -65,38 +65,56 @@ enum For {
     Optional,
 }
 
+/// The minor releases of MKE 3 that use a port.
+type Releases = RangeInclusive<u64>;
+
+const ALWAYS: Releases = 0..=u64::MAX;
+const SINCE_3_7: Releases = 7..=u64::MAX;
+
+type Row = (Port, On, By, For, Releases);
+
 /// The ports of swarm and MKE 3.8, as listed by `mke install`. Their purposes come from the system
 /// requirements of UCP 3.2.
-const PORTS: &[(Port, On, By, For)] = &[
-    (Port::tcp(179), On::All, By::All, For::Bgp),
-    (Port::tcp(443), On::Managers, By::All, For::Cluster),
-    (Port::tcp(2376), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(2377), On::Managers, By::All, For::Cluster),
-    (Port::udp(4789), On::All, By::All, For::Cluster),
-    (Port::tcp(6443), On::Managers, By::All, For::Kubernetes),
-    (Port::tcp(6444), On::All, By::Itself, For::Kubernetes),
-    (Port::tcp(7946), On::All, By::All, For::Cluster),
-    (Port::udp(7946), On::All, By::All, For::Cluster),
-    (Port::tcp(9099), On::All, By::Itself, For::PodNetwork),
-    (Port::tcp(10250), On::All, By::Managers, For::Kubernetes),
-    (Port::tcp(12376), On::All, By::Managers, For::Cluster),
-    (Port::tcp(12378), On::All, By::Itself, For::Cluster),
-    (Port::tcp(12379), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12380), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12381), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12382), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12383), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12384), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12385), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12386), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12387), On::Managers, By::Managers, For::Optional),
-    (Port::tcp(12388), On::Managers, By::All, For::Kubernetes),
-    (Port::tcp(12390), On::Managers, By::Managers, For::Optional),
+#[rustfmt::skip]
+const PORTS: &[Row] = &[
+    (Port::tcp(179), On::All, By::All, For::Bgp, ALWAYS),
+    (Port::tcp(443), On::Managers, By::All, For::Cluster, ALWAYS),
+    (Port::tcp(2376), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(2377), On::Managers, By::All, For::Cluster, ALWAYS),
+    (Port::udp(4789), On::All, By::All, For::Cluster, ALWAYS),
+    (Port::tcp(6443), On::Managers, By::All, For::Kubernetes, ALWAYS),
+    (Port::tcp(6444), On::All, By::Itself, For::Kubernetes, ALWAYS),
+    (Port::tcp(7946), On::All, By::All, For::Cluster, ALWAYS),
+    (Port::udp(7946), On::All, By::All, For::Cluster, ALWAYS),
+    (Port::tcp(9099), On::All, By::Itself, For::PodNetwork, ALWAYS),
+    (Port::tcp(10250), On::All, By::Managers, For::Kubernetes, ALWAYS),
+    (Port::tcp(12376), On::All, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12378), On::All, By::Itself, For::Cluster, ALWAYS),
+    (Port::tcp(12379), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12380), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12381), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12382), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12383), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12384), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12385), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12386), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12387), On::Managers, By::Managers, For::Optional, ALWAYS),
+    (Port::tcp(12388), On::Managers, By::All, For::Kubernetes, ALWAYS),
+    (Port::tcp(12390), On::Managers, By::Managers, For::Optional, ALWAYS),
 ];
 
-/// Further TCP ports that the upgrade checks of MKE 3.9 probe on workers, according to the operations
-/// guide of Mirantis/bootc-mke3. A cluster works without them, and other programs may use them.
-const UPGRADE_PORTS: [u16; 7] = [6444, 9091, 9099, 9100, 10248, 12378, 12389];
+/// The ports for metrics and local health checks, from the page "Open ports to incoming traffic" in
+/// the manuals of MKE 3.3 to 3.7, and from the firewall rules of Mirantis/bootc-mke3. We do not know
+/// whether an installer insists on them, so they cause only warnings.
+#[rustfmt::skip]
+const MONITORING_PORTS: &[Row] = &[
+    (Port::tcp(9055), On::Managers, By::Managers, For::Kubernetes, SINCE_3_7),
+    (Port::tcp(9091), On::All, By::Managers, For::PodNetwork, ALWAYS),
+    (Port::tcp(9094), On::Managers, By::Itself, For::PodNetwork, ALWAYS),
+    (Port::tcp(9100), On::All, By::Managers, For::Kubernetes, SINCE_3_7),
+    (Port::tcp(10248), On::All, By::Itself, For::Kubernetes, ALWAYS),
+    (Port::tcp(12389), On::All, By::Itself, For::Optional, ALWAYS),
+];
 
 /// The flag with which the installer upgrades MKE despite closed ports.
 pub(crate) const FORCE_PORTS: &str = "--force-port-check";
@@ -111,7 +129,20 @@ struct Need {
     is_required: bool,
 }
 
+/// Returns all ports of the configured release.
 fn needs(config: &Config) -> Vec<Need> {
+    let release = &config.mke.version;
+    let mut needs = needs_among(PORTS, config, release);
+    for need in needs_among(MONITORING_PORTS, config, release) {
+        needs.push(Need {
+            is_required: false,
+            ..need
+        });
+    }
+    needs
+}
+
+fn needs_among(table: &[Row], config: &Config, release: &Version) -> Vec<Need> {
     let flags = &config.mke.install_flags;
     let given = |flag: &str| flags.value(flag).and_then(|port| port.parse().ok());
     let data_path = config.mcr.swarm_install_flags.value("--data-path-port");
@@ -122,8 +153,10 @@ fn needs(config: &Config) -> Vec<Need> {
             !flags.is_on("--swarm-only") && !flags.is_on("--unmanaged-cni")
         }
     };
-    let used = PORTS.iter().filter(|(.., purpose)| is_used(*purpose));
-    let needs = used.map(|&(mut port, on, by, purpose)| {
+    let used = table
+        .iter()
+        .filter(|(.., purpose, releases)| is_used(*purpose) && releases.contains(&release.minor()));
+    let needs = used.map(|&(mut port, on, by, purpose, _)| {
         let moved = match (port, purpose) {
             (Port { number: 443, .. }, _) => Some(config.mke.controller_port()),
             (Port { number: 2376, .. }, _) => given("--swarm-port"),
@@ -146,23 +179,13 @@ fn needs(config: &Config) -> Vec<Need> {
     needs.collect()
 }
 
-/// Like [`needs`], with the ports that only an upgrade of MKE needs.
-fn needs_of_upgrade(config: &Config) -> Vec<Need> {
-    let mut needs = needs(config);
-    if !config.mke.upgrade_flags.is_on(FORCE_PORTS) {
-        needs.extend(UPGRADE_PORTS.map(|number| Need {
-            port: Port::tcp(number),
-            on: On::Workers,
-            by: By::Managers,
-            is_required: false,
-        }));
-    }
-    needs
+fn is_for_monitoring(port: Port) -> bool {
+    MONITORING_PORTS.iter().any(|(one, ..)| *one == port)
 }
 
 /// Returns whether MKE or the swarm uses a port by default.
 pub(crate) fn is_default(number: u16) -> bool {
-    PORTS.iter().any(|(port, ..)| port.number == number)
+    PORTS.iter().any(|(port, ..)| port.number == number) || is_for_monitoring(Port::tcp(number))
 }
 
 pub(crate) const VXLAN: &str = "--calico-vxlan";
@@ -172,10 +195,14 @@ pub(crate) fn disables_vxlan(flags: &Flags) -> bool {
     flags.switch(VXLAN) == Some(false)
 }
 
-/// Returns the TCP ports that the cluster uses on a host with this role.
+/// Returns the TCP ports that the cluster uses on a host with this role, except for monitoring.
 pub(crate) fn taken(config: &Config, role: Role) -> Vec<u16> {
-    let needs = needs(config).into_iter();
-    let of_role = needs.filter(|need| need.on.includes(role == Role::Manager));
+    taken_among(PORTS, config, &config.mke.version, role == Role::Manager)
+}
+
+fn taken_among(table: &[Row], config: &Config, release: &Version, is_manager: bool) -> Vec<u16> {
+    let needs = needs_among(table, config, release).into_iter();
+    let of_role = needs.filter(|need| need.on.includes(is_manager));
     let tcp = of_role.filter(|need| need.port == Port::tcp(need.port.number));
     tcp.map(|need| need.port.number).collect()
 }
@@ -265,16 +292,16 @@ pub struct Tested {
 
 /// Tests the ports between hosts. A host that cannot participate is reported as untested.
 pub async fn test(run: &Run, parties: Vec<Participant>) -> Tested {
-    let mut tested = test_needs(run, parties, &needs_of_upgrade(&run.config)).await;
+    let mut tested = test_needs(run, parties).await;
     for closed in &mut tested.closed {
-        if closed.is_only_for_upgrades() {
+        if closed.is_only_for_monitoring() && !run.config.mke.upgrade_flags.is_on(FORCE_PORTS) {
             closed.mention_upgrade();
         }
     }
     tested
 }
 
-async fn test_needs(run: &Run, parties: Vec<Participant>, needs: &[Need]) -> Tested {
+async fn test_needs(run: &Run, parties: Vec<Participant>) -> Tested {
     let mut peers = Vec::new();
     let mut lines = Vec::new();
     for Participant {
@@ -286,7 +313,7 @@ async fn test_needs(run: &Run, parties: Vec<Participant>, needs: &[Need]) -> Tes
         peers.push(peer);
         lines.push((host, command));
     }
-    let routes = routes(&peers, needs);
+    let routes = routes(&peers, &needs(&run.config));
     let reports = session::test(&peers, &routes, lines).await;
     judge::judge(&peers, &routes, &reports, &|id| run.name(id).to_owned())
 }
@@ -313,8 +340,12 @@ mod tests {
 
     #[test]
     fn the_port_table_has_no_duplicates() {
-        let all: BTreeSet<Port> = PORTS.iter().map(|(port, ..)| *port).collect();
+        let all: BTreeSet<Port> = PORTS
+            .iter()
+            .chain(MONITORING_PORTS)
+            .map(|(port, ..)| *port)
+            .collect();
 
-        assert_eq!(all.len(), PORTS.len());
+        assert_eq!(all.len(), PORTS.len() + MONITORING_PORTS.len());
     }
 }
