@@ -193,3 +193,52 @@ async fn workloads_of_the_user_are_protected_despite_a_prefix_of_the_vendor() {
         site.on("w2", "test ! -e /etc/patched").await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_host_inside_the_existing_bridge_of_mke_warns() {
+    let mut site = Site::installed(&["m1"], &["w1"]).await;
+    // The fake MKE does not create this network.
+    site.on(
+        "m1",
+        "docker network create --subnet 172.19.0.0/16 ucp-bridge",
+    )
+    .await;
+    site.on("m1", "docker run --detach --network ucp-bridge nginx")
+        .await;
+    site.fleet.host(site.id("w1"), |host| {
+        let eth0 = host.interfaces.iter_mut().find(|one| one.name == "eth0");
+        eth0.unwrap()
+            .addresses
+            .insert(0, ([172, 19, 5, 11].into(), 24));
+    });
+    site.hosts.insert("w1", "");
+
+    let plan = site.expect("plan", 3).await;
+    let without = site.expect("plan --only m1", 0).await;
+
+    assert_has(&plan.stderr, "172.19.0.0/16 would cover 172.19.5.11");
+    assert!(!without.stderr.contains("[engine-network]"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn address_pools_need_a_subnet_for_each_of_the_three_bridges() {
+    let mut site = Site::bare(&["m1"], &[]);
+    for (bip, size, warns) in [
+        ("", 17, true),
+        ("", 18, false),
+        ("bip: 10.9.0.1/24, ", 17, false),
+        ("bip: 10.9.0.1/24, ", 16, true),
+    ] {
+        let pools = format!("default-address-pools: [{{base: 10.8.0.0/16, size: {size}}}]");
+        site.hosts
+            .insert("m1", format!("mcrConfig: {{{bip}{pools}}}").leak());
+
+        let plan = site.expect("plan", 3).await.stderr;
+
+        assert_eq!(
+            plan.contains("too few subnets"),
+            warns,
+            "{bip}{size}: {plan}"
+        );
+    }
+}

@@ -87,6 +87,10 @@ impl Network {
         (prefix <= widest).then_some(Self { address, prefix })
     }
 
+    pub fn prefix_length(self) -> u32 {
+        self.prefix
+    }
+
     pub(crate) fn v4(address: u32, prefix: u32) -> Self {
         let address = IpAddr::V4(address.into());
         Self { address, prefix }

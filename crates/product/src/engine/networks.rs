@@ -16,23 +16,26 @@ use crate::engine::{configure_mcr, next_start, service};
 use crate::facts::{EngineState, Facts, Init};
 use crate::host::inspect_routes::InspectRoutes;
 use crate::run::{Hosts, MkeDomain, Run};
+use crate::tool::names::{BRIDGES, is_network_bridge};
 
 const BIP: &str = "bip";
 const POOLS: &str = "default-address-pools";
 
-/// The bridges that the engine of every node creates.
-const BRIDGES: [&str; 2] = ["docker0", "docker_gwbridge"];
-
 /// Runs [`InspectRoutes`] before the checks, on the hosts whose engines get new networks.
 pub(crate) struct InspectClientAddress;
 
-/// Returns one warning for each network that covers something.
+/// Returns one warning for each network that covers something, and one for pools that are too small.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     let mut users = BTreeMap::<_, Vec<HostId>>::new();
+    let mut cramped = Vec::new();
     for (id, facts) in hosts.facts() {
         let is_new = gets_networks(run, id, facts);
-        for range in ranges_of(run, id, facts) {
+        let ranges = ranges_of(run, id, facts);
+        if is_new && lacks_subnets(&ranges) {
+            cramped.push(run.name(id));
+        }
+        for range in ranges {
             if is_new || addresses(facts, is_bridge).any(|one| range.network.contains(one)) {
                 users.entry((range, is_new)).or_default().push(id);
             }
@@ -40,16 +43,37 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     }
     let found = users.into_iter().filter_map(|((range, is_new), users)| {
         // A network that exists matters only for the hosts that the run adds.
-        let others = hosts
-            .facts()
-            .filter(|(_, facts)| is_new || facts.engine.state == EngineState::Absent);
+        let others = hosts.facts().filter(|(id, facts)| {
+            is_new || facts.engine.state == EngineState::Absent && run.may_change(*id)
+        });
         let inside = others.filter_map(|(id, facts)| {
             let address = facts.network.internal_address.parse().ok()?;
             range.network.contains(address).then_some((id, address))
         });
         warning(hosts, range, &users, &Vec::from_iter(inside))
     });
-    found.collect()
+    found.chain(small_pools(&cramped)).collect()
+}
+
+/// Returns whether the configured pools cannot give each bridge a subnet.
+fn lacks_subnets(ranges: &[Range]) -> bool {
+    let subnets = ranges.iter().map(|range| range.subnets());
+    ranges.iter().any(|range| range.size.is_some())
+        && subnets.fold(0, usize::saturating_add) < BRIDGES.len()
+}
+
+fn small_pools(names: &[&str]) -> Option<Finding> {
+    (!names.is_empty()).then(|| {
+        CheckId::EngineNetwork.warning(
+            None,
+            format!(
+                "on {}, `{POOLS}` has too few subnets for the bridges {}",
+                phase::fold::some(names),
+                BRIDGES.join(", ")
+            ),
+            "add a pool in `mcrConfig`, or raise `size` to split a pool into more subnets",
+        )
+    })
 }
 
 /// Checks the `users` of a range against the hosts `inside` it, and against their SSH clients.
@@ -105,6 +129,13 @@ impl Range {
         Network::parse(text).map(|network| Self { network, size })
     }
 
+    fn subnets(self) -> usize {
+        let size = self.size.and_then(|size| u32::try_from(size).ok());
+        size.map_or(1, |size| {
+            2_usize.saturating_pow(size.saturating_sub(self.network.prefix_length()))
+        })
+    }
+
     /// Returns whether a host with the addresses `own` would route `address` to a bridge.
     fn covers(self, address: IpAddr, own: &[IpAddr]) -> bool {
         let subnet = self
@@ -143,7 +174,7 @@ fn gets_networks(run: &Run, id: HostId, facts: &Facts) -> bool {
 }
 
 fn is_bridge(interface: &str) -> bool {
-    BRIDGES.contains(&interface)
+    BRIDGES.contains(&interface) || is_network_bridge(interface)
 }
 
 fn addresses(facts: &Facts, is_wanted: fn(&str) -> bool) -> impl Iterator<Item = IpAddr> {
@@ -230,11 +261,14 @@ mod tests {
         for (settings, own, other, expected) in [
             ("{}", "10.0.0.1", "172.17.5.1", true),
             ("{}", "10.0.0.1", "172.18.5.1", true),
-            ("{}", "10.0.0.1", "172.19.5.1", false),
+            ("{}", "10.0.0.1", "172.19.5.1", true),
+            ("{}", "10.0.0.1", "172.20.5.1", false),
             ("{}", "172.17.9.1", "172.17.5.1", false),
             ("{}", "172.17.9.1", "172.19.5.1", true),
             (bip, "10.8.1.1", "10.8.1.2", true),
             (bip, "10.0.0.1", "172.17.5.1", true),
+            (bip, "10.0.0.1", "172.18.5.1", true),
+            (bip, "10.0.0.1", "172.19.5.1", false),
             (pool, "10.8.1.1", "10.8.1.2", false),
             (pool, "10.8.1.1", "10.8.2.2", true),
             (pool, "10.8.1.1", "172.17.5.1", false),

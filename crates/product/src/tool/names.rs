@@ -23,6 +23,9 @@ pub(crate) const LABEL_SANS: &str = "com.docker.ucp.SANs";
 /// The label of workers that keep their MKE release while the managers are upgraded.
 pub(crate) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";
 
+/// The bridges of every Linux node, each with a subnet of its own.
+pub(crate) const BRIDGES: [&str; 3] = ["docker0", "docker_gwbridge", "ucp-bridge"];
+
 /// The prefix of the containers of pods.
 pub(crate) const POD_PREFIX: &str = "k8s_";
 
@@ -173,6 +176,13 @@ pub(crate) fn agent_image(is_windows: bool) -> &'static str {
     } else {
         MKE_AGENT_IMAGE
     }
+}
+
+/// Returns whether an interface belongs to a bridge network of the engine, such as `ucp-bridge`.
+/// Bridges that administrators create, such as `br-lan`, do not match.
+pub(crate) fn is_network_bridge(interface: &str) -> bool {
+    let is_id = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    interface.strip_prefix("br-").is_some_and(is_id)
 }
 
 /// Returns whether MKE could have created a Docker object with this name.

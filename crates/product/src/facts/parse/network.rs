@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use crate::facts::parse::part::ParseContext;
 use crate::facts::{Facts, InterfaceAddress};
+use crate::tool::names::is_network_bridge;
 
 /// Parses `ip -o addr show`: `2: eth0    inet 10.0.0.1/24 brd ...`.
 pub(super) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
@@ -74,13 +75,10 @@ fn device(route: &str) -> Option<String> {
 
 /// Returns whether a container engine or a cluster network created the interface.
 fn is_container_interface(interface: &str) -> bool {
-    // Do not match bridges that administrators create, such as `br-lan`.
-    let of_engine = interface.strip_prefix("br-");
-    let is_id = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     let others = [
         "docker", "veth", "cni", "flannel", "vxlan", "cali", "tunl", "kube", "virbr", "lxc",
     ];
-    of_engine.is_some_and(is_id) || others.iter().any(|prefix| interface.starts_with(prefix))
+    is_network_bridge(interface) || others.iter().any(|prefix| interface.starts_with(prefix))
 }
 
 fn private_route(routes: &[String]) -> Option<String> {
