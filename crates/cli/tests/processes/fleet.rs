@@ -673,3 +673,20 @@ fn copy_finds_its_files_from_the_directory_of_the_fleet() {
     assert_eq!(plan.status.code(), Some(3), "{}", text(&plan.stderr));
     assert!(text(&plan.stdout).contains("/etc/ca.crt"));
 }
+
+#[test]
+fn the_plan_says_that_the_default_san_is_an_alias_in_ssh_config() {
+    let up = RunningFleet::start(&["--time", "instant"]);
+    let home = up.home.path();
+    let generated = std::fs::read_to_string(up.path("ssh_config")).unwrap();
+    std::fs::create_dir_all(home.join(".ssh")).unwrap();
+    std::fs::write(home.join(".ssh/config"), generated).unwrap();
+    let config = "{apiVersion: launchpad.mirantis.com/mke/v1.6, kind: mke, spec: {
+        hosts: [{role: manager, ssh: {address: m1}}], mcr: {channel: stable-25.0}, mke: {version: 3.8.17}}}";
+    std::fs::write(home.join("launchpad.yaml"), config).unwrap();
+
+    let plan = launchpad(&up.home).arg("plan").output().unwrap();
+
+    let log = text(&plan.stderr);
+    assert!(log.contains("that name is an alias for 127."), "{log}");
+}

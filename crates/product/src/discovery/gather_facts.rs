@@ -1,5 +1,6 @@
 //! Gathers facts about a host by running one script in a single round trip.
 
+use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -108,6 +109,10 @@ impl Observe<MkeDomain> for GatherFacts {
                 *facts = seen;
             }
         }
+        let details = cx.run.host(id)?.connection_details().await;
+        facts.probed.ssh_host_name = details
+            .target
+            .and_then(|target| other_name(cx.run.host_config(id).address(), &target));
         for (subject, cause) in &facts.unknown {
             if let Cause::Failed(cause) = cause {
                 log_unknown(cx, id, subject, cause);
@@ -130,6 +135,13 @@ impl Observe<MkeDomain> for GatherFacts {
         }
         Ok(())
     }
+}
+
+/// Returns the host in `target` (`HOST:PORT`), if `address` is a name that differs from it.
+fn other_name(address: &str, target: &str) -> Option<String> {
+    let host = target.rsplit_once(':')?.0.trim_matches(['[', ']']);
+    let is_name = address.parse::<IpAddr>().is_err();
+    (is_name && !host.eq_ignore_ascii_case(address)).then(|| host.to_owned())
 }
 
 /// Polls until the missing information is available or the timeout expires, and returns the last
@@ -156,4 +168,21 @@ async fn wait_for(
     });
     let _ = settled.await;
     last.into_inner().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_name_that_ssh_replaces_is_an_alias() {
+        for (address, target, expected) in [
+            ("first", "10.0.0.1:22", Some("10.0.0.1")),
+            ("first", "[fd00::1]:22", Some("fd00::1")),
+            ("M1.example.com", "m1.example.com:2222", None),
+            ("10.0.0.1", "127.0.0.1:2201", None),
+        ] {
+            assert_eq!(other_name(address, target).as_deref(), expected);
+        }
+    }
 }

@@ -134,4 +134,7 @@ pub struct Probed {
     /// gives the engine new networks.
     #[serde(skip)]
     pub ssh_client: Option<String>,
+    /// The `HostName` with which ssh_config replaces the configured address.
+    #[serde(skip)]
+    pub ssh_host_name: Option<String>,
 }
