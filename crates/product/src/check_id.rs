@@ -173,6 +173,7 @@ checks! {
     MsrLost "msr-lost" Required Run "MSR has no replica, or only leftover replica data"
     ReplicasLost "replicas-lost" Required Run "no replica of MSR answers, and a backup includes MSR"
     MsrReplicas "msr-replicas" Required Run "the number of replicas is even, or a replica is not in the configuration"
+    MsrNode "msr-node" Skippable Run "`--ucp-node` names no host with the role `msr`"
     MsrStorage "msr-storage" Required Run "replicas do not share their storage"
     MsrRestoreStorage "msr-restore-storage" Skippable Run "a restore would change the storage of MSR, or that storage is unknown"
     MsrUcpUrl "msr-ucp-url" Required Run "the run removes or demotes the manager through which MSR reaches MKE"

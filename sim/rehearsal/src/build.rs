@@ -50,6 +50,7 @@ pub fn fleet_of(
     let mut taken: BTreeSet<String> = hosts.iter().filter_map(|host| host.name.clone()).collect();
     let mut counts = BTreeMap::new();
     let bastions = users_of_bastions(&hosts);
+    let mut specs = Vec::new();
     for host in &hosts {
         let count = counts.entry(host.role).or_insert(0);
         *count += 1;
@@ -58,12 +59,18 @@ pub fn fleet_of(
             Ok(mut spec) => {
                 let address = spec.aliases.first().map_or("", String::as_str);
                 spec.guests = bastions.get(address).cloned().unwrap_or_default();
-                match fleet.add_host(&spec) {
-                    Ok(id) => problems.extend(set_sudo_password(&fleet, id, host).err()),
-                    Err(error) => problems.push(not_built(host, &spec, scenario, &error)),
-                }
+                specs.push((host, spec));
             }
             Err(problem) => problems.push(problem),
+        }
+    }
+    if let Some(node) = before.and_then(msr_node).or(msr_node(config)) {
+        name_msr_host(&mut specs, node);
+    }
+    for (host, spec) in &specs {
+        match fleet.add_host(spec) {
+            Ok(id) => problems.extend(set_sudo_password(&fleet, id, host).err()),
+            Err(error) => problems.push(not_built(host, spec, scenario, &error)),
         }
     }
     add_bastions(bastions, &fleet);
@@ -84,6 +91,30 @@ pub fn fleet_of(
         Ok(fleet)
     } else {
         Err(problems)
+    }
+}
+
+/// Returns the value of `--ucp-node`, if it can be a hostname.
+fn msr_node(config: &Config) -> Option<&str> {
+    let node = config.msr.as_ref()?.install_flags.value("--ucp-node")?;
+    (node.split('.').all(config::is_label) && node.parse::<IpAddr>().is_err()).then_some(node)
+}
+
+/// Gives an MSR host the hostname `node`. The real hostnames are unknown, so `--ucp-node` is assumed
+/// to be correct, unless it names a host with another role.
+fn name_msr_host(specs: &mut [(&Host, HostSpec)], node: &str) {
+    let named = specs
+        .iter()
+        .position(|(_, spec)| spec.name == node || spec.aliases.iter().any(|alias| alias == node));
+    let first = specs.iter().position(|(host, _)| host.role == Role::Msr);
+    let Some(index) = named.or(first) else {
+        return;
+    };
+    let (host, spec) = &mut specs[index];
+    if host.role == Role::Msr && spec.name != node {
+        // Scenarios may refer to the host by its usual name.
+        let usual = std::mem::replace(&mut spec.name, node.to_owned());
+        spec.aliases.push(usual);
     }
 }
 

@@ -242,3 +242,25 @@ async fn address_pools_need_a_subnet_for_each_of_the_three_bridges() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn msr_is_installed_on_the_host_that_ucp_node_names() {
+    let mut site = Site::installed(&["m1"], &["r1", "r2"]).await;
+    site.hosts.extend([("r1", ""), ("r2", "")]);
+    let mut wrong = site.clone();
+    site.edits
+        .push(("msr: {", "msr: {installFlags: [--ucp-node=r2], "));
+    wrong
+        .edits
+        .push(("msr: {", "msr: {installFlags: [--ucp-node=r9], "));
+
+    wrong
+        .expect_refusal("apply", "`--ucp-node=r9` names no host")
+        .await;
+    wrong.expect("plan --skip-check msr-node", 3).await;
+    site.expect("apply", 0).await;
+
+    assert_has(&site.expect("status", 0).await.stdout, "2 of 2 healthy");
+    // The flag may outlive its host, because only an install reads it.
+    wrong.expect("plan", 0).await;
+}

@@ -1037,3 +1037,19 @@ fn host_keeps_the_swarm_address_of_the_previous_configuration() {
     assert_eq!(status, 0, "{out}{error}");
     assert!(out.contains("192.168.0.1"), "{out}");
 }
+
+#[test]
+#[ignore = "slow"]
+fn ucp_node_may_be_any_hostname_except_that_of_another_role() {
+    let home = home("true");
+    for (node, expected) in [("ip-10-1-0-2.ec2.internal", 0), ("m1", 1)] {
+        let config = CONFIG.replace("HOOK", "hostname").replace("worker", "msr")
+            + &format!("  msr: {{version: 2.9.28, installFlags: [--ucp-node={node}]}}\n");
+        std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+
+        let (out, error, status) = rehearse(&home, &[]);
+
+        assert_eq!(status, expected, "{out}{error}");
+        assert_eq!(out.contains("names no host"), expected == 1, "{out}");
+    }
+}

@@ -10,7 +10,7 @@ use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::engine::versions::needs_engine;
 use crate::facts::{Facts, Health, MsrProblem};
-use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
+use crate::msr::{self, certificate, install_msr, reconfigure_msr, remove_msr_replicas};
 use crate::run::Hosts;
 use crate::swarm::{LABEL_MSR, prune};
 use crate::tool::names::MSR_PREFIX;
@@ -30,6 +30,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(certificate::findings(hosts));
     found.extend(reconfigure_msr::finding(hosts));
     found.extend(forbidden_scheduling(hosts));
+    found.extend(install_msr::unknown_node(hosts));
     found.extend(parity(hosts));
     found.extend(local_storage(hosts));
     found.extend(ports(hosts));

@@ -3,11 +3,14 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Effect, Failure, Need, Phase, Plan, Scope, Step, StepKind};
+use phase::{
+    Context, Disruption, Effect, Failure, Finding, HostId, Need, Phase, Plan, Scope, Step, StepKind,
+};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::catalogue::Catalogue;
+use crate::check_id::CheckId;
 use crate::installer::operation::{Found, Operation};
 use crate::mke::readiness;
 use crate::msr::{self, ReplicaIdSequence, certificate, new_replica};
@@ -41,6 +44,49 @@ impl fmt::Display for Install {
             false => write!(f, "install MSR {}", self.version),
         }
     }
+}
+
+/// Returns the value of `--ucp-node`, unless it is a shell expression, which only a host can evaluate.
+fn requested_node(run: &Run) -> Option<&str> {
+    let node = run.msr()?.install_flags.value("--ucp-node");
+    node.filter(|node| !node.contains(['$', '`']))
+}
+
+/// Returns the MSR host that `--ucp-node` names. The installer creates the first replica there.
+fn requested_host(hosts: &Hosts) -> Option<HostId> {
+    let node = requested_node(&hosts.run)?;
+    msr::hosts_of_msr(hosts).map(|(id, _)| id).find(|id| {
+        let facts = &hosts[*id].facts;
+        facts.system.hostname.eq_ignore_ascii_case(node) || facts.node_id() == Some(node)
+    })
+}
+
+/// Reports a `--ucp-node` that names no MSR host. The installer would fail only after MKE is installed.
+pub(super) fn unknown_node(hosts: &Hosts) -> Option<Finding> {
+    let run = &hosts.run;
+    let node = requested_node(run)?;
+    if msr::existing(hosts).is_some() || requested_host(hosts).is_some() {
+        return None;
+    }
+    let mut names = Vec::new();
+    for id in run.msr_hosts() {
+        // A host that cannot be read may have a replica, and then nothing is installed.
+        let facts = hosts
+            .facts_of(id)
+            .filter(|facts| !facts.is_unresponsive())?;
+        names.push(facts.system.hostname.as_str());
+    }
+    let may_install = run.msr_hosts().into_iter().any(|id| run.may_change(id));
+    may_install.then(|| {
+        CheckId::MsrNode.error(
+            None,
+            format!(
+                "`--ucp-node={node}` names no host with the role `msr`; their hostnames are {}",
+                phase::fold::some(&names)
+            ),
+            "correct the flag in `spec.msr.installFlags`, or remove it to use the first MSR host",
+        )
+    })
 }
 
 /// Builds the install operation without its secrets. Performs no I/O.
@@ -81,7 +127,8 @@ impl Phase<MkeDomain> for InstallMsr {
         if msr::existing(hosts).is_some() {
             return Plan::skip("MSR is already installed");
         }
-        let Some((first, _)) = msr::hosts_of_msr(hosts).next() else {
+        let default = msr::hosts_of_msr(hosts).next().map(|(id, _)| id);
+        let Some(first) = requested_host(hosts).or(default) else {
             return Plan::skip("no host with the role `msr` is part of this run");
         };
         if hosts.cluster.mke == Mke::Unknown {
