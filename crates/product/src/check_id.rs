@@ -88,7 +88,7 @@ checks! {
     EngineOrder "engine-order" Skippable Run "the new engine was not tested with the installed MKE"
     EngineSettings "engine-settings" Required Run "the engine would reject its settings, or they are not applied"
     EngineRestart "engine-restart" Required Run "an engine would not start after a restart, or does not start at boot"
-    EngineService "engine-service" Required Run "a file affects the start of the engine in a way that launchpad cannot evaluate"
+    EngineService "engine-service" Required Run "a file affects the start of the engine in a way that launchpad cannot evaluate, or has a line that systemd ignores"
     EngineOptions "engine-options" Skippable Run "the new engine lacks a setting, a flag or a storage option in use"
     EngineApi "engine-api" Required Run "services use the socket of an engine that will reject old API clients"
     EngineNetwork "engine-network" Required Run "a network of the engine would cover a host, or the address that launchpad connects from"

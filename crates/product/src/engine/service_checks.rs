@@ -179,7 +179,24 @@ fn moved_setting(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     Some(CheckId::EngineService.warning(id, message, hint))
 }
 
-/// Warns of the changes whose effect on the next start is unknown.
+fn ignored_line(id: HostId, facts: &Facts, edit: &Edit) -> Option<Finding> {
+    let (line, reason) = facts
+        .probed
+        .layout
+        .as_ref()?
+        .service
+        .ignored_line_in(edit)?;
+    Some(CheckId::EngineService.warning(
+        id,
+        format!(
+            "systemd would ignore line {line} of {}: {reason}",
+            edit.path
+        ),
+        "correct the file in `files`, or turn that line into a comment",
+    ))
+}
+
+/// Warns of the changes whose effect on the next start is unknown, or that would have none.
 pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let edits = files::edits(run, id, facts);
     let others = edits.iter().filter_map(|edit| {
@@ -205,6 +222,11 @@ pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     own.into_iter()
         .chain(others)
         .map(warning)
+        .chain(
+            edits
+                .iter()
+                .filter_map(|edit| ignored_line(id, facts, edit)),
+        )
         .chain(is_pending.then(|| moved_setting(run, id, facts)).flatten())
         .collect()
 }

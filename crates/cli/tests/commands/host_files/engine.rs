@@ -151,3 +151,30 @@ async fn typos_and_a_lost_socket_are_refused_with_their_line() {
         assert_has(&plan.stderr, words);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn lines_that_systemd_would_ignore_get_a_warning() {
+    const PATH: &str = "/etc/systemd/system/docker.service.d/site.conf";
+    let mut site = crate::site::Site::installed(&["m1", "w1"], &[]).await;
+    for (text, line) in [
+        ("[Service]\nEnvironment=TZ=UTC\n  --mtu 1400", Some(3)),
+        ("[Service]\nEnvironment=TZ=UTC\n  NO_PROXY=a", Some(3)),
+        ("# Note\nEnvironment=TZ=UTC", Some(2)),
+        ("[service]\nEnvironment=TZ=UTC", Some(2)),
+        ("[Unit]\nEnvironment=TZ=UTC", Some(2)),
+        (
+            "[Service]\nEnvironment=TZ=UTC \\\n# Note\n NO_PROXY=a",
+            None,
+        ),
+        ("[Service]\n\nX-Team=a\n[X-Site]\nrack=7", None),
+    ] {
+        let files = format!("files: [{{dst: {PATH}, data: {text:?}}}]");
+        site.hosts.insert("w1", files.leak());
+
+        let plan = site.expect("plan", 3).await.stderr;
+
+        let warning = plan.split_once("systemd would ignore line ");
+        let found = warning.and_then(|(_, rest)| rest.split(' ').next()?.parse::<usize>().ok());
+        assert_eq!(found, line, "{text}: {plan}");
+    }
+}

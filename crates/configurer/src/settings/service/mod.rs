@@ -124,6 +124,15 @@ impl ServiceFiles {
 
     /// Returns the line and a description of a typo, if `edit` gives the unit or a drop-in new content.
     pub fn typo_in(&self, edit: &Edit) -> Option<(usize, &'static str)> {
+        typos::first(self.new_unit_content(edit)?)
+    }
+
+    /// Like [`Self::typo_in`], for a line that systemd would ignore.
+    pub fn ignored_line_in(&self, edit: &Edit) -> Option<(usize, &'static str)> {
+        typos::first_ignored(self.new_unit_content(edit)?)
+    }
+
+    fn new_unit_content<'e>(&self, edit: &'e Edit) -> Option<&'e [u8]> {
         let content = edit.content.as_ref()?.expose();
         let new = String::from_utf8_lossy(content);
         if self
@@ -137,7 +146,7 @@ impl ServiceFiles {
         if !units.any(|path| files.resolve(&path) == canonical(&edit.path)) {
             return None;
         }
-        typos::first(content)
+        Some(content)
     }
 
     fn resolve(&self, path: &str) -> String {

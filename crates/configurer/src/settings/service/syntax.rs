@@ -4,13 +4,29 @@ use std::collections::BTreeMap;
 
 pub(super) type Variables = BTreeMap<String, String>;
 
+/// Joins continued lines, and drops comments. Each result has the number of its first line.
+pub(super) fn logical_lines(text: &str) -> Vec<(usize, String)> {
+    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
+    let mut found = Vec::new();
+    let mut open = None;
+    for (number, line) in lines.filter(|(_, line)| !line.trim_start().starts_with(['#', ';'])) {
+        let (_, joined) = open.get_or_insert((number, String::new()));
+        if let Some(start) = line.strip_suffix('\\') {
+            joined.extend([start, " "]);
+        } else {
+            joined.push_str(line);
+            found.extend(open.take());
+        }
+    }
+    found.extend(open);
+    found
+}
+
 /// Returns the section, key and value of each assignment. systemd ignores all other lines.
 pub(super) fn assignments(text: &str) -> Vec<[String; 3]> {
-    let lines = text.trim_start_matches('\u{feff}').lines();
-    let lines = lines.filter(|line| !line.trim_start().starts_with(['#', ';']));
-    let joined = String::from_iter(lines.flat_map(|line| [line, "\n"])).replace("\\\n", " ");
+    let lines = logical_lines(text);
     let (mut section, mut found) = ("", Vec::new());
-    for line in joined.lines().map(str::trim) {
+    for line in lines.iter().map(|(_, line)| line.trim()) {
         if line.starts_with('[') {
             section = line;
         } else if let Some((key, value)) = line.split_once('=') {

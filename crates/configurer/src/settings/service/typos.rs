@@ -30,6 +30,45 @@ pub(super) fn first(content: &[u8]) -> Option<(usize, &'static str)> {
     None
 }
 
+/// Returns the first line that systemd would ignore, and a reason that quotes nothing.
+pub(super) fn first_ignored(content: &[u8]) -> Option<(usize, &'static str)> {
+    let lines = syntax::logical_lines(&String::from_utf8_lossy(content));
+    let mut section = "";
+    for (number, line) in &lines {
+        let line = line.trim();
+        if line.starts_with('[') {
+            section = line;
+        } else if let Some(reason) = why_ignored(section, line) {
+            return Some((*number, reason));
+        }
+    }
+    None
+}
+
+fn why_ignored(section: &str, line: &str) -> Option<&'static str> {
+    // `X-` marks sections and keys that are meant for other programs.
+    if line.is_empty() || line.starts_with("X-") || section.starts_with("[X-") {
+        return None;
+    }
+    let key = line.split_once('=').map_or("", |(key, _)| key.trim());
+    let is_key = key.starts_with(|c: char| c.is_ascii_uppercase())
+        && key.chars().all(|c| c.is_ascii_alphanumeric());
+    let is_of_service = ["Environment", "Exec", "Limit"]
+        .iter()
+        .any(|start| key.starts_with(start));
+    if section.is_empty() {
+        Some("no section header, such as `[Service]`, precedes it")
+    } else if !["[Unit]", "[Service]", "[Install]"].contains(&section) {
+        Some("its section is not `[Unit]`, `[Service]` or `[Install]`")
+    } else if !is_key {
+        Some("it is not a setting, and the previous line does not end with `\\`")
+    } else if is_of_service && section != "[Service]" {
+        Some("it belongs in the section `[Service]`")
+    } else {
+        None
+    }
+}
+
 fn of_line(line: &str) -> Option<&'static str> {
     let is_prose = line.starts_with("Description=");
     if line.contains(char::REPLACEMENT_CHARACTER) {
