@@ -472,7 +472,7 @@ mod tests {
             (
                 "3.3.2",
                 "3.6.0",
-                "3.4.12, 3.5.12, 3.6.0 (MCR 20.10.0 or newer)",
+                "3.4.15, 3.5.12, 3.6.0 (MCR 20.10.0 or newer)",
             ),
         ] {
             assert_eq!(path(from, to), wanted, "{from} to {to}");

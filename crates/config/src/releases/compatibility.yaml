@@ -12,10 +12,10 @@ mke:
 # `engine` is the oldest engine that the installer accepts.
 # `endOfLife` is the day on which the vendor's support ends, for this release and all older ones.
 - {release: 3.3, newest: 3.3.7, endOfLife: 2022-05-27}
-- {release: 3.4, newest: 3.4.12, endOfLife: 2023-04-11}
+- {release: 3.4, newest: 3.4.15, endOfLife: 2023-04-11}
 # Up to 3.5.5 this release has an older etcd than 3.4.12 has, and etcd cannot go back.
 - {release: 3.5, newest: 3.5.12, gap: {from: 3.4.12, to: 3.5.5}, endOfLife: 2023-11-22}
-- {release: 3.6, newest: 3.6.11, engine: 20.10.0, endOfLife: 2024-10-13}
+- {release: 3.6, newest: 3.6.20, engine: 20.10.0, endOfLife: 2024-10-13}
 - {release: 3.7, newest: 3.7.25, engine: 20.10.0, endOfLife: 2025-08-29}
 - {release: 3.8, newest: 3.8.17, engine: 23.0.1}
 # `from` is the oldest patch of the minor release before it that can be upgraded; with MetalLB it is 3.8.12.

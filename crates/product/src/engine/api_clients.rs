@@ -21,6 +21,9 @@ use crate::tool::origin::Origin;
 /// The first major version that rejects API 1.24 by default.
 const STRICT_MAJOR: u64 = 29;
 
+/// The oldest API version that MCR 29.2 accepts. The upstream engine of that version requires 1.44.
+const OLDEST_API: &str = "1.40";
+
 const CURE: &str = "set `min-api-version: \"1.24\"` in `mcrConfig` together with the new channel";
 
 const READ_SERVICES: &str = r#"ids=$(docker service ls -q) || exit
@@ -32,7 +35,7 @@ pub(crate) struct InspectApiClients;
 /// Returns the notice for the upgrade of a host.
 pub(crate) fn notice(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
     locks_out_clients(run, id, facts).then(|| {
-        format!("Old API clients: those that use an API version before 1.44 can stop working with MCR {STRICT_MAJOR}. To keep them, {CURE}.")
+        format!("Old API clients: those that use an API version before {OLDEST_API} can stop working with MCR {STRICT_MAJOR}. To keep them, {CURE}.")
     })
 }
 
@@ -55,7 +58,7 @@ pub(super) fn finding(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::EngineApi.warning(
         None,
         format!("MCR {STRICT_MAJOR} rejects old API clients, and {detail}"),
-        format!("check that they support API 1.44, or {CURE}"),
+        format!("check that they support API {OLDEST_API}, or {CURE}"),
     ))
 }
 
