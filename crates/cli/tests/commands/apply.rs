@@ -279,7 +279,7 @@ async fn new_swarm_address_pool_avoids_worker_addresses() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn overlapping_networks_fail_a_new_cluster_but_only_warn_on_an_existing_one() {
+async fn overlapping_networks_fail_only_a_new_cluster() {
     let fleet = hosts();
     let overlapping = config(&[]).replace("[--san", "[--pod-cidr=10.0.0.0/8, --san");
 

@@ -264,3 +264,24 @@ async fn msr_is_installed_on_the_host_that_ucp_node_names() {
     // The flag may outlive its host, because only an install reads it.
     wrong.expect("plan", 0).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn warnings_about_an_install_do_not_fail_the_drift_check() {
+    const STRICT: &str = "plan --fail-on-warning --skip-check LP-C0084";
+    let settings = r#"mke: {configData: "scheduling_configuration.enable_admin_ucp_scheduling = false\ncluster_config.pod_cidr = '10.32.0.0/16'", "#;
+    let mut site = Site::bare(&["m1", "r1"], &[]);
+    site.edits = vec![("mke: {", settings), ("kind: mke", "kind: mke+msr")];
+    crate::bundle::install_engine(&site.fleet, site.id("m1"), site.channel).await;
+    site.on("m1", "docker swarm init --advertise-addr 10.77.1.1")
+        .await;
+
+    let install = site.expect("apply", 0).await.stderr;
+
+    assert_has(&install, "[msr-settings]");
+    assert_has(&install, "[pod-network]");
+    site.expect(STRICT, 0).await;
+    site.hosts.insert("r1", "labels: {rack: r7}");
+    site.expect(STRICT, 3).await;
+    site.msr = "2.9.28";
+    site.expect_refusal(STRICT, "[msr-settings]").await;
+}

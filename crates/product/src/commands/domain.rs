@@ -147,6 +147,7 @@ impl Domain for MkeDomain {
         plan: &mut PlanReport,
     ) -> Result<(), Failure> {
         switches::warn(cx, plan);
+        msr::checks::warn_of_scheduling(cx, plan);
         let kubernetes = needs::check(cx, start, plan).await?;
         readiness::note_down_nodes(cx, start, plan).await;
         workloads::forecast::announce(cx, start, plan, kubernetes).await

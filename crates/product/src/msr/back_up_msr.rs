@@ -23,6 +23,8 @@ use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 const BACK_UP: &str = include_str!("back_up.sh");
+pub(super) const ID: &str = "back-up-msr";
+
 const FAILED: &str = "cannot back up MSR";
 
 /// Runs whenever the given phase does, and must follow it.
@@ -50,7 +52,7 @@ impl Phase<MkeDomain> for BackUpMsr {
     type Change = BackUp;
 
     fn id(&self) -> &'static str {
-        "back-up-msr"
+        ID
     }
 
     fn title(&self) -> &'static str {

@@ -3,15 +3,17 @@
 use std::cmp::Ordering;
 
 use config::{Agreement, MkeSettings, MsrFit, Role, Version};
-use phase::Finding;
+use phase::{Context, Finding, Need, PlanReport, PlannedStep};
 use secrecy::ExposeSecret as _;
 
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
 use crate::engine::versions::needs_engine;
 use crate::facts::{Facts, Health, MsrProblem};
-use crate::msr::{self, certificate, install_msr, reconfigure_msr, remove_msr_replicas};
-use crate::run::Hosts;
+use crate::msr::{
+    self, back_up_msr, certificate, install_msr, reconfigure_msr, remove_msr_replicas,
+};
+use crate::run::{Hosts, Job, MkeDomain};
 use crate::swarm::{LABEL_MSR, prune};
 use crate::tool::names::MSR_PREFIX;
 
@@ -29,7 +31,6 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(without_images(hosts));
     found.extend(certificate::findings(hosts));
     found.extend(reconfigure_msr::finding(hosts));
-    found.extend(forbidden_scheduling(hosts));
     found.extend(install_msr::unknown_node(hosts));
     found.extend(parity(hosts));
     found.extend(local_storage(hosts));
@@ -43,18 +44,25 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 }
 
 /// Warns of a hardening rule with which, according to the vendor, MSR's installer cannot start containers.
-fn forbidden_scheduling(hosts: &Hosts) -> Option<Finding> {
+pub(crate) fn warn_of_scheduling(cx: &Context<MkeDomain>, plan: &PlanReport) {
     const RULE: &str = "scheduling_configuration.enable_admin_ucp_scheduling = false";
-    let text = hosts.run.config.mke.config_data.as_ref()?;
-    let configured = MkeSettings::parse(text.expose_secret()).ok()?;
-    let agreement = MkeSettings::parse(RULE).ok()?.agreement(&configured);
-    (agreement == Agreement::Same).then(|| {
-        CheckId::MsrSettings.warning(
+    let runs_installer =
+        |step: &PlannedStep| step.needs.contains(&Need::MsrLogin) || step.phase == back_up_msr::ID;
+    // Only `apply` validates the settings for MKE.
+    if !matches!(cx.run.inputs.job, Job::Apply(_)) || !plan.steps.iter().any(runs_installer) {
+        return;
+    }
+    if let Some(text) = &cx.run.config.mke.config_data
+        && let Ok(configured) = MkeSettings::parse(text.expose_secret())
+        && MkeSettings::parse(RULE).is_ok_and(|rule| rule.agreement(&configured) == Agreement::Same)
+    {
+        cx.warn_of(
+            CheckId::MsrSettings.as_str(),
             None,
             format!("the settings for MKE have `{RULE}`, so installs and backups of MSR may fail"),
-            "set it to `true` in MKE while MSR is installed, changed or backed up",
-        )
-    })
+            Some("set it to `true` in MKE while MSR is installed, changed or backed up"),
+        );
+    }
 }
 
 /// Checks that the MSR version is compatible with the configured MKE and engine versions.

@@ -98,18 +98,20 @@ pub(crate) fn pod_network(hosts: &Hosts) -> Option<Finding> {
             "set another `--default-addr-pool` in `spec.mcr.swarmInstallFlags`",
         ));
     }
+    // Once MKE is installed, neither network can be changed.
+    if cluster.mke != Mke::Absent {
+        return None;
+    }
     let mut pools = hosts.facts().map(|(_, facts)| &facts.swarm.address_pools);
     let live = pools.find(|pools| !pools.is_empty())?;
     let (pods, pool) = config.overlapping_networks(Some(live))?;
     Some(CheckId::PodNetwork.warning(
         None,
         format!("`{pods}` overlaps with the address pool `{pool}` of the swarm"),
-        if cluster.mke == Mke::Absent {
-            format!("set another `{}` in `{}`: the pool of a swarm cannot be changed", pods.name, pods.key)
-        } else {
-            "create overlay networks with a `--subnet` outside of the network of pods: neither can be \
-             changed on this cluster".to_owned()
-        },
+        format!(
+            "set another `{}` in `{}`: the pool of a swarm cannot be changed",
+            pods.name, pods.key
+        ),
     ))
 }
 
