@@ -172,6 +172,7 @@ spec:
   cluster:
     prune: false
     protect: false
+    remove: [qhsk9kz506vb5a9wr7o5u5mkz]
 
   update:
     maxUnavailable: 20%

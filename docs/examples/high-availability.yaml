@@ -24,6 +24,6 @@ spec:
     installFlags:
       - --san=mke.example.com # the name of the load balancer
   cluster:
-    protect: true # refuse every loss; set to false to replace a host or to restore
+    protect: true # refuse every loss; set to false to restore a backup
   update:
     drain: always

@@ -106,6 +106,7 @@ checks! {
     LeftDrained "left-drained" Required Run "an unfinished run has left a node drained"
     PendingHooks "pending-hooks" Required Run "an unfinished run has not completed `hooks.maintenance.after` of a host"
     UnlistedNode "unlisted-node" Required Run "a node has no host in the configuration"
+    ListedNode "listed-node" Required Run "`spec.cluster.remove` lists the current node of a host in the configuration"
     OldNode "old-node" Required Run "the node of a lost or reinstalled host must be removed first"
     NoLeader "no-leader" Required Run "the swarm has no leader, or has lost its majority"
     NoSwarm "no-swarm" Required Run "no manager has the state of the swarm"

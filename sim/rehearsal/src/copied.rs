@@ -129,6 +129,7 @@ pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
             stage.mke.install_flags.add_first("--force-minimums", &any);
         }
         stage.cluster.prune = false;
+        stage.cluster.remove.clear();
         stage
     };
     engines.iter().map(stage).collect()

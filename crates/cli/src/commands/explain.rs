@@ -170,7 +170,7 @@ fn guide(check: CheckId) -> &'static str {
         NodeInactive => "change.md#take-a-node-out-for-repairs",
         LeftDrained => "upgrade.md#after-a-failure-or-ctrl-c",
         PendingHooks => "configuration.md#maintenance-hooks",
-        UnlistedNode => "change.md#remove-a-node",
+        UnlistedNode | ListedNode => "change.md#remove-a-node",
         OldNode => "change.md#replace-a-dead-host",
         FailedUpgrade => "upgrade.md#if-the-upgrade-fails",
         NoLeader | MkeStore | UnfinishedRecovery | LostManagers | RecoverySource

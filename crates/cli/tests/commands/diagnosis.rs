@@ -68,7 +68,7 @@ async fn managers_are_lost_only_if_another_host_answers() {
         status["problems"][0]["hint"].as_str().unwrap(),
         "Only if all are lost for good",
     );
-    assert!(!status.to_string().contains("prune"), "{status}");
+    assert!(!status.to_string().contains("spec.cluster"), "{status}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -210,7 +210,7 @@ async fn a_node_that_launchpad_did_not_add_is_left_out_and_removed_by_hand() {
 
     let status = unhealthy(&site).await;
 
-    assert!(!status.to_string().contains("prune"), "{status}");
+    assert!(!status.to_string().contains("spec.cluster"), "{status}");
     let hint = status["problems"][0]["hint"].as_str().unwrap();
     site.on("m1", hint.split('`').nth(1).unwrap()).await;
     site.expect("status", 0).await;

@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use crate::site::{Site, settle};
+use crate::site::{Site, assert_has, settle};
 use crate::{Given, sent};
 
 fn answering(answer: &'static str) -> Given {
@@ -97,4 +97,78 @@ async fn protected_cluster_allows_only_non_destructive_changes() {
         transcripts.push(refused.transcript());
     }
     assert_snapshot!(transcripts.join("\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_protected_cluster_loses_only_the_named_nodes() {
+    let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    let entry = format!("`- {} # w2`", site.node_id("w2"));
+    site.on(
+        "m1",
+        "docker node update --label-rm com.mirantis.launchpad.managed w1",
+    )
+    .await;
+    site.permit_removal(&["w1"]);
+    site.expect_refusal("apply", "[listed-node]").await;
+    site.hosts.retain(|name, _| *name == "m1");
+    let mut pruning = site.clone();
+    pruning.edits.push(("protect:", "prune: true, protect:"));
+    pruning.expect_refusal("apply", &entry).await;
+    site.expect_refusal("reset --force", "`spec.cluster.protect` is set")
+        .await;
+    site.expect("plan --only m1", 0).await;
+
+    let plan = site.expect("plan --output json", 3).await;
+    site.expect_with(answering("n"), "apply", 1).await;
+    let ran = site.expect("apply", 0).await;
+
+    let plan: Value = serde_json::from_str(&plan.stdout).unwrap();
+    assert_eq!(plan["losses"].as_array().unwrap().len(), 1);
+    assert_has(&ran.stderr, &entry);
+    site.assert_nodes("m1 w2").await;
+    site.expect("plan", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_named_node_of_a_reinstalled_manager_is_replaced_once() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.permit_removal(&["m3"]);
+    site.wipe("m3").await;
+
+    site.expect("apply", 0).await;
+
+    site.assert_nodes("m1 m2 m3").await;
+    site.expect("plan", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_named_manager_stays_if_the_quorum_needs_it() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.permit_removal(&["m2"]);
+    site.fleet.power_off(site.id("m3"));
+    settle().await;
+    site.hosts.retain(|name, _| *name == "m1");
+
+    site.expect_refusal(
+        "apply",
+        "refusing to demote, drain and remove the node `m2`",
+    )
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_full_ids_can_name_a_node() {
+    let mut site = Site::bare(&["m1"], &[]);
+    for keys in [
+        "remove: [w1]",
+        "remove: [10.77.1.11]",
+        "remove: [qhsk9kz506vb]",
+    ] {
+        site.cluster = keys;
+
+        assert_has(
+            &site.expect("plan", 2).await.stderr,
+            "expected the full id of a node",
+        );
+    }
 }

@@ -100,7 +100,7 @@ async fn the_dead_host_of_the_only_replica_can_be_pruned() {
     site.fleet.power_off(site.id("r1"));
     settle().await;
     site.hosts = [("m1", ""), ("r2", "")].into();
-    site.expect_refusal("apply", "lost permanently, set `spec.cluster.prune: true`")
+    site.expect_refusal("apply", "# r1` to `spec.cluster.remove`")
         .await;
     site.cluster = PRUNE;
 
@@ -131,4 +131,50 @@ async fn only_the_removal_of_the_manager_that_msr_uses_warns() {
             plan.stderr
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_named_node_leaves_a_protected_cluster_with_its_replica() {
+    for (is_lost, is_labelled) in [(false, true), (true, true), (false, false), (true, false)] {
+        let mut site = Site::installed(&["m1", "r1", "r2", "r3", "w1"], &["r4"]).await;
+        site.permit_removal(&["r3"]);
+        if !is_labelled {
+            let flag = "--label-rm com.mirantis.launchpad.managed";
+            site.on("m1", &format!("docker node update {flag} {flag}.dtr r3"))
+                .await;
+        }
+        if is_lost {
+            site.fleet.power_off(site.id("r3"));
+            settle().await;
+        }
+        site.hosts.remove("r3");
+        site.hosts.insert("r4", "");
+
+        site.expect("apply", 0).await;
+
+        assert_has(&site.expect("status", 0).await.stdout, "3 of 3 healthy");
+        site.assert_nodes("m1 r1 r2 r4 w1").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn the_replicas_of_nodes_that_are_not_named_stay() {
+    let mut site = Site::installed(&["m1", "r1", "r2", "r3", "w1"], &["r4"]).await;
+    site.hosts = [("m1", ""), ("r1", "")].into();
+
+    site.permit_removal(&["r3"]);
+    site.expect_refusal("apply", "cannot tell which MSR replica")
+        .await;
+
+    site.permit_removal(&["w1"]);
+    let plan = site.expect("plan", 3).await.stdout;
+    assert!(!plan.contains("remove the replica"), "{plan}");
+
+    site.fleet.power_off(site.id("r3"));
+    settle().await;
+    site.hosts.insert("r2", "");
+    site.expect_refusal("apply", "this would destroy the MSR replica")
+        .await;
 }

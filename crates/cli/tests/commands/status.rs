@@ -90,6 +90,11 @@ async fn dead_frozen_and_hanging_hosts_are_reported_in_time() {
     settle().await;
 
     assert_snapshot!(status(&site, 1).await.transcript());
+    let all = site.expect("status --all", 1).await;
+    assert_has(
+        &all.stdout,
+        "m3: the engine accepts queries, but gives no answer",
+    );
 }
 
 #[tokio::test(start_paused = true)]

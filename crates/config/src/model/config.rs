@@ -63,6 +63,8 @@ pub struct Cluster {
     pub prune: bool,
     /// Whether to reject destructive plans.
     pub protect: bool,
+    /// The ids of the nodes to remove, regardless of `prune` and `protect`.
+    pub remove: Vec<String>,
 }
 
 /// A parsed document, retained for later diagnostics.

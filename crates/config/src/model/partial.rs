@@ -13,6 +13,8 @@ use crate::schema;
 
 const DEFAULT_NAME: &str = "launchpad-mke";
 
+const NODE_ID_LENGTH: usize = 25;
+
 /// The parts of a configuration that could be decoded.
 pub(crate) struct PartialConfig {
     pub(crate) name: String,
@@ -167,6 +169,26 @@ fn cluster(value: &Value<'_>) -> Option<Cluster> {
     let mut fields = value.fields(&schema::CLUSTER)?;
     let prune = fields.switch("prune");
     let protect = fields.switch("protect");
+    let remove = fields.take("remove").map(|value| value.list());
+    let remove = remove.iter().flatten().filter_map(node_id).collect();
     fields.finish();
-    Some(Cluster { prune, protect })
+    Some(Cluster {
+        prune,
+        protect,
+        remove,
+    })
+}
+
+/// Accepts only a full id. A name or a prefix could match another node later.
+fn node_id(value: &Value<'_>) -> Option<String> {
+    value.parsed(
+        "the full id of a node, as `docker node ls` shows it",
+        |text| {
+            let is_id = text.len() == NODE_ID_LENGTH
+                && text
+                    .bytes()
+                    .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
+            is_id.then(|| text.to_owned())
+        },
+    )
 }

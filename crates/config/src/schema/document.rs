@@ -145,6 +145,12 @@ pub(crate) static CLUSTER: Block = Block {
             "protect",
             "refuse every plan that removes a node, a replica, software or data, such as that of `reset`",
         ),
+        key(
+            "remove",
+            Kind::Texts,
+            "the full ids of nodes to remove, with their MSR replicas, regardless of `prune` and `protect`",
+        )
+        .example("[qhsk9kz506vb5a9wr7o5u5mkz]"),
     ],
     former: &[],
 };

@@ -366,7 +366,7 @@ mod tests {
     fn lists_the_keys_of_a_small_block_if_none_is_similar() {
         assert_eq!(
             hints(&CLUSTER, "spec.cluster", "zzz"),
-            "`spec.cluster` has the keys `prune` and `protect`"
+            "`spec.cluster` has the keys `prune`, `protect` and `remove`"
         );
         assert_eq!(hint(&HOST, "spec.hosts[0]", "zzz"), None);
         assert_eq!(

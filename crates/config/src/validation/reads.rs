@@ -148,7 +148,7 @@ impl Reads {
         let used = self.used_keys(block);
         match (self, block, keys) {
             // The key may be a misspelling of `cluster.protect`.
-            (Self::Removal, "cluster", keys) => keys != ["prune"],
+            (Self::Removal, "cluster", keys) => !matches!(keys, ["prune"] | ["remove", ..]),
             // In another block, these are misplaced, and the user relies on them.
             (Self::Removal, _, [.., "protect" | "cluster" | "prune" | "mcr"]) => true,
             // The key may be a misspelt or misplaced `mcr.prune` or `cluster`.

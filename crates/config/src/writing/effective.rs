@@ -67,6 +67,8 @@ fn tree(config: &Config, secrets: Secrets) -> Tree {
     let mut cluster = Map::default();
     cluster.put("prune", switch(config.cluster.prune));
     cluster.put("protect", switch(config.cluster.protect));
+    let remove = Vec::from_iter(config.cluster.remove.iter().map(|id| plain(id)));
+    cluster.some("remove", (!remove.is_empty()).then_some(Tree::List(remove)));
     spec.put("cluster", cluster.done());
     spec.put("update", update(&config.update));
     spec.some("backup", backup(&config.backup));

@@ -27,7 +27,7 @@ use crate::adoption::members::Member;
 use crate::facts::Facts;
 use crate::facts::LABEL_CLUSTER;
 use crate::swarm::LABEL_MSR;
-use crate::swarm::prune::removal_by_hand;
+use crate::swarm::unlisted_nodes::removal;
 
 /// The result of reading the host at one swarm address.
 pub struct Reading {
@@ -118,7 +118,7 @@ fn down_node(Member { id, node, .. }: &Member<'_>) -> Option<String> {
     node.is_down().then(|| {
         format!(
             "the swarm lists this node as down. If its host is gone for good, delete its entry, and {}",
-            removal_by_hand(id, node)
+            removal(id, node)
         )
     })
 }

@@ -99,8 +99,11 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
             .any(|(_, facts)| facts.node_id() == Some(node))
     };
     let mut nodes = hosts.cluster.nodes.iter();
-    let removes_first = hosts.run.config.cluster.prune
-        && nodes.any(|(id, node)| node.labels.contains_key(LABEL_DOWNTIME) && !is_listed(id));
+    let removes_first = nodes.any(|(id, node)| {
+        node.labels.contains_key(LABEL_DOWNTIME)
+            && !is_listed(id)
+            && prune::is_selected(&hosts.run, id, node)
+    });
     let awaits_cure = hosts.cluster.is_marked(LABEL_DOWNTIME)
         && (!hosts.cluster.pending_hooks.is_empty()
             || hosts

@@ -4,7 +4,7 @@ use config::Suggest;
 use phase::HostId;
 
 use crate::run::{Hosts, Run};
-use crate::swarm::prune;
+use crate::swarm::unlisted_nodes::removal_of;
 
 /// The part of a message that names the time limit as the cause.
 pub(crate) const TOO_LATE: &str = "no answer within the time limit of `status`";
@@ -18,13 +18,14 @@ pub(crate) fn slow_hint(otherwise: &str) -> String {
 /// `node` its id in the swarm, if that is known.
 pub(crate) fn lost_hint(hosts: &Hosts, first: &str, node: Option<&str>) -> String {
     let (nodes, apply) = (&hosts.cluster.nodes, run_hint(&hosts.run, Suggest::Apply));
-    let way = match node.and_then(|id| nodes.get_key_value(id)) {
-        // Without a leader, no node can be removed.
-        _ if nodes.is_empty() => return first.to_owned(),
-        Some((id, node)) if !prune::is_ours(node) => prune::removal_by_hand(id, node),
-        _ => format!("replace it in `spec.hosts`, set `spec.cluster.prune: true`, and {apply}"),
-    };
-    format!("{first}. If the host is lost for good, {way}")
+    // Without a leader, no node can be removed.
+    if nodes.is_empty() {
+        return first.to_owned();
+    }
+    let remove = removal_of(node.and_then(|id| nodes.get_key_value(id)));
+    format!(
+        "{first}. If the host is lost for good, replace it in `spec.hosts`, {remove}, and {apply}"
+    )
 }
 
 /// Returns the hint for a node whose engine runs, but has no contact with the leader.

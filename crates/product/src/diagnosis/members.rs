@@ -13,7 +13,8 @@ use crate::run::Hosts;
 use crate::run::standing::{Standing, stale_address};
 use crate::run::strays::swarm_has_mke;
 use crate::swarm::checks::unloaded_state;
-use crate::swarm::{prune, roles};
+use crate::swarm::roles;
+use crate::swarm::unlisted_nodes::removal;
 
 pub(super) fn former_managers(hosts: &Hosts) -> Vec<Finding> {
     findings(hosts, &[Standing::Former])
@@ -198,12 +199,10 @@ fn rejoin(hosts: &Hosts, id: HostId, facts: &Facts) -> String {
             ". The majority needs this manager: do not take it out of the swarm".to_owned()
         }
         Some(node) if facts.swarm.is_manager || facts.has_replica() => {
-            let remove = match prune::is_ours(node) {
-                true => format!(
-                    "take it out of `spec.hosts`, set `spec.cluster.prune: true`, and run `{apply}`"
-                ),
-                false => prune::removal_by_hand(own, node),
-            };
+            let remove = format!(
+                "take it out of `spec.hosts`, {}, and run `{apply}`",
+                removal(own, node)
+            );
             format!(
                 ". Otherwise, {remove}; then run `docker swarm leave --force` on the host, and add it again"
             )

@@ -152,6 +152,7 @@ checks! {
     certificate_checks::findings:           __         Yes    __          Yes      Yes      __       __;
     engine::checks::without_repositories:   __         Yes    __          Yes      Yes      __       __;
     engine::checks::conflicting_packages:   __         Yes    __          Yes      Yes      __       __;
+    prune::listed_nodes:                    __         Yes    __          __       __       __       __;
     prune::findings:                        __         Yes    __          Errors   Errors   __       __;
     unlisted_nodes::left_out:               __         __     Yes         __       __       __       __;
     swarm::msr_ucp_url::findings:           __         Yes    __          __       __       __       __;

@@ -1,5 +1,5 @@
-//! Removes nodes that are no longer in the configuration, if `spec.cluster.prune` is set. Only
-//! nodes that launchpad added are removed.
+//! Removes nodes that are no longer in the configuration, as `spec.cluster.remove` and
+//! `spec.cluster.prune` select them.
 
 use std::fmt;
 
@@ -116,7 +116,7 @@ impl Phase<MkeDomain> for RemoveNodes {
 
     /// Finding unlisted nodes requires the facts of all hosts.
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
-        Scope::Together(match run.prunes() {
+        Scope::Together(match run.removes_nodes() {
             true => run.ids().collect(),
             false => Vec::new(),
         })

@@ -126,12 +126,15 @@ fn old_engines(hosts: &Hosts) -> Vec<Finding> {
         let message = format!("the engine {engine} is too old for MKE {version}");
         CheckId::MkeEngineVersion.error(id, message, newer_engine(hosts, id, &least))
     }));
-    found.extend(hops::outdated_nodes(hosts, version).map(|(node, engine)| {
-        unfit_engine(
-            node,
-            &format!("its engine {engine} is too old for MKE {version}"),
-        )
-    }));
+    found.extend(
+        hops::outdated_nodes(hosts, version).map(|(id, node, engine)| {
+            unfit_engine(
+                id,
+                node,
+                &format!("its engine {engine} is too old for MKE {version}"),
+            )
+        }),
+    );
     found
 }
 

@@ -46,7 +46,7 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
     let row = |hop: config::Hop| HopRow {
         outdated_hosts: outdated(hosts, &hop.version)
             .map(|(id, _, _)| hosts.run.name(id).to_owned())
-            .chain(outdated_nodes(hosts, &hop.version).map(|(node, _)| node.hostname.clone()))
+            .chain(outdated_nodes(hosts, &hop.version).map(|(_, node, _)| node.hostname.clone()))
             .collect(),
         version: hop.version.to_string(),
         engine: hop.engine.map(|engine| engine.to_string()),
@@ -112,8 +112,8 @@ pub(crate) fn outdated<'h>(
 pub(crate) fn outdated_nodes<'h>(
     hosts: &'h Hosts,
     mke: &'h Version,
-) -> impl Iterator<Item = (&'h Node, Version)> {
+) -> impl Iterator<Item = (&'h str, &'h Node, Version)> {
     let compatibility = &hosts.run.inputs.compatibility;
     unlisted_nodes::engines(hosts)
-        .filter(|(_, engine)| matches!(compatibility.fits(mke, engine), Fit::Refused { .. }))
+        .filter(|(.., engine)| matches!(compatibility.fits(mke, engine), Fit::Refused { .. }))
 }

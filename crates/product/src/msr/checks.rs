@@ -14,6 +14,7 @@ use crate::msr::{
     self, back_up_msr, certificate, install_msr, reconfigure_msr, remove_msr_replicas,
 };
 use crate::run::{Hosts, Job, MkeDomain};
+use crate::swarm::unlisted_nodes::removal;
 use crate::swarm::{LABEL_MSR, prune};
 use crate::tool::names::MSR_PREFIX;
 
@@ -424,14 +425,17 @@ fn only_on_unlisted_nodes(hosts: &Hosts) -> Option<Finding> {
     let nodes = nodes.filter(|(id, node)| node.labels.contains_key(LABEL_MSR) && !is_known(id));
     let (lost, others): (Vec<_>, Vec<_>) =
         nodes.partition(|(id, node)| removed.contains(id) && prune::is_gone(hosts, node));
-    if let Some((_, node)) = others.first() {
+    if let Some((id, node)) = others.first() {
         let name = &node.hostname;
-        return Some(CheckId::MsrReplicas.error(
-None,
-format!("the MSR replicas are on nodes that are not in the configuration, including `{name}`"),
-"add one of these hosts to the configuration: new replicas must join an existing one. If all \
-             are lost permanently, set `spec.cluster.prune: true`",
-));
+        let message = format!(
+            "the MSR replicas are on nodes that are not in the configuration, including `{name}`"
+        );
+        let hint = format!(
+            "add one of these hosts to the configuration: new replicas must join an existing one. If all \
+             are lost permanently, {}",
+            removal(id, node)
+        );
+        return Some(CheckId::MsrReplicas.error(None, message, hint));
     }
     let name = &lost.first()?.1.hostname;
     Some(CheckId::MsrLost.warning(

@@ -5,17 +5,19 @@ use std::fmt;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Failure, Finding, LossKind, Need, Phase, Plan, Polled, Polling, Scope,
-    Step,
+    Context, Disruption, Failure, Finding, HostId, LossKind, Need, Phase, Plan, Polled, Polling,
+    Scope, Step,
 };
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::check_id::CheckId;
-use crate::facts::Facts;
+use crate::facts::{Facts, Node};
 use crate::msr::{self, Answer};
 use crate::run::failure::Classify as _;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::unlisted_nodes::{orphans, removal};
+use crate::swarm::{LABEL_MSR, prune};
 
 pub struct RemoveMsrReplicas;
 
@@ -58,12 +60,87 @@ pub(crate) fn unlisted_replicas(hosts: &Hosts) -> Vec<(&str, bool)> {
     members.filter(|(id, _)| !is_here(id)).collect()
 }
 
+/// Returns the unlisted replicas that no configured host runs, whatever its role.
+fn without_host(hosts: &Hosts) -> Vec<(&str, bool)> {
+    let mut replicas = unlisted_replicas(hosts);
+    replicas.retain(|(id, _)| host_of(hosts, id).is_none());
+    replicas
+}
+
+fn host_of(hosts: &Hosts, replica: &str) -> Option<HostId> {
+    let has_it = |facts: &Facts| facts.replica_id().is_some_and(|own| own == replica);
+    hosts
+        .facts()
+        .find(|(_, facts)| has_it(facts))
+        .map(|(id, _)| id)
+}
+
+/// Returns the nodes on which the replicas [`without_host`] can be. MSR does not report the node of a
+/// replica, and launchpad has no connection to these hosts.
+fn possible_nodes(hosts: &Hosts) -> Vec<(&str, &Node)> {
+    let replicas = without_host(hosts);
+    let is_labelled = |node: &Node| node.labels.contains_key(LABEL_MSR);
+    let mut nodes = orphans(hosts);
+    if nodes.iter().filter(|(_, node)| is_labelled(node)).count() >= replicas.len() {
+        nodes.retain(|(_, node)| is_labelled(node));
+    } else if replicas.iter().all(|(_, answers)| !answers) {
+        // The node of a lost replica may be gone already, so an ordinary worker must not stand in for it.
+        nodes.retain(|(_, node)| is_labelled(node) || !prune::is_ours(node));
+    }
+    nodes
+}
+
+/// Returns the replicas that can only be on nodes in `spec.cluster.remove`.
+pub(crate) fn on_named_nodes(hosts: &Hosts) -> Vec<&str> {
+    let replicas = without_host(hosts);
+    let nodes = possible_nodes(hosts);
+    let are_named = nodes.iter().all(|(id, _)| prune::is_named(&hosts.run, id));
+    if !are_named || !hosts.run.removes_nodes() {
+        return Vec::new();
+    }
+    // A replica that answers has a node, but a lost one may have outlived its own.
+    let each_has_node = nodes.len() >= replicas.len();
+    let covered = replicas
+        .into_iter()
+        .filter(|(_, answers)| each_has_node || *answers && !nodes.is_empty());
+    covered.map(|(id, _)| id).collect()
+}
+
+/// Returns whether the configuration asks for the removal of a healthy, unlisted replica.
+fn is_selected(hosts: &Hosts, replica: &str) -> bool {
+    hosts.run.config.cluster.prune || on_named_nodes(hosts).contains(&replica)
+}
+
+/// Refuses to remove a node without its replica, which could cost MSR its quorum.
+fn ambiguous_removal(hosts: &Hosts) -> Option<Finding> {
+    let has_healthy = without_host(hosts).iter().any(|(_, answers)| *answers);
+    if !has_healthy || !hosts.run.removes_nodes() {
+        return None;
+    }
+    let nodes = possible_nodes(hosts);
+    let (_, named) = nodes
+        .iter()
+        .find(|(id, _)| prune::is_named(&hosts.run, id))?;
+    let (id, other) = nodes
+        .iter()
+        .find(|(id, _)| !prune::is_named(&hosts.run, id))?;
+    let name = &other.hostname;
+    Some(CheckId::MsrReplicas.error(
+        None,
+        format!("cannot tell which MSR replica leaves with the node `{}`, because `{name}` is not in the configuration either", named.hostname),
+        format!("add `{name}` to `spec.hosts`. To remove it too, {}", removal(id, other)),
+    ))
+}
+
 /// Warns if healthy replicas leave together with a lost one, and so before their replacements join.
 pub(crate) fn early_removal(hosts: &Hosts) -> Option<Finding> {
     let unlisted = unlisted_replicas(hosts);
-    let healthy = unlisted.iter().filter(|(_, answers)| *answers).count();
+    let has_lost = unlisted.iter().any(|(_, answers)| !answers);
+    let removes_healthy = unlisted
+        .iter()
+        .any(|(id, answers)| *answers && is_selected(hosts, id));
     let staying = msr::on_hosts(hosts).count();
-    let is_early = hosts.run.prunes() && 0 < healthy && healthy < unlisted.len();
+    let is_early = hosts.run.removes_nodes() && has_lost && removes_healthy;
     (is_early && staying < hosts.run.msr_hosts().len()).then(|| {
         let total = staying + unlisted.len();
         CheckId::MsrReplicas.warning(
@@ -76,29 +153,31 @@ pub(crate) fn early_removal(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// Warns about healthy unlisted replicas, which are kept because pruning is disabled.
+/// Reports the healthy unlisted replicas that are kept.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if hosts.run.config.cluster.prune {
         return Vec::new();
     }
+    if let Some(error) = ambiguous_removal(hosts) {
+        return vec![error];
+    }
     let healthy = unlisted_replicas(hosts)
         .into_iter()
-        .filter(|(_, answers)| *answers);
+        .filter(|(id, answers)| *answers && !is_selected(hosts, id));
     let warning = |(id, _): (&str, bool)| {
         let message = format!(
             "the MSR replica {id} is not on a host with the role `msr`: it is left unchanged"
         );
-        let has_it = |facts: &Facts| facts.replica_id().is_some_and(|replica| replica == id);
-        let host = hosts.facts().find(|(_, facts)| has_it(facts));
+        let host = host_of(hosts, id);
         let hint = match host {
             Some(_) => {
                 "set `role: msr` for this host, or `spec.cluster.prune: true` to delete the replica with the images that only it stores"
             }
             None => {
-                "add its host to the configuration, or set `spec.cluster.prune: true` to delete the replica with the images that only it stores"
+                "add its host to the configuration, or its node id to `spec.cluster.remove` to delete the replica with the images that only it stores"
             }
         };
-        CheckId::MsrReplicas.warning(host.map(|(id, _)| id), message, hint)
+        CheckId::MsrReplicas.warning(host, message, hint)
     };
     healthy.map(warning).collect()
 }
@@ -116,6 +195,10 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
     }
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        // Finding the nodes of unlisted replicas requires the facts of all hosts.
+        if run.msr().is_some() && cluster.nodes.keys().any(|id| prune::is_named(run, id)) {
+            return Scope::Together(run.ids().collect());
+        }
         Scope::Together(msr::participants(run, cluster))
     }
 
@@ -146,13 +229,14 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
             })
         };
         let unlisted = unlisted_replicas(hosts).into_iter();
-        let (healthy, lost): (Vec<_>, Vec<_>) = unlisted.partition(|(_, answers)| *answers);
+        let (mut healthy, lost): (Vec<_>, Vec<_>) = unlisted.partition(|(_, answers)| *answers);
         let mut steps = Vec::new();
         // The installer requires all replicas that stay to be healthy, so the lost ones leave together.
         if !lost.is_empty() {
             steps.push(step(&lost));
         }
-        if hosts.run.prunes() {
+        if hosts.run.removes_nodes() {
+            healthy.retain(|(id, _)| is_selected(hosts, id));
             steps.extend(healthy.chunks(1).map(step));
         }
         Plan::steps_or_skip(steps, "no replica needs to be removed")

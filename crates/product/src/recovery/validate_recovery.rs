@@ -298,7 +298,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
     let was_recovered = !old.ids().is_empty();
     (!was_recovered || names_a_later_loss(hosts)).then(|| {
         let hint = format!(
-            "to replace a lost manager, remove it from `spec.hosts`, set `spec.cluster.prune: true`, and run `{}`",
+            "to replace a lost manager, remove it from `spec.hosts`, add its node id to `spec.cluster.remove`, and run `{}`",
             config.command_line(Suggest::Apply)
         );
         CheckId::NeedlessRecovery.error(None, "the swarm has a leader, and needs no recovery", hint)

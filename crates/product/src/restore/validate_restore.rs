@@ -17,7 +17,7 @@ use crate::restore::restore_swarm;
 use crate::restore::validate_backup::{origin, release, repeated};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::prune;
-use crate::swarm::unlisted_nodes::{orphans, unfit_engine};
+use crate::swarm::unlisted_nodes::{orphans, removal, unfit_engine};
 use crate::tool::{LABEL_OPERATION, MKE, Tool};
 
 pub(super) const OTHER_ENGINE_HINT: &str = "`restore` keeps installed engines: restore the backup of another release, or restore on new hosts";
@@ -87,9 +87,9 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
     });
     let mut findings = Vec::from_iter(unfit);
     if !is_forced {
-        for (node, engine) in hops::outdated_nodes(hosts, wanted) {
+        for (id, node, engine) in hops::outdated_nodes(hosts, wanted) {
             let problem = format!("MKE {wanted} does not run on its engine {engine}");
-            findings.push(unfit_engine(node, &problem));
+            findings.push(unfit_engine(id, node, &problem));
         }
     }
     findings
@@ -123,11 +123,8 @@ fn absent_managers(hosts: &Hosts) -> Vec<Finding> {
             && prune::wiped_host(hosts, node).is_none()
             && !removed.iter().any(|one| one == id)
     });
-    let finding = |(_, node): (_, &Node)| {
-        let remove = match prune::is_ours(node) {
-            true => "set `spec.cluster.prune: true`",
-            false => "remove it with `docker node demote` and `docker node rm`",
-        };
+    let finding = |(id, node): (&str, &Node)| {
+        let remove = removal(id, node);
         CheckId::OldNode.error(
             None,
             format!(

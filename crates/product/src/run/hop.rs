@@ -11,6 +11,7 @@ impl Run {
         let mut config = self.config.clone();
         config.hosts = ids.iter().map(|id| self.host_config(*id).clone()).collect();
         config.cluster.prune = false;
+        config.cluster.remove.clear();
         Self {
             names: ids.iter().map(|id| self.name(*id).to_owned()).collect(),
             hosts: ids.iter().map(|id| self.hosts[id.0].clone()).collect(),

@@ -100,9 +100,10 @@ impl Run {
         only.is_none_or(|only| only.contains(&id))
     }
 
-    /// Returns whether nodes that are not in the configuration are removed. `--only` disables this.
-    pub fn prunes(&self) -> bool {
-        self.config.cluster.prune && self.inputs.only.is_none()
+    /// Returns whether nodes that are not in the configuration may be removed. `--only` disables this.
+    pub fn removes_nodes(&self) -> bool {
+        let cluster = &self.config.cluster;
+        (cluster.prune || !cluster.remove.is_empty()) && self.inputs.only.is_none()
     }
 
     /// Returns the names of all hosts in configuration order.

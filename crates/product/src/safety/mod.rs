@@ -26,13 +26,14 @@ use phase::{
 };
 
 use crate::facts::{EngineState, Facts, SwarmState};
+use crate::msr::remove_msr_replicas::on_named_nodes;
 use crate::run::Hosts;
 use crate::run::situation::OldManagers;
 use crate::run::standing::{Membership, Standing};
 use crate::safety::quorum::Quorum;
-use crate::swarm::cluster_name;
 use crate::swarm::majority::Leaderless;
-use crate::swarm::unlisted_nodes::presumed_node;
+use crate::swarm::unlisted_nodes::{presumed_node, removal_of};
+use crate::swarm::{cluster_name, prune};
 use crate::tool::names::MSR_PREFIX;
 
 /// Returns the hosts whose facts are needed to check that a step preserves quorum.
@@ -211,19 +212,47 @@ fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
     let Some(loss) = step.losses.first() else {
         return Ok(());
     };
-    if start.run.config.cluster.protect {
+    if start.run.config.cluster.protect && !is_named_removal(step, start) {
+        let permit = match &step.target {
+            Target::Node(id) if removes_node(step) => {
+                removal_of(start.cluster.nodes.get_key_value(id))
+            }
+            _ => "set `spec.cluster.protect: false` for one run".to_owned(),
+        };
         return Err(Hazard::new(
             format!(
                 "`spec.cluster.protect` is set, and this would destroy {}",
                 loss.what
             ),
-            "check the configuration; if the loss is intended, set `spec.cluster.protect: false` for one run",
+            format!("check the configuration; if the loss is intended, {permit}"),
         ));
     }
     match cluster_name::mismatch(start) {
         Some((reason, hint)) => Err(Hazard::new(reason, hint)),
         None => Ok(()),
     }
+}
+
+fn removes_node(step: &AnyStep) -> bool {
+    step.losses
+        .iter()
+        .all(|loss| matches!(loss.kind, LossKind::Manager | LossKind::Worker))
+}
+
+/// Returns whether `spec.cluster.remove` covers all losses of a step.
+fn is_named_removal(step: &AnyStep, start: &Hosts) -> bool {
+    let Target::Node(target) = &step.target else {
+        return false;
+    };
+    if step
+        .losses
+        .iter()
+        .all(|loss| loss.kind == LossKind::MsrReplica)
+    {
+        let named = on_named_nodes(start);
+        return target.split(',').all(|replica| named.contains(&replica));
+    }
+    removes_node(step) && prune::is_named(&start.run, target)
 }
 
 /// Rejects upgrades of a protected cluster that has recorded another name. They cannot be undone.

@@ -10,8 +10,7 @@ use crate::msr;
 use crate::run::Hosts;
 use crate::run::situation::OldManagers;
 use crate::run::standing::Standing;
-use crate::swarm::prune;
-use crate::swarm::unlisted_nodes::belongs_to;
+use crate::swarm::unlisted_nodes::{belongs_to, removal};
 use crate::tool::names::MKE_CONTROLLER;
 
 /// The largest group size at which restarting one member loses the majority.
@@ -21,7 +20,7 @@ const TOO_SMALL: usize = 2;
 pub(crate) struct Quorum {
     kind: &'static Kind,
     members: BTreeMap<String, Member>,
-    /// How to remove a lost member that `prune` would spare.
+    /// How to remove the first member that is down.
     removal: Option<String>,
 }
 
@@ -44,8 +43,7 @@ const SWARM: Kind = Kind {
     service: "the cluster's API",
     state: "down",
     repair: || "start or reconnect the manager that is down".to_owned(),
-    removal: "replace its host in `spec.hosts`, set `spec.cluster.prune: true`, and run `apply` without `--only`: this \
-              removes its node",
+    removal: "replace its host in `spec.hosts`, add its node id to `spec.cluster.remove`, and run `apply` without `--only`",
 };
 
 const MKE: Kind = Kind {
@@ -138,16 +136,20 @@ impl Quorum {
             };
             members.insert(id, member);
         }
-        let mut down = start
+        let down = start
             .cluster
             .nodes
             .iter()
-            .filter(|(id, node)| members.contains_key(*id) && node.is_down());
-        let foreign = down.find(|(_, node)| !prune::is_ours(node));
+            .find(|(id, node)| members.contains_key(*id) && node.is_down());
         Self {
             kind: &SWARM,
             members,
-            removal: foreign.map(|(id, node)| prune::removal_by_hand(id, node)),
+            removal: down.map(|(id, node)| {
+                let remove = removal(id, node);
+                format!(
+                    "replace its host in `spec.hosts`, {remove}, and run `apply` without `--only`"
+                )
+            }),
         }
     }
 

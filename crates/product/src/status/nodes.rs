@@ -125,11 +125,7 @@ fn state(
             CheckId::HostLost.error(None, message, contact_hint(run)),
         );
     } else if node.is_down() {
-        // The hints differ, so the messages must not be folded.
-        let message = match prune::is_ours(node) {
-            true => "the node is down",
-            false => "the node is down; launchpad did not add it",
-        };
+        let message = "the node is down";
         let hint = lost_hint(hosts, "start its host and engine", Some(id));
         problems.add(Some(name), CheckId::HostLost.error(None, message, hint));
     } else if !is_ready(node) {

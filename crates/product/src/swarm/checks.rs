@@ -137,7 +137,7 @@ pub(crate) fn changed_addresses(hosts: &Hosts) -> Vec<Finding> {
             ),
             format!(
                 "set `swarmAddress: {joined}` for this host. To move a node to another address, remove its host \
-                 with `spec.cluster.prune`, then add it again"
+                 with `spec.cluster.remove`, then add it again"
             ),
         ))
     };

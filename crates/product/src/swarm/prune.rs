@@ -1,30 +1,41 @@
-//! Selects the nodes that `spec.cluster.prune` removes, and reports the unlisted nodes it keeps.
+//! Selects the nodes that `spec.cluster.remove` and `spec.cluster.prune` remove, and reports the
+//! unlisted nodes that stay.
 
 use config::Role;
 use phase::phases::Severity;
 use phase::{Finding, Hazard, HostId};
 
 use crate::check_id::CheckId;
-use crate::facts::Node;
-use crate::run::Hosts;
-use crate::swarm::unlisted_nodes::{about, orphans};
+use crate::facts::{Facts, Node};
+use crate::run::{Hosts, Run};
+use crate::swarm::unlisted_nodes::{about, orphans, presumed_node, removal};
 use crate::swarm::{LABEL_MANAGED, LABEL_MSR};
 
-/// Returns whether launchpad added a node, and may therefore remove it.
+/// Returns whether launchpad added a node, so that `prune` may remove it.
 pub(crate) fn is_ours(node: &Node) -> bool {
     node.labels
         .get(LABEL_MANAGED)
         .is_some_and(|value| value == "true")
 }
 
+/// Returns whether `spec.cluster.remove` lists a node id.
+pub(crate) fn is_named(run: &Run, id: &str) -> bool {
+    run.config.cluster.remove.iter().any(|named| named == id)
+}
+
+/// Returns whether the configuration asks for the removal of a node that has no host.
+pub(crate) fn is_selected(run: &Run, id: &str, node: &Node) -> bool {
+    is_named(run, id) || run.config.cluster.prune && is_ours(node)
+}
+
 /// Returns the nodes to remove, in order: workers, managers that are down, other managers, and the
 /// leader.
 pub(crate) fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
-    if !hosts.run.prunes() {
+    if !hosts.run.removes_nodes() {
         return Vec::new();
     }
     let mut found = orphans(hosts);
-    found.retain(|(_, node)| is_ours(node));
+    found.retain(|(id, node)| is_selected(&hosts.run, id, node));
     found.sort_by_key(|(_, node)| (node.is_manager(), !is_gone(hosts, node), node.leader));
     found
 }
@@ -68,16 +79,17 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if hosts.run.restores_swarm() && !hosts.cluster.old_managers().listed.is_empty() {
         return Vec::new();
     }
-    let prunes = hosts.run.config.cluster.prune;
     // If any MSR host remains, a node's replica is removed before the node is pruned.
     let has_no_replica = hosts.run.msr_hosts().is_empty();
     let finding = |(id, node): (&str, &Node)| {
-        let is_removed = prunes && is_ours(node);
+        let is_removed = is_selected(&hosts.run, id, node);
         match wiped_host(hosts, node) {
             // Another check reports nodes of other swarms.
             Some(host) if is_in_another_swarm(hosts, host) => None,
             // With `--only`, the old node is not removed, but the host would still join.
-            Some(host) if !is_removed || !hosts.run.prunes() => Some(old_node(hosts, host, node)),
+            Some(host) if !is_removed || !hosts.run.removes_nodes() => {
+                Some(old_node(hosts, host, id, node))
+            }
             None if !is_removed => Some(kept_node(hosts, id, node)),
             _ if has_no_replica && node.labels.contains_key(LABEL_MSR) && !is_gone(hosts, node) => {
                 Some(labelled_replica(id, node))
@@ -86,6 +98,30 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         }
     };
     orphans(hosts).into_iter().filter_map(finding).collect()
+}
+
+/// Reports the hosts whose current node is in `spec.cluster.remove`. The run would add them again.
+pub(crate) fn listed_nodes(hosts: &Hosts) -> Vec<Finding> {
+    let finding = |id: &String| {
+        let node = hosts.cluster.nodes.get(id)?;
+        let has_it = |facts: &Facts| {
+            facts.node_id() == Some(id.as_str()) || presumed_node(hosts, facts) == Some(node)
+        };
+        let (host, _) = hosts.facts().find(|(_, facts)| has_it(facts))?;
+        Some(CheckId::ListedNode.error(
+            host,
+            format!("`spec.cluster.remove` lists {id}, which is the current node of this host"),
+            "to remove the node, delete the host from `spec.hosts`. To keep it, delete the id from `spec.cluster.remove`",
+        ))
+    };
+    hosts
+        .run
+        .config
+        .cluster
+        .remove
+        .iter()
+        .filter_map(finding)
+        .collect()
 }
 
 /// Refuses to remove a node that may run the last replica. Without its host, only the label is known.
@@ -107,9 +143,9 @@ pub(crate) fn join_hazard(hosts: &Hosts, host: HostId) -> Option<Hazard> {
     let address = hosts.run.advertise_address(host, facts);
     let is_in_use = |id: &str| hosts.facts().any(|(_, facts)| facts.node_id() == Some(id));
     let mut nodes = hosts.cluster.nodes.iter();
-    let (_, node) = nodes
+    let (id, node) = nodes
         .find(|(id, node)| node.address == address && !node.is_expelled() && !is_in_use(id))?;
-    let finding = old_node(hosts, host, node);
+    let finding = old_node(hosts, host, id, node);
     let hint = finding
         .hint
         .filter(|_| finding.severity == Severity::Error)?;
@@ -119,7 +155,7 @@ pub(crate) fn join_hazard(hosts: &Hosts, host: HostId) -> Option<Hazard> {
 /// Reports the old node of a wiped host. The old node prevents the host from joining as a manager,
 /// because both nodes would count towards the quorum size. It also blocks a new MSR replica,
 /// because the MSR installer selects nodes by name.
-fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
+fn old_node(hosts: &Hosts, host: HostId, id: &str, node: &Node) -> Finding {
     let facts = &hosts[host].facts;
     let is_member = facts.swarm.is_member();
     let state = match is_member {
@@ -129,16 +165,13 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
     let (role, name) = (&node.role, &node.hostname);
     let message =
         format!("the host {state}, and its old {role} node `{name}` is still in the swarm");
-    let hint = match (is_ours(node), hosts.run.config.cluster.prune) {
-        (false, _) => {
-            "check the address of the host. If it was reinstalled, find the id of the old node with `docker node ls`, \
-             and remove it with `docker node demote` and `docker node rm`: launchpad did not add it"
-        }
-        (true, true) => "run without `--only`: that removes the old node first",
-        (true, false) => {
-            "check the address of the host. If it was reinstalled, set `spec.cluster.prune: true`, which removes \
-             the old node, and other nodes that launchpad added and the configuration omits"
-        }
+    let hint = if is_selected(&hosts.run, id, node) {
+        "run without `--only`: that removes the old node first".to_owned()
+    } else {
+        format!(
+            "check the address of the host. If it was reinstalled, {}",
+            removal(id, node)
+        )
     };
     let joins_as_manager = node.is_manager() && !is_member;
     let gets_replica = hosts.run.role(host) == Role::Msr && !facts.has_replica();
@@ -162,28 +195,10 @@ fn kept_node(hosts: &Hosts, id: &str, node: &Node) -> Finding {
     )
 }
 
-/// Returns the hint for a node that is not in the configuration. `prune` removes only our own.
+/// Returns the hint for a node that is not in the configuration.
 pub(crate) fn unlisted_hint(id: &str, node: &Node) -> String {
-    let removal = match is_ours(node) {
-        true => "set `spec.cluster.prune: true`".to_owned(),
-        false => removal_by_hand(id, node),
-    };
+    let removal = removal(id, node);
     format!(
         "add the host to the configuration. To remove the node from the cluster and stop its workloads, {removal}"
-    )
-}
-
-/// Returns the commands that remove a node, as an imperative phrase.
-pub(crate) fn removal_by_hand(id: &str, node: &Node) -> String {
-    let demote = (node.is_manager() && !node.is_expelled())
-        .then(|| format!("`docker node demote {id}` and "));
-    let leave = if node.is_down() {
-        ""
-    } else {
-        "drain it, let it leave the swarm, and "
-    };
-    format!(
-        "{leave}run {}`docker node rm {id}` on a manager",
-        demote.unwrap_or_default()
     )
 }

@@ -54,7 +54,7 @@ impl Phase<MkeDomain> for RecordClusterName {
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         // After a lost member is removed, managers restart next. Workers need them to join and get labels.
-        Scope::Together(match run.prunes() || run.config.msr.is_some() {
+        Scope::Together(match run.removes_nodes() || run.config.msr.is_some() {
             true => run.ids().collect(),
             false => run.managers(),
         })

@@ -98,6 +98,19 @@ pub fn about(node: &Node) -> String {
     )
 }
 
+/// Returns the edit that removes a node, as an imperative phrase with the entry to paste.
+pub(crate) fn removal(id: &str, node: &Node) -> String {
+    format!("add `- {id} # {}` to `spec.cluster.remove`", node.hostname)
+}
+
+/// Like [`removal`], for a node that may be unknown.
+pub(crate) fn removal_of(node: Option<(&String, &Node)>) -> String {
+    match node {
+        Some((id, node)) => removal(id, node),
+        None => "add its node id to `spec.cluster.remove`".to_owned(),
+    }
+}
+
 /// Returns the id of a host's node. A host that did not answer is matched by its address or name.
 pub(crate) fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
     let facts = hosts.facts_of(id);
@@ -113,16 +126,19 @@ pub(crate) fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
     found.map(|(key, _)| key.as_str())
 }
 
-/// Returns the unlisted nodes with the versions of their engines. MKE runs on them, too.
-pub(crate) fn engines(hosts: &Hosts) -> impl Iterator<Item = (&Node, Version)> {
-    let nodes = unlisted_nodes(hosts).into_iter();
-    nodes.filter_map(|node| Some((node, Version::parse(&node.engine_version).ok()?)))
+/// Returns the unlisted nodes with their ids and the versions of their engines. MKE runs on them, too.
+pub(crate) fn engines(hosts: &Hosts) -> impl Iterator<Item = (&str, &Node, Version)> {
+    let nodes = unlisted(hosts).into_iter();
+    nodes.filter_map(|(id, node)| Some((id, node, Version::parse(&node.engine_version).ok()?)))
 }
 
 /// Reports an unlisted node whose engine does not fit a release of MKE. One that is down only warns.
-pub(crate) fn unfit_engine(node: &Node, problem: &str) -> Finding {
+pub(crate) fn unfit_engine(id: &str, node: &Node, problem: &str) -> Finding {
     let message = format!("{}, and {problem}", about(node));
-    let hint = "change its engine, add its host to `spec.hosts`, or remove the node first";
+    let hint = format!(
+        "change its engine, or add its host to `spec.hosts`. To remove the node in an earlier run, {}",
+        removal(id, node)
+    );
     match node.is_down() {
         true => CheckId::MkeEngineVersion.warning(None, message, hint),
         false => CheckId::MkeEngineVersion.error(None, message, hint),

@@ -162,10 +162,11 @@ async fn nodes_are_added_promoted_and_removed() {
     reader.site.on("w2", "docker node ls").await;
 
     reader.site.hosts.remove("w3");
-    reader.site.cluster = "prune: true, protect: false";
+    reader.site.permit_removal(&["w3"]);
     reader.follow("change", "Remove a node", &[3, 0]).await;
     reader.site.assert_nodes("m1 w1 w2").await;
 
+    reader.site.cluster = "protect: false";
     reader.follow("change", "Remove the cluster", &[3, 0]).await;
     reader.site.on("m1", "test ! -e /usr/bin/dockerd").await;
 }
@@ -179,7 +180,7 @@ async fn dead_manager_is_replaced() {
 
     reader.site.hosts.remove("m3");
     reader.site.hosts.insert("m4", "");
-    reader.site.cluster = "prune: true, protect: false";
+    reader.site.permit_removal(&["m3"]);
     reader
         .follow("change", "Replace a dead host", &[0, 3, 0, 0])
         .await;

@@ -141,7 +141,7 @@ impl Trial {
         self.prepare(fleet).await?;
         self.try_careless_phase(fleet).await?;
         let signals = self.event.prepare(fleet, self.place);
-        let series = Series::new(fleet, self.draft.document.to_string());
+        let series = Series::new(fleet, self.draft.with_node_ids(fleet).to_string());
         let mut ran = series.run(&["apply"], signals).await?;
         check_run(fleet, &ran)?;
         let may_be_refused = self.start != Start::Healthy || self.draft.may_be_refused;

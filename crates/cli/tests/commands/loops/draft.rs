@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use fleet::Fleet;
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
@@ -162,11 +163,41 @@ impl Draft {
     }
 
     /// Removes a host from the configuration, and enables `prune`.
-    pub(crate) fn remove(&mut self, position: usize) -> Machine {
-        let host = self.hosts().remove(position);
+    pub(crate) fn prune(&mut self, position: usize) -> Machine {
         self.document["spec"]["cluster"]["prune"] = json!(true);
+        self.unlist(position)
+    }
+
+    /// Removes a host from the configuration, and adds a placeholder for its node to `remove`.
+    pub(crate) fn remove(&mut self, position: usize) -> Machine {
+        let machine = self.unlist(position);
+        let list = &mut self.document["spec"]["cluster"]["remove"];
+        let mut ids = list.as_array().cloned().unwrap_or_default();
+        ids.push(json!(placeholder(&machine.name)));
+        *list = ids.into();
+        machine
+    }
+
+    /// Returns the document with the node ids, which exist only after the install.
+    pub(crate) fn with_node_ids(&self, fleet: &Fleet) -> Value {
+        let mut text = self.document.to_string();
+        fleet.world(|world| {
+            for (id, node) in world.swarm(0).nodes.iter() {
+                text = text.replace(&placeholder(&node.host_name), id);
+            }
+        });
+        serde_json::from_str(&text).unwrap()
+    }
+
+    fn unlist(&mut self, position: usize) -> Machine {
+        let host = self.hosts().remove(position);
         let mut machines = self.machines.iter();
         let machine = machines.find(|one| host["ssh"]["address"] == *one.address);
         machine.unwrap().clone()
     }
+}
+
+/// Returns a valid node id that stands for the node of a host.
+fn placeholder(name: &str) -> String {
+    format!("{name:x>25}")
 }

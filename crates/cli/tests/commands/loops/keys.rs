@@ -72,6 +72,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("spec.hosts", With(|draft| draft.add("worker")), Rehearsed(Sets("10.0.0.5"))),
     row("spec.msr", With(|draft| draft.add("msr")), Rehearsed(Sets("10.0.0.5"))),
     row("cluster.prune", With(prune_worker), Named(Lacks("10.0.0.3"))),
+    row("cluster.remove", With(remove_worker), Named(Lacks("10.0.0.3"))),
     row("cluster.protect", Json("true"), POLICY).refusable(),
 
     row("host.name", OnWorker("renamed"), ACCESS),
@@ -225,6 +226,11 @@ fn worker(draft: &mut Draft) -> usize {
 }
 
 fn prune_worker(draft: &mut Draft) -> String {
+    let position = worker(draft);
+    draft.prune(position).name
+}
+
+fn remove_worker(draft: &mut Draft) -> String {
     let position = worker(draft);
     draft.remove(position).name
 }

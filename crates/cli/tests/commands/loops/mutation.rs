@@ -3,7 +3,7 @@
 use rand::seq::IndexedRandom as _;
 use serde_json::json;
 
-use crate::loops::draft::Draft;
+use crate::loops::draft::{Draft, Machine};
 use crate::loops::keys::{ROWS, Row, Trials};
 
 /// The alternative package repository, registry and proxy that mutations refer to.
@@ -90,7 +90,16 @@ fn remove_host(draft: &mut Draft) -> String {
     if draft.count(&role) <= needed {
         return replace(draft, position);
     }
-    format!("remove {}", draft.remove(position).name)
+    format!("remove {}", take_out(draft, position).name)
+}
+
+/// Uses either key for removals. The position is random already.
+fn take_out(draft: &mut Draft, position: usize) -> Machine {
+    if position.is_multiple_of(2) {
+        draft.remove(position)
+    } else {
+        draft.prune(position)
+    }
 }
 
 fn replace_host(draft: &mut Draft) -> String {
@@ -99,7 +108,7 @@ fn replace_host(draft: &mut Draft) -> String {
 }
 
 fn replace(draft: &mut Draft, position: usize) -> String {
-    let old = draft.remove(position);
+    let old = take_out(draft, position);
     format!("replace {} with {}", old.name, draft.add(old.role))
 }
 

@@ -101,7 +101,7 @@ pub(super) async fn upgrade_without_prune(test: &mut TestContext, config: &Confi
     let refusal = ExpectedRefusal {
         when: "with a lost manager and without prune",
         within: REFUSING,
-        says: &["a quorum needs", "`spec.cluster.prune: true`"],
+        says: &["a quorum needs", "`spec.cluster.remove`"],
         never_says: &[],
     };
     check_refused(test, config, &refusal).await

@@ -275,6 +275,17 @@ spec:
             .await;
     }
 
+    pub(crate) fn node_id(&self, name: &str) -> String {
+        self.fleet
+            .world(|world| world.engine(self.id(name)).membership.clone().unwrap().node)
+    }
+
+    /// Protects the cluster, and lists the current nodes of these hosts in `spec.cluster.remove`.
+    pub(crate) fn permit_removal(&mut self, names: &[&str]) {
+        let ids = Vec::from_iter(names.iter().map(|name| self.node_id(name)));
+        self.cluster = format!("protect: true, remove: [{}]", ids.join(", ")).leak();
+    }
+
     pub(crate) fn make_leader(&self, name: &str) {
         self.fleet.world(|world| {
             let node = world.engine(self.id(name)).membership.clone().unwrap().node;

@@ -190,6 +190,7 @@ impl Operator {
     fn after(row: &Row) -> Self {
         let (fleet, mut draft) = cluster();
         row.change(&mut draft);
+        draft.document = draft.with_node_ids(&fleet);
         let home = tempfile::tempdir().unwrap();
         let mut inputs = draft.document.to_string().replace("\\n", "\n");
         for (name, content) in &draft.files {
