@@ -158,6 +158,7 @@ fn guide(check: CheckId) -> &'static str {
         WindowsRole | WindowsNetwork | InsecureInstaller => "install.md#windows-workers",
         HostNotRead | ClusterUnknown => "troubleshooting.md#hosts-that-were-not-read",
         HostLost => "troubleshooting.md#hosts-that-are-down",
+        FileSystem | DiskSpace => "troubleshooting.md#a-disk-is-full",
         ImageDirectory => "offline.md#images-from-files",
         BundleContents | BundleSource => "offline.md#install-from-a-bundle",
         EngineDown => "safety.md#damaged-clusters",

@@ -4,6 +4,7 @@
 //! that its prose describes. Each line below a command must be part of that command's output.
 
 use clap::error::ErrorKind;
+use fleet::fault::{Fault, Trigger};
 
 use super::{manual, read};
 use crate::bundle::install_engine;
@@ -186,6 +187,25 @@ async fn dead_manager_is_replaced() {
         .await;
 
     reader.site.assert_nodes("m1 m2 m4").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_disk_is_examined() {
+    let mut reader = Reader::of(Site::installed(&["m1", "w1"], &[]).await);
+    let fleet = &reader.site.fleet;
+    fleet.schedule_fault(
+        reader.site.id("m1"),
+        Trigger::At(fleet.elapsed()),
+        Fault::FillDisk(None),
+    );
+    settle().await;
+
+    let printed = reader
+        .follow("troubleshooting", "A disk is full", &[0, 0, 0, 1])
+        .await;
+
+    assert_has(&printed, "100%");
+    assert_has(&printed, "[file-system]");
 }
 
 #[tokio::test(start_paused = true)]
