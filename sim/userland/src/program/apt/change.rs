@@ -110,7 +110,9 @@ async fn begin(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::
     }
     let held = take(invocation, args).await?;
     invocation.spend(fleet::time::of("apt-get")).await;
-    if let Some(status) = refuse_interrupted(invocation) {
+    if !args.skips_lock
+        && let Some(status) = refuse_interrupted(invocation)
+    {
         return Err(status);
     }
     read_lists(invocation, args);
@@ -120,7 +122,7 @@ async fn begin(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::
 /// Takes the lock; a simulation (`-s`) needs none.
 async fn take(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::LockGuard>, u8> {
     let which = lock::LockKind::Packages;
-    if args.simulates {
+    if args.simulates || args.skips_lock {
         return Ok(None);
     }
     match lock::take(invocation, which, args.lock_timeout).await {
@@ -519,12 +521,14 @@ async fn fetch(
     packages: &Packages,
     plan: &Plan,
 ) -> Result<u64, u8> {
-    let unpacks = plan.unpacks();
-    let total: u64 = unpacks.iter().map(|package| package.size).sum();
+    let mut unpacks = plan.unpacks();
     let grows: i64 = unpacks
         .iter()
         .map(|package| package.installed_size as i64)
         .sum();
+    let archives = args.places.archives.as_deref();
+    unpacks.retain(|package| !local::is_kept(invocation, archives, package));
+    let total: u64 = unpacks.iter().map(|package| package.size).sum();
     let shrinks: i64 = plan
         .remove
         .iter()

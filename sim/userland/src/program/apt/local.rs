@@ -16,13 +16,25 @@ pub(crate) fn fields(text: &str) -> Option<&str> {
     text.strip_prefix(MAGIC)
 }
 
+const CACHE: &str = "/var/cache/apt/archives";
+
+fn file_of(package: &Package) -> String {
+    let version = package.version.replace(':', "%3a");
+    format!("{}_{version}_{}.deb", package.name, package.architecture)
+}
+
+/// Returns whether [`keep`] has written a package, so that it needs no download.
+pub(super) fn is_kept(invocation: &Invocation, directory: Option<&str>, package: &Package) -> bool {
+    let path = format!("{}/{}", directory.unwrap_or(CACHE), file_of(package));
+    invocation.host(|host| host.files.exists(&path))
+}
+
 /// Writes the packages' `.deb` files to `directory`, by default apt's cache.
 pub(super) fn keep(invocation: &Invocation, directory: Option<&str>, packages: &[Arc<Package>]) {
-    let directory = directory.unwrap_or("/var/cache/apt/archives");
+    let directory = directory.unwrap_or(CACHE);
     let (root, now) = (Credentials::root(), invocation.now());
     for package in packages {
-        let version = package.version.replace(':', "%3a");
-        let name = format!("{}_{version}_{}.deb", package.name, package.architecture);
+        let name = file_of(package);
         let text = format!("{MAGIC}{}", dpkg::stanza(package, None));
         // Ignore errors: a full disk is reported by the installation.
         let _ = invocation.host(|host| {

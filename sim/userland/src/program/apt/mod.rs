@@ -50,6 +50,8 @@ pub(super) struct Args {
     pub(super) places: PathOverrides,
     /// The lock timeout, in seconds.
     pub(super) lock_timeout: u64,
+    /// `Debug::NoLocking`. Without the lock, apt does not look for an interrupted dpkg either.
+    pub(super) skips_lock: bool,
     /// An additional configuration file.
     pub(super) config: Option<String>,
 }
@@ -156,6 +158,10 @@ fn option(args: &mut Args, text: &str) -> Result<(), String> {
                 Ok(seconds) => seconds.unsigned_abs(),
                 Err(_) => return Err(format!("-o {text}")),
             };
+            Ok(())
+        }
+        "debug::nolocking" if value == "1" => {
+            args.skips_lock = true;
             Ok(())
         }
         "dpkg::options::"

@@ -19,6 +19,7 @@ const RUN: &[Flag] = &[
     Flag::value("attach").short('a'),
     Flag::switch("tty").short('t'),
     Flag::switch("rm"),
+    Flag::switch("sig-proxy"),
     Flag::value("name"),
     Flag::value("label").short('l'),
     Flag::value("env").short('e'),

@@ -22,6 +22,40 @@ fn file_of(package: &Package) -> String {
     format!("{}.rpm", nvra(package))
 }
 
+/// Writes the URL of each refreshed repository to the cache directory `caches`.
+pub(super) fn save_metadata(invocation: &Invocation, caches: &str) {
+    let (root, now) = (Credentials::root(), invocation.now());
+    let all = invocation.host(|host| Arc::clone(&host.packages.metadata));
+    for (alias, metadata) in all.iter() {
+        let directory = format!("{caches}/raw/{alias}/repodata");
+        // If the write fails, the metadata is downloaded again next time.
+        let _ = invocation.host(|host| {
+            host.files.make_dirs(&directory, 0o755, &root, now)?;
+            let path = format!("{directory}/repomd.xml");
+            host.files
+                .write(&path, metadata.url.as_str(), 0o644, &root, now)
+        });
+    }
+}
+
+/// Replaces the host's metadata with what [`save_metadata`] has written.
+pub(super) fn load_metadata(invocation: &Invocation, caches: &str) {
+    let files = invocation.host(|host| host.files.clone());
+    let aliases = files.list(&format!("{caches}/raw"), &Credentials::root());
+    let all = aliases.unwrap_or_default().into_iter().filter_map(|alias| {
+        let url = files.text(&format!("{caches}/raw/{alias}/repodata/repomd.xml"))?;
+        Some((alias, fetch::published(invocation, &url)?))
+    });
+    let all = Arc::new(all.collect());
+    invocation.host(|host| host.packages.metadata = all);
+}
+
+/// Returns the directory in which a package of the repository `alias` is cached.
+pub(super) fn cache_of(args: &Args, alias: &str, package: &Package) -> String {
+    let caches = args.places.caches.as_deref().unwrap_or("/var/cache/zypp");
+    format!("{caches}/packages/{alias}/{}", package.architecture)
+}
+
 /// Writes a downloaded package to the cache.
 pub(super) fn keep(
     invocation: &Invocation,
@@ -30,8 +64,7 @@ pub(super) fn keep(
     url: &str,
     package: &Package,
 ) {
-    let caches = args.places.caches.as_deref().unwrap_or("/var/cache/zypp");
-    let directory = format!("{caches}/packages/{alias}/{}", package.architecture);
+    let directory = cache_of(args, alias, package);
     let path = format!("{directory}/{}", file_of(package));
     let (root, now) = (Credentials::root(), invocation.now());
     // If the write fails, the package is downloaded again next time.

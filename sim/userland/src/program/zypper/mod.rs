@@ -396,13 +396,14 @@ async fn run(invocation: &mut Invocation, args: &Args, needs_root: bool) -> u8 {
         },
         false => None,
     };
-    // With `--cache-dir`, start from an empty cache, and restore the system's cache afterwards.
+    // With `--cache-dir`, use the metadata in that directory, and restore the system's cache afterwards.
     let own = invocation.host(|host| Arc::clone(&host.packages.metadata));
-    if args.places.caches.is_some() {
-        invocation.host(|host| host.packages.metadata = Arc::default());
+    if let Some(caches) = &args.places.caches {
+        local::load_metadata(invocation, caches);
     }
     let status = carry_out(invocation, args).await;
-    if args.places.caches.is_some() {
+    if let Some(caches) = &args.places.caches {
+        local::save_metadata(invocation, caches);
         invocation.host(|host| host.packages.metadata = own);
     }
     status

@@ -456,6 +456,12 @@ async fn download(
         let (name, file) = (nevra(package), format!("{}.rpm", nvra(package)));
         let (size, unpacked) = (wide(package.size), wide(package.installed_size));
         let place = index + 1;
+        let cache = local::cache_of(args, &arrival.offer.repository, package);
+        if local::origin(invocation, &cache, package).is_some() {
+            let text = format!("In cache {file} ({place}/{count}), {size} ({unpacked} unpacked)");
+            say(invocation, args, &text);
+            continue;
+        }
         if !args.is_quiet {
             invocation.print(&format!(
                 "Retrieving package {name} ({place}/{count}), {size} ({unpacked} unpacked)\n\
