@@ -8,7 +8,7 @@ use fleet::HostId;
 
 use crate::backup_files::open_with_gpg;
 use crate::site::{Site, assert_has, settle};
-use crate::{CONFIG, PASSWORD, bare, installed, msr, run, run_in, sent};
+use crate::{CONFIG, Given, PASSWORD, bare, installed, msr, run, run_in, sent};
 
 /// Lists the files in the default backup directory, except manifests.
 pub(crate) fn backups(home: &Path) -> Vec<PathBuf> {
@@ -209,4 +209,47 @@ async fn msr_is_not_upgraded_if_its_backup_fails() {
     assert_has(&repeated.stderr, "with `--no-backup`");
     site.on("r1", "docker ps | grep dtr-rethink:2.9.27").await;
     site.expect("apply --no-backup", 0).await;
+}
+
+/// Presses Ctrl-C `count` times as soon as MKE has recorded the start of a backup.
+fn interrupting(site: &Site, count: usize) -> Given {
+    let (sender, signals) = tokio::sync::mpsc::unbounded_channel();
+    let site = site.clone();
+    tokio::spawn(async move {
+        let has_begun = "docker config ls | grep -i backup";
+        while site.fleet.run_script(site.id("m1"), has_begun).await != 0 {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        (0..count).for_each(|_| sender.send(2).unwrap());
+    });
+    Given {
+        signals: Some(signals),
+        ..Given::default()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_signal_lets_a_backup_finish() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+
+    let ran = site
+        .expect_with(interrupting(&site, 1), "backup", 130)
+        .await;
+
+    assert_has(&ran.stderr, "The backup of MKE 3.8.8 is in");
+    assert!(!ran.stderr.contains("discarded"), "{}", ran.stderr);
+    site.expect_after(ran, "backup", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_backup_waits_for_the_tool_that_a_second_signal_has_left() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+
+    let ran = site
+        .expect_with(interrupting(&site, 2), "backup", 130)
+        .await;
+
+    assert_has(&ran.stderr, "MKE's backup tool keeps running");
+    assert!(ran.stdout.is_empty(), "{}", ran.stdout);
+    site.expect_after(ran, "backup", 0).await;
 }

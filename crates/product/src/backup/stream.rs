@@ -12,7 +12,7 @@ use crate::backup::check::BackupCheck;
 use crate::backup::store::{BackupStore, BackupWriter, SavedBackup};
 use crate::installer::log::parse_line;
 use crate::run::MkeDomain;
-use crate::run::receive::{ChunkSink, Transfer, receive};
+use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
 
 /// `$1` is the image, and `$2` the SELinux option or empty. The passphrase is in the environment.
 const BACK_UP: &str = include_str!("scripts/back_up_mke.sh");
@@ -46,7 +46,8 @@ pub(crate) async fn take(
     };
     let check = BackupCheck::default();
     let mut copy = CheckedWriter { draft, check };
-    let ended = receive(cx, host, command, &transfer, &mut copy).await?;
+    let leaves = "MKE's backup tool keeps running on this host until it is done, and the next backup waits for it";
+    let ended = receive_to_end(cx, host, command, &transfer, &mut copy, leaves).await?;
     let problem = match ended.status.success() {
         true => copy.check.problem(),
         false => Some("the vendor's tool has failed"),
@@ -54,7 +55,7 @@ pub(crate) async fn take(
     if let Some(problem) = problem {
         let failure = Failure::new(format!("cannot back up MKE: {problem}")).hint(
             "check that MKE is healthy, then run again. If the tool reports another backup, wait until that one ends: \
-             an interrupted backup counts as running until it expires",
+             a backup whose tool was killed counts as running until it expires",
         );
         return Err(failure.command(ended.as_failed(format!("docker run {image} backup"))));
     }

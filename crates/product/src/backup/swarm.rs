@@ -19,7 +19,7 @@ use crate::backup::store::{BackupWriter, Backups};
 use crate::backup::stream::cannot_write;
 use crate::engine::restart::{start, wait_until_ready};
 use crate::facts::{Certificate, Facts, UnitState};
-use crate::run::receive::{ChunkSink, Transfer, receive};
+use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health;
 
@@ -107,7 +107,9 @@ impl Phase<MkeDomain> for BackUpSwarm {
             failed: FAILED,
             silence: Duration::from_secs(600),
         };
-        let ended = receive(cx, id, command, &transfer, &mut part).await?;
+        let leaves =
+            "the engine of this host was stopped for the backup, and starts again by itself";
+        let ended = receive_to_end(cx, id, command, &transfer, &mut part, leaves).await?;
         if !ended.status.success() {
             let command = ended.as_failed("back up the swarm".to_owned());
             return Err(Failure::new(FAILED).command(command));

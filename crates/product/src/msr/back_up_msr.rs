@@ -19,7 +19,7 @@ use crate::backup::store::BackupWriter;
 use crate::backup::stream::{IDLE_TIMEOUT, cannot_write};
 use crate::facts::Health;
 use crate::msr;
-use crate::run::receive::{ChunkSink, Transfer, receive};
+use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 const BACK_UP: &str = include_str!("back_up.sh");
@@ -181,7 +181,8 @@ impl BackUpMsr {
         };
         let command = operation.attached_command(BACK_UP, facts.system.selinux_enforcing);
         let command = command.title("back up MSR");
-        let ended = receive(cx, id, command, &transfer, &mut archive).await?;
+        let leaves = "MSR's backup tool keeps running on this host until it is done";
+        let ended = receive_to_end(cx, id, command, &transfer, &mut archive, leaves).await?;
         if !ended.status.success() || archive.is_empty {
             let describe = cx.run.config.command_line(Suggest::DescribeMsr);
             let failure = Failure::new("the vendor's tool produced an incomplete archive").hint(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::failure::FailedCommand;
-use phase::{Context, Failure, HostId};
+use phase::{Context, Failure, HostId, Stop};
 use rig::attached::Attached;
 use rig::{Command, ExitStatus};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
@@ -61,6 +61,53 @@ pub(crate) async fn receive(
     transfer: &Transfer<'_>,
     sink: &mut dyn ChunkSink,
 ) -> Result<FinishedCommand, Failure> {
+    receive_until(&cx.stop, cx, id, command, transfer, sink).await
+}
+
+/// Like [`receive`], but continues after the first Ctrl-C. If the run is then forced to quit, a warning says
+/// what that `leaves` on the host.
+pub(crate) async fn receive_to_end(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    command: Command,
+    transfer: &Transfer<'_>,
+    sink: &mut dyn ChunkSink,
+    leaves: &str,
+) -> Result<FinishedCommand, Failure> {
+    let message = Some(format!(
+        "the unfinished {} was discarded: {leaves}",
+        transfer.name
+    ));
+    let mut warning = QuitWarning { cx, id, message };
+    let never = Stop::new();
+    let received = receive_until(&never, cx, id, command, transfer, sink).await;
+    warning.message.take();
+    received
+}
+
+/// A forced stop drops the running steps, so only a destructor can report on them.
+struct QuitWarning<'a> {
+    cx: &'a Context<MkeDomain>,
+    id: HostId,
+    message: Option<String>,
+}
+
+impl Drop for QuitWarning<'_> {
+    fn drop(&mut self) {
+        if let Some(message) = self.message.take() {
+            self.cx.warn(Some(self.id), message, None);
+        }
+    }
+}
+
+async fn receive_until(
+    stop: &Stop,
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    command: Command,
+    transfer: &Transfer<'_>,
+    sink: &mut dyn ChunkSink,
+) -> Result<FinishedCommand, Failure> {
     let attached = cx.run.host(id)?.attach(command, false).await;
     let Attached {
         mut stdout,
@@ -68,7 +115,7 @@ pub(crate) async fn receive(
         mut ending,
         ..
     } = attached.map_err(|error| explain(transfer.failed, &error))?;
-    let copy = copy(cx, id, &mut stdout, transfer, sink);
+    let copy = copy(stop, cx, id, &mut stdout, transfer, sink);
     // The command cannot exit until its output is read. If the copy fails, do not wait for stderr.
     let stderr = match tokio::try_join!(copy, async { Ok(read_beginning(stderr).await) }) {
         Ok(((), stderr)) => stderr,
@@ -83,6 +130,7 @@ pub(crate) async fn receive(
 }
 
 async fn copy(
+    stop: &Stop,
     cx: &Context<MkeDomain>,
     id: HostId,
     source: &mut (dyn AsyncRead + Send + Unpin),
@@ -95,7 +143,7 @@ async fn copy(
     loop {
         let read = tokio::select! {
             read = tokio::time::timeout(*silence, source.read(&mut buffer)) => read,
-            () = cx.stop.interrupted() => {
+            () = stop.interrupted() => {
                 let message = format!("the {name} was interrupted: the partial data was discarded");
                 return Err(Failure::new(message));
             }
