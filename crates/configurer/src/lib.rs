@@ -12,6 +12,7 @@
 //! | [`owned`] | the record of the files, settings and packages that launchpad owns on a host |
 //! | `settings` | `daemon.json`, the engine's service, storage settings, environment variables, proxies, secret files |
 //! | [`repository`], [`channel`] | the engine's package repository, and the versions in a channel |
+//! | [`download`] | the packages of an upgrade, fetched before the downtime |
 //! | [`holds`], [`package_sources`] | held packages, and the repositories that a host already has |
 //! | [`sources`], [`ports`] | connectivity to repositories, registries and other hosts |
 //! | [`image_copies`] | commands that copy images between hosts |
@@ -38,7 +39,7 @@ pub mod windows;
 
 pub use action::{Action, ActionError, Next, carry_out, run};
 pub use boot::Boot;
-pub use linux::{docker, mcr, removal};
+pub use linux::{docker, download, mcr, removal};
 pub use owned::Owned;
 pub use platform::{Capabilities, Platform, System, capabilities, platform};
 pub use settings::{daemon_json, environment, proxy, secret_files, service, storage};

@@ -203,19 +203,21 @@ impl Repository {
         self
     }
 
-    /// Returns the actions that import the key and write the repository file.
-    pub(crate) fn actions(&self, manager: Manager) -> Vec<Action> {
+    /// Returns the action that writes the key to `keyring` for apt, or imports it into rpm.
+    pub(crate) fn fetch_key(&self, manager: Manager, keyring: &str) -> Action {
         let limit = Duration::from_secs(600);
         let (text, place) = match manager {
-            Manager::Apt => (apt_key(), KEYRING),
+            Manager::Apt => (apt_key(), keyring),
             Manager::Dnf | Manager::Zypper => (rpm_key(), RPM_KEYS),
         };
         let arguments = [&self.first_url, place, &self.fingerprints];
         let title = "fetch the key of the package repository";
-        vec![
-            Action::script(title, text, &arguments, limit),
-            Action::write(self.path, self.mode, &self.text),
-        ]
+        Action::script(title, text, &arguments, limit)
+    }
+
+    /// Returns the action that writes the repository file.
+    pub(crate) fn write(&self) -> Action {
+        Action::write(self.path, self.mode, &self.text)
     }
 }
 

@@ -2,6 +2,10 @@
 //!
 //! All scripts are non-interactive. If another process holds the package manager's lock, they print
 //! a message and wait for the lock, up to a timeout.
+//!
+//! Text before a script can set two variables for options that arguments cannot express. `places`
+//! selects other sources and caches for the refresh of apt and zypper, and for zypper's
+//! [`replace_script`]. That script also passes `download_only` to `zypper install`.
 
 /// A package manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,7 +58,7 @@ const ZYPPER_REPLACE: &str = include_str!("scripts/zypper_replace.sh");
 
 const ZYPPER_REMOVE: &str = include_str!("scripts/zypper_remove.sh");
 
-const ZYPPER_UPDATE: &str = "exec zypper --non-interactive --quiet refresh >&2\n";
+const ZYPPER_UPDATE: &str = "exec zypper --non-interactive --quiet ${places-} refresh >&2\n";
 
 /// Returns a script that refreshes the package index.
 ///

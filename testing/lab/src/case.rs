@@ -8,6 +8,7 @@ mod change;
 mod converged;
 mod current_engine;
 mod diagnosis;
+mod downloads;
 mod engine;
 mod fault;
 mod files;
@@ -182,6 +183,16 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(mixed::run(test)),
+    },
+    Case {
+        name: "hard/downloads",
+        about: "with apt, dnf and zypper, a dead repository drains no worker, and a failed upgrade changes no sources",
+        // The test case starts the Rocky Linux and SLES hosts itself.
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(downloads::run(test)),
     },
     Case {
         name: "hard/reset",

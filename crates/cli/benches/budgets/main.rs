@@ -31,9 +31,10 @@ use std::process::{Command, ExitCode};
 /// A name, and the function that measures and reports one table.
 type Suite = (&'static str, fn() -> ExitCode);
 
-const SUITES: [Suite; 6] = [
+const SUITES: [Suite; 7] = [
     ("fleet", simulated::thousand_hosts),
     ("upgrade", simulated::upgrades),
+    ("mirror", simulated::slow_mirror),
     ("ssh", ssh::benchmark),
     ("local", local::benchmark),
     ("listeners", listeners::benchmark),

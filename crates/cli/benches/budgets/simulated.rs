@@ -251,6 +251,74 @@ async fn upgraded(workers: u32, prepare: fn(&Fleet)) -> f64 {
     length.as_secs_f64() / (slowest.as_secs_f64() * f64::from(workers.div_ceil(WINDOW)))
 }
 
+pub(crate) fn slow_mirror() -> ExitCode {
+    const DOWNLOAD: Duration = Duration::from_secs(60);
+    let [instant, slow] = [Duration::ZERO, DOWNLOAD].map(|download| {
+        rehearsal::runtime()
+            .unwrap()
+            .block_on(upgraded_from_mirror(download))
+    });
+    let downtime = |run: &RunMetrics| run.steps.of_phase("upgrade-mcr-on-workers").1;
+    for run in [&instant, &slow] {
+        let download = run.steps.of_phase("download-packages").1;
+        println!(
+            "download {download:.0?}, longest downtime {:.1?}, run {:.0?}",
+            downtime(run),
+            run.length
+        );
+    }
+    assert!(slow.steps.of_phase("download-packages").1 >= DOWNLOAD);
+    let figure = |name, value, about| Figure {
+        name,
+        value,
+        unit: "×",
+        budget: 1.1,
+        about,
+    };
+    let figures = [
+        figure(
+            "mirror-downtime",
+            downtime(&slow).div_duration_f64(downtime(&instant)),
+            "longest downtime of a worker if the mirror needs 60 s per host, compared with an instant mirror; \
+             simulated time",
+        ),
+        figure(
+            "mirror-upgrade",
+            (slow.length - DOWNLOAD).div_duration_f64(instant.length),
+            "upgrade of ten such workers, one at a time, minus one download, compared with an instant mirror",
+        ),
+    ];
+    report("A slow mirror", &figures)
+}
+
+/// Upgrades ten workers, one at a time, from a mirror that needs `download` for the packages of each host.
+async fn upgraded_from_mirror(download: Duration) -> RunMetrics {
+    const COUNT: u32 = 3 + 10;
+    let fleet = hosts_of(COUNT, "stable-23.0");
+    fleet.add_engine_repository("https://repos.mirantis.com", CHANNEL);
+    apply(&fleet, &config(COUNT, "stable-23.0")).await;
+    let config = config(COUNT, CHANNEL);
+    let managers = Vec::from_iter((0..3).map(|number| address(number).to_string())).join(",");
+    measure(&fleet, &config, &["apply", "-c", "-", "--only", &managers]).await;
+    fleet.world(|world| {
+        // The first manager has the packages that the workers still need.
+        let old = &world.hosts[3].packages;
+        let new = world.hosts[0]
+            .packages
+            .installed
+            .values()
+            .map(|one| &one.package);
+        let needed = new.filter(|new| {
+            old.get(&new.name)
+                .is_none_or(|old| old.package.version != new.version)
+        });
+        let bytes: u64 = needed.map(|package| package.size).sum();
+        let mirror = world.network.sites.get_mut("repos.mirantis.com").unwrap();
+        mirror.bandwidth = bytes.checked_div(download.as_secs()).unwrap_or(u64::MAX);
+    });
+    measure(&fleet, &config, &["apply", "-c", "-", "--concurrency", "1"]).await
+}
+
 /// Starts 2000 services with three replicas, and 3000 Deployments with ten.
 fn run_workloads(fleet: &Fleet) {
     fleet::daemon::clock::enter(fleet, |world, now| {

@@ -9,6 +9,7 @@ use fleet::{Fleet, HostId};
 
 use crate::cleanups::assert_succeeds;
 use crate::failed_queries::fail_program;
+use crate::packages::downloads::fail_halfway;
 use crate::{CONFIG, installed, run};
 
 const MANAGER: HostId = HostId(0);
@@ -60,7 +61,7 @@ async fn failed_uncordon_is_reported_and_retried_by_the_next_run() {
 #[tokio::test(start_paused = true)]
 async fn failed_upgrade_reports_that_the_node_stays_drained() {
     let (hosts, config) = outdated().await;
-    fail_program(&hosts, WORKER, "apt-get", "*install*").await;
+    fail_halfway(&hosts, WORKER).await;
 
     let failed = run(&hosts, &config, "apply").await;
     hosts.power_off(WORKER);

@@ -1,6 +1,7 @@
 //! Tests upgrades of the engine together with its settings, its flags and its clients.
 
 use crate::engine_turns::{BAD_BIP, RUNS_WITHOUT_BIP, intercept, write_settings};
+use crate::packages::downloads::INSTALL;
 use crate::site::{CHANNELS, Site, assert_has, settle};
 
 async fn outdated() -> Site {
@@ -56,7 +57,7 @@ async fn previous_settings_that_the_new_engine_rejects_are_not_restored() {
     .await;
     site.hosts.insert("m1", "");
     let fail = r#"/usr/bin/apt-get "$@"; systemctl stop docker.socket docker; exit 100"#;
-    intercept(&site, "m1", "apt-get", "*install*docker-ee*", fail).await;
+    intercept(&site, "m1", "apt-get", INSTALL, fail).await;
 
     let ran = site.expect("apply", 1).await;
 
@@ -71,7 +72,7 @@ async fn one_apply_finishes_a_failed_upgrade() {
         r#"{}; /usr/bin/apt-get "$@"; rm /etc/docker/daemon.json; exit 100"#,
         write_settings("{")
     );
-    intercept(&site, "w1", "apt-get", "*install*docker-ee*", &fail).await;
+    intercept(&site, "w1", "apt-get", INSTALL, &fail).await;
     site.expect("apply", 1).await;
     site.on(
         "w1",

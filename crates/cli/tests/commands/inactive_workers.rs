@@ -3,7 +3,7 @@
 
 use fleet::fault::{Fault, Trigger};
 
-use crate::failed_queries::fail_program;
+use crate::packages::downloads::fail_halfway;
 use crate::site::{Site, assert_has, settle};
 
 const RELEASE: &str = "docker node update --label-rm com.docker.ucp.upgrade-hold w1";
@@ -50,7 +50,7 @@ async fn next_run_restores_the_availability_after_a_failed_upgrade() {
         let mut site = Site::installed(&["m1", "w1"], &[]).await;
         set(&site, availability).await;
         site.channel = "stable-26.1";
-        fail_program(&site.fleet, site.id("w1"), "apt-get", "*install*").await;
+        fail_halfway(&site.fleet, site.id("w1")).await;
 
         site.expect("apply", 1).await;
         site.on("w1", "rm /usr/local/bin/apt-get").await;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::*;
 
+pub(crate) mod downloads;
 mod history;
 
 const REPOSITORY: &str = "https://repos.mirantis.com";

@@ -7,13 +7,14 @@ use rig::packages::{Manager, install_script, refresh_script, replace_script};
 use rig::{Command, Effect};
 
 use super::Linux;
+use super::download::{Download, Origin};
 use crate::action::Action;
 use crate::family::{ExtraScript, Needed, Selection};
 use crate::owned::{Owned, hash};
 use crate::package_sources::place;
 use crate::platform::{PackageConflict, PackageOps, Packages};
 use crate::proxy;
-use crate::repository::{self, EngineSource, Repository};
+use crate::repository::{self, EngineSource, KEYRING, Repository};
 
 /// The engine's packages, in installation order. The CLI is listed explicitly, because the engine
 /// package accepts any CLI version and would not upgrade an old one.
@@ -22,7 +23,7 @@ pub const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", "docker-ee"];
 pub const CONTAINERD: &str = "containerd.io";
 
 /// Timeout for package manager commands.
-const TIMEOUT: Duration = Duration::from_secs(45 * 60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
 /// Enables and starts the engine, and waits until it responds.
 const START: &str = include_str!("../scripts/start_engine.sh");
@@ -63,16 +64,20 @@ impl PackageOps for Linux {
             return None;
         }
         let (packages, replaced) = (packages.join(" "), conflict.replaced);
+        Some(PackageConflict {
+            removal: self.removal_command(&format!("{packages} {replaced}"))?,
+            packages,
+            replaced,
+        })
+    }
+
+    fn removal_command(&self, packages: &str) -> Option<String> {
         let remove = match self.selection.row.manager {
             Manager::Apt => "apt-get remove",
             Manager::Dnf => "dnf remove",
             Manager::Zypper => "zypper remove",
         };
-        Some(PackageConflict {
-            removal: format!("{remove} {packages} {replaced}"),
-            packages,
-            replaced,
-        })
+        Some(format!("{remove} {packages}"))
     }
 
     fn package_database_hint(&self) -> &'static str {
@@ -119,27 +124,50 @@ impl PackageOps for Linux {
         installed: &Packages,
         owned: &mut Owned,
     ) -> Vec<Action> {
-        owned
-            .files
-            .insert(repository.path.to_owned(), hash(&repository.text));
-        own_packages(installed, owned);
-        let mut actions = vec![owned.record()];
-        actions.extend(before_install(&self.selection));
         let manager = self.selection.row.manager;
-        actions.extend(repository.actions(manager));
-        let install = format!(
-            "({}) && exit 0\nstatus=$?\n{SHOW_LOG}exit $status\n",
-            replace_script(manager)
-        );
-        let mut packages = self.missing_packages(Needed::ForEngine, installed);
-        packages.extend(PACKAGES);
-        let base = place(repository.first_url.trim_end_matches("/gpg"));
-        let required = format!("{base}/dists/");
-        actions.extend(refresh_and_run(manager, &required, install, &packages));
-        actions.extend(self.selection.before_start.map(extra));
-        actions.push(start());
-        self.with_shared_mounts(actions)
+        let mut actions = vec![record_install(repository, installed, owned)];
+        actions.extend(before_install(&self.selection));
+        actions.extend([repository.fetch_key(manager, KEYRING), repository.write()]);
+        let install = install_engine_script(manager);
+        let packages = self.engine_packages(installed);
+        actions.extend(refresh_and_run(
+            manager,
+            &index_url(repository),
+            install,
+            &packages,
+        ));
+        self.with_start(actions)
     }
+
+    fn download(&self, run: &str, origin: Origin) -> Option<Download> {
+        Some(Download::new(self.clone(), run, origin))
+    }
+}
+
+/// Adds the repository and the new packages to `owned`, and returns the action that saves it.
+pub(super) fn record_install(
+    repository: &Repository,
+    installed: &Packages,
+    owned: &mut Owned,
+) -> Action {
+    owned
+        .files
+        .insert(repository.path.to_owned(), hash(&repository.text));
+    own_packages(installed, owned);
+    owned.record()
+}
+
+pub(super) fn install_engine_script(manager: Manager) -> String {
+    format!(
+        "({}) && exit 0\nstatus=$?\n{SHOW_LOG}exit $status\n",
+        replace_script(manager)
+    )
+}
+
+/// Returns the part of a URL by which apt's errors name the index of `repository`.
+pub(super) fn index_url(repository: &Repository) -> String {
+    let base = place(repository.first_url.trim_end_matches("/gpg"));
+    format!("{base}/dists/")
 }
 
 /// `required` is a part of the URL of a repository that must respond, or empty.
@@ -185,6 +213,20 @@ fn share_mounts() -> Action {
 }
 
 impl Linux {
+    /// Returns the engine's packages, after its missing prerequisites.
+    pub(super) fn engine_packages(&self, installed: &Packages) -> Vec<&'static str> {
+        let mut packages = self.missing_packages(Needed::ForEngine, installed);
+        packages.extend(PACKAGES);
+        packages
+    }
+
+    /// Completes an install from repositories with the actions that start the engine.
+    pub(super) fn with_start(&self, mut actions: Vec<Action>) -> Vec<Action> {
+        actions.extend(self.selection.before_start.map(extra));
+        actions.push(start());
+        self.with_shared_mounts(actions)
+    }
+
     /// Prepends an action that enables shared mount propagation, if the host is a container.
     pub(super) fn with_shared_mounts(&self, mut actions: Vec<Action>) -> Vec<Action> {
         if self.is_container {
@@ -254,8 +296,8 @@ mod tests {
                 "write /etc/apt/sources.list.d/mirantis.sources",
                 "refresh the package index [repos.mirantis.com/ubuntu/dists/ \
                  apt-utils socat iputils-ping containerd.io docker-ee-cli docker-ee] \
-                 said=$(apt-get update -q 2>&1) && break ; \
-                 *) apt-get install -s -q \"$@\" >/dev/null 2>&1 && exit 0 ;;",
+                 said=$(apt-get update -q ${places-} 2>&1) && break ; \
+                 *) apt-get install -s -q ${places-} \"$@\" >/dev/null 2>&1 && exit 0 ;;",
                 "install packages \
                  [apt-utils socat iputils-ping containerd.io docker-ee-cli docker-ee] \
                  exec apt-get install -y -q -o DPkg::Lock::Timeout=300 \\",
@@ -302,7 +344,7 @@ mod tests {
             "{sles:?}"
         );
         assert!(
-            sles[5].contains("zypper --non-interactive --quiet install"),
+            sles[5].contains("zypper --non-interactive --quiet ${places-} install"),
             "{sles:?}"
         );
     }

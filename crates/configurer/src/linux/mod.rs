@@ -1,6 +1,7 @@
 //! The platform for Linux hosts.
 
 pub mod docker;
+pub mod download;
 mod engine;
 mod environment;
 mod image_lookup;
@@ -37,7 +38,7 @@ const SHOW_STATE: &str = include_str!("../scripts/show_state.sh");
 /// Timeout for the whole script. Each section also has its own timeout.
 const SHOW_STATE_TIMEOUT: Duration = Duration::from_secs(600);
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Linux {
     pub(crate) selection: Selection,
     /// Whether the host itself is a container.

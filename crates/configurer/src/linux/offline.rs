@@ -82,11 +82,7 @@ impl OfflineOps for Linux {
     }
 
     fn remove_packages(&self, run: &str) -> Command {
-        Command::change("rm")
-            .args(["-rf", "--", &directory(run)])
-            .title("remove packages")
-            .timeout(Duration::from_secs(60))
-            .elevated()
+        remove(&directory(run))
     }
 
     fn install_received_engine(
@@ -130,16 +126,23 @@ impl OfflineOps for Linux {
 }
 
 /// Returns a run's package directory. It must be on disk, and readable by apt's download user.
-fn directory(run: &str) -> String {
+pub(super) fn directory(run: &str) -> String {
     format!("/var/tmp/launchpad-packages-{run}")
+}
+
+pub(super) fn remove(directory: &str) -> Command {
+    Command::change("rm")
+        .args(["-rf", "--", directory])
+        .title("remove packages")
+        .timeout(Duration::from_secs(60))
+        .elevated()
 }
 
 impl Linux {
     /// Returns the engine's packages and the prerequisites that are not installed.
     fn offline_packages(&self, installed: &Packages) -> Vec<&'static str> {
         let mut packages = self.missing_packages(Needed::ForRepository, installed);
-        packages.extend(self.missing_packages(Needed::ForEngine, installed));
-        packages.extend(mcr::PACKAGES);
+        packages.extend(self.engine_packages(installed));
         // The scripts select the version that matches the running kernel.
         packages.extend(self.selection.before_start.map(|_| "kernel-modules-extra"));
         packages

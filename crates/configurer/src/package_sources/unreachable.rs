@@ -1,4 +1,4 @@
-//! Finds the repositories of dnf and zypper whose servers do not respond.
+//! Finds the repositories of dnf and zypper whose servers do not respond, or have no index for them.
 
 use rig::packages::Manager;
 use rig::shell;
@@ -6,12 +6,14 @@ use rig::shell;
 use crate::package_sources::entry::{Entry, entries, is_off};
 use crate::repository::{ID, Repository, path_of};
 
-/// A repository of dnf or zypper, none of whose servers responds.
+/// A repository of dnf or zypper, none of whose servers provides its index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unreachable {
     pub id: String,
     /// The servers, each with the cause.
     pub servers: String,
+    /// Whether a server has responded, so that the network is not the cause.
+    pub has_answer: bool,
     /// Whether refreshing the package index fails because of it.
     pub is_fatal: bool,
     /// The command that disables it, unless it is the engine's repository.
@@ -43,12 +45,18 @@ impl Outage {
         let skips = text.lines().find_map(|line| line.strip_prefix("skips "));
         let skips = skips.is_some_and(|value| !is_off(value.trim()));
         let unreachable = |entry: &Entry| {
-            let servers = entry.servers.iter().map(|server| failure(text, server));
+            let broken = format!("broken {} ", entry.id.as_ref()?);
+            let status = text.lines().find_map(|line| line.strip_prefix(&broken));
+            let servers = entry.servers.iter().map(|server| {
+                failure(text, server)
+                    .or_else(|| Some(format!("{server} (HTTP status {})", status?)))
+            });
             let mut servers = servers.collect::<Option<Vec<_>>>()?;
             servers.dedup();
             let id = entry.id.clone().filter(|_| !servers.is_empty())?;
             Some(Unreachable {
                 servers: servers.join(", "),
+                has_answer: status.is_some(),
                 // zypper has no such setting.
                 is_fatal: id == ID || !is_dnf || !entry.may_be_skipped.unwrap_or(skips),
                 disable: (id != ID).then(|| shell::show([program, disable[0], disable[1], &id])),

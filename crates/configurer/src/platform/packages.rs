@@ -6,6 +6,7 @@ use std::time::Duration;
 use rig::Command;
 
 use crate::action::Action;
+use crate::download::{Download, Origin};
 use crate::family::Needed;
 use crate::owned::Owned;
 use crate::repository::{EngineSource, Repository};
@@ -43,6 +44,13 @@ pub trait PackageOps {
         installed: &Packages,
         owned: &mut Owned,
     ) -> Vec<Action>;
+
+    /// Returns the download for an engine upgrade in the run with the id `run`, or `None` if the
+    /// platform cannot separate it from the install.
+    fn download(&self, run: &str, origin: Origin) -> Option<Download>;
+
+    /// Returns the command with which the user can remove `packages`, if there is a package manager.
+    fn removal_command(&self, packages: &str) -> Option<String>;
 }
 
 /// The relevant installed packages, with their versions.

@@ -6,6 +6,7 @@
 #   system LINE, engine LINE     the output of apt for the other sources, and for the new one
 #   system = N, engine = N       its exit status
 #   server URL N                 without apt: the exit status of curl for the server of a repository
+#   broken ID STATUS             without apt: the HTTP status for the index of a repository that fails to refresh
 #   skips VALUE                  `skip_if_unavailable` in dnf.conf
 #   proxy                        dnf.conf sets a proxy
 LC_ALL=C
@@ -47,6 +48,62 @@ servers() {
     esac
   done | grep -E '^https?://[^$]*$' | sort -u | head -n 16
 }
+# Prints the id of each enabled repository of the host, and the probable URL of its index or list of mirrors.
+indexes() {
+  release=$(sed -n 's/^VERSION_ID="*\([0-9.]*\).*/\1/p' /etc/os-release)
+  case $own in /etc/yum*) release=${release%%.*} ;; esac
+  id='' index='' is_used=1
+  {
+    for file; do
+      [ "$file" = "$own" ] || [ ! -f "$file" ] || cat "$file"
+      echo
+    done
+    echo '[end]'
+  } | sed -e 's/^\([a-z]*\) *=/\1 /' -e "s/[\$]releasever/$release/g" -e "s/[\$]basearch/$(uname -m)/g" |
+    tr ',\r' '  ' | while read -r key value rest; do
+    case "$key $value" in
+      '['*)
+        [ -z "$is_used" ] || printf '%s %s\n' "${id%?}" "$index"
+        id=${key#?} index='' is_used=1
+        ;;
+      'enabled '[0fFnN]* | 'proxy '* | 'baseurl '*'?'*) is_used='' ;;
+      'baseurl '*) index=${value%/}/repodata/repomd.xml ;;
+      'mirrorlist '* | 'metalink '*) index=$value ;;
+    esac
+  done | grep -E '^[A-Za-z0-9][^ ]* https?://[^$]*$' | head -n 32
+}
+# Succeeds if the package manager fails to refresh the repository $1. The cache of the host stays as it is.
+fails_to_refresh() (
+  cache=$(mktemp -d /run/launchpad-rpm.XXXXXX) || exit
+  trap 'rm -rf -- "$cache"' EXIT
+  trap 'exit 1' HUP INT TERM PIPE
+  case $own in
+    /etc/yum*)
+      failed=1
+      set -- "$(command -v dnf || command -v yum)" makecache -y -q '--disablerepo=*' "--enablerepo=$1" \
+        "--setopt=$1.skip_if_unavailable=0" "--setopt=cachedir=$cache" "--setopt=logdir=$cache"
+      ;;
+    *)
+      failed=4
+      set -- zypper --non-interactive --quiet --cache-dir "$cache" refresh "$1"
+      ;;
+  esac
+  ZYPP_LOGFILE=$cache/log timeout --foreground -k 2 20 "$@" </dev/null >/dev/null 2>&1
+  [ $? = $failed ]
+)
+# Reports the repositories whose server responds with an error. curl lacks their logins, variables and other
+# mirrors, so it only selects those that the package manager then tries.
+broken() {
+  indexes "$@" | {
+    while read -r id index; do
+      # The address may have a password, so it is not passed as an argument.
+      printf '%s %s\n' "$id" "$(printf 'url = %s\n' "$index" | curl -K - -sL -m 10 -o /dev/null -w '%{http_code}')" &
+    done
+    wait
+  } 2>/dev/null | grep -E ' (404|410|5..)$' | sort | head -n 4 | while read -r id status; do
+    if fails_to_refresh "$id"; then echo "broken $id $status"; fi
+  done
+}
 # dnf and zypper can only refresh all metadata, which is large. So curl tests whether the servers respond.
 if [ "${own%.repo}" != "$own" ]; then
   if grep -q '^PROXY_ENABLED="*yes' /etc/sysconfig/proxy 2>/dev/null; then exit 0; fi
@@ -58,6 +115,7 @@ if [ "${own%.repo}" != "$own" ]; then
     export http_proxy="$proxy" https_proxy="$proxy"
     echo proxy
   fi
+  broken "$@" &
   servers "$@" | {
     while read -r server; do
       {
@@ -68,6 +126,7 @@ if [ "${own%.repo}" != "$own" ]; then
     done
     wait
   }
+  wait
   exit 0
 fi
 # Only apt knows its proxies and logins, and curl may not be installed yet. It fetches just the small

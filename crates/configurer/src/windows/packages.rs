@@ -7,6 +7,7 @@ use rig::Command;
 
 use super::{INSTALL, REPOSITORY, Windows, read_command, scripts, start_engine, with_installer};
 use crate::action::Action;
+use crate::download::{Download, Origin};
 use crate::family::Needed;
 use crate::owned::{Owned, hash};
 use crate::platform::{PackageConflict, PackageOps, Packages, SystemOps};
@@ -19,6 +20,15 @@ impl PackageOps for Windows {
     }
 
     fn obstacle(&self, _: &Packages) -> Option<PackageConflict> {
+        None
+    }
+
+    fn removal_command(&self, _: &str) -> Option<String> {
+        None
+    }
+
+    /// The vendor's installer downloads the engine itself.
+    fn download(&self, _: &str, _: Origin) -> Option<Download> {
         None
     }
 

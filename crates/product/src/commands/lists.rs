@@ -3,6 +3,7 @@
 use crate::discovery::gather_facts::{GatherFacts, Use};
 use crate::engine::configure_mcr::ConfigureMcr;
 use crate::engine::disable_old_sources::DisableOldSources;
+use crate::engine::download_packages::{DownloadPackages, RemoveDownloads};
 use crate::engine::inspect_files::InspectFiles;
 use crate::engine::install_mcr::InstallMcr;
 use crate::engine::install_mcr_license::InstallMcrLicense;
@@ -57,6 +58,7 @@ pub fn command(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
             Box::new(ReportPendingHooks),
             Box::new(CloseConnection),
             Box::new(LogOut),
+            Box::new(RemoveDownloads),
         ],
         ..Manager::default()
     }
@@ -82,6 +84,8 @@ pub(super) fn engines() -> List {
         Box::new(DisableOldSources),
         Box::new(PrepareHosts),
         Box::new(CheckPorts),
+        Box::new(DownloadPackages),
+        // All hosts take part in this phase, so none goes down before the last download has finished.
         Box::new(ProveSettings),
         Box::new(ConfigureMcr),
         Box::new(InstallMcr),

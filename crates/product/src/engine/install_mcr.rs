@@ -12,15 +12,11 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::engine::configure_mcr::Reader;
-use crate::engine::{refused_setting, service, turn};
+use crate::engine::package_checks::with_module_hint;
+use crate::engine::{download_packages, refused_setting, service, turn};
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::execute_with_progress;
-use crate::host::upload::{Input, UploadProgress, upload};
-use crate::installer::stderr_contains;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
-
-const MODULE_HINT: &str = "a dnf module may conflict: run `dnf -y module disable container-tools` \
-     as root on the host, or in a `before` hook, then run again";
 
 pub struct InstallMcr;
 
@@ -125,24 +121,13 @@ pub(crate) fn predict_repository(run: &Run, facts: &mut Facts) {
     }
 }
 
-/// Sends the packages of a bundle, and then writes the awaited settings: apt starts the engine itself.
+/// Provides the packages, and then writes the awaited settings: apt starts the engine itself.
 pub(crate) async fn prepare(
     cx: &Context<MkeDomain>,
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
-    if let Some(bundle) = &cx.run.inputs.bundle {
-        let platform = hosts[id].facts.platform()?;
-        let system = platform.support().system;
-        let found = bundle.packages(&system, &cx.run.config.mcr.channel);
-        let (packages, _) =
-            found.ok_or_else(|| Failure::new("the bundle has no packages for this host"))?;
-        let receive = platform.receive_packages(&cx.run.run_id);
-        let failed = "cannot send the packages of the bundle";
-        let sent = UploadProgress::new(packages.size);
-        let input = Input::Part(packages);
-        upload(cx, id, receive, "receive packages", input, &sent, failed).await?;
-    }
+    download_packages::ensure(cx, id, &hosts[id]).await?;
     turn::write(cx, Reader::Upgraded, id, hosts).await
 }
 
@@ -152,7 +137,7 @@ pub(crate) async fn install(
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
-    match install_packages(cx, id, &hosts[id].facts).await {
+    match install_packages(cx, id, hosts).await {
         Ok(()) => Ok(()),
         Err(failure) => Err(turn::undo(cx, id, hosts, failure).await),
     }
@@ -161,8 +146,9 @@ pub(crate) async fn install(
 async fn install_packages(
     cx: &Context<MkeDomain>,
     id: HostId,
-    facts: &Facts,
+    hosts: &Hosts,
 ) -> Result<(), Failure> {
+    let facts = &hosts[id].facts;
     let platform = facts.platform()?;
     let mut owned = facts.files.owned.clone();
     let actions = if cx.run.inputs.bundle.is_some() {
@@ -175,24 +161,22 @@ async fn install_packages(
         )
     } else {
         let repository = repository(&cx.run, facts).await?;
-        platform.install_engine(&repository, &facts.packages.installed, &mut owned)
+        let installed = &facts.packages.installed;
+        match download_packages::pending(&cx.run, &hosts[id]) {
+            Some(download) => download.install(&repository, installed, &mut owned),
+            None => platform.install_engine(&repository, installed, &mut owned),
+        }
     };
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let configured = &cx.run.host_config(id).mcr_config;
     let installed = execute_with_progress(cx, id, &actions).await;
     let path = facts.paths().daemon_json;
-    installed.map_err(|failure| match is_blocked_by_module(&failure) {
-        true => failure.hint(MODULE_HINT),
-        false => {
-            refused_setting::with_hint(failure, text, path, configured, &service::current(facts))
-        }
+    installed.map_err(|failure| {
+        let service = service::current(facts);
+        with_module_hint(refused_setting::with_hint(
+            failure, text, path, configured, &service,
+        ))
     })
-}
-
-/// Returns whether dnf names a module stream, or a package of one, as the obstacle.
-fn is_blocked_by_module(failure: &Failure) -> bool {
-    let signs = ["modular filtering", ".module+el", ".module_el"];
-    signs.iter().any(|sign| stderr_contains(failure, sign))
 }
 
 /// Returns the engine repository, with the installer if the host needs one.

@@ -7,6 +7,7 @@ pub(crate) mod checks;
 pub mod configure_mcr;
 pub mod disable_old_sources;
 pub(crate) mod disk_checks;
+pub mod download_packages;
 pub(crate) mod inspect_engine_storage;
 pub(crate) mod inspect_files;
 pub mod install_mcr;

@@ -7,13 +7,17 @@ use configurer::family::Needed;
 use configurer::holds::{self, Held, Hold};
 use configurer::mcr;
 use configurer::package_sources::{Conflict, Outage, Problems, Reason, Unreachable};
-use phase::{Finding, HostId};
+use phase::{Failure, Finding, HostId};
 use rig::shell;
 
 use crate::check_id::CheckId;
 use crate::engine::versions::installs_packages;
 use crate::facts::{EngineState, Facts};
+use crate::installer::stderr_contains;
 use crate::run::Run;
+
+const MODULE_HINT: &str = "a dnf module may conflict: run `dnf -y module disable container-tools` \
+     as root on the host, or in a `before` hook, then run again";
 
 const UNREACHABLE_HINT: &str = "run `apt-get update` on the host. Check its sources, its route and DNS, \
                                 and the proxies in `environment` and in /etc/apt/apt.conf.d. \
@@ -35,6 +39,15 @@ pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         found.extend(outages.flat_map(|outage| unreachable(id, outage, &missing)));
     }
     found
+}
+
+/// Replaces the hint if dnf names a module stream, or a package of one, as the obstacle.
+pub(super) fn with_module_hint(failure: Failure) -> Failure {
+    let signs = ["modular filtering", ".module+el", ".module_el"];
+    if signs.iter().any(|sign| stderr_contains(&failure, sign)) {
+        return failure.hint(MODULE_HINT);
+    }
+    failure
 }
 
 /// Returns the packages of the distribution that the run installs.
@@ -152,8 +165,13 @@ fn unreachable(id: HostId, outage: &Outage, missing: &[&str]) -> Vec<Finding> {
         true => "`proxy` in /etc/dnf/dnf.conf",
         false => "its route and DNS, and the proxies in `environment`",
     };
-    let check = format!("run `{refresh}` on the host, and check {suspects}");
     let finding = |one: &Unreachable| {
+        let suspects = if one.has_answer {
+            "the URL of the repository"
+        } else {
+            suspects
+        };
+        let check = format!("run `{refresh}` on the host, and check {suspects}");
         let (name, servers) = (&one.id, &one.servers);
         let mut message = format!("{program} cannot reach the repository `{name}`: {servers}");
         if outage.is_total && !missing.is_empty() && one.disable.is_some() {
@@ -166,7 +184,7 @@ fn unreachable(id: HostId, outage: &Outage, missing: &[&str]) -> Vec<Finding> {
                     "{check}. If the host does not need the repository, run `{command}` as root"
                 )
             }
-            None => check.clone(),
+            None => check,
         };
         match one.is_fatal {
             true => CheckId::PackageRefresh.error(id, message, hint),

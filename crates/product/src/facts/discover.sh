@@ -242,8 +242,11 @@ if [ -n "$all" ]; then
   fi
   file last-run /run/launchpad/last-run
   text=
-  for left in /run/launchpad/docker-config-* /var/tmp/launchpad-packages-*; do [ ! -e "$left" ] || text=$text${text:+$nl}$left; done
+  for left in /run/launchpad/docker-config-*; do [ ! -e "$left" ] || text=$text${text:+$nl}$left; done
   say leftovers 0
+  text=
+  for left in /var/tmp/launchpad-packages-* /var/cache/launchpad-packages-*; do [ ! -e "$left" ] || text=$text${text:+$nl}$left; done
+  [ -z "$text" ] || say downloads 0
 fi
 # Prints what is at a path: `file:SHA-256:MODE:UID:GID:USER:GROUP:INODE`, `absent:MISSING DIRECTORIES`, or one word.
 state() {

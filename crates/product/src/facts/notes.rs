@@ -1,6 +1,7 @@
 //! State of the current run that cannot be observed on the hosts.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use secrecy::SecretString;
 use serde::Serialize;
@@ -41,6 +42,12 @@ pub struct Notes {
     /// The previous engine settings, if this run changed them and it is safe to go back.
     #[serde(skip)]
     pub former_settings: Option<FormerSettings>,
+    /// Whether the host has a directory with the packages of its upgrade, which the run must remove.
+    #[serde(skip)]
+    pub has_download: bool,
+    /// The facts from before each attempt of an engine upgrade that is under way.
+    #[serde(skip)]
+    pub before_upgrade: Vec<Arc<super::Facts>>,
     #[serde(skip)]
     pub settings_turn: SettingsTurn,
     /// Whether this run has changed the proxies of the engine, and has not begun to restart it.

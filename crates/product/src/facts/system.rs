@@ -151,6 +151,9 @@ pub struct Files {
     /// Temporary directories left by a killed run.
     #[serde(skip)]
     pub leftovers: Vec<String>,
+    /// The directories in which runs keep packages. Unless a run is in progress, they are leftovers, too.
+    #[serde(skip)]
+    pub downloads: Vec<String>,
 }
 
 impl Files {

@@ -79,6 +79,7 @@ fn decide(facts: &Facts) -> CleanUp {
     files.extend(own_files.proxies.clone());
     files.extend(owned.own_secret_files(&facts.files.secret_hashes));
     files.extend(facts.files.leftovers.iter().cloned());
+    files.extend(facts.files.downloads.iter().cloned());
     // Stop tracking any files that remain in the data directory, leaving them for a later apply.
     owned.files.clear();
     owned.mke_install_flags = None;
@@ -146,6 +147,7 @@ impl Phase<MkeDomain> for CleanUpHosts {
         let is_kept = |path: &String, _: &mut String| !step.change.files.contains(path);
         facts.files.secret_hashes.retain(is_kept);
         facts.files.leftovers.clear();
+        facts.files.downloads.clear();
         facts.files.owned = step.change.owned.clone();
     }
 

@@ -27,6 +27,13 @@ use crate::workloads::wait::stranded;
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
 const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
 
+/// The cleanups of a change that has an [`Upgrade::revert`], without and with a drain.
+pub(super) const REVERT: Cleanup =
+    Cleanup::Restore("revert the upgrade, if no package has changed");
+pub(super) const REVERT_AND_RETURN: Cleanup = Cleanup::Restore(
+    "revert the upgrade and return the node to service, if no package has changed",
+);
+
 /// The cleanups before the change, on a host that has `after` hooks.
 const UNDO_HOOKS: Cleanup =
     Cleanup::Restore("run the hooks after maintenance, if those before it have succeeded");
@@ -85,6 +92,16 @@ pub trait Upgrade: Send + Sync + 'static {
         change: &Self::Change,
         hosts: &mut Hosts,
     ) -> Result<(), Failure>;
+
+    /// Reverts a failed change that has left the software as it was. Returns whether it has done so, and
+    /// the host can return to service.
+    async fn revert(
+        _cx: &Context<MkeDomain>,
+        _host: HostId,
+        _hosts: &Hosts,
+    ) -> Result<bool, Failure> {
+        Ok(false)
+    }
 }
 
 #[async_trait]
@@ -133,17 +150,25 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
         match step.change {
-            NodeStep::Drain => {
-                let node = Node::of(step.host, hosts)?;
-                node.undo_drain(cx, step.host, hosts).await?;
-                hooks::undo(cx, step.host, hosts).await.map(|_| true)
-            }
+            NodeStep::Drain => undo_drain(cx, step.host, hosts).await,
             NodeStep::Hooks(_) => hooks::undo(cx, step.host, hosts).await,
+            NodeStep::Change(_) if step.cleanup == Some(REVERT) => {
+                let is_reverted = U::revert(cx, step.host, hosts).await?;
+                if is_reverted {
+                    hooks::undo(cx, step.host, hosts).await?;
+                }
+                Ok(is_reverted)
+            }
             NodeStep::Change(_) => {
+                let reverted = U::revert(cx, step.host, hosts).await;
+                // The drain of an earlier run may have another cause.
+                if matches!(reverted, Ok(true)) && !hosts.cluster.drained.contains(&step.host) {
+                    return undo_drain(cx, step.host, hosts).await;
+                }
                 let name = &hosts[step.host].facts.system.hostname;
                 let message = format!("the node `{name}` stays drained");
                 cx.warn(Some(step.host), message, Some(RETURN_HINT));
-                Ok(false)
+                reverted
             }
             NodeStep::Return => Ok(false),
         }
@@ -206,6 +231,11 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
     }
 }
 
+async fn undo_drain(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<bool, Failure> {
+    Node::of(id, hosts)?.undo_drain(cx, id, hosts).await?;
+    hooks::undo(cx, id, hosts).await.map(|_| true)
+}
+
 /// Waits for the MSR replica of a host whose engine was restarted, if it has one.
 pub(super) async fn wait_for_replica(
     cx: &Context<MkeDomain>,
@@ -235,7 +265,10 @@ impl<C> NodeStep<C> {
         let drain = Step::new(host, Self::Drain, why, Disruption::Restart);
         let drain = drain.doing([Effect::Drains]).needing([Need::Kubernetes]);
         let mut steps = vec![drain.on_failure(RETURN)];
-        steps.extend(changes.into_iter().map(|step| step.on_failure(REPORT)));
+        steps.extend(changes.into_iter().map(|step| {
+            let cleanup = step.cleanup.unwrap_or(REPORT);
+            step.on_failure(cleanup)
+        }));
         steps.push(Self::returning(host, why));
         steps
     }

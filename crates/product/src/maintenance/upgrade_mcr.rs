@@ -12,12 +12,16 @@ use phase::{Context, Disruption, Effect, Failure, HostId, Known, Plan, Step};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::discovery::gather;
 use crate::drain::DrainScope;
 use crate::engine::configure_mcr::Reader;
 use crate::engine::versions::outdated;
-use crate::engine::{self, install_mcr, turn};
+use crate::engine::{self, download_packages, install_mcr, turn};
 use crate::facts::{Facts, LABEL_DRAINED};
-use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
+use crate::host::actions::execute;
+use crate::maintenance::rolling_upgrade::{
+    NodeStep, REVERT, REVERT_AND_RETURN, Upgrade, wait_for_replica,
+};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::health;
 
@@ -56,16 +60,28 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
         to: facts.probed.newest_engine.clone(),
         channel: run.config.mcr.channel.clone(),
     };
+    let replace = Step::new(id, NodeStep::Change(change), why, Disruption::Restart)
+        .doing([Effect::StopsEngine])
+        .of_kind(phase::StepKind::Upgrade);
     // Managers are not drained, because that would stop MKE's containers.
     if !run.is_manager(id) && facts.swarm.is_member() {
-        return NodeStep::upgrade(id, change, Effect::StopsEngine, why);
+        return NodeStep::around_all(id, vec![replace.on_failure(REVERT_AND_RETURN)], why);
     }
-    let replace = Step::new(id, NodeStep::Change(change), why, Disruption::Restart);
     let back = is_marked.then(|| back(why));
-    [replace.of_kind(phase::StepKind::Upgrade)]
+    [replace.on_failure(REVERT)]
         .into_iter()
         .chain(back)
         .collect()
+}
+
+/// Returns whether a host has the same packages and settings as `before`, and its engine still serves.
+fn is_unchanged(before: &Facts, now: &Facts) -> bool {
+    now.engine_runs()
+        && now.swarm.state == before.swarm.state
+        && now.packages.database_error.is_none()
+        && now.packages.broken.is_empty()
+        && now.packages.installed == before.packages.installed
+        && now.files.hashes.daemon_json == before.files.hashes.daemon_json
 }
 
 #[async_trait]
@@ -111,6 +127,8 @@ impl Upgrade for UpgradeMcr {
         id: HostId,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
+        let host = &mut hosts[id];
+        host.notes.before_upgrade.push(Arc::new(host.facts.clone()));
         install_mcr::prepare(cx, id, hosts).await?;
         Ok(true)
     }
@@ -137,10 +155,30 @@ impl Upgrade for UpgradeMcr {
             Ok(swarm) => swarm,
             Err(failure) => return Err(turn::undo(cx, id, hosts, failure).await),
         };
+        download_packages::remove(cx, id, &hosts[id]).await?;
+        hosts[id].notes.has_download = false;
+        hosts[id].notes.before_upgrade.clear();
         turn::confirm(cx, id, hosts).await?;
         match swarm.is_manager {
             true => health::gate(cx, id, hosts).await,
             false => wait_for_replica(cx, id, hosts).await,
         }
+    }
+
+    /// Restores the package sources. [`turn::undo`] has restored `daemon.json`.
+    async fn revert(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<bool, Failure> {
+        let download = download_packages::pending(&cx.run, &hosts[id]);
+        // After a lost connection, the package manager of an earlier attempt may still be running.
+        let (Some(download), [before]) = (download, &hosts[id].notes.before_upgrade[..]) else {
+            return Ok(false);
+        };
+        if !is_unchanged(before, &gather(&cx.run, id).await?) {
+            return Ok(false);
+        }
+        let record = before.platform()?.record(&before.files.owned);
+        execute(cx, id, &[download.restore_sources(), record]).await?;
+        let message = "the upgrade has changed no package, so the host keeps its engine and its package sources";
+        cx.warn(Some(id), message, None);
+        Ok(true)
     }
 }

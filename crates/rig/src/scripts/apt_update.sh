@@ -2,7 +2,7 @@
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C
 left=300
 while :; do
-  said=$(apt-get update -q 2>&1) && break
+  said=$(apt-get update -q ${places-} 2>&1) && break
   status=$?
   case $said in
     *'Could not get lock'*|*'is held by process'*|*'Unable to lock'*) ;;
@@ -20,7 +20,7 @@ required=$1
 shift
 case $failed in
   *"${required:-//none/}"*) ;;
-  *) apt-get install -s -q "$@" >/dev/null 2>&1 && exit 0 ;;
+  *) apt-get install -s -q ${places-} "$@" >/dev/null 2>&1 && exit 0 ;;
 esac
 printf '%s\n' "$failed" >&2
 exit 100

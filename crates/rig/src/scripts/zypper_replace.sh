@@ -4,4 +4,4 @@ change=--allow-vendor-change
 case $(zypper --version) in
   'zypper 1.'[0-9].* | 'zypper 1.1'[0-3].* | 'zypper 1.14.'[0-7]) change= ;;
 esac
-exec zypper --non-interactive --quiet install --auto-agree-with-licenses $change -- "$@" >&2
+exec zypper --non-interactive --quiet ${places-} install --auto-agree-with-licenses $change ${download_only-} -- "$@" >&2

@@ -518,6 +518,14 @@ END
         sign: "the engine of w2",
         plant: |lab| Box::pin(on(lab, "w2", "systemctl disable docker.service")),
     },
+    Fault {
+        name: "sources-changed-early",
+        case: "hard/downloads",
+        moment: "first-host-failed",
+        about: "the sources of a worker change before its turn",
+        sign: "the sources and packages of w2",
+        plant: |lab| Box::pin(on(lab, "w2", "echo >>/etc/yum.repos.d/docker-ee.repo")),
+    },
 ];
 
 async fn on(lab: &mut Lab, host: &str, script: &'static str) -> Result<()> {

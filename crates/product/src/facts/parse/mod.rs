@@ -83,6 +83,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
         files: Files {
             has_drop_ins: part("drop-ins").status == 0,
             leftovers: part("leftovers").good().to_vec(),
+            downloads: part("downloads").good().to_vec(),
             paths: super::paths::parse(part("paths").good()),
             ..Files::default()
         },
