@@ -80,7 +80,7 @@ checks! {
     // Engines.
     EngineDown "engine-down" Required Run "an engine is missing, stopped or hanging"
     EngineLeftovers "engine-leftovers" Skippable Run "`reset` would leave MKE and MSR on an engine that does not respond"
-    ForeignEngine "foreign-engine" Required HostChanges "the engine is not MCR"
+    ForeignEngine "foreign-engine" Skippable HostChanges "the engine is not MCR"
     EngineVariant "engine-variant" Skippable Run "only one of the engine and the channel is FIPS"
     EngineDowngrade "engine-downgrade" Skippable Run "the engine is newer than the channel"
     EngineOutdated "engine-outdated" Required Run "an engine stays older than the channel"

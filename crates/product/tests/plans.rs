@@ -494,9 +494,7 @@ fn rejects_managers_in_different_swarms_before_any_change() {
 #[test]
 fn docker_ce_is_not_mistaken_for_mcr() {
     let mut case = Case::installed();
-    let packages = &mut case.facts[2].packages.installed;
-    packages.remove("docker-ee");
-    packages.insert("docker-ce".to_owned(), "5:26".to_owned());
+    case.facts[2].engine.foreign = Some(product::facts::ForeignEngine::Package("docker-ce"));
 
     let errors = case.errors();
 

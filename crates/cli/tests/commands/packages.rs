@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::*;
 
 pub(crate) mod downloads;
+mod foreign;
 mod history;
 
 const REPOSITORY: &str = "https://repos.mirantis.com";

@@ -46,6 +46,9 @@ fn left(prune: bool, host: &HostState) -> Vec<String> {
             users.join(", ")
         ));
     }
+    if facts.engine.foreign.is_some() && facts.packages.installed.contains_key("docker-ee") {
+        left.push("MCR, because another engine runs in its place".to_owned());
+    }
     if let Some(why) = &facts.files.unreadable_record {
         left.push(format!(
             "files, variables and packages that are recorded in {} ({why})",
@@ -94,7 +97,9 @@ pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
     let has_data = |facts: &Facts| {
         facts.has_engine_data == Known::Is(true) || facts.files.hashes.daemon_json.is_some()
     };
-    let names = hosts.facts().filter(|(_, facts)| has_data(facts));
+    let names = hosts
+        .facts()
+        .filter(|(_, facts)| has_data(facts) && facts.engine.foreign.is_none());
     let names: Vec<&str> = names.map(|(id, _)| hosts.run.name(id)).collect();
     let count = match names.as_slice() {
         [] => return None,

@@ -8,6 +8,7 @@
 //! | `members` | the finding for each standing |
 //! | `installation` | installations of MKE that are partial, removed or running |
 //! | `hosts` | hosts that were not read, engines, disks |
+//! | `foreign_engines` | engines that are not MCR |
 //!
 //! Checks of a command's own arguments, such as the backup of `restore`, stay with that command.
 //!
@@ -16,6 +17,7 @@
 //! one with MKE, and then the one with more hosts.
 
 pub(crate) mod cluster;
+mod foreign_engines;
 pub(crate) mod hint;
 pub(crate) mod hosts;
 pub(crate) mod installation;
@@ -114,6 +116,7 @@ checks! {
     cluster::possible_recovery:             Yes        Yes    Yes         __       __       __       __;
     cluster::lost_msr:                      Yes        __     __          __       __       __       __;
     hosts::silent:                          Yes        __     __          __       __       __       __;
+    foreign_engines::all:                   Yes        __     __          __       __       __       __;
     hosts::findings:                        Yes        __     __          __       __       __       __;
     members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes,
         unless members::split_managers;
@@ -145,7 +148,8 @@ checks! {
     mke::checks::invalid_settings:          __         Yes    __          __       __       __       __;
     mke::checks::credentials:               __         Yes    __          __       __       __       __;
     engine::checks::hanging:                __         Yes    __          __       __       __       __;
-    engine::checks::foreign_engine:         __         Yes    __          Yes      Yes      __       __;
+    foreign_engines::kept:                  __         __     __          __       __       Yes      __;
+    foreign_engines::refused:               __         Yes    __          Yes      Yes      __       __;
     engine::checks::missing_channel:        __         Yes    __          Yes      Yes      __       __;
     mke::checks::old_engine:                __         Yes    __          Yes      Yes      __       __;
     mke::checks::end_of_life:               __         Yes    __          __       __       __       __;

@@ -229,37 +229,6 @@ pub(crate) fn installer(run: &Run) -> Option<Finding> {
     })
 }
 
-const FOREIGN_ENGINES: &[&str] = &[
-    "docker.io",
-    "docker-ce",
-    "moby-engine",
-    "docker",
-    "podman-docker",
-];
-
-/// Reports engines other than MCR. They are never treated as MCR, or replaced automatically.
-pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
-    hosts
-        .facts()
-        .filter(|(_, facts)| {
-            facts.engine.state != EngineState::Absent && !facts.packages.installed.contains_key("docker-ee")
-        })
-        .filter_map(|(id, facts)| {
-            let package = FOREIGN_ENGINES
-                .iter()
-                .find(|name| facts.packages.installed.contains_key(**name))?;
-            Some(CheckId::ForeignEngine.error(
-                id,
-                format!("the container engine comes from the package `{package}`, not MCR"),
-                format!(
-                    "check the address of this host in the configuration. If it is correct, move its \
-                     workloads away and remove the package `{package}`: this stops all its containers"
-                ),
-            ))
-        })
-        .collect()
-}
-
 /// Reports a channel that has no packages for a host. Without this check, the installation would
 /// fail only after the host had been modified.
 pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {

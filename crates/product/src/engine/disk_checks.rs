@@ -86,6 +86,10 @@ pub(crate) fn data_roots(hosts: &Hosts) -> Option<Finding> {
     let mut roots: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     let mut has_new_engine = false;
     for (id, facts) in hosts.facts().filter(is_linux) {
+        // The other hosts should not copy the directory of an engine that has to be replaced.
+        if facts.engine.foreign.is_some() {
+            continue;
+        }
         let root = match run.host_config(id).mcr_config.contains_key("data-root") {
             true => run.data_root(id).to_owned(),
             false => facts.engine_data(),

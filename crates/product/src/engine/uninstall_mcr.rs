@@ -74,8 +74,12 @@ impl Phase<MkeDomain> for UninstallMcr {
 
     fn plan(&self, hosts: &Hosts) -> Plan<RemoveEngine> {
         let prune = hosts.run.config.mcr.prune;
-        Plan::for_each(hosts, "no host has an engine", |id, host| {
+        Plan::for_each(hosts, "no host has MCR as its engine", |id, host| {
             let facts = &host.facts;
+            // The step would remove the containers and the data of that engine, but not the engine.
+            if facts.engine.foreign.is_some() {
+                return None;
+            }
             let has_data = prune
                 && (facts.has_engine_data == Known::Is(true)
                     || facts.files.hashes.daemon_json.is_some());

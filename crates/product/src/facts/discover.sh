@@ -211,6 +211,14 @@ fi
 text=$(command -v dockerd)
 say dockerd $?
 if [ -n "$all" ]; then
+  # Engines whose programs are not in the path of root.
+  text=
+  if [ -e /snap/docker/current ] || [ -e /etc/systemd/system/snap.docker.dockerd.service ]; then
+    text=snap
+  elif [ -S /var/run/docker.sock ] && ! command -v docker >/dev/null; then
+    curl -fs -m 5 --noproxy '*' --unix-socket /var/run/docker.sock http://localhost/info >/dev/null 2>&1 </dev/null && text=socket
+  fi
+  [ -z "$text" ] || say other-engine 0
   file proxy-drop-in /etc/systemd/system/docker.service.d/http-proxy.conf when
   text=absent status=3
   for list in /etc/apt/sources.list.d/mirantis.sources /etc/yum.repos.d/docker-ee.repo /etc/zypp/repos.d/mirantis.repo; do

@@ -36,6 +36,20 @@ pub struct Engine {
     /// The uptime of the engine.
     #[serde(skip)]
     pub age_seconds: Option<f64>,
+    /// Set if the host has an engine that does not come from the packages of MCR.
+    #[serde(skip)]
+    pub foreign: Option<ForeignEngine>,
+}
+
+/// How an engine other than MCR was installed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ForeignEngine {
+    Package(&'static str),
+    Snap,
+    /// The path of a `dockerd` from an archive, or from an unknown package.
+    Program(String),
+    /// Only its socket was found.
+    Unknown,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]

@@ -34,7 +34,7 @@ use serde::Serialize;
 use crate::tool::messages::{NO_LEADER_ERRORS, contains_any};
 
 pub use certificate::Certificate;
-pub use engine::{Engine, EngineState, UnitState};
+pub use engine::{Engine, EngineState, ForeignEngine, UnitState};
 pub use health::Health;
 pub use msr_storage::MsrStorage;
 pub use notes::{Attempt, FormerSettings, Inventory, Notes, Object, SettingsTurn};

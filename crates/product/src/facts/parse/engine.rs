@@ -130,6 +130,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         root_dir: text("/DockerRootDir").map(str::to_owned),
         storage_driver: text("/Driver").map(str::to_owned),
         started: started.map(Known::Is),
+        foreign: None,
     };
     let pem = |name: &str| part(name).text().filter(|text| !text.is_empty());
     let swarm = Responses::of(&part("swarm"));

@@ -2,6 +2,7 @@
 //! and no error is returned.
 
 mod engine;
+mod foreign;
 mod network;
 pub(super) mod part;
 pub(crate) mod unknown;
@@ -114,6 +115,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
     facts.system.clock_margin_seconds = question.clock_margin;
     facts.system.clock_skew_seconds = skew(&part("clock"), question.now);
     engine::engine(&mut facts, &part);
+    facts.engine.foreign = foreign::engine(&facts, &part);
     facts.mke.has_task = part("containerd")
         .good()
         .iter()
