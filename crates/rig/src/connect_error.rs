@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::observer::printable;
 use crate::protocol::winrm::WinRmError;
 
 /// An error that occurred while connecting to a host.
@@ -42,6 +43,14 @@ pub enum ConnectError {
     /// The server closed the connection before authentication (MaxStartups, fail2ban, a restart).
     #[error("`{target}` closed the connection before authentication: {reason}")]
     ResetBeforeAuth {
+        /// `address:port`.
+        target: String,
+        reason: String,
+    },
+    /// The server closed the connection after a key was offered, as sshd does if PAM denies the
+    /// account. It also does so while its host boots.
+    #[error("`{target}` closed the connection during the login: {reason}")]
+    LoginDenied {
         /// `address:port`.
         target: String,
         reason: String,
@@ -95,7 +104,7 @@ pub enum ConnectError {
         target: String,
         /// The keys that were tried, and where each came from.
         tried: String,
-        /// The methods that the server would accept.
+        /// The methods that the server would accept, followed by its message, if it has sent one.
         accepted: String,
         /// A hint about one of the keys, which replaces the general one.
         remedy: Option<&'static str>,
@@ -342,6 +351,7 @@ impl ConnectError {
             | Self::TimedOut { .. }
             | Self::NoBanner { .. }
             | Self::UnreachableFromBastion { .. }
+            | Self::LoginDenied { .. }
             | Self::ResetBeforeAuth { .. } => true,
             Self::ProxyCommand { has_started, .. } => *has_started,
             Self::Bastion { source, .. } => source.is_transient(),
@@ -405,7 +415,7 @@ impl ConnectError {
             Self::HostKeyRevoked { .. } => "host-key-revoked",
             Self::HostKeyUnknown { .. } => "host-key-unknown",
             Self::HostCertificate { .. } => "host-certificate",
-            Self::Auth { .. } | Self::NoCredentials { .. } => "login",
+            Self::Auth { .. } | Self::NoCredentials { .. } | Self::LoginDenied { .. } => "login",
             Self::TooManyAttempts { .. } => "too-many-keys",
             Self::Agent { .. } => "agent",
             Self::KeyFile { .. } => "key-file",
@@ -445,6 +455,11 @@ impl ConnectError {
                 "the server may limit new connections (MaxStartups, fail2ban); try again later"
                     .into()
             }
+            Self::LoginDenied { .. } => {
+                "check that the `user` of this host may log in: look for a `nologin` file, an expired \
+                 account or a rule of `pam_access`. The log of sshd has the reason"
+                    .into()
+            }
             Self::HostKeyChanged { target, .. } => format!(
                 "another machine may be answering: check the key on the host itself. If the host was \
                  reinstalled, remove its old key with `ssh-keygen -R {}`",
@@ -460,7 +475,17 @@ impl ConnectError {
                     .into()
             }
             Self::Auth { remedy: Some(remedy), .. } => (*remedy).into(),
-            Self::Auth { .. } | Self::NoCredentials { .. } => {
+            Self::Auth { user, .. } if user == "root" => {
+                "set `user` of this host: the default is `root`, which many servers refuse. If root \
+                 may log in, set `keyPath` to a key that the server accepts"
+                    .into()
+            }
+            Self::Auth { .. } => {
+                "check `user` of this host, and set its `keyPath` to a key that the server accepts, \
+                 or add the key to your agent"
+                    .into()
+            }
+            Self::NoCredentials { .. } => {
                 "set `keyPath` of this host to a key that it accepts, or add the key to your agent"
                     .into()
             }
@@ -496,7 +521,10 @@ impl ConnectError {
             Self::Bastion { bastion, source } if source.origin() == Origin::Host => {
                 format!("check that the bastion `{bastion}` runs and can be reached, and its `address` and `port`")
             }
-            Self::Bastion { source, .. } => return source.hint(),
+            // A bastion has its own user and keys, so those of the host would not help.
+            Self::Bastion { bastion, source } => {
+                source.hint()?.replace("of this host", &format!("of the bastion `{bastion}`"))
+            }
             Self::WinRm(error) => error.hint(),
             Self::ForwardingRefused { .. } => {
                 "allow it in sshd_config of the bastion: `AllowTcpForwarding`, `PermitOpen`, and no \
@@ -540,6 +568,19 @@ impl ConnectError {
             }
         })
     }
+}
+
+/// Quotes what a server has sent during a login, on one line. Of a long text, only the end is kept,
+/// because the reason for a refusal follows any legal notice.
+pub(crate) fn server_message(text: &str) -> Option<String> {
+    const MAX_LENGTH: usize = 240;
+    let words = Vec::from_iter(text.split_whitespace());
+    let mut line = printable(&words.join(" "));
+    if line.len() > MAX_LENGTH {
+        let start = line.ceil_char_boundary(line.len() - MAX_LENGTH);
+        line.replace_range(..start, "…");
+    }
+    (!line.is_empty()).then(|| format!("it says \"{line}\""))
 }
 
 /// Describes the algorithms that each side offers.

@@ -102,6 +102,15 @@ impl Server {
         self.process = spawn(self.dir.path(), self.port, settings);
     }
 
+    /// Restarts the server with a PAM policy that denies every account with `reason`. Needs root.
+    pub(crate) fn deny_accounts(&mut self, reason: &str) {
+        fs::create_dir(self.path("pam.d")).unwrap();
+        let policy =
+            format!("account optional pam_echo.so {reason}\naccount required pam_deny.so\n");
+        fs::write(self.path("pam.d/sshd"), policy).unwrap();
+        self.restart_with("UsePAM yes");
+    }
+
     pub(crate) fn stop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();
@@ -263,7 +272,18 @@ fn spawn(dir: &Path, port: u16, settings: &str) -> Child {
         // The privilege separation directory, which the packaged service normally creates.
         fs::create_dir_all("/run/sshd").unwrap();
     }
-    let mut process = Command::new(SSHD)
+    let mut command = Command::new(SSHD);
+    let policies = dir.join("pam.d");
+    if policies.exists() {
+        // Only this server sees the policy.
+        let script = r#"mount --bind "$0" /etc/pam.d && exec "$@""#;
+        command = Command::new("unshare");
+        command
+            .args(["--mount", "sh", "-c", script])
+            .arg(policies)
+            .arg(SSHD);
+    }
+    let mut process = command
         .args(["-D", "-e", "-f"])
         .arg(&config)
         .stdin(Stdio::null())

@@ -10,8 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::arguments::Settings;
+use crate::connect_error::server_message;
 use crate::connection::{ConnectError, ConnectionDetails};
 use crate::shell;
+
+const CLOSED: &str = "Connection closed by";
 
 /// The output of a failed `ssh` process.
 #[derive(Debug, Clone, Default)]
@@ -138,10 +141,29 @@ fn jump_failure(output: &SshOutput, settings: &Settings) -> ConnectError {
         log: text.clone(),
         stderr: String::new(),
     };
+    let source = match (own_failure(&jump_output, &of_jump), jump_message(text)) {
+        (ConnectError::ResetBeforeAuth { target, .. }, Some(reason))
+            if settings.first_jump.is_some() =>
+        {
+            ConnectError::LoginDenied { target, reason }
+        }
+        (error, _) => error,
+    };
     ConnectError::Bastion {
-        source: Arc::new(own_failure(&jump_output, &of_jump)),
+        source: Arc::new(source),
         bastion: host_name,
     }
+}
+
+/// Returns what a jump host has sent before it closed the connection. Its `ssh` has no separate log.
+fn jump_message(stderr: &str) -> Option<String> {
+    if stderr.contains("exchange_identification") {
+        return None;
+    }
+    let (before, _) = stderr.split_once(CLOSED)?;
+    let mut lines = message_lines(before);
+    lines.retain(|line| !line.starts_with("Warning: Permanently "));
+    server_message(&lines.join(" "))
 }
 
 /// Extracts the user from `user@host: Permission denied (…).`.
@@ -159,6 +181,7 @@ fn own_failure(output: &SshOutput, settings: &Settings) -> ConnectError {
         .or_else(|| key_file(&text))
         .or_else(|| unsigned_key(&text, &output.log))
         .or_else(|| login(&text, output, settings))
+        .or_else(|| denied_login(&text, output, settings))
         .or_else(|| network(&text, settings))
         .unwrap_or_else(|| ConnectError::Protocol {
             target: settings.target(),
@@ -252,7 +275,7 @@ fn quoted(text: &str) -> Option<&str> {
 }
 
 fn login(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectError> {
-    let accepted = if text.contains("Too many authentication failures") {
+    let mut accepted = if text.contains("Too many authentication failures") {
         "no attempts left: too many keys were offered (`IdentitiesOnly yes` offers fewer)"
             .to_owned()
     } else if let Some(methods) = after(text, "Permission denied (") {
@@ -289,6 +312,12 @@ fn login(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectE
             tried,
         });
     }
+    // A proxy writes to the same stream.
+    if !settings.has_proxy
+        && let Some(message) = server_message(&output.stderr)
+    {
+        accepted = format!("{accepted}; {message}");
+    }
     Some(ConnectError::Auth {
         remedy: None,
         user,
@@ -296,6 +325,18 @@ fn login(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectE
         tried,
         accepted,
     })
+}
+
+/// Detects a connection that the server has closed after a key was offered.
+fn denied_login(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectError> {
+    let closed = text.lines().find(|line| line.contains(CLOSED))?;
+    output
+        .log
+        .contains("Next authentication method: publickey")
+        .then(|| ConnectError::LoginDenied {
+            target: settings.target(),
+            reason: server_message(&output.stderr).unwrap_or_else(|| closed.to_owned()),
+        })
 }
 
 fn network(text: &str, settings: &Settings) -> Option<ConnectError> {
@@ -332,7 +373,7 @@ fn network(text: &str, settings: &Settings) -> Option<ConnectError> {
     }
     let is_cut = |line: &&str| {
         [
-            "Connection closed by",
+            CLOSED,
             "Connection reset by",
             "exchange_identification",
             "banner exchange",

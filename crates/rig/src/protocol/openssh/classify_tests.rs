@@ -221,7 +221,8 @@ fn auth_error_lists_the_offered_keys() {
     assert_eq!(
         error.to_string(),
         "`ops@10.0.0.7:2222` accepts none of the keys: tried /k/a ED25519 SHA256:aa explicit, of \
-         agent RSA SHA256:bb agent; the server accepts publickey, password"
+         agent RSA SHA256:bb agent; the server accepts publickey, password; it says \
+         \"Welcome, stranger! ssh: connect to host nowhere port 22: No route\""
     );
 }
 

@@ -99,11 +99,11 @@ impl OpenSshConnection {
         match inner.open(endpoint).await {
             Ok((_, master)) => Ok(master.hold()),
             // Nothing was started and a retry may succeed, so treat this as a refused session.
-            Err(error @ ConnectError::ResetBeforeAuth { .. }) => {
-                Err(ConnectionError::ChannelRefused {
-                    reason: error.to_string(),
-                })
-            }
+            Err(
+                error @ (ConnectError::ResetBeforeAuth { .. } | ConnectError::LoginDenied { .. }),
+            ) => Err(ConnectionError::ChannelRefused {
+                reason: error.to_string(),
+            }),
             Err(error) => {
                 self.is_closed.store(true, Ordering::Release);
                 Err(ConnectionError::Lost {

@@ -508,6 +508,16 @@ impl Attempt<'_> {
                 reason: reason.clone(),
             };
         }
+        let message = self.login.shared.login_message();
+        // This error is retried, so it must not follow a password: that could lock the account.
+        let has_only_offered_keys = self.offered > 0 && self.given == 0;
+        if let Some(reason) = &ended
+            && has_only_offered_keys
+            && (self.remaining.is_none() || message.is_some())
+        {
+            let reason = message.unwrap_or_else(|| reason.clone());
+            return ConnectError::LoginDenied { target, reason };
+        }
         if let (None, Some(reason)) = (&self.remaining, &ended) {
             let reason = reason.clone();
             return ConnectError::ResetBeforeAuth { target, reason };
@@ -519,6 +529,9 @@ impl Attempt<'_> {
         let mut accepted = methods.join(", ");
         if let Some(reason) = ended {
             accepted = format!("{accepted} ({reason})");
+        }
+        if let Some(message) = message {
+            accepted = format!("{accepted}; {message}");
         }
         let skipped = &self.login.offer.skipped;
         if !skipped.is_empty() {

@@ -41,9 +41,25 @@ pub(super) struct Shared {
     pub(super) closed: AtomicBool,
     channels: AtomicUsize,
     reason: Mutex<Option<String>>,
+    login_message: Mutex<Option<String>>,
 }
 
 impl Shared {
+    /// Records a message that the server has sent during the login. Only the last one is kept.
+    pub(super) fn set_login_message(&self, message: String) {
+        *self
+            .login_message
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = Some(message);
+    }
+
+    pub(super) fn login_message(&self) -> Option<String> {
+        self.login_message
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
     /// Records why the connection ended. Only the first reason is kept.
     pub(super) fn ended(&self, reason: String) {
         self.closed.store(true, Ordering::Release);

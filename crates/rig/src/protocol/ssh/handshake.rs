@@ -12,6 +12,7 @@ use super::algorithms::Algorithms;
 use super::channel::Shared;
 use super::host_key::{Accepted, HostKeyCheck};
 use super::wire::{CloseGuard, Wire};
+use crate::connect_error::server_message;
 use crate::connection::{ByteStream, ConnectError};
 use crate::observer::printable;
 
@@ -52,6 +53,14 @@ impl client::Handler for Client {
             .map_err(|error| Failure::HostKey(Box::new(error)))?;
         self.accepted.get_or_init(|| accepted);
         Ok(true)
+    }
+
+    /// PAM's reason for denying an account arrives as a banner.
+    async fn auth_banner(&mut self, banner: &str, _: &mut Session) -> Result<(), Self::Error> {
+        if let Some(message) = server_message(banner) {
+            self.shared.set_login_message(message);
+        }
+        Ok(())
     }
 
     /// After login, sshd announces its host keys and sends nothing more until that packet is

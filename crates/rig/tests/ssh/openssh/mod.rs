@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `channels` | processes, streams, commands, lost connections |
 //! | `connecting` | ssh_config, login, host keys, connection errors |
+//! | `refusals` | the reasons and hints of refused logins, with both clients |
 
 mod channels;
 mod connecting;
+mod refusals;
 
 use std::fs;
 use std::path::PathBuf;
