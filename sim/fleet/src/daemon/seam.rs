@@ -109,27 +109,19 @@ pub(crate) fn network_changed(fleet: &Fleet) {
 
 /// Sets the health of a registry to match the condition of its site.
 pub(crate) fn site_changed(fleet: &Fleet, name: &str, condition: Condition) {
-    let domain = domain_of(name);
-    fleet.world(|world| {
-        if world.engines.registries.get(domain).is_some() {
-            world.engines.registries.registry(domain).health = match condition {
-                Condition::Up => Health::Healthy,
-                Condition::Down => Health::Refuses,
-                Condition::Silent => Health::Silent,
-                Condition::Status(_) => Health::Broken,
-            };
-        }
+    each_registry(fleet, name, |registry| {
+        registry.health = match condition {
+            Condition::Up => Health::Healthy,
+            Condition::Down => Health::Refuses,
+            Condition::Silent => Health::Silent,
+            Condition::Status(_) => Health::Broken,
+        };
     });
 }
 
 /// Sets the bandwidth of a registry, in bytes per second.
 pub(crate) fn site_slows(fleet: &Fleet, name: &str, bandwidth: u64) {
-    let domain = domain_of(name);
-    fleet.world(|world| {
-        if world.engines.registries.get(domain).is_some() {
-            world.engines.registries.registry(domain).bandwidth = bandwidth;
-        }
-    });
+    each_registry(fleet, name, |registry| registry.bandwidth = bandwidth);
 }
 
 /// Sets the number of pulls that a registry allows before its rate limit applies.
@@ -146,20 +138,12 @@ pub(crate) fn site_has_own_authority(fleet: &Fleet, name: &str) {
 
 /// Applies `change` to the registries on all ports of a site.
 fn each_registry(fleet: &Fleet, site: &str, change: impl Fn(&mut Registry)) {
+    let (site, _) = host_and_port(site);
     fleet.world(|world| {
         let registries = world.engines.registries.all.iter_mut();
         let of_site = registries.filter(|(domain, _)| host_and_port(domain).0 == site);
         of_site.for_each(|(_, registry)| change(registry));
     });
-}
-
-/// Maps a site name to a registry domain. The two differ only for Docker Hub.
-fn domain_of(name: &str) -> &str {
-    if name == "registry-1.docker.io" {
-        "docker.io"
-    } else {
-        name
-    }
 }
 
 /// A listening TCP socket.

@@ -1,6 +1,7 @@
 //! Scenario events, and their conversion to faults.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::value::{Size, Time};
 use super::{Entry, ScenarioError, find};
 use crate::access::AccessFault;
+use crate::engine::registry::host_and_port;
 use crate::fault::{CommandFault, Fault, Trigger};
 use crate::handle::Fleet;
 use crate::host::ApiResponse;
@@ -208,9 +210,9 @@ impl EventSpec {
     ) -> Result<Fault, ScenarioError> {
         let time = self.time.map(|time| time.0);
         let site = || {
-            self.site
-                .clone()
-                .ok_or_else(|| wrong("`site` is missing: which site?".to_owned()))
+            let name = self.site.as_deref();
+            let name = name.ok_or_else(|| wrong("`site` is missing: which site?".to_owned()))?;
+            known_site(fleet, name).map_err(wrong)
         };
         let needs_site = [
             EventKind::SiteDown,
@@ -292,4 +294,33 @@ impl EventSpec {
             }
         })
     }
+}
+
+/// Returns the site that serves `name`. A fault of an unknown site would silently have no effect.
+fn known_site(fleet: &Fleet, name: &str) -> Result<String, String> {
+    let (site, _) = host_and_port(name);
+    fleet.world(|world| {
+        // A registry on one of the hosts has no entry in the network.
+        let registries = world
+            .engines
+            .registries
+            .all
+            .keys()
+            .map(|domain| host_and_port(domain).0);
+        let known = BTreeSet::from_iter(
+            world
+                .network
+                .sites
+                .keys()
+                .map(String::as_str)
+                .chain(registries),
+        );
+        if known.contains(site) {
+            return Ok(site.to_owned());
+        }
+        Err(format!(
+            "there is no site `{name}`; the hosts use {}",
+            Vec::from_iter(known).join(", ")
+        ))
+    })
 }
