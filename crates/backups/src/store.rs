@@ -271,8 +271,14 @@ impl Pending {
             // A step that is repeated replaces its part.
             false => temporary.persist(part_file(&backup, part))?,
         };
-        manifest.parts.insert(part, Entry { sha256, details });
-        manifest.write(&backup)?;
+        let replaced = manifest.parts.insert(part, Entry { sha256, details });
+        if let Err(error) = manifest.write(&backup) {
+            // A part that the manifest does not list would fail the verification of the others.
+            if !is_new && replaced.is_none() {
+                localfile::private::remove(&part_file(&backup, part));
+            }
+            return Err(error);
+        }
         let saved = store.saved(&manifest);
         let mut kept = store.manifests();
         kept.retain(|other| store.path(other) != backup);
@@ -355,6 +361,28 @@ mod tests {
             let written = std::fs::read(part_file(&backup, Part::Swarm)).unwrap();
             assert_eq!(written[COUNT], count);
         }
+    }
+
+    #[tokio::test]
+    async fn a_part_is_removed_if_the_manifest_cannot_list_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(
+            directory.path().to_owned(),
+            Vec::new(),
+            Ok(None),
+            Timestamp::UNIX_EPOCH,
+        )
+        .store;
+        let mke = store.open(Origin::default()).await.unwrap();
+        let backup = PathBuf::from(mke.keep().await.unwrap().backup.file);
+        let manifest = crate::manifest::manifest_file(&backup);
+        std::fs::remove_file(&manifest).unwrap();
+        std::fs::create_dir(&manifest).unwrap();
+
+        let msr = store.open_part(Part::Msr, Details::new()).await.unwrap();
+
+        assert!(msr.keep().await.is_err());
+        assert!(backup.exists() && !part_file(&backup, Part::Msr).exists());
     }
 
     #[test]
