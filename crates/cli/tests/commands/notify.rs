@@ -123,3 +123,27 @@ async fn command_does_not_inherit_the_result_of_another_run() {
 
     assert!(ran.stderr.contains("told: []\n"), "{}", ran.stderr);
 }
+
+#[tokio::test(start_paused = true)]
+async fn command_does_not_inherit_the_secrets_in_the_settings_of_mke() {
+    let mut site = site::Site::bare(&["m1"], &[]);
+    site.edits.push((
+        "mke: {",
+        r#"mke: {configData: "[auth]\nreader_password = '${LDAP}'\nbackend = '${KIND}'", "#,
+    ));
+    let given = Given {
+        environment: [
+            ("LDAP".into(), "hidden-value".into()),
+            ("KIND".into(), "ldap".into()),
+        ]
+        .into(),
+        ..Given::default()
+    };
+
+    let ran = site
+        .expect_with(given, "apply --dry-run --notify env", 3)
+        .await;
+
+    site::assert_has(&ran.stderr, "KIND=ldap");
+    assert!(!ran.stderr.contains("LDAP="), "{}", ran.stderr);
+}

@@ -60,12 +60,17 @@ impl Embedded {
                 .unwrap_or_default()
             {
                 let is_secret = is_own || !is_path && supplies_secret(&name);
+                // A document of MKE has both secrets, such as an LDAP password, and plain settings.
+                let is_in_settings = key == "configData"
+                    && (is_secret || value == text || in_file(text).contains(&value.as_str()));
                 if is_secret && value.len() >= MIN_LENGTH {
                     values.insert(value);
                 } else if is_free {
                     passed_on.insert(value);
                 }
-                found.own_variables.extend(is_own.then_some(name));
+                found
+                    .own_variables
+                    .extend((is_own || is_in_settings).then_some(name));
             }
         });
         // A hook or an engine may print a variable. Plain words, and the names and addresses of the
