@@ -86,9 +86,20 @@ impl MkeSettings {
     pub fn parse(text: &str) -> Result<Self, NotToml> {
         text.parse().map(Self).map_err(|error: toml::de::Error| {
             let before = text.bytes().take(error.span().map_or(0, |span| span.start));
+            let index = before.filter(|byte| *byte == b'\n').count();
+            // It comes with text from a web page, and looks like a space.
+            let reason = if text
+                .lines()
+                .nth(index)
+                .is_some_and(|line| line.contains('\u{a0}'))
+            {
+                "the line contains a no-break space (U+00A0); replace it with an ordinary space"
+            } else {
+                error.message()
+            };
             NotToml {
-                line: before.filter(|byte| *byte == b'\n').count() + 1,
-                reason: error.message().to_owned(),
+                line: index + 1,
+                reason: reason.to_owned(),
             }
         })
     }

@@ -64,9 +64,21 @@ impl Format {
             return Err(inventory_error(Some(1), message));
         }
         let is_content = |line: &&str| !line.is_empty() && !line.starts_with(['#', ';']);
-        let line = text.lines().map(str::trim).find(is_content);
-        let word = line.unwrap_or_default().split_whitespace().next();
-        let word = word.unwrap_or_default();
+        let mut lines = (1..).zip(text.lines().map(str::trim));
+        let (number, line) = lines.find(|(_, line)| is_content(line)).unwrap_or_default();
+        if line.starts_with("```") {
+            return Err(inventory_error(
+                Some(number),
+                "this is a code fence of Markdown: remove it, and the one at the end",
+            ));
+        }
+        if line.starts_with("//") {
+            return Err(inventory_error(
+                Some(number),
+                "an inventory cannot have comments that start with `//`: remove them",
+            ));
+        }
+        let word = line.split_whitespace().next().unwrap_or_default();
         // `fd00::` is an IPv6 address, not a YAML key.
         let is_key = word.ends_with(':') && word.parse::<IpAddr>().is_err();
         Ok(if word.starts_with('{') {
