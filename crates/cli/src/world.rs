@@ -412,6 +412,10 @@ impl config::World for World {
         self.environment.get(name).cloned()
     }
 
+    fn accepts_masks(&self) -> bool {
+        self.policy.accepts_masks
+    }
+
     fn needs_secrets(&self) -> bool {
         self.policy.needs_secrets
     }

@@ -98,7 +98,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
         if let Some(mcr) = partial.as_mut().and_then(|partial| partial.mcr.as_mut()) {
             mcr.keeps_engine = keeps_engine;
         }
-        partial.inspect(|partial| validate::check(partial, &root, &problems, world.compatibility()))
+        partial.inspect(|partial| validate::check(partial, &root, &problems, world))
     };
     let mut unread = Vec::new();
     // Never silently omit a host that could not be decoded.

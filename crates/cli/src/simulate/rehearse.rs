@@ -315,6 +315,7 @@ pub(super) async fn configuration(
     cluster: &ClusterOptions,
 ) -> Result<(Loaded, Option<String>), CliError> {
     world.policy.needs_secrets = false;
+    world.policy.accepts_masks = true;
     let is_there = ["launchpad.yaml", "launchpad.yml"]
         .iter()
         .any(|name| world.current_dir.join(name).exists());

@@ -29,6 +29,7 @@ const REHEARSED: RunPolicy = RunPolicy {
     suggests_commands: false,
     stores_results: false,
     needs_secrets: false,
+    accepts_masks: true,
     has_own_summary: true,
 };
 
@@ -140,11 +141,22 @@ pub(crate) async fn install(fleet: &Fleet, setting: Setting, words: &[&str]) -> 
     Ok(())
 }
 
-/// Returns the first error in a command's output, or the first line if there is no error.
+/// Returns the first error in a command's output, or the last line if there is no error.
 pub(crate) fn first_error(text: &str) -> String {
-    let error = text.lines().find_map(|line| line.split_once(" ERROR "));
-    let first = error.map(|(_, error)| error).or(text.lines().next());
-    first.unwrap_or("no error message").to_owned()
+    let mut lines = text.lines();
+    while let Some(line) = lines.next() {
+        if let Some((_, error)) = line.split_once(" ERROR ") {
+            return error.to_owned();
+        }
+        // An error before the run has another form, with its causes on the next lines.
+        if line.starts_with("error")
+            && let Some((_, error)) = line.split_once(": ")
+        {
+            let causes = lines.map_while(|line| line.strip_prefix("  because "));
+            return Vec::from_iter([error].into_iter().chain(causes)).join(": ");
+        }
+    }
+    text.lines().last().unwrap_or("no error message").to_owned()
 }
 
 /// Disables prompts in a rehearsal.

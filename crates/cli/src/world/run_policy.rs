@@ -16,6 +16,8 @@ pub struct RunPolicy {
     pub(crate) stores_results: bool,
     /// Whether the secrets of the configuration must be real, and not placeholders.
     pub(crate) needs_secrets: bool,
+    /// Whether a configuration with masked secrets, as in a support bundle, is accepted.
+    pub(crate) accepts_masks: bool,
     /// Whether the caller reports warnings and failures, so that a quiet run prints nothing.
     pub(crate) has_own_summary: bool,
 }
@@ -29,6 +31,7 @@ impl RunPolicy {
         suggests_commands: true,
         stores_results: true,
         needs_secrets: true,
+        accepts_masks: false,
         has_own_summary: false,
     };
 

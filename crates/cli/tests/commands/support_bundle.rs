@@ -5,7 +5,7 @@ use std::io::Read as _;
 use super::*;
 
 /// Returns the files of a support bundle, with the top-level directory stripped from their paths.
-fn members(path: &Path) -> BTreeMap<String, String> {
+pub(crate) fn members(path: &Path) -> BTreeMap<String, String> {
     let file = std::fs::File::open(path).unwrap();
     let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(file));
     let mut members = BTreeMap::new();
@@ -129,4 +129,35 @@ async fn lists_unreachable_hosts() {
         "{}",
         ran.stderr
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn its_masked_configuration_can_be_rehearsed_but_is_not_valid_for_real_hosts() {
+    let mut site = site::Site::installed(&["m1", "w1"], &[]).await;
+    site.hosts.insert("w1", "environment: {API_TOKEN: hunter22}, files: [{dst: /etc/systemd/system/docker.service.d/a.conf, data: '[Service]'}]");
+    site.edits.push(("mke: {", "mke: {configData: 'a = 1', "));
+    let ran = site.expect("support-bundle", 0).await;
+    let members = members(Path::new(ran.stdout.trim_end()));
+    std::fs::write(
+        ran.home.path().join("work/facts.json"),
+        &members["facts.json"],
+    )
+    .unwrap();
+    let config = &members["launchpad.yaml"];
+
+    let rehearsed = run_in(
+        ran.home,
+        &site.fleet,
+        config,
+        "rehearse --from facts.json --command roll --reboot",
+    )
+    .await;
+    let validated = run(&site.fleet, config, "validate").await;
+
+    assert_eq!(
+        rehearsed.status, 0,
+        "{}{}",
+        rehearsed.stdout, rehearsed.stderr
+    );
+    site::assert_has(&validated.stderr, "error[LP-C0107]");
 }

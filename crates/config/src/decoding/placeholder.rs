@@ -5,6 +5,7 @@
 
 use crate::decoding::decode::Value;
 use crate::diagnostics::code::Code;
+use crate::diagnostics::secret::REDACTED;
 
 /// Returns whether `content`, which `value` has or names, only stands in for a document.
 pub(crate) fn stands_in(value: &Value<'_>, content: &str) -> bool {
@@ -12,7 +13,7 @@ pub(crate) fn stands_in(value: &Value<'_>, content: &str) -> bool {
     let is_word = content
         .chars()
         .all(|c| c.is_alphanumeric() || "-_.".contains(c));
-    content == "placeholder" || is_word && value.has_variables()
+    content == "placeholder" || content == REDACTED || is_word && value.has_variables()
 }
 
 /// Warns that a setting is left out. Returns `false` instead if the command needs the real secret.

@@ -34,6 +34,10 @@ pub trait World {
     fn needs_secrets(&self) -> bool {
         true
     }
+    /// Returns whether the masks of `describe config` may stand in for secrets, as on simulated hosts.
+    fn accepts_masks(&self) -> bool {
+        false
+    }
     /// Returns the flags that suggested commands keep.
     fn kept_flags(&self) -> KeptFlags {
         KeptFlags::new()

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use endpoint::Endpoint;
 
+use crate::decoding::world::World;
 use crate::diagnostics::code::Code;
 use crate::diagnostics::problem::{Problem, Problems};
 use crate::model::address::{self, Network};
@@ -21,12 +22,7 @@ use crate::text::source::Span;
 use crate::validation::{redacted, releases};
 
 /// Runs all checks and records their problems.
-pub(crate) fn check(
-    config: &PartialConfig,
-    root: &Node,
-    problems: &Problems,
-    compatibility: &Compatibility,
-) {
+pub(crate) fn check(config: &PartialConfig, root: &Node, problems: &Problems, world: &dyn World) {
     let check = Check { root, problems };
     check.manager(config);
     check.parity(config);
@@ -40,9 +36,11 @@ pub(crate) fn check(
     check.names(config);
     check.pod_network(config);
     check.engine_settings(config);
-    check.releases(config, compatibility);
+    check.releases(config, world.compatibility());
     check.cloud_provider(config);
-    redacted::check(root, problems);
+    if !world.accepts_masks() {
+        redacted::check(root, problems);
+    }
 }
 
 struct Check<'a> {
