@@ -81,6 +81,13 @@ impl Machine {
         serde_json::from_str::<Value>(&text).unwrap()["context"].clone()
     }
 
+    fn edit_kubeconfig(&self, old: &str, new: &str) {
+        let path = self.home().join(".kube/config");
+        let text = fs::read_to_string(&path).unwrap();
+        assert_has(&text, old);
+        fs::write(path, text.replace(old, new)).unwrap();
+    }
+
     fn client_key(&self, parent: &str) -> Vec<u8> {
         fs::read(self.path(parent).join("toy/bundle/admin/key.pem")).unwrap()
     }
@@ -168,8 +175,19 @@ async fn drill_leaves_a_real_context_from_another_machine() {
     let mut machine = Machine::new().await;
     machine.merge(Real).await;
     fs::remove_dir_all(machine.path("cluster")).unwrap();
+    // Unlike these tests, a real cluster does not share its swarm with a drill.
+    machine.edit_kubeconfig("cluster-id: ", "cluster-id: real");
 
     assert_eq!(machine.merge(Drill).await, "toy:drill");
+}
+
+#[tokio::test(start_paused = true)]
+async fn drill_renews_the_context_that_an_earlier_release_has_merged() {
+    let mut machine = Machine::new().await;
+    machine.merge(Drill).await;
+    machine.edit_kubeconfig("simulated-", "");
+
+    assert_eq!(machine.merge(Drill).await, "toy");
 }
 
 #[tokio::test(start_paused = true)]

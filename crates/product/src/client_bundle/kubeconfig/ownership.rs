@@ -72,6 +72,8 @@ pub(super) fn replaced<'n>(
         });
     let is_our_cluster = match cluster.and_then(|entry| marked_id(entry.at("cluster")?)) {
         Some(id) if id.starts_with(SIMULATED) => true,
+        // Up to 0.4.0, the id of a simulated cluster had no prefix.
+        Some(id) if access.id.strip_prefix(SIMULATED) == Some(id) => true,
         // A simulated cluster may have the address and the CA of the real one.
         Some(_) | None if access.id.starts_with(SIMULATED) => false,
         Some(id) => id == access.id || is_same("server"),
