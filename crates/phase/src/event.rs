@@ -13,6 +13,7 @@ use crate::failure::Failure;
 use crate::output_limit::OutputLimit;
 use crate::plan::{PlanReport, PlannedStep};
 use crate::redaction::Redaction;
+use crate::repeated_reads::RepeatedReads;
 use crate::warning::Warning;
 
 /// An event with its sequence number and timestamp.
@@ -340,6 +341,7 @@ struct Numbering {
     /// The warnings that [`Emitter::take_warnings`] has not returned yet.
     warnings: Vec<Warning>,
     limit: OutputLimit,
+    reads: RepeatedReads,
 }
 
 impl Emitter {
@@ -385,19 +387,38 @@ impl Emitter {
         numbering.warnings.extend(warning);
         numbering.finished = matches!(event, Event::RunFinished { .. });
         numbering.steps_done += u64::from(matches!(event, Event::StepFinished { ok: true, .. }));
-        let Numbering { next, limit, .. } = &mut *numbering;
+        let Numbering {
+            next, limit, reads, ..
+        } = &mut *numbering;
         limit.admit(event, |event| {
-            let envelope = Envelope {
-                index: *next,
-                at_ms: self.elapsed_ms(),
-                annotations: (self.annotate)(&event),
-                event,
-            };
-            *next += 1;
-            for sink in &self.inner.sinks {
-                sink.receive(&envelope);
-            }
+            reads.admit(event, |event| self.dispatch(next, event))
         });
+    }
+
+    /// Logs the last answers of repeated reads, which show why a wait has failed.
+    pub(crate) fn release_reads(&self) {
+        let Numbering {
+            next,
+            reads,
+            finished,
+            ..
+        } = &mut *self.numbering();
+        if !*finished {
+            reads.release(|event| self.dispatch(next, event));
+        }
+    }
+
+    fn dispatch(&self, next: &mut u64, event: Event) {
+        let envelope = Envelope {
+            index: *next,
+            at_ms: self.elapsed_ms(),
+            annotations: (self.annotate)(&event),
+            event,
+        };
+        *next += 1;
+        for sink in &self.inner.sinks {
+            sink.receive(&envelope);
+        }
     }
 
     /// Returns the number of successful steps. Accurate even if the run is aborted mid-step.

@@ -51,6 +51,7 @@ pub mod permission;
 pub mod phases;
 pub mod plan;
 mod redaction;
+mod repeated_reads;
 pub mod rollout;
 pub mod roster;
 pub mod safety;

@@ -14,8 +14,11 @@ const TAIL: usize = 256 << 10;
 /// Longer lines lose their middle.
 const MAX_LINE: usize = 64 << 10;
 
+/// Longer commands lose their middle. An argument can list all workloads of a node.
+const MAX_COMMAND: usize = 4 << 10;
+
 /// The approximate size of an event without its line.
-const OVERHEAD: usize = 128;
+pub(crate) const OVERHEAD: usize = 128;
 
 #[derive(Default)]
 pub(crate) struct OutputLimit(BTreeMap<Source, Output>);
@@ -39,6 +42,9 @@ struct Output {
 impl OutputLimit {
     /// Calls `pass` for each event that is due now that `event` has occurred.
     pub(crate) fn admit(&mut self, mut event: Event, mut pass: impl FnMut(Event)) {
+        if let Event::CommandStarted { command, .. } = &mut event {
+            shorten(command, MAX_COMMAND);
+        }
         let mut end = |source| self.0.remove(&source).into_iter().flat_map(Output::finish);
         let source = match &event {
             Event::OutputLine { id, .. } => Source::Command(*id),
@@ -56,7 +62,7 @@ impl OutputLimit {
             }
             _ => return pass(event),
         };
-        let size = OVERHEAD + line(&mut event).map_or(0, shorten);
+        let size = OVERHEAD + line(&mut event).map_or(0, |line| shorten(line, MAX_LINE));
         let output = self.0.entry(source).or_default();
         if output.passed < HEAD {
             output.passed += size;
@@ -93,10 +99,10 @@ fn line(event: &mut Event) -> Option<&mut String> {
 }
 
 /// Removes the middle of an overlong line, and returns the new length.
-fn shorten(line: &mut String) -> usize {
-    if line.len() > MAX_LINE {
-        let start = line.floor_char_boundary(MAX_LINE / 2);
-        let end = line.ceil_char_boundary(line.len() - MAX_LINE / 2);
+fn shorten(line: &mut String, limit: usize) -> usize {
+    if line.len() > limit {
+        let start = line.floor_char_boundary(limit / 2);
+        let end = line.ceil_char_boundary(line.len() - limit / 2);
         *line = format!(
             "{}[{} bytes omitted]{}",
             &line[..start],

@@ -50,6 +50,8 @@ pub enum Polled<T> {
     Done(T),
     /// The condition is not met yet. Contains the current status as a phrase.
     NotYet(String),
+    /// The condition is met, but must last a while longer. Contains the whole progress message.
+    Confirming(String),
     /// The poll has failed. The [`Persistence`] of the failure decides whether the wait continues.
     Failed(Box<Failure>),
 }
@@ -66,7 +68,7 @@ impl Polled<()> {
     pub fn all(polls: impl IntoIterator<Item = Self>) -> Self {
         let rank = |polled: &Self| match polled {
             Self::Done(()) => None,
-            Self::NotYet(_) => Some(Persistence::Temporary),
+            Self::NotYet(_) | Self::Confirming(_) => Some(Persistence::Temporary),
             Self::Failed(failure) => Some(failure.persistence),
         };
         let worst = polls.into_iter().min_by_key(|polled| Reverse(rank(polled)));
@@ -98,7 +100,7 @@ where
     while let Ok(polled) = tokio::time::timeout_at(end, look()).await {
         last = match polled? {
             Polled::Done(value) => return Ok(value),
-            Polled::NotYet(status) => Failure::new(status),
+            Polled::NotYet(status) | Polled::Confirming(status) => Failure::new(status),
             Polled::Failed(failure) => *failure,
         };
         match last.persistence {
@@ -130,11 +132,12 @@ impl<D: Domain> Context<D> {
         F: Future<Output = Result<Polled<T>, Failure>>,
     {
         let reported = Mutex::new((Instant::now() + PROGRESS_DELAY, String::new()));
-        let report = |status: &str| {
+        let waiting = |status: &str| format!("waiting for {what}; last seen: {status}");
+        let report = |message: &str| {
             let mut reported = reported.lock().unwrap_or_else(PoisonError::into_inner);
-            if Instant::now() >= reported.0 && reported.1 != status {
-                *reported = (Instant::now() + PROGRESS_INTERVAL, status.to_owned());
-                self.progress(host, format!("waiting for {what}; last seen: {status}"));
+            if Instant::now() >= reported.0 && reported.1 != message {
+                *reported = (Instant::now() + PROGRESS_INTERVAL, message.to_owned());
+                self.progress(host, message);
             }
         };
         wait_until(what, polling, || {
@@ -142,14 +145,16 @@ impl<D: Domain> Context<D> {
             async {
                 let seen = seen.await;
                 match &seen {
-                    Ok(Polled::NotYet(status)) => report(status),
-                    Ok(Polled::Failed(failure)) => report(&failure.to_string()),
+                    Ok(Polled::NotYet(status)) => report(&waiting(status)),
+                    Ok(Polled::Confirming(message)) => report(message),
+                    Ok(Polled::Failed(failure)) => report(&waiting(&failure.to_string())),
                     Ok(Polled::Done(_)) | Err(_) => {}
                 }
                 seen
             }
         })
         .await
+        .inspect_err(|_| self.emitter.release_reads())
     }
 }
 

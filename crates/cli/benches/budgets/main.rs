@@ -15,6 +15,7 @@ mod figures;
 mod listeners;
 mod listening;
 mod local;
+mod logs;
 mod peak;
 #[path = "../../../rig/tests/ssh/port.rs"]
 mod port;
@@ -31,13 +32,14 @@ use std::process::{Command, ExitCode};
 /// A name, and the function that measures and reports one table.
 type Suite = (&'static str, fn() -> ExitCode);
 
-const SUITES: [Suite; 7] = [
+const SUITES: [Suite; 8] = [
     ("fleet", simulated::thousand_hosts),
     ("upgrade", simulated::upgrades),
     ("mirror", simulated::slow_mirror),
     ("ssh", ssh::benchmark),
     ("local", local::benchmark),
     ("listeners", listeners::benchmark),
+    ("logs", logs::benchmark),
     ("backups", backups::benchmark),
 ];
 

@@ -204,7 +204,10 @@ impl Wait<'_> {
         Ok(if open.is_empty() || !late.is_empty() {
             Polled::Done(Some(late))
         } else if may_settle && open.iter().all(|(_, one)| !one.is_bad) {
-            Polled::NotYet("all are ready".to_owned())
+            Polled::Confirming(format!(
+                "the {} are ready; confirming that they stay up",
+                self.subject
+            ))
         } else if cx.stop.is_stopping() {
             Polled::Done(None)
         } else {
