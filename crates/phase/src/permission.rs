@@ -4,7 +4,7 @@
 //! not disrupt or destroy more. An unplanned change stops the run; unplanned steps that are
 //! incidental or have no disruption are skipped. `apply --plan` compares a saved plan in the same way.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::plan::{PlanReport, PlannedStep};
 use crate::step::{Disruption, Loss};
@@ -63,4 +63,47 @@ pub(crate) fn unannounced<'p>(
         let outage = step.outage.as_deref();
         !is_allowed || outage.is_some_and(|outage| !outages.contains(outage))
     })
+}
+
+/// Returns whether `plan` has the steps of `approved`, and announces nothing new.
+pub(crate) fn is_unchanged(approved: &PlanReport, plan: &PlanReport) -> bool {
+    let mut permissions = Permissions::of(approved);
+    let warnings = BTreeSet::from_iter(&approved.warnings);
+    plan.steps.len() == approved.steps.len()
+        && plan.steps.iter().all(|step| permissions.take(step))
+        && plan.losses().is_subset(&approved.losses())
+        && plan.outages().is_subset(&approved.outages())
+        && plan.notices().is_subset(&approved.notices())
+        && plan.risks.iter().all(|risk| approved.risks.contains(risk))
+        && plan
+            .warnings
+            .iter()
+            .all(|warning| warnings.contains(warning))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_approval_covers_no_other_step_value_or_outage() {
+        let approved = PlanReport {
+            steps: vec![PlannedStep::default(); 2],
+            ..PlanReport::default()
+        };
+        let changes: [fn(&mut PlanReport); 5] = [
+            |plan| plan.steps.truncate(1),
+            |plan| plan.steps[0].target = "host:w2".to_owned(),
+            |plan| plan.steps[0].digest = [1; 32],
+            |plan| plan.steps[0].outage = Some("the API stops".to_owned()),
+            |plan| plan.general_notices.push("Outage: web".to_owned()),
+        ];
+
+        assert!(is_unchanged(&approved, &approved));
+        for change in changes {
+            let mut plan = approved.clone();
+            change(&mut plan);
+            assert!(!is_unchanged(&approved, &plan), "{plan:?}");
+        }
+    }
 }

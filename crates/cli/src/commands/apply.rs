@@ -11,6 +11,7 @@ use product::run::{ApplyJob, Job, RunInputs};
 
 use crate::backups::{Prompt, prepare, record_rename, unlocked};
 use crate::commands::bundle;
+use crate::commands::client_config::missing_login;
 use crate::error::CliError;
 use crate::hosts::selection;
 use crate::input::configuration;
@@ -124,7 +125,10 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
             // Only a new installation needs the hint about client access.
             if finished.report.plan.has(Effect::InstallsMke) && world.policy.suggests_commands {
                 let next = config.command_line(Suggest::MergeClientConfig);
-                world.inform(&format!("  next: {next}"));
+                match missing_login(config) {
+                    Some(first) => world.inform(&format!("  next: {first}\n  then: {next}")),
+                    None => world.inform(&format!("  next: {next}")),
+                }
                 if let Some(hint) = finished.tunnel_hint().await {
                     world.inform(&format!("  {hint}"));
                 }

@@ -211,9 +211,22 @@ pub(super) fn credentials(config: &Config) -> Result<String, CliError> {
         Ok(credentials) => Ok(credentials.username.to_owned()),
         Err(error) => {
             let message = format!("{error}: this command requires a login to MKE");
-            let diagnostic = config.problem_at(Code::NoCredentials, "spec.mke", message);
+            let mut diagnostic = config.problem_at(Code::NoCredentials, "spec.mke", message);
+            diagnostic.hint = missing_login(config);
             Err(CliError::Config(vec![diagnostic].into()))
         }
+    }
+}
+
+/// Says which keys to set, if the configuration lacks the login to MKE.
+pub(super) fn missing_login(config: &Config) -> Option<String> {
+    const USER: &str = "`spec.mke.adminUsername` (by default, MKE creates `admin`)";
+    const PASSWORD: &str = "`spec.mke.adminPassword`";
+    match (&config.mke.admin_username, &config.mke.admin_password) {
+        (None, None) => Some(format!("set {USER} and {PASSWORD}")),
+        (None, Some(_)) => Some(format!("set {USER}")),
+        (Some(_), None) => Some(format!("set {PASSWORD}")),
+        (Some(_), Some(_)) => None,
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use phase::event::PhaseName;
 use phase::{Consent, Disruption, Effect, Failure, PlanReport, Redaction, StepKind};
+use product::backup::back_up_mke::reuses_backup;
 use report::fold::Titles;
 use report::plan::{Detail, Summary};
 use report::{PauseHandle, Style};
@@ -58,15 +59,18 @@ pub(crate) struct Question {
     pub(crate) redaction: Redaction,
 }
 
-/// Returns a warning if the plan upgrades MKE without making a backup.
+/// Returns a line for the question if the plan upgrades MKE without making a backup.
 fn without_backup(plan: &PlanReport) -> &'static str {
     let mut new = plan
         .steps
         .iter()
         .filter(|step| step.kind != StepKind::Recovery);
-    match new.any(|step| step.has(Effect::UpgradesMke)) && !plan.has(Effect::BacksUp) {
-        true => "MKE is upgraded without a new backup. Only a backup can undo an upgrade.\n",
-        false => "",
+    if !new.any(|step| step.has(Effect::UpgradesMke)) || plan.has(Effect::BacksUp) {
+        ""
+    } else if reuses_backup(plan) {
+        "Using the recent backup that is named above.\n"
+    } else {
+        "MKE is upgraded without a backup. Only a backup can undo an upgrade.\n"
     }
 }
 

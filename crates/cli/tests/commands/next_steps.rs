@@ -1,4 +1,4 @@
-//! Tests that commands suggested in hints use the same configuration file as the original command.
+//! Tests that suggested commands work, and use the same configuration file as the original command.
 
 use super::*;
 
@@ -97,5 +97,81 @@ async fn missing_configuration_suggests_init_or_the_config_flag() {
         assert_eq!(ran.status, 2, "{command}");
         let hint = "\n  hint: create one with `launchpad init`, or pass `--config PATH`\n";
         assert!(ran.stderr.contains(hint), "{command}: {}", ran.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_example_of_the_readme_leads_to_a_kubeconfig() {
+    let (_, example) = include_str!("../../../../README.md")
+        .split_once("```yaml\n")
+        .unwrap();
+    let (example, _) = example.split_once("```").unwrap();
+    let site = site::Site::bare(&["m1", "w1"], &[]).with_balancer();
+    let config = example
+        .replace("10.0.0.11", &site.address("m1"))
+        .replace("10.0.0.21", &site.address("w1"))
+        .replace("user: ops", "user: lab");
+    let applied = run(&site.fleet, &config, "apply").await;
+    let (_, advice) = applied.stderr.split_once("next: ").unwrap();
+    let (keys, command) = advice.split_once("then: launchpad ").unwrap();
+    let mut files = applied.files().into_iter();
+    let (_, password) = files
+        .find(|(path, _)| path.ends_with("admin-password"))
+        .unwrap();
+    let login = format!(
+        "mke: {{adminUsername: admin, adminPassword: '{}', ",
+        password.trim()
+    );
+
+    let ran = run(
+        &site.fleet,
+        &config.replace("mke: {", &login),
+        command.trim(),
+    )
+    .await;
+
+    site::assert_has(
+        keys,
+        "`spec.mke.adminUsername` (by default, MKE creates `admin`) and `spec.mke.adminPassword`",
+    );
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    assert!(ran.home.path().join(".kube/config").exists());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unchanged_plan_is_approved_once_after_a_killed_run() {
+    let mut site = site::Site::installed(&["m1", "w1"], &[]).await;
+    site.hosts.insert("w1", "mcrConfig: {debug: true}");
+    site.on("m1", "mkdir -p /run/launchpad/lock").await;
+    tokio::time::sleep(phase::lock::STALE_AFTER * 2).await;
+    let given = Given {
+        answer: Some("y"),
+        ..Given::default()
+    };
+
+    let ran = site.expect_with(given, "apply", 0).await;
+
+    site::assert_has(&ran.log(), "New plan");
+    assert_eq!(ran.asked.matches("[y/N]").count(), 1, "{}", ran.asked);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_question_after_a_backup_says_that_the_upgrade_uses_it() {
+    let mut site = site::Site::installed(&["m1"], &[]).await;
+    let mut ran = site.expect("backup", 0).await;
+    site.mke = "3.8.12";
+
+    for (line, text) in [
+        ("apply", "Using the recent backup"),
+        ("apply --no-backup", "without a backup"),
+    ] {
+        let given = Given {
+            answer: Some("n"),
+            home: Some(ran.home),
+            ..Given::default()
+        };
+        ran = site.expect_with(given, line, 1).await;
+
+        site::assert_has(&ran.asked, text);
     }
 }

@@ -22,6 +22,7 @@ use crate::event::Event;
 use crate::failure::Failure;
 use crate::hosts::Hosts;
 use crate::lock::{LockRecord, RunLock};
+use crate::permission::is_unchanged;
 use crate::plan::PlanReport;
 use crate::roster::Roster;
 use crate::walk::{Rules, walk};
@@ -220,6 +221,8 @@ impl<D: Domain> Manager<D> {
         }
         cx.emit(Event::Planned { plan: plan.clone() });
         let previous = std::mem::replace(&mut outcome.report.plan, plan.clone());
+        // A previous plan that was not executed was approved, and then had to wait for the lock.
+        let is_approved = !outcome.is_executed && is_unchanged(&previous, &plan);
         if std::mem::take(&mut outcome.is_executed) {
             outcome.report.earlier_plans.push(previous);
         }
@@ -230,6 +233,7 @@ impl<D: Domain> Manager<D> {
             && options.mode == Mode::Run
             && outcome.may_continue(cx)
             && !plan.steps.is_empty()
+            && !is_approved
         {
             let phases = self.phases(&cx.run);
             self.attempt(cx, consent.ask(&plan, &phases), outcome)

@@ -25,6 +25,8 @@ use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::cluster_name;
 use crate::swarm::majority::stale_copy;
 
+const RELIANCE: &str = "the upgrade relies on the";
+
 #[derive(Clone)]
 pub struct BackUpMke {
     /// For an upgrade, an existing fresh backup is sufficient.
@@ -107,7 +109,15 @@ fn is_reliable(run: &Run, backup: &StoredBackup) -> bool {
 
 fn reliance(backup: &StoredBackup, file: &str) -> String {
     let unproved = backup.unproved().map_or("", |_| "unproved ");
-    format!("the upgrade relies on the {unproved}backup `{file}` instead of creating a new one")
+    format!("{RELIANCE} {unproved}backup `{file}` instead of creating a new one")
+}
+
+/// Returns whether a plan names an existing backup that its upgrade relies on.
+pub fn reuses_backup(plan: &phase::PlanReport) -> bool {
+    let warnings = plan.warnings.iter().map(|warning| warning.message.as_str());
+    warnings
+        .chain(plan.notices())
+        .any(|text| text.contains(RELIANCE))
 }
 
 /// Returns the notice for a plan that relies on an existing backup without a warning.
