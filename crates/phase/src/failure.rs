@@ -108,6 +108,13 @@ impl Failure {
         self
     }
 
+    /// Names the check that has failed.
+    #[must_use]
+    pub fn with_id(mut self, id: &str) -> Self {
+        self.id = Some(id.to_owned());
+        self
+    }
+
     /// Records how long the cause lasts.
     #[must_use]
     pub fn lasting(mut self, persistence: Persistence) -> Self {

@@ -31,6 +31,9 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Timeout for a witness to respond, after which it counts as down.
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The id of a refusal that has no check of its own.
+pub(crate) const SAFETY_RULE: &str = "safety-rule";
+
 /// Why a step must not run, or a run must not continue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hazard {
@@ -47,7 +50,7 @@ impl Hazard {
         Self {
             reason: reason.into(),
             hint: hint.into(),
-            id: "safety-rule",
+            id: SAFETY_RULE,
         }
     }
 
@@ -57,10 +60,10 @@ impl Hazard {
     }
 
     fn failure(self, message: String) -> Failure {
-        Failure {
-            id: Some(self.id.to_owned()),
-            ..Failure::new(message).hint(self.hint).stopping_run()
-        }
+        Failure::new(message)
+            .with_id(self.id)
+            .hint(self.hint)
+            .stopping_run()
     }
 
     /// Converts the hazard into the failure of a step that was refused before it started.
@@ -166,7 +169,10 @@ pub(crate) async fn confirm<D: Domain>(
     });
     let waited = waited.await;
     let last = last.into_inner().unwrap_or_else(PoisonError::into_inner);
-    waited.map_err(|timeout| last.map_or(timeout, refuse))
+    waited.map_err(|timeout| {
+        let hint = "check the connections to the hosts, then run again";
+        refuse(last.unwrap_or_else(|| Hazard::new(timeout.message, hint)))
+    })
 }
 
 /// Refreshes the facts of the witnesses, omitting those that do not respond.

@@ -479,7 +479,9 @@ impl<D: Domain> Walker<'_, D> {
                     );
                     let hint = "bring them back, then run again";
                     return Err(EarlyExit::Failed(Box::new(
-                        Failure::new(message).hint(hint),
+                        Failure::new(message)
+                            .with_id(crate::safety::SAFETY_RULE)
+                            .hint(hint),
                     )));
                 }
             }

@@ -88,6 +88,7 @@ checks! {
     EngineOrder "engine-order" Skippable Run "the new engine was not tested with the installed MKE"
     EngineSettings "engine-settings" Required Run "the engine would reject its settings, or they are not applied"
     EngineRestart "engine-restart" Required Run "an engine would not start after a restart, or does not start at boot"
+    EngineStart "engine-start" Required Run "an engine has failed to start"
     EngineService "engine-service" Required Run "a file affects the start of the engine in a way that launchpad cannot evaluate, or has a line that systemd ignores"
     EngineOptions "engine-options" Skippable Run "the new engine lacks a setting, a flag or a storage option in use"
     EngineApi "engine-api" Required Run "services use the socket of an engine that will reject old API clients"
@@ -270,10 +271,7 @@ impl CheckId {
 
     /// Attributes the failure of a step to this check, for [`phase::Context::enforce`].
     pub(crate) fn failure(self, failure: Failure) -> Failure {
-        Failure {
-            id: Some(self.as_str().to_owned()),
-            ..failure
-        }
+        failure.with_id(self.as_str())
     }
 }
 

@@ -164,6 +164,7 @@ fn guide(check: CheckId) -> &'static str {
         EngineDown => "safety.md#damaged-clusters",
         EngineLeftovers => "change.md#remove-the-cluster",
         EngineSettings => "configuration.md#mcrconfig",
+        EngineStart => "troubleshooting.md#common-errors",
         EngineRestart => "safety.md#preconditions",
         StorageDriver | DataRoot => "configuration.md#storage-settings",
         ClusterName => "safety.md#the-cluster-name",

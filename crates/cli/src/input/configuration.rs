@@ -112,7 +112,10 @@ pub(crate) fn refuse_unsupported(config: &Config, purpose: Purpose) -> Result<()
 pub(crate) fn wrong_keys(config: &Config) -> Vec<Diagnostic> {
     let found = server_certificate::wrong_keys(config).into_iter();
     found
-        .map(|one| config.problem_at(Code::WrongKey, &one.path, one.message))
+        .map(|one| Diagnostic {
+            hint: Some("use the private key for which the certificate was issued".to_owned()),
+            ..config.problem_at(Code::WrongKey, &one.path, one.message)
+        })
         .collect()
 }
 

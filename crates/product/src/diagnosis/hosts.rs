@@ -9,7 +9,7 @@ use rig::access::Place;
 use super::hint::{TOO_LATE, exec_hint, lost_hint, run_hint, slow_hint};
 use crate::check_id::CheckId;
 use crate::engine::next_start;
-use crate::facts::{EngineState, Facts};
+use crate::facts::{EngineState, Facts, Node};
 use crate::host::checks::{file_systems, min_disk, privilege};
 use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
@@ -48,13 +48,18 @@ pub(super) fn silent(hosts: &Hosts) -> Vec<Finding> {
     let finding = |id| {
         let (_, failure) = run.unread(id).filter(|(cause, _)| *cause == Unread::Host)?;
         let last = &failure.causes[failure.causes.len().saturating_sub(1)..];
-        let first = if failure.unreachable {
+        let mut message = reason(run, id, &failure.message, last);
+        let node = node_of(hosts, id).and_then(|node| hosts.cluster.nodes.get(node));
+        let first = if node.is_some_and(Node::is_down) {
+            message.push_str(", and its node is down");
+            format!("start the host, or {}", check_ssh(run, id))
+        } else if failure.unreachable {
             check_ssh(run, id)
         } else {
             slow_hint(&check_ssh(run, id))
         };
         let hint = lost_hint(hosts, &first, node_of(hosts, id));
-        Some(CheckId::HostLost.error(id, reason(run, id, &failure.message, last), hint))
+        Some(CheckId::HostLost.error(id, message, hint))
     };
     run.ids().filter_map(finding).collect()
 }

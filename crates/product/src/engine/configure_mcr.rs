@@ -14,6 +14,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::check_id::CheckId;
 use crate::engine::versions::needs_new_engine;
 use crate::engine::{next_start, refused_setting, service};
 use crate::facts::{EngineState, Facts, FormerSettings, Init, SettingsTurn, text_hash};
@@ -226,11 +227,11 @@ pub(super) async fn check(
             configured,
             stderr,
         );
-        explain_or(
+        CheckId::EngineSettings.failure(explain_or(
             "the engine rejected its new settings; the old ones remain in effect",
             &error,
             service::with_suspects(hint, &start),
-        )
+        ))
     })
 }
 

@@ -8,6 +8,7 @@ pub mod configure_mcr;
 pub mod disable_old_sources;
 pub(crate) mod disk_checks;
 pub mod download_packages;
+pub(crate) mod failed_start;
 pub(crate) mod inspect_engine_storage;
 pub(crate) mod inspect_files;
 pub mod install_mcr;

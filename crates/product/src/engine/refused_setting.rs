@@ -7,6 +7,7 @@ use configurer::service::Start;
 use phase::Failure;
 use serde_json::{Map, Value};
 
+use crate::engine::failed_start;
 use crate::engine::service::with_suspects;
 use crate::tool::messages::{START_ERRORS, contains_any};
 
@@ -32,7 +33,7 @@ pub(crate) fn hint_for(
     }
 }
 
-/// Adds a hint to an engine startup failure that was caused by invalid settings.
+/// Explains a failed install if the engine has not started, and names the setting that it rejects.
 pub(crate) fn with_hint(
     failure: Failure,
     text: &str,
@@ -44,10 +45,11 @@ pub(crate) fn with_hint(
     let output: Vec<&str> = lines.map(String::as_str).collect();
     let output = output.join("\n");
     match error_message(&output) {
-        Some(_) => failure.hint(with_suspects(
+        Some(_) => failed_start::explain(failure).hint(with_suspects(
             hint_for(text, path, configured, &output),
             start,
         )),
+        None if output.contains("Failed to start docker.service") => failed_start::explain(failure),
         None => failure,
     }
 }

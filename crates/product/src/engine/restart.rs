@@ -11,6 +11,7 @@ use rig::{Command, Effect, Host};
 
 use crate::check_id::CheckId;
 use crate::discovery::{gather, poll_facts, read_membership};
+use crate::engine::failed_start;
 use crate::engine::versions::release;
 use crate::facts::{Facts, Swarm, SwarmState};
 use crate::host::actions::follow;
@@ -56,7 +57,9 @@ pub(crate) async fn restart_if_outdated(
     let (installed, running) = versions(host, platform).await?;
     if running.as_ref() != Some(&installed) {
         let restarted = configurer::run(host, &platform.restart_engine()).await;
-        let next = restarted.map_err(|error| explain("the new engine does not start", &error))?;
+        let next = restarted.map_err(|error| {
+            failed_start::explain(explain("the new engine does not start", &error))
+        })?;
         follow(cx, id, next).await?;
     }
     let mcr = &cx.run.config.mcr;
@@ -116,7 +119,7 @@ pub(crate) async fn start(
         .await;
     started
         .map(drop)
-        .map_err(|error| explain("cannot start the engine", &error))
+        .map_err(|error| failed_start::explain(explain("cannot start the engine", &error)))
 }
 
 /// Waits for the engine to respond and, if `has_quorum` is set, to rejoin the swarm. Returns the

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::drain::DrainScope;
 use crate::engine::configure_mcr::{self, Reader};
-use crate::engine::{self, refused_setting, turn};
+use crate::engine::{self, failed_start, refused_setting, turn};
 use crate::facts::{EngineState, Facts, SettingsTurn};
 use crate::host::actions::follow;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
@@ -137,7 +137,10 @@ impl Upgrade for RestartMcr {
         let platform = hosts[id].facts.platform()?;
         match configurer::run(cx.run.host(id)?, &platform.restart_engine()).await {
             Ok(next) => follow(cx, id, next).await,
-            Err(error) => Err(does_not_start(cx, id, hosts, &*platform, &error).await),
+            Err(error) => {
+                let failure = does_not_start(cx, id, hosts, &*platform, &error).await;
+                Err(failed_start::explain(failure))
+            }
         }
     }
 

@@ -13,8 +13,10 @@ use rig::sudo::SudoPasswords;
 use rig::{Confirm, Connector, Endpoint, Host, HostOptions};
 use secrecy::SecretString;
 
+use crate::check_id::CheckId;
 use crate::run::Run;
 use crate::run::lock::LocalProcess;
+use crate::run::standing::Unread;
 
 /// The settings that all host handles of a run share.
 #[derive(Clone)]
@@ -153,9 +155,12 @@ impl Connecting {
 }
 
 pub fn unreachable(error: &rig::ConnectError) -> Failure {
-    let failure = Failure::new("cannot connect")
+    let mut failure = Failure::new("cannot connect")
         .caused_by(error)
         .unreachable();
+    if Unread::from(error.origin()) != Unread::Host {
+        failure = CheckId::HostNotRead.failure(failure);
+    }
     error.hint().into_iter().fold(failure, Failure::hint)
 }
 

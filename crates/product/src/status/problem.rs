@@ -4,6 +4,7 @@ use phase::Finding;
 use phase::phases::Severity;
 use serde::Serialize;
 
+use crate::check_id::CheckId;
 use crate::run::Run;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -50,6 +51,10 @@ impl<'r> Problems<'r> {
 
     /// Adds a problem of the cluster, or of the host or node with this name.
     pub(super) fn add(&mut self, name: Option<&str>, finding: Finding) {
+        // The error of a host that does not answer also says whether its node is down.
+        if finding.id == CheckId::HostLost.as_str() && name.is_some_and(|name| self.is_lost(name)) {
+            return;
+        }
         let level = match finding.severity {
             Severity::Error => Level::Error,
             Severity::Warning => Level::Warning,
@@ -67,6 +72,15 @@ impl<'r> Problems<'r> {
             self.all.len() - 1
         });
         self.all[index].hosts.extend(name.map(str::to_owned));
+    }
+
+    /// Returns whether a host or node has been reported as lost.
+    pub(super) fn is_lost(&self, name: &str) -> bool {
+        let mut lost = self
+            .all
+            .iter()
+            .filter(|one| one.id == CheckId::HostLost.as_str());
+        lost.any(|one| one.hosts.iter().any(|host| host == name))
     }
 
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Problem> {

@@ -208,14 +208,20 @@ fn other_managers(hosts: &Hosts, problems: &mut Problems<'_>) {
 fn other_replicas(hosts: &Hosts, problems: &mut Problems<'_>) {
     let found = hosts.facts().filter_map(|(_, facts)| facts.replica_id());
     let found: BTreeSet<&str> = found.map(String::as_str).collect();
-    for (replica, is_healthy) in msr::members(hosts) {
-        if !is_healthy && !found.contains(replica) {
-            let hint = lost_hint(hosts, "start its host and engine", None);
-            problems.add(
-                Some(replica),
-                CheckId::HostLost.error(None, "the MSR replica is down", hint),
-            );
-        }
+    let mut down = msr::members(hosts);
+    down.retain(|replica, is_healthy| !*is_healthy && !found.contains(replica));
+    let mut lost = hosts.run.msr_hosts();
+    lost.retain(|id| hosts.facts_of(*id).is_none() && problems.is_lost(hosts.run.name(*id)));
+    // The errors of these hosts account for their replicas.
+    if down.len() <= lost.len() {
+        return;
+    }
+    for replica in down.into_keys() {
+        let hint = lost_hint(hosts, "start its host and engine", None);
+        problems.add(
+            Some(replica),
+            CheckId::HostLost.error(None, "the MSR replica is down", hint),
+        );
     }
 }
 

@@ -28,8 +28,13 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
         down,
     } in &found.unfinished
     {
+        let state = if down.is_some() {
+            "not all of these workloads are back"
+        } else {
+            "these workloads may still be down"
+        };
         let message = format!(
-            "no run has seen these workloads return since the node was down: {}",
+            "maintenance of the node is unfinished, and {state}: {}",
             list(workloads.iter(), ", ")
         );
         let apply = survey.hosts.run.config.command_line(Suggest::Apply);

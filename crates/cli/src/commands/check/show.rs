@@ -13,7 +13,7 @@ use super::on_host::Checked;
 
 /// Formats one table row per host, followed by the findings.
 pub(super) fn text(found: &[Checked], columns: usize) -> String {
-    let mut table = Table::new(["HOST", "WAY", "LOGIN", "PRIVILEGE", "ROUND_TRIP", "STATE"]);
+    let mut table = Table::new(["HOST", "ROUTE", "LOGIN", "PRIVILEGE", "ROUND_TRIP", "STATE"]);
     for checked in found {
         table.row([
             Some(checked.name.clone()),
@@ -92,7 +92,16 @@ fn state(checked: &Checked) -> String {
             .findings
             .iter()
             .filter(move |it| it.severity == severity);
-        those.map(|it| it.class).collect::<Vec<_>>()
+        // On its own, the class `login` does not read as a problem.
+        those
+            .map(|it| {
+                if it.class == "login" {
+                    "login refused"
+                } else {
+                    it.class
+                }
+            })
+            .collect::<Vec<_>>()
     };
     match (of(Severity::Problem), of(Severity::Warning)) {
         (problems, warnings) if problems.is_empty() && warnings.is_empty() => "ok".to_owned(),
