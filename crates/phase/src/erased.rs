@@ -10,7 +10,7 @@ use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::hosts::Hosts;
 use crate::phases::Phase;
-use crate::plan::{Edit, Plan, Prediction};
+use crate::plan::{Edit, Plan, Prediction, RecordedEdit};
 use crate::rollout::Scope;
 use crate::step::Step;
 
@@ -21,7 +21,20 @@ pub struct AnyChange {
     pub(crate) shows: Vec<Prediction>,
     pub(crate) edits: Vec<Edit>,
     pub(crate) digest: [u8; 32],
+    records_values: bool,
     inner: Box<dyn Any + Send + Sync>,
+}
+
+impl AnyChange {
+    pub(crate) fn recorded_edits(&self) -> Vec<RecordedEdit> {
+        let record = |edit: &Edit| match edit.recorded() {
+            RecordedEdit::Set { name, .. } if !self.records_values => {
+                RecordedEdit::Set { name, to: None }
+            }
+            recorded => recorded,
+        };
+        self.edits.iter().map(record).collect()
+    }
 }
 
 /// A step with a type-erased change.
@@ -71,6 +84,7 @@ fn erased<D: Domain, P: Phase<D>>(phase: &P, step: Step<P::Change>, hosts: &Host
         shows: phase.shows(&step.change),
         edits: phase.edits(&step.with_change(&step.change), hosts),
         digest: Sha256::digest(values.to_string()).into(),
+        records_values: phase.records_values(),
         inner: Box::new(step.change),
     })
 }

@@ -201,9 +201,13 @@ impl<D: Domain> Folding<'_, D> {
         let way_back = way_back
             .as_deref()
             .unwrap_or("bring them back, remove them from the configuration");
-        Some(Failure::new(message).hint(format!(
-            "{way_back}, or raise `--concurrency`; nothing was changed"
-        )))
+        Some(
+            Failure::new(message)
+                .with_id(safety::SAFETY_RULE)
+                .hint(format!(
+                    "{way_back}, or raise `--concurrency`; nothing was changed"
+                )),
+        )
     }
 }
 
@@ -282,6 +286,7 @@ pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedS
         change: step.change.value.clone(),
         predicts: Vec::new(),
         edits: step.change.edits.clone(),
+        values: Vec::new(),
         losses: step.losses.clone(),
         outage: None,
         notices: Vec::new(),

@@ -170,6 +170,11 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns whether the record of a run keeps the new values of [`Self::edits`], or only their names.
+    fn records_values(&self) -> bool {
+        true
+    }
+
     /// Returns extra predictions to record in the plan, for values that are stored on other hosts
     /// and are therefore missing from this host's facts. Empty by default.
     fn shows(&self, _change: &Self::Change) -> Vec<Prediction> {

@@ -128,9 +128,12 @@ pub struct PlannedStep {
     /// The predicted changes to facts.
     pub predicts: Vec<Prediction>,
     /// The values that the step writes or executes. Not serialised: a former secret on a host can
-    /// only be guessed at, so these values stay out of events and saved plans.
+    /// only be guessed at, so old values stay out of events and saved plans.
     #[serde(skip)]
     pub edits: Vec<Edit>,
+    /// The edits without their old values. Set only in the event of a step that starts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub values: Vec<RecordedEdit>,
     /// The resources that the step destroys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
@@ -238,6 +241,48 @@ pub enum Edit {
     Run {
         command: String,
     },
+}
+
+impl Edit {
+    /// Returns the part that the record of a run may keep.
+    pub(crate) fn recorded(&self) -> RecordedEdit {
+        match self.clone() {
+            Self::Add { name, to } | Self::Change { name, to, .. } => {
+                RecordedEdit::Set { name, to: Some(to) }
+            }
+            Self::Remove { name, .. } => RecordedEdit::Remove { name },
+            Self::Run { command } => RecordedEdit::Run { command },
+        }
+    }
+}
+
+/// An [`Edit`] in the record of a run. It has no old value, which may be a secret that the
+/// configuration no longer knows.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(tag = "action", rename_all = "kebab-case")]
+pub enum RecordedEdit {
+    Set {
+        name: String,
+        /// `None` if the phase records only names.
+        to: Option<String>,
+    },
+    Remove {
+        name: String,
+    },
+    Run {
+        command: String,
+    },
+}
+
+impl std::fmt::Display for RecordedEdit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Set { name, to: Some(to) } => write!(f, "{name}: {to}"),
+            Self::Set { name, to: None } => write!(f, "{name} set"),
+            Self::Remove { name } => write!(f, "{name} removed"),
+            Self::Run { command } => write!(f, "$ {command}"),
+        }
+    }
 }
 
 /// A phase without steps.

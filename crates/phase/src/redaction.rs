@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::event::Event;
 use crate::failure::Failure;
-use crate::plan::{Edit, HASH, PlanReport, PlannedStep, is_hash};
+use crate::plan::{Edit, HASH, PlanReport, PlannedStep, RecordedEdit, is_hash};
 
 type Replace = dyn Fn(&str) -> Cow<'_, str> + Send + Sync;
 
@@ -73,6 +73,14 @@ impl Redaction {
                 Edit::Change { name, from, to } => self.texts([name, from, to]),
                 Edit::Remove { name, from } => self.texts([name].into_iter().chain(from)),
                 Edit::Run { command } => self.texts([command]),
+            }
+        }
+        for edit in &mut step.values {
+            match edit {
+                RecordedEdit::Set { name, to } => self.texts([name].into_iter().chain(to)),
+                RecordedEdit::Remove { name: text } | RecordedEdit::Run { command: text } => {
+                    self.texts([text])
+                }
             }
         }
         for prediction in &mut step.predicts {

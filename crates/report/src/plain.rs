@@ -4,7 +4,7 @@
 //! the run log, for redirected stderr, and for the output above the live lines on a terminal.
 
 use phase::event::Stream;
-use phase::{Disruption, Envelope, Event, PlanReport};
+use phase::{Disruption, Envelope, Event, PlanReport, PlannedStep};
 
 use crate::elapsed::Elapsed;
 use crate::errors::{Group, block};
@@ -172,12 +172,7 @@ fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
             ok,
             duration_ms,
         } => vec![phase_finished(fold, phase, *ok, *duration_ms)],
-        Event::StepStarted { step } => vec![Line::info(printable(&format!(
-            "{}: {} ({})",
-            step.subject(),
-            step.what,
-            step.why
-        )))],
+        Event::StepStarted { step } => step_started(step),
         Event::StepFinished {
             phase,
             host,
@@ -392,6 +387,15 @@ fn has_failed(fold: &Fold, phase: &str) -> bool {
     let excluded = fold.excluded.iter().map(|(_, failure)| failure);
     let mut failures = fold.failures.iter().chain(excluded);
     failures.any(|failure| failure.phase.as_deref() == Some(phase))
+}
+
+fn step_started(step: &PlannedStep) -> Vec<Line> {
+    let subject = step.subject();
+    let text = format!("{subject}: {} ({})", step.what, step.why);
+    let mut lines = vec![Line::info(printable(&text))];
+    let value = |edit| Line::new(Level::Debug, printable(&format!("{subject}:   {edit}")));
+    lines.extend(step.values.iter().map(value));
+    lines
 }
 
 fn step_finished(fold: &Fold, phase: &str, host: &str, ok: bool, duration_ms: u64) -> Line {

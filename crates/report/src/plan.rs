@@ -44,7 +44,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use phase::plan::Resize;
-use phase::{Disruption, LossKind, PlanReport, PlannedStep};
+use phase::{Disruption, Effect, LossKind, PlanReport, PlannedStep};
 use serde_json::{Value, json};
 
 pub use self::text::text;
@@ -84,8 +84,14 @@ pub struct Summary {
     pub only_backs_up: bool,
     /// Hosts whose engine or containers restart.
     pub restart: usize,
-    /// Hosts whose engine or containers restart, and that do not reboot.
-    pub restart_only: usize,
+    /// Hosts whose engine restarts, and that do not reboot.
+    restart_engine: usize,
+    /// Hosts that run the command of `roll`, and do not reboot.
+    run_command: usize,
+    /// Hosts on which only containers restart.
+    restart_containers: usize,
+    /// Whether a restore uninstalls MKE. Its step names only the host that executes it.
+    replaces_mke: bool,
     /// Hosts that reboot.
     pub reboot: usize,
     /// Hosts that lose software or data, plus cluster members that are removed.
@@ -113,6 +119,13 @@ impl Summary {
             hosts_with(Disruption::Restart),
             hosts_with(Disruption::Reboot),
         );
+        let restart_only = &restart - &reboot;
+        let restarting_with = |effect| {
+            let steps = changing().filter(|step| step.has(effect));
+            &BTreeSet::from_iter(steps.flat_map(changed)) & &restart_only
+        };
+        let commands = restarting_with(Effect::RunsCommand);
+        let engines = &restarting_with(Effect::StopsEngine) - &commands;
         let hosts: BTreeSet<&str> = changing().flat_map(changed).collect();
         let configured = changing().flat_map(|step| match changed(step) {
             removed if removed == [step.target.as_str()] => vec![step.host.as_str()],
@@ -137,7 +150,10 @@ impl Summary {
             carried_out: plan.steps.len() - hooks,
             only_backs_up: changing().all(|step| Impact::of(step) == Impact::Backup),
             restart: restart.len(),
-            restart_only: restart.difference(&reboot).count(),
+            restart_engine: engines.len(),
+            run_command: commands.len(),
+            restart_containers: restart_only.len() - engines.len() - commands.len(),
+            replaces_mke: plan.has(Effect::ReplacesMke),
             reboot: reboot.len(),
             destroy: hosts_with(Disruption::Destroy).len(),
         }
@@ -182,19 +198,27 @@ impl fmt::Display for Summary {
         };
         let mut parts = vec![verb(self.configured_hosts, "host changes", "hosts change")];
         parts[0].push_str(&format!(" ({})", count(self.carried_out, "step")));
+        let losing = if self.replaces_mke {
+            parts.push("all nodes lose MKE until it is restored".to_owned());
+            0
+        } else {
+            self.destroy
+                .saturating_sub(self.removed_nodes + self.removed_replicas)
+        };
         let effects = [
             (
-                self.restart_only,
-                "restarts its engine or containers",
-                "restart their engine or containers",
+                self.restart_engine,
+                "restarts its engine",
+                "restart their engine",
             ),
-            (self.reboot, "reboots", "reboot"),
             (
-                self.destroy
-                    .saturating_sub(self.removed_nodes + self.removed_replicas),
-                "loses software or data",
-                "lose software or data",
+                self.restart_containers,
+                "restarts containers",
+                "restart containers",
             ),
+            (self.run_command, "runs your command", "run your command"),
+            (self.reboot, "reboots", "reboot"),
+            (losing, "loses software or data", "lose software or data"),
         ];
         let effects = effects.into_iter().filter(|(hosts, ..)| *hosts > 0);
         parts.extend(effects.map(|(hosts, one, many)| verb(hosts, one, many)));
@@ -328,7 +352,7 @@ const HOOK_PHASES: [&str; 5] = [
 ];
 
 fn is_hook(step: &PlannedStep) -> bool {
-    step.has(phase::Effect::RunsHooks) || HOOK_PHASES.contains(&step.phase.as_str())
+    step.has(Effect::RunsHooks) || HOOK_PHASES.contains(&step.phase.as_str())
 }
 
 #[cfg(test)]

@@ -9,10 +9,10 @@ use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
 use jiff::{SignedDuration, Timestamp};
-use phase::{Effect, Ending, Envelope, Event, PlannedStep};
+use phase::{Ending, Envelope};
 
-use crate::impact::recorded_effects;
-use crate::page::history::{changes, disturbed};
+use crate::page::History;
+use crate::page::changes::summary;
 use crate::page::read::lines;
 
 /// A run that has a directory on disk.
@@ -33,8 +33,23 @@ pub struct RunSummary {
     pub ending: Option<Ending>,
     /// Duration of the run, or the time of its latest event if it has not ended.
     pub duration_ms: u64,
-    /// The hosts that were changed.
+    /// The hosts that were changed, or on which `exec` or `upload` has started.
     pub changed: BTreeSet<String>,
+    /// Who has started the run, as `user@machine`. Early releases did not record this.
+    pub operator: Option<String>,
+    /// The changes in one line.
+    pub summary: String,
+}
+
+/// The groups of runs that are listed and retained separately.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Category {
+    /// A command that executes a plan, such as `apply`.
+    Change,
+    /// A read-only command, or a rehearsal.
+    ReadOnly,
+    /// `exec` or `upload`. The command may contain secrets that launchpad does not know.
+    Direct,
 }
 
 /// The retention policy for stored runs.
@@ -42,8 +57,8 @@ pub struct RunSummary {
 pub struct Retention {
     /// Runs older than this are expired.
     pub older_than: SignedDuration,
-    /// Number of recent runs per cluster to keep regardless of age. Read-only runs and other runs
-    /// are counted separately.
+    /// Number of recent runs per cluster to keep regardless of age. Each [`Category`] is
+    /// counted separately.
     pub keep: usize,
 }
 
@@ -80,6 +95,16 @@ impl StoredRun {
         reads_only(&self.kind)
     }
 
+    pub fn category(&self) -> Category {
+        if is_direct(&self.kind) {
+            Category::Direct
+        } else if self.reads_only() {
+            Category::ReadOnly
+        } else {
+            Category::Change
+        }
+    }
+
     /// Returns whether `rehearse` has made the run.
     pub fn is_rehearsal(&self) -> bool {
         self.kind.starts_with("rehearse-")
@@ -98,10 +123,23 @@ impl StoredRun {
     /// Reads the summary of the run from its event log.
     pub fn glance(&self) -> io::Result<RunSummary> {
         let mut file = BufReader::new(File::open(self.events())?);
-        let mut glance = RunSummary::default();
-        let mut disruptive = BTreeMap::new();
-        lines(&mut file, |line| glance.take(line, &mut disruptive))?;
-        Ok(glance)
+        let mut history = History::default();
+        lines(&mut file, |line| skim(&mut history, line))?;
+        let hosts = history
+            .changed_hosts()
+            .into_iter()
+            .chain(history.direct_hosts());
+        Ok(RunSummary {
+            ending: history.fold.ended.as_ref().map(|ended| ended.ending),
+            duration_ms: history.duration_ms(),
+            changed: hosts.map(str::to_owned).collect(),
+            operator: history
+                .fold
+                .run
+                .as_ref()
+                .and_then(|run| run.operator.clone()),
+            summary: summary(&history),
+        })
     }
 
     /// Returns the total size of the run's files in bytes.
@@ -117,56 +155,25 @@ impl StoredRun {
     }
 }
 
-impl RunSummary {
-    fn take(&mut self, line: &[u8], running: &mut BTreeMap<(String, String), PlannedStep>) {
-        // Most lines are command output. Skip parsing them and extract only the timestamp.
-        let start = String::from_utf8_lossy(&line[..line.len().min(120)]);
-        let time = start.split_once("\"at_ms\":").map(|(_, rest)| rest);
-        let time = time.and_then(|rest| rest.split(|char: char| !char.is_ascii_digit()).next());
-        if let Some(at_ms) = time.and_then(|time| time.parse().ok()) {
-            self.duration_ms = at_ms;
-        }
-        let matters = ["\"step-", "\"run-finished\""];
-        let uninstall = running
-            .values_mut()
-            .find(|step| step.has(Effect::RemovesMke));
-        if uninstall.is_none() && !matters.iter().any(|kind| start.contains(kind)) {
-            return;
-        }
-        let Ok(Envelope { event, .. }) = localfile::parse_json(&String::from_utf8_lossy(line))
-        else {
-            return;
-        };
-        match event {
-            Event::FactGathered { host, fact, .. } if fact == "mke" => {
-                if let Some(step) = uninstall {
-                    step.also.extend(host);
-                }
-            }
-            Event::StepStarted { mut step } => {
-                step.effects = recorded_effects(&step);
-                running.insert((step.phase.clone(), step.host.clone()), step);
-            }
-            Event::StepFinished {
-                phase, host, ok, ..
-            } => {
-                let step = running
-                    .remove(&(phase, host))
-                    .filter(|step| ok && changes(step));
-                self.changed
-                    .extend(step.iter().flat_map(disturbed).map(str::to_owned));
-            }
-            Event::RunFinished {
-                ending,
-                duration_ms,
-                ..
-            } => {
-                self.ending = Some(ending);
-                self.duration_ms = duration_ms;
-            }
-            _ => {}
-        }
+/// Applies one line of an event log. Of command output, which is most of the log, and of a line
+/// that was cut off, only the timestamp is read.
+fn skim(history: &mut History, line: &[u8]) {
+    let start = String::from_utf8_lossy(&line[..line.len().min(120)]);
+    let time = start.split_once("\"at_ms\":").map(|(_, rest)| rest);
+    let time = time.and_then(|rest| rest.split(|char: char| !char.is_ascii_digit()).next());
+    if let Some(at_ms) = time.and_then(|time| time.parse().ok()) {
+        history.fold.at_ms = at_ms;
     }
+    if !start.contains("\"output-line\"")
+        && let Ok(envelope) = localfile::parse_json::<Envelope>(&String::from_utf8_lossy(line))
+    {
+        history.apply(&envelope);
+    }
+}
+
+/// Returns whether this kind of run executes a command of the operator, without a plan.
+pub(crate) fn is_direct(kind: &str) -> bool {
+    matches!(kind, "exec" | "upload")
 }
 
 /// Returns whether runs of this kind leave all hosts unchanged.
@@ -215,11 +222,11 @@ fn directories(path: &Path) -> Vec<PathBuf> {
 ///
 /// The latest `apply` of a cluster never expires, because `apply.log` links to it.
 pub fn old(runs: &[StoredRun], retention: Retention, now: Timestamp) -> Vec<&StoredRun> {
-    let mut newer: BTreeMap<(&str, bool), usize> = BTreeMap::new();
+    let mut newer: BTreeMap<(&str, Category), usize> = BTreeMap::new();
     let mut applied = BTreeSet::new();
     let mut old = Vec::new();
     for run in runs {
-        let newer = newer.entry((&run.cluster, run.reads_only())).or_default();
+        let newer = newer.entry((&run.cluster, run.category())).or_default();
         *newer += 1;
         let is_linked = run.kind == "apply" && applied.insert(&run.cluster);
         let is_aged = now.duration_since(run.started_at) > retention.older_than;

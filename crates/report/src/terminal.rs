@@ -95,7 +95,16 @@ pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<Str
         let (completed, all) = fold.hosts_completed(phase);
         let title = printable(fold.titles.of(&phase.id));
         let elapsed = Elapsed(fold.worked_ms(phase, now_ms));
-        let text = format!("{title}: {completed}/{all} hosts, {elapsed}");
+        // One step for the cluster may work on any number of hosts.
+        let text = if phase
+            .hosts
+            .keys()
+            .all(|subject| subject == phase::step::CLUSTER)
+        {
+            format!("{title}: {elapsed}")
+        } else {
+            format!("{title}: {completed}/{all} hosts, {elapsed}")
+        };
         lines.push((Tone::Title, text));
     }
     if running.len() > PHASES {

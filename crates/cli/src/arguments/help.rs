@@ -48,6 +48,7 @@ const SUGGESTIONS: &[(&[&str], &str)] = &[
         &["destroy", "delete", "uninstall", "remove", "down"],
         "reset",
     ),
+    (&["history", "audit", "log", "logs"], "runs"),
     (&["diff", "preview"], "plan"),
     (&["kubeconfig", "config", "login"], "client-config --merge"),
     (&["ssh", "shell"], "exec --target HOST"),

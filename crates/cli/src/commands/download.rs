@@ -4,6 +4,7 @@ use std::error::Error as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use config::Reads;
 use phase::{Failure, Stop};
 use rig::ExitStatus;
 use rig::transfer::Downloaded;
@@ -17,6 +18,7 @@ use crate::hosts::reach::Hosts;
 use crate::hosts::results::{Ended, Outcome};
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::transfer::{self, Progress};
+use crate::input::configuration;
 use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat};
 use crate::output::destination::Target;
 use crate::world::World;
@@ -55,8 +57,9 @@ pub(crate) async fn run(world: &mut World, arguments: &DownloadArguments) -> Res
             arguments.source
         )));
     };
+    let config = configuration::load(world, &arguments.cluster, Reads::Hosts).await?;
     let flags = (&arguments.common, &arguments.cluster);
-    let opened = transfer::open(world, flags, &arguments.hosts, arguments.output).await?;
+    let opened = transfer::open(world, &config, flags, &arguments.hosts, arguments.output).await?;
     let Some((hosts, chosen, progress)) = opened else {
         return Ok(crate::error::DONE);
     };

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use config::Suggest;
 use report::page::{History, RunStatus, events, html};
-use report::runs::{StoredRun, is_in_progress};
+use report::runs::{Category, StoredRun, is_in_progress};
 
 use super::runs::all;
 use crate::error::{self, CliError};
@@ -25,7 +25,7 @@ const MAX_EVENTS_SIZE: u64 = 900 << 20;
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ReportArguments {
     /// Run id or id prefix, run directory, or `events.jsonl` file
-    /// [default: the latest run that is not read-only]
+    /// [default: the latest run that `runs` lists]
     #[arg(value_name = "RUN")]
     pub(crate) run: Option<String>,
     /// Consider only runs of this cluster
@@ -109,7 +109,7 @@ fn find(world: &mut World, arguments: &ReportArguments) -> Result<PathBuf, CliEr
         runs.retain(|run| run.cluster == *cluster);
     }
     let Some(name) = &arguments.run else {
-        runs.retain(|run| !run.reads_only());
+        runs.retain(|run| run.category() == Category::Change);
         // A later drill does not take the place of the real cluster's last run.
         let index = runs
             .iter()
@@ -123,7 +123,7 @@ fn find(world: &mut World, arguments: &ReportArguments) -> Result<PathBuf, CliEr
         }
         return runs.get(index).map(StoredRun::events).ok_or_else(|| {
             CliError::Usage(format!(
-                "there are only read-only runs so far; `{}` lists them",
+                "there are only read-only runs so far, or records of `exec` and `upload`; `{}` lists them",
                 Suggest::ListRuns
             ))
         });

@@ -9,7 +9,9 @@ use jiff::SignedDuration;
 use phase::Ending;
 use report::Table;
 use report::elapsed::Elapsed;
-use report::runs::{Retention, RunSummary, StoredRun, old};
+use report::phrases::count;
+use report::printable::fit;
+use report::runs::{Category, Retention, RunSummary, StoredRun, old};
 use serde_json::json;
 
 use crate::error::{self, CliError};
@@ -23,9 +25,11 @@ use crate::world::World;
 /// Default retention period for runs.
 const DEFAULT_RETENTION: &str = "30d";
 
+const MIN_SUMMARY_WIDTH: usize = 20;
+
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RunsArguments {
-    /// Include read-only runs: plans, reports and rehearsals
+    /// Include `exec`, `upload` and read-only runs, such as plans and rehearsals
     #[arg(long)]
     pub(crate) all: bool,
     /// Show only runs of this cluster
@@ -40,7 +44,7 @@ pub(crate) struct RunsArguments {
     /// Prune runs older than this (`30d`, `12h`) [default: 30d, or any age with --keep]
     #[arg(long, value_name = "TIME", value_parser = age, requires = "prune")]
     pub(crate) older_than: Option<Duration>,
-    /// When pruning, keep the newest N runs and the newest N read-only runs of each cluster
+    /// When pruning, keep the newest N runs of each cluster; read-only runs, and `exec` with `upload`, each have their own count
     #[arg(long, value_name = "N", requires = "prune")]
     pub(crate) keep: Option<usize>,
     /// Prune without confirmation
@@ -82,9 +86,8 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
     if arguments.prune {
         return prune(world, &runs, arguments).await;
     }
-    let hidden = runs.len();
-    runs.retain(|run| arguments.all || !run.reads_only());
-    let hidden = hidden - runs.len();
+    let is_shown = |run: &StoredRun| arguments.all || run.category() == Category::Change;
+    let (runs, hidden): (Vec<_>, Vec<_>) = runs.into_iter().partition(is_shown);
     if arguments.output == OutputFormat::Json {
         let rows: serde_json::Value = runs.iter().map(data).collect();
         world.print(&output::pretty(&rows))?;
@@ -92,11 +95,23 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
     }
     if !runs.is_empty() {
         let runs: Vec<&StoredRun> = runs.iter().collect();
-        world.print(&world.table(&table(&runs)))?;
-    } else if hidden == 0 {
+        world.print(&table(world, &runs))?;
+    } else if hidden.is_empty() {
         world.inform("There are no runs yet.");
     }
-    if hidden > 0 {
+    let hidden = |category| {
+        hidden
+            .iter()
+            .filter(|run| run.category() == category)
+            .count()
+    };
+    if let records @ 1.. = hidden(Category::Direct) {
+        let records = count(records, "record");
+        world.inform(&format!(
+            "`--all` also shows {records} of `exec` and `upload`."
+        ));
+    }
+    if let hidden @ 1.. = hidden(Category::ReadOnly) {
         world.inform(&format!(
             "{hidden} more changed no hosts; `--all` shows them."
         ));
@@ -130,7 +145,18 @@ fn state(run: &StoredRun, glance: Option<&RunSummary>) -> &'static str {
     }
 }
 
-fn table(runs: &[&StoredRun]) -> Table {
+fn table(world: &World, runs: &[&StoredRun]) -> String {
+    let glances = Vec::from_iter(runs.iter().map(|run| run.glance().ok()));
+    // On a narrow terminal, the last two columns form a second table, beside the time.
+    let operators = glances.iter().flatten().flat_map(|glance| &glance.operator);
+    let used = "2026-01-12 10:15    ".len()
+        + operators
+            .map(String::len)
+            .fold("OPERATOR".len(), usize::max);
+    let room = world
+        .columns(&world.stdout)
+        .saturating_sub(used)
+        .max(MIN_SUMMARY_WIDTH);
     let mut table = Table::new([
         "STARTED_UTC",
         "COMMAND",
@@ -139,9 +165,10 @@ fn table(runs: &[&StoredRun]) -> Table {
         "TIME",
         "HOSTS",
         "ID",
+        "OPERATOR",
+        "SUMMARY",
     ]);
-    for run in runs {
-        let glance = run.glance().ok();
+    for (run, glance) in runs.iter().zip(glances) {
         let time = glance
             .as_ref()
             .map(|glance| Elapsed(glance.duration_ms).to_string());
@@ -151,11 +178,15 @@ fn table(runs: &[&StoredRun]) -> Table {
             Some(run.cluster.clone()),
             Some(state(run, glance.as_ref()).to_owned()),
             time,
-            glance.map(|glance| glance.changed.len().to_string()),
+            glance
+                .as_ref()
+                .map(|glance| glance.changed.len().to_string()),
             Some(run.id.clone()),
+            glance.as_ref().and_then(|glance| glance.operator.clone()),
+            glance.map(|glance| fit(&glance.summary, room).into_owned()),
         ]);
     }
-    table
+    world.table(&table)
 }
 
 fn data(run: &StoredRun) -> serde_json::Value {
@@ -168,6 +199,9 @@ fn data(run: &StoredRun) -> serde_json::Value {
         "state": state(run, glance.as_ref()).replace(' ', "-"),
         "duration_ms": glance.as_ref().map(|glance| glance.duration_ms),
         "hosts_changed": glance.as_ref().map(|glance| glance.changed.len()),
+        "hosts": glance.as_ref().map(|glance| &glance.changed),
+        "operator": glance.as_ref().map(|glance| &glance.operator),
+        "summary": glance.as_ref().map(|glance| &glance.summary),
         "reads_only": run.reads_only(),
         "directory": run.directory,
     })
@@ -189,7 +223,7 @@ async fn prune(
         world.inform("No run is old enough to be removed.");
         return Ok(error::DONE);
     }
-    world.print(&world.table(&table(&old)))?;
+    world.print(&table(world, &old))?;
     if !arguments.yes {
         confirm(world, old.len(), old.iter().map(|run| run.size()).sum()).await?;
     }
@@ -214,14 +248,14 @@ async fn prune(
     }
     world.inform(&format!(
         "Removed {}, freed {}.",
-        counted(removed),
+        count(removed, "run"),
         room(freed)
     ));
     Ok(status)
 }
 
-async fn confirm(world: &mut World, count: usize, size: u64) -> Result<(), CliError> {
-    let question = format!("Remove {} ({})? [y/N] ", counted(count), room(size));
+async fn confirm(world: &mut World, runs: usize, size: u64) -> Result<(), CliError> {
+    let question = format!("Remove {} ({})? [y/N] ", count(runs, "run"), room(size));
     let ask = Arc::clone(&world.ask);
     let answer = interruptible(world, move || ask.line(&question)).await?;
     let answer = answer.map_err(|source| CliError::Local {
@@ -234,13 +268,6 @@ async fn confirm(world: &mut World, count: usize, size: u64) -> Result<(), CliEr
         )),
         Some("y" | "Y" | "yes" | "Yes" | "YES") => Ok(()),
         Some(_) => Err(CliError::NotConfirmed),
-    }
-}
-
-fn counted(runs: usize) -> String {
-    match runs {
-        1 => "1 run".to_owned(),
-        runs => format!("{runs} runs"),
     }
 }
 

@@ -11,7 +11,7 @@ use product::commands::support_bundle::support;
 use product::discovery::snapshot::Snapshot;
 use product::support_bundle::{SupportBundle, directory_of};
 use report::errors::one_line;
-use report::runs::StoredRun;
+use report::runs::{Category, StoredRun};
 use rig::redact::Redactor;
 
 use super::{report as reports, runs};
@@ -27,7 +27,7 @@ use crate::state::owns_run;
 use crate::world::World;
 use crate::{COMMIT, VERSION, output};
 
-/// Number of recent runs to include. Read-only runs are skipped.
+/// Number of recent runs to include. Only those of [`Category::Change`] count.
 const RUNS: usize = 5;
 /// Maximum size of a file included from a run directory, in bytes.
 const MAX_FILE_SIZE: usize = 100 << 20;
@@ -71,7 +71,7 @@ pub(crate) async fn run(
     add_configuration(&bundle, &config);
     match runs::all(world) {
         Ok(mut all) => {
-            all.retain(|run| owns_run(&config, run) && !run.reads_only());
+            all.retain(|run| owns_run(&config, run) && run.category() == Category::Change);
             let bundle = Arc::clone(&bundle);
             interruptible(world, move || add_runs(&bundle, &all, &redactor)).await?;
         }

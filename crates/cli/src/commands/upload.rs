@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use config::Reads;
 use phase::{Failure, Stop};
 use rig::ExitStatus;
 use rig::files::Written;
@@ -14,9 +15,11 @@ use tokio::time::Instant;
 use crate::error::CliError;
 use crate::hosts::parallel::Pace;
 use crate::hosts::reach::Hosts;
+use crate::hosts::record::Record;
 use crate::hosts::results::{Ended, Outcome};
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::transfer::{self, Progress};
+use crate::input::configuration;
 use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat};
 use crate::world::World;
 
@@ -65,11 +68,15 @@ pub(crate) async fn run(world: &mut World, arguments: &UploadArguments) -> Resul
             arguments.source.display()
         )));
     };
+    let config = configuration::load(world, &arguments.cluster, Reads::Hosts).await?;
     let flags = (&arguments.common, &arguments.cluster);
-    let opened = transfer::open(world, flags, &arguments.hosts, arguments.output).await?;
+    let opened = transfer::open(world, &config, flags, &arguments.hosts, arguments.output).await?;
     let Some((hosts, chosen, progress)) = opened else {
         return Ok(crate::error::DONE);
     };
+    let user = if arguments.hosts.sudo { " as root" } else { "" };
+    let action = format!("write {}{user}, from {}", arguments.target, path.display());
+    let record = Record::start(world, &config, "upload", &action, &chosen);
     let job = Job {
         hosts: &hosts,
         progress: &progress,
@@ -83,11 +90,17 @@ pub(crate) async fn run(world: &mut World, arguments: &UploadArguments) -> Resul
     let limit = arguments.hosts.limit();
     let work = |number: usize, stop: Stop| {
         let one = &chosen[number];
-        progress.of(one, limit, stop, job.run(number, one))
+        record.follow(
+            number,
+            one,
+            progress.of(one, limit, stop, job.run(number, one)),
+        )
     };
     let started = Instant::now();
     let amount = || sent(&file, chosen.len(), started.elapsed());
-    transfer::run_all(world, &progress, &chosen, pace, amount, work).await
+    let result = transfer::run_all(world, &progress, &chosen, pace, amount, work).await;
+    record.finish(world, &result);
+    result
 }
 
 /// Formats the progress and transfer rate: `24 of 60 MB, 3.0 MB/s`.

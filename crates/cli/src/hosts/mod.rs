@@ -8,11 +8,13 @@
 //! | `live` | the progress line on a terminal |
 //! | `transfer` | code shared by `upload` and `download` |
 //! | `results` | per-host results as text, JSON and an exit status |
+//! | `record` | the stored record of `exec` and `upload` |
 //! | `writer` | asynchronous writes to stdout and stderr |
 
 mod live;
 pub(crate) mod parallel;
 pub(crate) mod reach;
+pub(crate) mod record;
 pub(crate) mod results;
 pub(crate) mod selection;
 pub(crate) mod transfer;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{Config, Reads};
+use config::Config;
 use futures_util::StreamExt as _;
 use phase::{Emitter, Envelope, Event, Failure, HostId, Mode, Sink};
 use product::run::connect::{Connecting, HostAccess};
@@ -15,7 +15,6 @@ use rig::{ConnectError, Dialect, Host};
 use super::selection::{self, Cardinality, SelectedHost};
 use super::writer::Writer;
 use crate::error::CliError;
-use crate::input::configuration;
 use crate::options::{ClusterOptions, Common, HostSelection};
 use crate::run::{connecting, session};
 use crate::world::World;
@@ -164,20 +163,20 @@ impl Hosts {
     }
 }
 
-/// Loads the configuration, selects hosts and prepares their connections.
+/// Selects hosts and prepares their connections.
 pub(crate) async fn chosen(
     world: &mut World,
+    config: &Config,
     (common, cluster): (&Common, &ClusterOptions),
     hosts: &HostSelection,
     cardinality: Cardinality,
     writer: &Writer,
 ) -> Result<(Hosts, Vec<SelectedHost>), CliError> {
-    let config = configuration::load(world, cluster, Reads::Hosts).await?;
-    let mut chosen = selection::candidates(&config, hosts)?;
+    let mut chosen = selection::candidates(config, hosts)?;
     if hosts.os.is_none() {
         chosen = selection::check_count(chosen, hosts, cardinality)?;
     }
-    let reached = Hosts::prepare(world, common, cluster, &config, &chosen, writer).await?;
+    let reached = Hosts::prepare(world, common, cluster, config, &chosen, writer).await?;
     if let Some(os) = &hosts.os {
         let systems = tokio::select! {
             systems = reached.systems(&chosen) => systems,

@@ -74,6 +74,14 @@ impl Outcome {
         matches!(&self.ended, Ended::Status(status) if status.success())
     }
 
+    /// Describes how the operation has ended, without its output.
+    pub(crate) fn result(&self) -> String {
+        self.failure().map_or_else(
+            || ExitStatus::Code(0).to_string(),
+            |failure| failure.message,
+        )
+    }
+
     /// Converts the outcome to a failure, or returns `None` on success.
     fn failure(&self) -> Option<Failure> {
         let failure = match &self.ended {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use config::Config;
 use phase::{Failure, Stop};
 use rig::observer::OutputStream;
 use rig::transfer::TransferError;
@@ -26,12 +27,14 @@ pub(crate) struct Progress {
 /// Selects hosts and prepares connections. If no host matches, prints a message and returns `None`.
 pub(crate) async fn open(
     world: &mut World,
+    config: &Config,
     flags: (&Common, &ClusterOptions),
     hosts: &HostSelection,
     output: OutputFormat,
 ) -> Result<Option<(Hosts, Vec<SelectedHost>, Progress)>, CliError> {
     let writer = Writer::new(world);
-    let (reached, chosen) = reach::chosen(world, flags, hosts, Cardinality::Many, &writer).await?;
+    let (reached, chosen) =
+        reach::chosen(world, config, flags, hosts, Cardinality::Many, &writer).await?;
     if chosen.is_empty() {
         writer.say("no hosts found");
         writer.flush().await;

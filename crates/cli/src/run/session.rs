@@ -374,7 +374,7 @@ fn options(
         version: VERSION.to_owned(),
         command: request.command.to_owned(),
         cluster,
-        started_at: now.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string(),
+        started_at: start_time(now),
         owner,
         mode: request.mode,
         limits: Limits::new(parallel),
@@ -392,6 +392,11 @@ fn options(
         fail_on_warning: flags.is_some_and(|flags| flags.fail_on_warning),
         consent: None,
     }
+}
+
+/// Formats a time for [`Event::RunStarted`].
+pub(crate) fn start_time(now: jiff::Timestamp) -> String {
+    now.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string()
 }
 
 /// Opens the event sinks. If the run directory cannot be created, warns and continues without it.
@@ -426,7 +431,7 @@ fn open_sinks(
 }
 
 /// Returns the local directory of the cluster, or the reason why there is none.
-fn cluster_directory(world: &World, config: &Config) -> Result<PathBuf, String> {
+pub(crate) fn cluster_directory(world: &World, config: &Config) -> Result<PathBuf, String> {
     let state = State::of(world, config).ok_or("there is no home directory")?;
     state.claim().map_err(|error| chain(&error))
 }

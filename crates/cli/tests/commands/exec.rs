@@ -29,7 +29,7 @@ async fn single_host_output_and_status_are_passed_through() {
         expected
     );
     assert_eq!(sent(&fleet).0, 1, "one round trip");
-    assert!(ran.files().len() == 1, "{:?}", ran.files().keys());
+    assert_eq!(ran.files().len(), 2, "the configuration and the record");
 }
 
 #[tokio::test(start_paused = true)]

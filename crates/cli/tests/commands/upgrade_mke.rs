@@ -109,7 +109,7 @@ async fn a_plain_upgrade_is_announced_and_waits_for_the_workers() {
     let ran = site.expect("apply", 0).await;
 
     assert_has(&ran.stderr, "Outage: the pods of all workers (w1)");
-    assert_has(&ran.stderr, "2 restart their engine or containers");
+    assert_has(&ran.stderr, "2 restart containers");
     assert!(!ran.stderr.contains("drain the node"), "{}", ran.stderr);
     site.on("w1", "docker ps -f name=ucp-kubelet | grep 3.8.12")
         .await;

@@ -166,6 +166,7 @@ impl<D: Domain> Walker<'_, D> {
         let (before, after) = (value(before, step.host), value(predicted, step.host));
         let mut planned = describe(cx.phase, &cx.roster, step);
         planned.predicts = predictions(step, &before, &after);
+        planned.values = step.change.recorded_edits();
         cx.emit(Event::StepStarted { step: planned });
         Instant::now()
     }

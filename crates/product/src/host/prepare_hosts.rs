@@ -179,6 +179,11 @@ impl Phase<MkeDomain> for PrepareHosts {
         all
     }
 
+    /// Any variable may hold a secret that no mask recognises.
+    fn records_values(&self) -> bool {
+        false
+    }
+
     fn predict(&self, step: &Step<&Prepare>, hosts: &mut Hosts) {
         hosts[step.host].notes.has_pending_proxies |= step.change.proxies;
         let facts = &mut hosts[step.host].facts;

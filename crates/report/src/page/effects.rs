@@ -2,17 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use phase::{Disruption, Effect};
+use phase::{Disruption, Effect, PlanReport};
 
 use super::alike::alike;
 use super::history::{Component, History, Work, disturbed};
 use super::markup::Markup;
+use super::releases;
 use crate::elapsed::Elapsed;
 use crate::impact::effect;
-use crate::phrases::{count, name_hosts};
+use crate::phrases::name_hosts;
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 200;
+
+/// In a shorter run, the timeline shows well enough where the time has gone.
+const LONG_RUN_MS: u64 = 10 * 60 * 1000;
 
 /// Writes the sections on disruptions, versions and the slowest steps.
 pub(super) fn write(page: &mut Markup, history: &History) {
@@ -22,11 +26,6 @@ pub(super) fn write(page: &mut Markup, history: &History) {
 }
 
 fn write_disturbance(page: &mut Markup, history: &History) {
-    if history.work.is_empty() {
-        return;
-    }
-    page.tags("<section>\n<h2>What was disturbed</h2>\n");
-    page.tags("<p>").text(&availability(history)).tags("</p>\n");
     let disturbing = |work: &&Work| work.step.disruption > Disruption::Live;
     let groups = alike(history.work.iter().filter(disturbing), |work| {
         let step = &work.step;
@@ -37,8 +36,15 @@ fn write_disturbance(page: &mut Markup, history: &History) {
             (&step.phase, step.disruption, hop),
         )
     });
+    if groups.is_empty() && history.outages().is_empty() {
+        return;
+    }
+    page.tags("<section>\n<h2>What was disturbed</h2>\n");
+    if let Some(text) = availability(history) {
+        page.element("p", &text).tags("\n");
+    }
     if groups.is_empty() {
-        page.tags("<p>No engine was restarted, and nothing was removed.</p>\n</section>\n");
+        page.tags("</section>\n");
         return;
     }
     page.table(&["What", "Effect", "Hosts", "When", "Longest"]);
@@ -74,27 +80,26 @@ fn write_disturbance(page: &mut Markup, history: &History) {
 }
 
 /// Describes the availability of the MKE API, as observed by the health checks.
-fn availability(history: &History) -> String {
+fn availability(history: &History) -> Option<String> {
     let (outages, clock) = (history.outages(), history.clock());
     if !outages.is_empty() {
         let all: Vec<String> = outages
             .iter()
             .map(|(from, to)| format!("{} (from {})", Elapsed(to - from), clock.at(*from)))
             .collect();
-        return format!(
+        return Some(format!(
             "Health checks saw the MKE API down on all managers for {}. An outage may have begun \
              before the first check that saw it.",
             all.join(", ")
-        );
+        ));
     }
     if let Some(work) = history.unobserved_outage() {
-        return unobserved(history, work);
+        return Some(unobserved(history, work));
     }
-    match history.answers_since() {
-        Some(0) => "At each health check, the MKE API answered on at least one manager.".to_owned(),
-        Some(since) => format!("The MKE API first answered at {}.", clock.at(since)),
-        None => "No health check of the MKE API was due in this run.".to_owned(),
-    }
+    Some(match history.answers_since()? {
+        0 => "At each health check, the MKE API answered on at least one manager.".to_owned(),
+        since => format!("The MKE API first answered at {}.", clock.at(since)),
+    })
 }
 
 /// Describes the availability of the MKE API after a step that no health check has accompanied.
@@ -120,7 +125,9 @@ fn unobserved(history: &History, work: &Work) -> String {
 
 fn write_versions(page: &mut Markup, history: &History) {
     let rows = history.versions();
-    if rows.is_empty() {
+    if rows.iter().all(|row| row.change.before == row.change.after)
+        && releases::changed(history).is_empty()
+    {
         return;
     }
     page.tags("<section>\n<h2>Versions</h2>\n");
@@ -165,7 +172,7 @@ fn write_slowest(page: &mut Markup, history: &History) {
         .filter(|work| took(work) >= 1000)
         .collect();
     slowest.sort_by_key(|work| std::cmp::Reverse(took(work)));
-    if slowest.is_empty() {
+    if slowest.is_empty() || history.duration_ms() < LONG_RUN_MS {
         return;
     }
     page.tags("<section>\n<h2>Slowest steps</h2>\n");
@@ -183,59 +190,56 @@ fn write_slowest(page: &mut Markup, history: &History) {
     page.tags("</tbody></table>\n</section>\n");
 }
 
-/// Writes the plan, if there is one.
+/// Writes the plan, if it has steps.
 pub(super) fn write_plan(page: &mut Markup, history: &History) {
-    let Some(plan) = history.plan.as_ref() else {
+    let Some(plan) = history.plan.as_ref().filter(|plan| !plan.steps.is_empty()) else {
         return;
     };
     page.tags("<section>\n<h2>The plan</h2>\n");
-    if plan.steps.is_empty() {
-        page.tags("<p>Nothing had to be changed.</p>\n");
+    for line in consequences(history, plan) {
+        page.tags("<p>").prose(&line).tags("</p>");
+    }
+    page.tags(if history.work.is_empty() {
+        "<details open>"
     } else {
-        for line in crate::plan::consequences(plan) {
-            page.element("p", &line);
-        }
-        page.tags(if history.work.is_empty() {
-            "<details open>"
-        } else {
-            "<details>"
-        });
-        let summary = crate::plan::Summary::of(plan);
-        page.element("summary", &summary.to_string());
-        page.table(&["Phase", "What", "Hosts", "Why", "Effect"]);
-        let groups = alike(&plan.steps, |step| {
-            (
-                step.subject(),
-                &step.what,
-                (&step.phase, &step.why, step.disruption),
-            )
-        });
-        for group in groups.iter().take(MAX_ROWS) {
-            let step = group.members[0];
-            let hosts = group.members.iter().map(|step| step.subject()).collect();
-            page.row(&[
-                history.fold.titles.of(&step.phase),
-                &group.what,
-                &hosts_text(&hosts),
-                &step.why,
-                effect(step),
-            ]);
-        }
-        page.tags("</tbody></table>\n</details>\n");
+        "<details>"
+    });
+    let summary = crate::plan::Summary::of(plan);
+    page.element("summary", &summary.to_string());
+    page.table(&["Phase", "What", "Hosts", "Why", "Effect"]);
+    let groups = alike(&plan.steps, |step| {
+        (
+            step.subject(),
+            &step.what,
+            (&step.phase, &step.why, step.disruption),
+        )
+    });
+    for group in groups.iter().take(MAX_ROWS) {
+        let step = group.members[0];
+        let hosts = group.members.iter().map(|step| step.subject()).collect();
+        page.row(&[
+            history.fold.titles.of(&step.phase),
+            &group.what,
+            &hosts_text(&hosts),
+            &step.why,
+            effect(step),
+        ]);
     }
-    if !plan.skipped.is_empty() {
-        page.tags("<details>");
-        page.element(
-            "summary",
-            &format!("{} with nothing to do", count(plan.skipped.len(), "phase")),
-        );
-        page.table(&["Phase", "Why"]);
-        for skipped in &plan.skipped {
-            page.row(&[history.fold.titles.of(&skipped.phase), &skipped.reason]);
-        }
-        page.tags("</tbody></table>\n</details>\n");
-    }
+    page.tags("</tbody></table>\n</details>\n");
     page.tags("</section>\n");
+}
+
+/// Returns the consequences of a plan, without notices such as "not tested yet" of the checks and
+/// preparations that have run since.
+fn consequences(history: &History, plan: &PlanReport) -> Vec<String> {
+    let started = BTreeSet::from_iter(history.work.iter().map(|work| &work.step.phase));
+    let mut plan = plan.clone();
+    for step in &mut plan.steps {
+        if step.disruption <= Disruption::Live && started.contains(&step.phase) {
+            step.notices.clear();
+        }
+    }
+    crate::plan::consequences(&plan)
 }
 
 /// Lists hosts, prefixed with their count if the list is truncated.

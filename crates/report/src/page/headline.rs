@@ -3,7 +3,7 @@
 use phase::{Disruption, Effect, Ending, LossKind};
 
 use super::RunStatus;
-use super::history::{History, changes};
+use super::history::History;
 use super::hosts::{self, HostResult};
 use super::markup::Markup;
 use super::releases;
@@ -39,9 +39,13 @@ pub(super) fn write(page: &mut Markup, history: &History, circumstances: RunStat
         .tags("</span> ")
         .text(&outcome(history))
         .tags("</h1>\n");
-    page.tags("<p class=\"next\">")
-        .prose(&next(history, circumstances))
-        .tags("</p>\n");
+    match &history.direct_command {
+        Some(command) => page.element("pre", command).tags("\n"),
+        None => page
+            .tags("<p class=\"next\">")
+            .prose(&next(history, circumstances))
+            .tags("</p>\n"),
+    };
     let drained = history.fold.drained();
     if !drained.is_empty() {
         page.tags("<p class=\"next\"><strong>Still drained:</strong> ");
@@ -89,15 +93,17 @@ fn verdict(history: &History, circumstances: RunStatus) -> (Badge, String) {
 fn outcome(history: &History) -> String {
     let took = Elapsed(history.duration_ms());
     let all = history.fold.run.as_ref().map_or(0, |run| run.hosts.len());
+    if history.is_direct() {
+        return format!(
+            "after {took} on {}",
+            count(history.direct_hosts().count(), "host")
+        );
+    }
     let results = hosts::results(history);
     let with_images = results.iter().filter(|one| one.1 == HostResult::Images);
     // A step that has failed or is unfinished may have made a part of its change.
-    let has_begun = history
-        .work
-        .iter()
-        .any(|work| work.ok != Some(true) && changes(&work.step));
-    let mut highlights = releases::changed(history);
-    highlights.extend(other_highlights(history));
+    let has_begun = history.changes().any(|work| work.ok != Some(true));
+    let highlights = highlights(history);
     let mut changed = match count_changed_hosts(history) {
         0 if has_begun && highlights.is_empty() => "no change was completed".to_owned(),
         0 if has_begun => "no other change was completed".to_owned(),
@@ -133,11 +139,11 @@ fn count_changed_hosts(history: &History) -> usize {
     changed.len()
 }
 
-/// Names the completed changes that the versions do not show.
-fn other_highlights(history: &History) -> Vec<String> {
+/// Names the most important completed changes, starting with the versions.
+pub(super) fn highlights(history: &History) -> Vec<String> {
     let done = history.work.iter().filter(|work| work.ok == Some(true));
     let steps = Vec::from_iter(done.map(|work| &work.step));
-    let mut all = Vec::new();
+    let mut all = releases::changed(history);
     if history.has_done(Effect::ForcesSwarm) {
         all.push("new swarm forced".to_owned());
     }
@@ -159,7 +165,7 @@ fn other_highlights(history: &History) -> Vec<String> {
         all.push(count(number, "reboot"));
     }
     // Before a change, a backup is only a precaution.
-    if history.has_done(Effect::BacksUp) && !history.work.iter().any(|work| changes(&work.step)) {
+    if history.has_done(Effect::BacksUp) && history.changes().next().is_none() {
         all.push("backup made".to_owned());
     }
     all
@@ -241,7 +247,9 @@ fn facts(history: &History, circumstances: RunStatus) -> Vec<(&'static str, Stri
     facts.extend(time(0).map(|time| ("Started", time)));
     facts.extend(ended.and_then(|ended| Some(("Ended", time(ended.duration_ms)?))));
     facts.push(("Duration", Elapsed(history.duration_ms()).to_string()));
-    facts.push(("Steps", steps(history)));
+    if !history.is_direct() {
+        facts.push(("Steps", steps(history)));
+    }
     let plan = history.plan.as_ref();
     if let Some(plan) = plan.filter(|plan| !plan.skipped_checks.is_empty()) {
         facts.push(("Skipped checks", plan.skipped_checks.join(", ")));

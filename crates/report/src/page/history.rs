@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
-use phase::{Effect, Envelope, Event, PlanReport, PlannedStep};
+use phase::{Effect, Envelope, Event, PlanReport, PlannedStep, StepKind};
 use serde_json::Value;
 
 use super::clock::Clock;
@@ -15,6 +15,7 @@ use crate::impact::{Impact, recorded_effects};
 use crate::periods::Periods;
 use crate::phrases::with_id;
 use crate::printable::{fit, printable};
+use crate::runs::is_direct;
 
 /// Maximum number of output lines kept per command.
 const TAIL_LINES: usize = 20;
@@ -58,6 +59,12 @@ pub struct History {
     checks: Vec<(u64, bool)>,
     running: BTreeMap<u64, Tail>,
     open: BTreeMap<(String, String), usize>,
+    /// The places in `work` of the steps whose settings each host has yet to write.
+    deferred: BTreeMap<String, Vec<usize>>,
+    /// The command of `exec` or `upload`, which have no steps.
+    pub(super) direct_command: Option<String>,
+    /// The result of that command on each host that has started it.
+    pub(super) direct_results: BTreeMap<String, Option<String>>,
 }
 
 /// A step that was started.
@@ -71,6 +78,17 @@ pub struct Work {
     pub to_ms: Option<u64>,
     /// Whether the step succeeded, or `None` if it is unfinished.
     pub ok: Option<bool>,
+    write: Write,
+}
+
+/// When the change of a step reaches its host. A running engine gets new settings only with its
+/// restart, so a failed run leaves most hosts without them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Write {
+    AtOnce,
+    NotYet,
+    /// In the step at this place in [`History::work`].
+    During(usize),
 }
 
 /// The steps that a phase has started in one hop.
@@ -155,7 +173,6 @@ impl History {
                 self.planned_ms = Some(at_ms);
                 self.plan = Some(PlanReport {
                     steps: plan.steps.iter().map(without_change).collect(),
-                    skipped: plan.skipped.clone(),
                     sizes: plan.sizes.clone(),
                     plan_again: plan.plan_again.clone(),
                     hops: plan.hops.clone(),
@@ -180,8 +197,17 @@ impl History {
                 }
             }
             Event::CommandStarted {
-                host, id, command, ..
+                host,
+                id,
+                command,
+                reads_only,
             } => {
+                if self.is_direct() {
+                    self.direct_command = Some(command.clone());
+                    self.direct_results.insert(host.clone(), None);
+                } else if !reads_only {
+                    self.write_deferred(host);
+                }
                 let tail = Tail {
                     host: host.clone(),
                     command: short(command),
@@ -197,7 +223,14 @@ impl History {
                     tail.lines.push_back(short(line));
                 }
             }
-            Event::CommandFinished { id, status, .. } => self.end_command(*id, status),
+            Event::CommandFinished {
+                host, id, status, ..
+            } => {
+                if let Some(result) = self.direct_results.get_mut(host) {
+                    *result = Some(short(status));
+                }
+                self.end_command(*id, status);
+            }
             Event::Warning {
                 host,
                 message,
@@ -266,9 +299,36 @@ impl History {
 
     /// Returns the hosts on which a step has completed a change.
     pub fn changed_hosts(&self) -> BTreeSet<&str> {
-        let done = |work: &&Work| work.ok == Some(true) && changes(&work.step);
-        let done = self.work.iter().filter(done);
+        let done = self.changes().filter(|work| work.ok == Some(true));
         done.flat_map(|work| disturbed(&work.step)).collect()
+    }
+
+    /// Returns the steps whose change has begun on their hosts.
+    pub(super) fn changes(&self) -> impl Iterator<Item = &Work> {
+        self.work
+            .iter()
+            .filter(|work| changes(&work.step) && work.write != Write::NotYet)
+    }
+
+    /// Returns the step in which the change of `work` has reached its host.
+    pub(super) fn writer<'a>(&'a self, work: &'a Work) -> &'a Work {
+        match work.write {
+            Write::During(place) => &self.work[place],
+            Write::AtOnce | Write::NotYet => work,
+        }
+    }
+
+    /// Returns whether the events are those of `exec` or `upload`.
+    pub(crate) fn is_direct(&self) -> bool {
+        self.fold
+            .run
+            .as_ref()
+            .is_some_and(|run| is_direct(&run.command))
+    }
+
+    /// Returns the hosts on which `exec` or `upload` has started.
+    pub(crate) fn direct_hosts(&self) -> impl Iterator<Item = &str> {
+        self.direct_results.keys().map(String::as_str)
     }
 
     /// Returns the number of the hop that was running at a time, or 0 if there was none.
@@ -386,12 +446,39 @@ impl History {
                 change.after = Some(NOT_RECORDED.to_owned());
             }
         }
+        // A step that writes the settings itself predicts the new file.
+        let write = if step.has(Effect::WritesEngineSettings) && step.predicts.is_empty() {
+            self.deferred
+                .entry(step.host.clone())
+                .or_default()
+                .push(self.work.len());
+            Write::NotYet
+        } else {
+            Write::AtOnce
+        };
         self.work.push(Work {
             step: kept,
             from_ms: at_ms,
             to_ms: None,
             ok: None,
+            write,
         });
+    }
+
+    /// Records that a host gets its deferred settings, if a command changes it during a restart.
+    fn write_deferred(&mut self, host: &str) {
+        if !self.deferred.contains_key(host) {
+            return;
+        }
+        let restarts = |place: &&usize| {
+            let step = &self.work[**place].step;
+            step.host == host && step.has(Effect::StopsEngine)
+        };
+        if let Some(&restart) = self.open.values().find(restarts) {
+            for place in self.deferred.remove(host).unwrap_or_default() {
+                self.work[place].write = Write::During(restart);
+            }
+        }
     }
 
     fn end_step(&mut self, phase: &str, host: &str, ok: bool, at_ms: u64) {
@@ -513,11 +600,12 @@ impl History {
 }
 
 /// Returns whether a step changes its host. Hooks, logins, backups and loading images do not.
-pub(crate) fn changes(step: &PlannedStep) -> bool {
-    !matches!(
-        Impact::of(step),
-        Impact::None | Impact::Backup | Impact::Images
-    )
+fn changes(step: &PlannedStep) -> bool {
+    step.kind != StepKind::Lookup
+        && !matches!(
+            Impact::of(step),
+            Impact::None | Impact::Backup | Impact::Images
+        )
 }
 
 /// Returns all hosts that a step disrupts.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::history::{Component, History};
+use super::history::{Component, History, disturbed};
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
 use crate::impact::Impact;
@@ -48,6 +48,8 @@ impl HostResult {
 struct Row {
     result: HostResult,
     steps: usize,
+    /// The time in these steps, which includes those that another host has executed.
+    busy: Periods,
 }
 
 /// Writes the table of hosts.
@@ -75,10 +77,9 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         header.insert(1, "Role");
     }
     page.table(&header);
-    let busy = history.busy();
     for (host, row) in rows.iter().take(MAX_HOSTS) {
         let steps = row.steps.to_string();
-        let time = Elapsed(busy.get(host).map_or(0, Periods::total_ms)).to_string();
+        let time = Elapsed(row.busy.total_ms()).to_string();
         let engine = engine(history, host);
         let mut cells = vec![
             *host,
@@ -147,8 +148,11 @@ fn rows(history: &History) -> Vec<(&str, Row)> {
         note(host, HostResult::Excluded);
     }
     for work in &history.work {
-        if let Some(row) = rows.get_mut(work.step.host.as_str()) {
-            row.steps += 1;
+        for host in disturbed(&work.step) {
+            if let Some(row) = rows.get_mut(host) {
+                row.steps += 1;
+                row.busy.extend([history.period(work)]);
+            }
         }
     }
     let mut rows: Vec<(&str, Row)> = rows.into_iter().collect();

@@ -53,7 +53,11 @@ impl Markup {
 
     /// Appends a table row.
     pub(super) fn row(&mut self, cells: &[&str]) -> &mut Self {
-        self.tags("<tr>");
+        self.tags("<tr>").cells(cells).tags("</tr>\n")
+    }
+
+    /// Appends cells to an open row.
+    pub(super) fn cells(&mut self, cells: &[&str]) -> &mut Self {
         for cell in cells {
             // Keep names, numbers and times on one line.
             let is_short = cell.chars().count() <= SHORT;
@@ -64,7 +68,7 @@ impl Markup {
             });
             self.prose(cell).tags("</td>");
         }
-        self.tags("</tr>\n")
+        self
     }
 
     /// Opens a table with a header.

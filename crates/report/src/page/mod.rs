@@ -10,6 +10,7 @@
 //! | [`releases`] | phrases for the versions before and after the run |
 //! | `markup` | an HTML builder that escapes text |
 //! | `headline` | the header: result, changes, duration, next step |
+//! | `changes` | the changes with their values, and their summary |
 //! | `problems` | failures, excluded hosts, warnings |
 //! | `timeline` | hosts and phases against time |
 //! | `chart` | draws rows of bars as SVG |
@@ -19,6 +20,7 @@
 //! | `alike` | groups equivalent steps of different hosts |
 
 mod alike;
+pub(crate) mod changes;
 mod chart;
 mod clock;
 mod effects;
@@ -71,13 +73,19 @@ pub fn html(history: &History, circumstances: RunStatus) -> String {
         .tags("</style>\n</head>\n<body>\n");
     headline::write(&mut page, history, circumstances);
     page.tags("<main>\n");
-    problems::write(&mut page, history);
-    timeline::write(&mut page, history);
-    problems::write_left(&mut page, history);
-    effects::write(&mut page, history);
-    hosts::write(&mut page, history);
-    problems::write_warnings(&mut page, history);
-    effects::write_plan(&mut page, history);
+    if history.is_direct() {
+        changes::write_direct(&mut page, history);
+    } else {
+        // After a failure, its cause matters more than the changes.
+        problems::write(&mut page, history);
+        changes::write(&mut page, history);
+        timeline::write(&mut page, history);
+        problems::write_left(&mut page, history);
+        effects::write(&mut page, history);
+        hosts::write(&mut page, history);
+        problems::write_warnings(&mut page, history);
+        effects::write_plan(&mut page, history);
+    }
     page.tags("</main>\n</body>\n</html>\n");
     page.finish()
 }

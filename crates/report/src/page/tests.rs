@@ -206,6 +206,7 @@ fn effect_depends_on_the_step() {
         ("roll-workers", "w1", "restart", "run", true),
     ]));
 
+    let (_, page) = page.split_once("What was disturbed").unwrap();
     let effect = |what: &str| {
         let row = page.split_once(&format!(">{what}</td><td")).unwrap().1;
         row.split(['>', '<']).nth(1).unwrap()

@@ -15,6 +15,7 @@ mod terminal;
 use std::ffi::OsString;
 
 use clap::Args;
+use config::{Config, Reads};
 use rig::ExitStatus;
 use rig::observer::OutputStream;
 
@@ -24,9 +25,11 @@ use self::show::Show;
 use crate::error::{self, CliError};
 use crate::hosts::parallel::{self, Pace};
 use crate::hosts::reach;
+use crate::hosts::record::Record;
 use crate::hosts::results::{self, Ended, Outcome};
-use crate::hosts::selection::Cardinality;
+use crate::hosts::selection::{Cardinality, SelectedHost};
 use crate::hosts::writer::Writer;
+use crate::input::configuration;
 use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat, on};
 use crate::world::World;
 
@@ -65,20 +68,37 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
     } else {
         Cardinality::Many
     };
+    let config = configuration::load(world, &arguments.cluster, Reads::Hosts).await?;
     let flags = (&arguments.common, &arguments.cluster);
-    let (hosts, chosen) =
-        reach::chosen(world, flags, &arguments.hosts, cardinality, &writer).await?;
+    let (hosts, chosen) = reach::chosen(
+        world,
+        &config,
+        flags,
+        &arguments.hosts,
+        cardinality,
+        &writer,
+    )
+    .await?;
     let Some(first) = chosen.first() else {
         writer.say("no hosts found");
         writer.flush().await;
         return Ok(error::DONE);
     };
+    let action = action(&config, &words, arguments);
     if wants_terminal {
         let request = terminal::Request {
             command: &words,
             elevated: arguments.hosts.sudo,
         };
-        return terminal::run(world, &hosts, first, &request).await;
+        let record = Record::start(world, &config, "exec", &action, &chosen);
+        let finish = record.start_host(0, first);
+        let result = terminal::run(world, &hosts, first, &request).await;
+        finish(match &result {
+            Ok(status) => ExitStatus::Code((*status).into()).to_string(),
+            Err(error) => error.to_string(),
+        });
+        record.finish(world, &result);
+        return result;
     }
     let input = if arguments.stdin {
         Input::open(world, chosen.len()).await?
@@ -95,15 +115,47 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
         show: &show,
         writer: &writer,
     };
+    let record = Record::start(world, &config, "exec", &action, &chosen);
+    let result = run_all(world, arguments, &job, &chosen, &record).await;
+    record.finish(world, &result);
+    result
+}
+
+/// Describes the command for its record.
+fn action(config: &Config, words: &[String], arguments: &ExecArguments) -> String {
+    // Quoting can change the spelling of a secret, so it is masked first.
+    let words = Vec::from_iter(words.iter().map(|word| config.masked(word)));
+    let sudo = if arguments.hosts.sudo { "sudo " } else { "" };
+    if words.is_empty() {
+        return format!("{sudo}(interactive shell)");
+    }
+    format!(
+        "{sudo}{}",
+        rig::shell::show(words.iter().map(String::as_str))
+    )
+}
+
+/// Runs the command on all hosts, reports failures and returns the exit status.
+async fn run_all(
+    world: &mut World,
+    arguments: &ExecArguments,
+    job: &Job<'_>,
+    chosen: &[SelectedHost],
+    record: &Record,
+) -> Result<u8, CliError> {
+    let writer = job.writer;
     let pace = Pace::of(arguments.hosts.parallel);
-    let work = |number: usize, stop| job.run(number, &chosen[number], stop);
-    let done = parallel::each(&mut world.signals, &writer, &chosen, pace, || None, work).await?;
+    let work = |number: usize, stop| {
+        let host = &chosen[number];
+        record.follow(number, host, job.run(number, host, stop))
+    };
+    let done = parallel::each(&mut world.signals, writer, chosen, pace, || None, work).await?;
     if arguments.output == OutputFormat::Json {
-        results::write_not_started(&done.outcomes, &writer).await;
+        results::write_not_started(&done.outcomes, writer).await;
     } else {
         let told = [
             results::summary(&done.outcomes),
-            hint(&words, &done.outcomes),
+            hint(job.command, &done.outcomes),
         ];
         for text in told.into_iter().flatten() {
             let line = format!("{text}\n").into_bytes();

@@ -462,3 +462,26 @@ async fn mke_is_checked_and_a_setting_is_changed() {
 
     assert!(!applied.contains("install-settings"), "{applied}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn history_is_archived_and_searched() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.hosts
+        .insert("m1", "mcrConfig: {log-opts: {max-size: 50m}}");
+    let home = site.expect("apply", 0).await.home;
+    let blocks = super::snippets::blocks(&read("docs/history.md"), "sh").join("\n");
+    let script = format!("launchpad() {{ \"$0\" \"$@\"; }}\n{blocks}");
+
+    let output = std::process::Command::new("bash")
+        .args(["-ec", &script, env!("CARGO_BIN_EXE_launchpad")])
+        .env("HOME", home.path())
+        .env("ARCHIVE", home.path().join("archive"))
+        .env("NAME", "toy")
+        .output()
+        .unwrap();
+
+    assert!(output.status.success(), "{output:?}");
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert_has(&printed, "log-opts.max-size: 50m");
+    assert_has(&printed, "/events.jsonl");
+}

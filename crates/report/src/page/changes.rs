@@ -1,0 +1,143 @@
+//! What a run has changed, with the new values: as a section of the report, and in one line.
+
+use std::collections::BTreeSet;
+
+use phase::plan::RecordedEdit;
+use phase::{Effect, StepKind};
+
+use super::alike::{Alike, alike};
+use super::effects::hosts_text;
+use super::headline::highlights;
+use super::history::{History, Work, disturbed};
+use super::markup::Markup;
+use crate::impact::Impact;
+use crate::phrases::count;
+
+/// Maximum number of rows, which is one for each host of a large cluster.
+const MAX_ROWS: usize = 1000;
+
+/// Maximum number of changes that a summary names.
+const MAX_NAMED: usize = 3;
+
+/// Describes the completed changes of a run in one line, such as `MKE 3.8.8 → 3.8.17`.
+pub(crate) fn summary(history: &History) -> String {
+    if let Some(command) = &history.direct_command {
+        return command.clone();
+    }
+    let mut done = groups(history);
+    done.retain(|group| history.writer(group.members[0]).ok == Some(true));
+    let mut parts = highlights(history);
+    // The details of an install would only hide it.
+    if !history.has_done(Effect::InstallsMke) {
+        let steps = || {
+            done.iter()
+                .flat_map(|group| &group.members)
+                .map(|work| &work.step)
+        };
+        let joined = steps().filter(|step| step.has(Effect::Joins));
+        if let hosts @ 1.. = BTreeSet::from_iter(joined.map(|step| &step.host)).len() {
+            parts.push(format!("{} joined", count(hosts, "host")));
+        }
+        let commands = steps().filter(|step| step.has(Effect::RunsCommand));
+        parts.extend(commands.map(|step| step.what.clone()));
+        let values = steps().flat_map(|step| &step.values);
+        parts.extend(
+            values
+                .filter(|edit| !is_hook(edit))
+                .map(RecordedEdit::to_string),
+        );
+    }
+    if parts.is_empty() {
+        parts.extend(done.into_iter().map(|group| group.what));
+    }
+    let mut seen = BTreeSet::new();
+    parts.retain(|part| seen.insert(part.clone()));
+    match parts.len() {
+        0 if history.changes().next().is_none() => "no changes".to_owned(),
+        0 => "no change was completed".to_owned(),
+        ..=MAX_NAMED => parts.join(", "),
+        all => format!(
+            "{} and {} more",
+            parts[..MAX_NAMED].join(", "),
+            all - MAX_NAMED
+        ),
+    }
+}
+
+/// Writes the table of changes, unless there are none.
+pub(super) fn write(page: &mut Markup, history: &History) {
+    let groups = groups(history);
+    if groups.is_empty() {
+        return;
+    }
+    page.tags("<section>\n<h2>Changes</h2>\n");
+    page.table(&["Change", "Hosts", "Started", "Result"]);
+    for group in groups.iter().take(MAX_ROWS) {
+        let first = group.members[0];
+        page.tags("<tr><td class=\"long\">").prose(&group.what);
+        for edit in &first.step.values {
+            page.tags("<div>")
+                .element("code", &edit.to_string())
+                .tags("</div>");
+        }
+        page.tags("</td>");
+        let members = || group.members.iter();
+        let started = members().map(|work| history.writer(work).from_ms).min();
+        page.cells(&[
+            &hosts_text(&members().flat_map(|work| disturbed(&work.step)).collect()),
+            &history.clock().at(started.unwrap_or_default()),
+            match history.writer(first).ok {
+                Some(true) => "done",
+                Some(false) => "failed",
+                None => "not finished",
+            },
+        ]);
+        page.tags("</tr>\n");
+    }
+    page.tags("</tbody></table>\n");
+    if let more @ 1.. = groups.len().saturating_sub(MAX_ROWS) {
+        page.element("p", &format!("The log of the run has {more} more."));
+    }
+    page.tags("</section>\n");
+}
+
+/// Writes the result of `exec` or `upload` on each host.
+pub(super) fn write_direct(page: &mut Markup, history: &History) {
+    page.tags("<section>\n<h2>Hosts</h2>\n");
+    page.table(&["Host", "Result"]);
+    for host in history.fold.run.iter().flat_map(|run| &run.hosts) {
+        let result = match history.direct_results.get(host) {
+            Some(Some(status)) => status.as_str(),
+            Some(None) => "not finished",
+            None => "not started",
+        };
+        page.row(&[host, result]);
+    }
+    page.tags("</tbody></table>\n</section>\n");
+}
+
+/// Groups the changes and hooks that have the same values and result on several hosts.
+fn groups(history: &History) -> Vec<Alike<'_, Work>> {
+    // A drain is undone, and launchpad's own labels mean nothing to a reader.
+    let is_listed = |work: &&Work| {
+        work.step.kind != StepKind::Record
+            && !matches!(Impact::of(&work.step), Impact::Drain | Impact::Return)
+    };
+    let hooks = history.work.iter().filter(|work| {
+        Impact::of(&work.step) == Impact::None && work.step.values.iter().any(is_hook)
+    });
+    let mut all = Vec::from_iter(history.changes().filter(is_listed).chain(hooks));
+    all.sort_by_key(|work| (history.writer(work).from_ms, work.from_ms));
+    alike(all, |work| {
+        let step = &work.step;
+        (
+            step.subject(),
+            &step.what,
+            (&step.values, history.writer(work).ok),
+        )
+    })
+}
+
+fn is_hook(edit: &RecordedEdit) -> bool {
+    matches!(edit, RecordedEdit::Run { .. })
+}
