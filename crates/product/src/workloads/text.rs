@@ -9,6 +9,8 @@ const MAX_SUMMARISED: usize = 3;
 pub(crate) const DIAGNOSE: &str = "see `docker service ps --no-trunc NAME` or `kubectl get pods -A -o wide`; \
     `--drain-timeout` gives workloads more time";
 
+pub(crate) const AWAIT_DELAY: &str = "wait until the restart delay has passed, then run again";
+
 pub(crate) const MAKE_ROOM: &str = "add a node, or relax their constraints";
 
 /// Joins the first [`MAX_NAMED`] items, and counts the others.

@@ -269,3 +269,25 @@ async fn a_node_whose_replica_is_back_is_protected_despite_its_record() {
 
     assert_untouched(&site, "w3").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_in_a_long_restart_delay_is_not_an_old_fault() {
+    let mut site = Site::installed(TWO, &[]).await;
+    let flags =
+        "--replicas 2 --replicas-max-per-node 1 --constraint node.role==worker --restart-delay 20m";
+    create(&site, "web", flags).await;
+    site.edits
+        .push(("role: worker", "role: worker, mcrConfig: {debug: true}"));
+
+    for _ in 0..2 {
+        let ran = site.expect("apply", 1).await;
+
+        assert_has(&ran.stderr, "waits for its restart delay");
+        assert_replicas(&site, "web", "1/2").await;
+    }
+    for _ in 0..2 {
+        tokio::time::sleep(Duration::from_mins(21)).await;
+        site.expect("apply", 0).await;
+    }
+    assert!(!has_record(&site).await);
+}

@@ -8,10 +8,11 @@ use super::ledger::{Account, EntryId, Ledger, NodeDown};
 use super::record::Entry;
 use super::shortfall::offer_override;
 use super::terms::{Interruption, Outage};
-use super::verdict::{SETTLE_TIME, has_outlived};
+use super::verdict::{SETTLE_TIME, Verdict, has_outlived};
 use crate::check_id::CheckId;
 use crate::workloads::census::{Census, Kind, Pattern, Slot, Source, Workload};
 use crate::workloads::rules::Nodes;
+use crate::workloads::text::AWAIT_DELAY;
 
 /// The reason why a node cannot go down now.
 #[derive(Debug, Clone)]
@@ -121,7 +122,7 @@ impl Candidate<'_> {
                 )));
             } else if !account.is_stranded(key) {
                 open.push((other.clone(), key.clone()));
-            } else if let Some(obstacle) = self.last_replica(key, name) {
+            } else if let Some(obstacle) = self.last_replica(key, account) {
                 return Some(obstacle);
             }
         }
@@ -191,8 +192,8 @@ impl Candidate<'_> {
         role(other) == role(&self.node.place.swarm_id)
     }
 
-    /// Objects to stopping the last replica of a workload that the node `stranded` still lacks.
-    fn last_replica(&self, key: &str, stranded: &str) -> Option<Obstacle> {
+    /// Objects to stopping the last replica of a workload that another node still lacks.
+    fn last_replica(&self, key: &str, account: &Account) -> Option<Obstacle> {
         let workload = self.node.workloads.get(key)?;
         let has_spare = self
             .spares
@@ -201,15 +202,24 @@ impl Candidate<'_> {
         if has_spare || self.is_ready_elsewhere(workload) {
             return None;
         }
-        let reason = format!(
-            "{workload} has no ready replica on another node while {stranded} is out of service"
-        );
+        let other = self.ledger.name(&account.place.swarm_id);
+        let (cause, hint) = if account.has_verdict(key, Verdict::Delayed) {
+            (
+                format!("the replica that was stopped on {other} waits for its restart delay"),
+                AWAIT_DELAY.to_owned(),
+            )
+        } else {
+            (
+                format!("{other} is out of service"),
+                format!(
+                    "repair {other} first; an `apply` or `roll` that selects it returns it to service"
+                ),
+            )
+        };
+        let reason = format!("{workload} has no ready replica on another node while {cause}");
         if !self.ledger.down.is_empty() {
             return Some(Obstacle::Queued(reason));
         }
-        let hint = format!(
-            "repair {stranded} first; an `apply` or `roll` that selects it returns it to service"
-        );
         let failure = CheckId::WorkloadDown.failure(Failure::new(reason).hint(hint));
         Some(Obstacle::Final(Box::new(offer_override(
             failure,

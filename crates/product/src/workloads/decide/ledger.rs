@@ -207,6 +207,13 @@ impl Ledger {
         self.nodes.values().flat_map(|one| one.findings.values())
     }
 
+    /// Returns whether a replica that a downtime has stopped waits for a long restart delay.
+    pub(crate) fn is_delayed(&self, key: &str) -> bool {
+        self.nodes
+            .values()
+            .any(|one| one.has_verdict(key, Verdict::Delayed))
+    }
+
     /// Returns whether workloads fail on a node. If none is known to fail anywhere, any record suffices.
     pub(crate) fn needs_cure(&self, node: &str) -> bool {
         let record = self.nodes.get(node).map(|one| &one.record);
@@ -350,12 +357,16 @@ impl Account {
         self.findings.get(key).is_some_and(|one| one.is_bad)
     }
 
+    /// Returns whether a replica is missing that no run waits for.
     pub(crate) fn is_stranded(&self, key: &str) -> bool {
-        self.is_away
-            && self
-                .findings
-                .get(key)
-                .is_some_and(|one| one.verdict == Verdict::Away)
+        self.is_away && self.has_verdict(key, Verdict::Away)
+            || self.has_verdict(key, Verdict::Delayed)
+    }
+
+    pub(crate) fn has_verdict(&self, key: &str, verdict: Verdict) -> bool {
+        self.findings
+            .get(key)
+            .is_some_and(|one| one.verdict == verdict)
     }
 
     pub(crate) fn return_to_service(&mut self) {

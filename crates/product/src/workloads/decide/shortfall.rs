@@ -9,7 +9,7 @@ use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::check_id::CheckId;
 use crate::workloads::census::{Kind, Source, Workload};
 use crate::workloads::rules::Rules;
-use crate::workloads::text::{DIAGNOSE, MAX_NAMED, list};
+use crate::workloads::text::{AWAIT_DELAY, DIAGNOSE, MAX_NAMED, list};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Shortfall {
@@ -57,6 +57,15 @@ impl Shortfall {
     ) {
         let name_of = |node: &String| names.get(node).unwrap_or(node).clone();
         let host = name_of(&case.place.swarm_id);
+        if verdict == Verdict::Delayed {
+            self.text = format!(
+                "{now} has {} of {} replicas ready until its restart delay has passed",
+                now.total(),
+                now.desired
+            );
+            self.cure = Cure::Advice(AWAIT_DELAY.to_owned());
+            return;
+        }
         let expected = case.expected(now);
         self.text = if verdict == Verdict::Unstable {
             let seconds = case.entry.probation().max(SETTLE_TIME).as_secs();

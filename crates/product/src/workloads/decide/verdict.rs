@@ -26,6 +26,8 @@ pub(crate) enum Verdict {
     Back,
     /// Open, but not awaited: the replica cannot return before its node does.
     Away,
+    /// Open, but not awaited: the restart delay of a stopped replica exceeds the timeout.
+    Delayed,
     /// Awaited: it cannot be read.
     Unknown,
     /// Awaited: the replicas are ready, but not yet for long enough.
@@ -62,6 +64,11 @@ impl Verdict {
         matches!(self, Self::Ignored | Self::Removed | Self::Back)
     }
 
+    /// Returns whether the entry stays open, although no run waits for it.
+    pub(crate) fn is_deferred(self) -> bool {
+        matches!(self, Self::Away | Self::Delayed)
+    }
+
     /// Returns whether waiting does not help.
     pub(crate) fn is_final(self) -> bool {
         matches!(self, Self::Avoided | Self::Abandoned)
@@ -82,6 +89,7 @@ impl Case<'_> {
                 Verdict::Failing
             }
             Ok(Some(now)) if self.fails_here(now) => Verdict::Avoided,
+            Ok(Some(now)) if self.stays_ready(now) && self.is_delayed(now) => Verdict::Delayed,
             Ok(Some(now)) if self.stays_ready(now) => Verdict::Back,
             Ok(Some(now)) if self.has_enough(now, |slot| slot.ready.is_some()) => Verdict::Unstable,
             Ok(Some(_)) if is_stranded => Verdict::Away,
@@ -137,6 +145,16 @@ impl Case<'_> {
         let is_stable = |slot: &Slot| self.is_stable(now, slot);
         let is_proven = now.ready_on(self.place) == 0 || now.slots_on(self.place).any(is_stable);
         is_proven && self.has_enough(now, is_stable)
+    }
+
+    /// If the entry closed now, the next run would take the missing replica for an old fault, and stop
+    /// the last one.
+    fn is_delayed(&self, now: &Workload) -> bool {
+        let waits = |slot: &Slot| {
+            self.baseline.is_idle(slot, self.stopped)
+                && !self.baseline.has_finished(slot, self.stopped)
+        };
+        now.is_redundant() && now.slots.values().any(waits)
     }
 
     fn is_stable(&self, now: &Workload, slot: &Slot) -> bool {

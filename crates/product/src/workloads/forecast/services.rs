@@ -91,7 +91,10 @@ pub(super) fn add(
             );
             continue;
         }
-        prospect.add_outage(forecast, idle);
+        // The run does not stop the last replica while another waits for its restart delay.
+        if !ledger.is_delayed(id) {
+            prospect.add_outage(forecast, idle);
+        }
         forecast.add_last_replica(ledger, id, service, |node| prospect.stopped.contains(node));
         if !service.is_vendor && !prospect.stopped.is_empty() {
             prospect.add_risks(forecast);

@@ -187,7 +187,7 @@ impl Wait<'_> {
         let mut ledger = state.ledger();
         ids.retain(|id| !unread.contains(id) && !ledger.nodes[&id.0].is_down(&id.1));
         let mut open = ledger.judge(&ids, &view, Instant::now());
-        open.retain(|(_, one)| one.verdict != Verdict::Away);
+        open.retain(|(_, one)| !one.verdict.is_deferred());
         let is_late = |(id, one): &&(EntryId, Finding)| {
             let overtime = start
                 .elapsed()
