@@ -75,11 +75,19 @@ struct Damage {
     has_lost_node: bool,
     /// A lost MSR replica must be removed before any other swarm change.
     has_lost_replica: bool,
-    /// Whether engine restarts are deferred until the replacement hosts have joined, and all nodes
-    /// have their roles. Never set during an MKE upgrade, which needs the new engines first.
-    restarts_last: bool,
-    /// Whether deferred restarts also follow the removals, which close the record of a downtime.
-    removes_first: bool,
+    restarts: Restarts,
+}
+
+/// When running engines are upgraded and restarted.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Restarts {
+    /// Before MKE and the swarm change. An MKE upgrade needs the new engines first.
+    #[default]
+    First,
+    /// Once the replacement hosts have joined, and all nodes have their roles.
+    AfterJoins,
+    /// Also after the removals, which close the record of a downtime.
+    AfterRemovals,
 }
 
 fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
@@ -109,20 +117,25 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
             || hosts
                 .facts()
                 .any(|(id, facts)| hosts.run.adds_node(id, facts)));
-    (has_lost_node || has_lost_replica || changes_roles || awaits_cure || removes_first).then(
-        || Repair {
-            list: list(
-                back_up,
-                Damage {
-                    has_lost_node,
-                    has_lost_replica,
-                    removes_first,
-                    restarts_last: hosts.cluster.outdated_mke(&hosts.run).is_none(),
-                },
-            ),
-            first: None,
-        },
-    )
+    if !(has_lost_node || has_lost_replica || changes_roles || awaits_cure || removes_first) {
+        return None;
+    }
+    let restarts = if hosts.cluster.outdated_mke(&hosts.run).is_some() {
+        Restarts::First
+    } else if removes_first {
+        Restarts::AfterRemovals
+    } else {
+        Restarts::AfterJoins
+    };
+    let damage = Damage {
+        has_lost_node,
+        has_lost_replica,
+        restarts,
+    };
+    Some(Repair {
+        list: list(back_up, damage),
+        first: None,
+    })
 }
 
 fn list(back_up: &BackUpMke, damage: Damage) -> List {
@@ -143,7 +156,7 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
     if damage.has_lost_node {
         list.push(Box::new(RemoveNodes::Lost));
     }
-    if !damage.restarts_last {
+    if damage.restarts == Restarts::First {
         list.extend(upgrades());
     }
     list.extend(lists::images_and_swarm(true));
@@ -167,15 +180,12 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
         // Healthy replicas count for the quorum until their replacements have joined.
         list.push(Box::new(RemoveMsrReplicas));
     }
-    let mut last = if damage.restarts_last {
-        upgrades()
-    } else {
-        Vec::new()
+    let removals: List = vec![Box::new(RemoveNodes::All)];
+    let last = match damage.restarts {
+        Restarts::First => removals,
+        Restarts::AfterJoins => upgrades().into_iter().chain(removals).collect(),
+        Restarts::AfterRemovals => removals.into_iter().chain(upgrades()).collect(),
     };
-    last.insert(
-        if damage.removes_first { 0 } else { last.len() },
-        Box::new(RemoveNodes::All),
-    );
     list.extend(lists::finish(last));
     list
 }

@@ -8,10 +8,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::run::Run;
+use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
 use crate::workloads::rules::Rules;
 
 /// Workloads by their [key](Workload::key).
-pub(crate) type Census = BTreeMap<String, Workload>;
+pub(crate) type Census = BTreeMap<WorkloadKey, Workload>;
 
 /// A service, the pods of a controller or Deployment, or a container with a restart policy.
 #[derive(Debug, Clone, Default)]
@@ -156,8 +157,18 @@ pub(crate) enum Presence {
 /// A node in both orchestrators.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Place {
-    pub(crate) swarm_id: String,
-    pub(crate) kubernetes_name: Option<String>,
+    pub(crate) swarm_id: NodeId,
+    pub(crate) kubernetes_name: Option<KubeName>,
+}
+
+impl Place {
+    /// Returns a node whose name in Kubernetes is not known.
+    pub(crate) fn in_swarm(swarm_id: NodeId) -> Self {
+        Self {
+            swarm_id,
+            kubernetes_name: None,
+        }
+    }
 }
 
 impl Kind {
@@ -210,8 +221,7 @@ impl Workload {
         new
     }
 
-    /// Returns its kind, namespace and name, which stay the same if it is deployed again.
-    pub(crate) fn key(&self) -> String {
+    pub(crate) fn key(&self) -> WorkloadKey {
         let kind = match &self.kind {
             Kind::Replicated | Kind::Global | Kind::Job => "service",
             Kind::DaemonSet => "daemonset",
@@ -222,7 +232,7 @@ impl Workload {
             },
             Kind::Container { .. } => "container",
         };
-        format!("{kind}/{}", self.stable_name())
+        WorkloadKey::new(format!("{kind}/{}", self.stable_name()))
     }
 
     /// Returns the name that outlasts updates: for a ReplicaSet, that of its Deployment.
@@ -282,8 +292,8 @@ impl Workload {
     /// Returns the name of a node in [`Self::ready`] and [`Self::slots`].
     pub(crate) fn node_name<'p>(&self, place: &'p Place) -> Option<&'p str> {
         match self.kind.source() {
-            Source::Kubernetes => place.kubernetes_name.as_deref(),
-            Source::Swarm | Source::Engine => Some(&place.swarm_id),
+            Source::Kubernetes => place.kubernetes_name.as_ref().map(KubeName::as_ref),
+            Source::Swarm | Source::Engine => Some(place.swarm_id.as_ref()),
         }
     }
 

@@ -21,6 +21,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `text` | lists of workloads in messages |
+//! | `ids` | the identifiers of nodes and workloads |
 //! | `rules`, `census` | the specification of a service; replicas, in one form for all kinds of workload |
 //! | `read` | queries the swarm, Kubernetes and the engines |
 //! | `decide` | records, verdicts and admission, without I/O |
@@ -31,6 +32,7 @@
 mod census;
 mod decide;
 pub(crate) mod forecast;
+mod ids;
 pub(crate) mod inspect_tasks;
 mod read;
 mod rules;
@@ -38,5 +40,6 @@ pub(crate) mod shortages;
 pub(crate) mod text;
 pub(crate) mod wait;
 
+pub use self::decide::judging::Hold;
 pub(crate) use self::decide::record::has_unfinished_command;
-pub use self::wait::conclusion::{Hold, hold, unfinished_notice};
+pub use self::wait::conclusion::{hold, unfinished_notice};

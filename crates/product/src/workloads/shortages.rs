@@ -9,10 +9,12 @@ use tokio::time::Instant;
 use crate::facts::Availability;
 use crate::run::Run;
 use crate::workloads::census::{Kind, Presence, Slot, Source, Workload};
-use crate::workloads::decide::ledger::{EntryId, Evidence, Ledger};
+use crate::workloads::decide::findings::{Evidence, Findings};
+use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::record::Entry;
 use crate::workloads::decide::shortfall;
 use crate::workloads::decide::verdict::{Seen, Verdict};
+use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
 use crate::workloads::rules::Nodes;
 
@@ -40,7 +42,7 @@ struct OnlyServices<'a> {
 
 pub(crate) async fn read(run: &Run, manager: &Host, nodes: &Nodes) -> Result<Shortages, Failure> {
     let mut ledger = Ledger::default();
-    ledger.timeout = run.drain_timeout();
+    ledger.set_timeout(run.drain_timeout());
     ledger.load(nodes);
     let open = ledger.select(|_, _, _| true);
     let detail = if open.is_empty() {
@@ -57,24 +59,24 @@ pub(crate) async fn read(run: &Run, manager: &Host, nodes: &Nodes) -> Result<Sho
         lacking
             .extend((running < wanted).then(|| format!("{} ({running}/{wanted})", service.name)));
     }
-    ledger.observe(&mut found.census, "", Instant::now());
+    ledger.observe(&mut found.census, None, Instant::now());
     let evidence = OnlyServices {
         run,
         found: &found,
         unread: Failure::new("it was not read"),
     };
-    ledger.judge(&open, &evidence, Instant::now());
+    let findings = ledger.judge(&open, &evidence, Instant::now());
     Ok(Shortages {
         lacking,
-        unfinished: unfinished(&ledger),
+        unfinished: unfinished(&ledger, &findings),
     })
 }
 
 /// Returns how many tasks of a service should run.
 fn wanted(service: &Workload, ledger: &Ledger, nodes: &Nodes) -> usize {
-    let baseline = ledger.baseline(service, "");
+    let baseline = ledger.baseline(service, None);
     let is_finished =
-        |slot: &&Slot| slot.ready.is_none() && baseline.has_finished(slot, &ledger.stopped);
+        |slot: &&Slot| slot.ready.is_none() && baseline.has_finished(slot, ledger.stopped_tasks());
     let (finished, others): (Vec<&Slot>, Vec<&Slot>) =
         service.slots.values().partition(is_finished);
     match service.kind {
@@ -97,13 +99,16 @@ fn wanted(service: &Workload, ledger: &Ledger, nodes: &Nodes) -> usize {
     }
 }
 
-fn unfinished(ledger: &Ledger) -> Vec<Unfinished> {
+fn unfinished(ledger: &Ledger, findings: &Findings) -> Vec<Unfinished> {
     let mut all = Vec::new();
-    for (node, account) in &ledger.nodes {
-        let open = account.findings.values().filter(|one| one.is_bad);
+    for node in &ledger.watched() {
+        let open = findings
+            .iter()
+            .filter(|((own, _), one)| own == node && one.is_bad)
+            .map(|(_, one)| one);
         let mut workloads = Vec::from_iter(open.clone().map(|one| one.shortfall.name.clone()));
         workloads.sort();
-        if account.record.is_partial {
+        if ledger.record_of(node).is_some_and(|one| one.is_partial) {
             workloads.push("any that lack replicas".to_owned());
         }
         let down = open.filter(|one| one.verdict.is_final() || one.verdict == Verdict::Failing);
@@ -128,7 +133,7 @@ impl Evidence for OnlyServices<'_> {
         }
     }
 
-    fn presence(&self, node: &str) -> Presence {
+    fn presence(&self, node: &NodeId) -> Presence {
         self.found.presence(node)
     }
 

@@ -1,38 +1,63 @@
 //! Decides whether a node may go down.
+//!
+//! The comment of each rule names the outage that it prevents. `tests/admission.rs` has a row for each.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use phase::Failure;
 
-use super::ledger::{Account, EntryId, Ledger, NodeDown};
+use super::ledger::{Account, Ledger};
+use super::node_status::NodeDown;
 use super::record::Entry;
 use super::shortfall::offer_override;
 use super::terms::{Interruption, Outage};
-use super::verdict::{SETTLE_TIME, Verdict, has_outlived};
+use super::verdict::{Verdict, has_outlived};
 use crate::check_id::CheckId;
-use crate::workloads::census::{Census, Kind, Pattern, Slot, Source, Workload};
+use crate::workloads::census::{Census, Kind, Pattern, Place, Slot, Source, Workload};
+use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
 use crate::workloads::rules::Nodes;
 use crate::workloads::text::AWAIT_DELAY;
 
 /// The reason why a node cannot go down now.
 #[derive(Debug, Clone)]
 pub(crate) enum Obstacle {
+    /// The decision is better after a few seconds. The node does not wait longer than that.
+    Unsettled(String),
     /// The downtime of another node must end first.
     Queued(String),
     /// A workload or a node has yet to recover, and no record lists it.
     Recovering(String),
     /// The workload with this key was incomplete in the plan, but one of its replicas is starting.
-    Starting(String, String),
+    Starting(WorkloadKey, String),
     /// These entries must close first.
     Open(Vec<EntryId>),
     /// Waiting does not help.
     Final(Box<Failure>),
 }
 
-/// A node that asks to go down.
-pub(crate) struct Candidate<'a> {
-    pub(crate) ledger: &'a Ledger,
-    pub(crate) node: &'a NodeDown,
+/// The obstacles that hold a node back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Heed {
+    All,
+    Records,
+    /// Only those that end with the steps or the waits of other nodes.
+    OtherNodes,
+    Nothing,
+}
+
+/// A node that asks to go down, and all that the decision depends on.
+pub(crate) struct Request<'a> {
+    /// The name of the host that executes the steps.
+    pub(crate) host: &'a str,
+    pub(crate) place: Place,
+    pub(crate) interruption: Interruption,
+    pub(crate) heed: Heed,
+    /// Whether the node has already waited for [`Obstacle::Unsettled`].
+    pub(crate) has_settled: bool,
+    /// All services of the swarm.
+    pub(crate) services: &'a Census,
+    /// A node that the scheduler overlooks since an election.
+    pub(crate) unreported: Option<&'a String>,
     pub(crate) nodes: &'a Nodes,
     /// How many nodes of its role may be unavailable.
     pub(crate) slots: usize,
@@ -41,45 +66,53 @@ pub(crate) struct Candidate<'a> {
     /// Whether the run has the credentials to read pods.
     pub(crate) has_login: bool,
     /// Another node with a ready replica, for the local workloads that a stranded node lacks.
-    pub(crate) spares: &'a BTreeMap<String, String>,
+    pub(crate) spares: &'a BTreeMap<WorkloadKey, NodeId>,
 }
 
-impl NodeDown {
-    /// Returns the workloads of which it stops a ready replica.
-    pub(crate) fn stopped(&self) -> impl Iterator<Item = (&String, &Workload)> {
-        self.workloads.iter().filter(|(key, _)| self.stops(key))
-    }
-
-    pub(crate) fn stops(&self, key: &str) -> bool {
-        self.workloads
-            .get(key)
-            .is_some_and(|one| one.kind != Kind::Job && one.ready_on(&self.place) > 0)
-    }
-
-    /// Returns the workloads that can move, and whose ready replicas are all on the node.
-    pub(crate) fn gathered(&self) -> impl Iterator<Item = (&String, &Workload)> {
-        self.stopped()
-            .filter(|(_, one)| !one.kind.is_per_node() && one.ready.len() == 1)
-    }
-
-    /// Returns a workload with a replica that has only just started. It may be in a crash loop of
-    /// which no history is left.
-    pub(crate) fn unsettled(&self) -> Option<&Workload> {
-        let is_new = |slot: &Slot| {
-            slot.ready.is_some()
-                && slot
-                    .age
-                    .is_some_and(|age| age.max(slot.uptime) < SETTLE_TIME)
-        };
-        let mut all = self.stopped().map(|(_, one)| one);
-        all.find(|one| !one.is_vendor && !one.is_periodic && one.slots.values().any(is_new))
-    }
+struct Candidate<'a> {
+    ledger: &'a Ledger,
+    node: &'a NodeDown,
+    request: &'a Request<'a>,
 }
 
 impl Ledger {
+    /// Admits a node that has these `workloads`, or returns why it must wait.
+    pub(crate) fn admit(
+        &mut self,
+        request: &Request<'_>,
+        workloads: Census,
+    ) -> Result<(), Obstacle> {
+        let may_cure = self.open().any(|(account, key, _)| {
+            *account.id() == request.place.swarm_id
+                || workloads.contains_key(key) && self.statuses.is_in_service(account.id())
+        });
+        let node = NodeDown {
+            place: request.place.clone(),
+            interruption: request.interruption,
+            change: self.terms.changes.get(request.host).cloned(),
+            workloads,
+            may_cure,
+        };
+        let candidate = Candidate {
+            ledger: self,
+            node: &node,
+            request,
+        };
+        if let Some(obstacle) = candidate.obstacle() {
+            return Err(obstacle);
+        }
+        self.statuses.admit(node);
+        Ok(())
+    }
+
+    /// Permits the outage of a workload after a wait for [`Obstacle::Starting`].
+    pub(crate) fn permit_outage(&mut self, key: WorkloadKey) {
+        self.terms.outages.insert(key, Outage::Always);
+    }
+
     /// Returns whether a node has a replica that works. Stopping any other does no harm, and may cure it.
-    pub(crate) fn has_stable_replica(&self, node: &NodeDown, key: &str) -> bool {
-        let entry = self.entry(&(node.place.swarm_id.clone(), key.to_owned()));
+    pub(super) fn has_stable_replica(&self, node: &NodeDown, key: &WorkloadKey) -> bool {
+        let entry = self.entry(node.id(), key);
         node.workloads.get(key).is_some_and(|now| {
             node.stops(key)
                 && now.slots_on(&node.place).any(|slot| match entry {
@@ -94,33 +127,54 @@ impl Ledger {
 }
 
 impl Candidate<'_> {
-    /// Objects to stopping more of what has not returned.
-    pub(crate) fn open_records(&self) -> Option<Obstacle> {
+    fn obstacle(&self) -> Option<Obstacle> {
+        // A replica between two crashes would pass for a spare, and the last working one would stop.
+        if !self.request.has_settled
+            && let Some(workload) = self.node.unsettled()
+        {
+            return Some(Obstacle::Unsettled(format!(
+                "{workload} has only just started a replica"
+            )));
+        }
+        let any = || self.open_records().or_else(|| self.outages());
+        match self.request.heed {
+            Heed::All => any(),
+            Heed::Records => self.open_records(),
+            Heed::OtherNodes => {
+                any().filter(|one| matches!(one, Obstacle::Queued(_) | Obstacle::Open(_)))
+            }
+            Heed::Nothing => None,
+        }
+    }
+
+    /// Objects to stopping more of what has not returned. A bad change would take one replica after another.
+    fn open_records(&self) -> Option<Obstacle> {
         let needs_slot = self.needs_slot();
         let mut open = Vec::new();
         for (account, key, entry) in self.ledger.open() {
-            let other = &account.place.swarm_id;
+            let other = account.id();
             let name = self.ledger.name(other);
-            if entry.kind.source() == Source::Kubernetes && !self.has_login {
+            if entry.kind.source() == Source::Kubernetes && !self.request.has_login {
                 continue;
             }
             let takes_slot = needs_slot && self.takes_slot(account, key);
             if !takes_slot && !self.endangers(account, key, entry) {
                 continue;
             }
-            if let Some(down) = self.ledger.down.get(other) {
-                // `--concurrency` permits the rest. A replica that never becomes ready does not exit,
-                // and cannot be told from a slow one.
-                let is_unready = down.is_back && account.lacks(key);
+            if let Some(down) = self.ledger.statuses.downtime(other) {
+                // A free slot would pass the change on while its first node already shows trouble. A
+                // replica that never becomes ready does not exit, and cannot be told from a slow one.
+                let is_unready = self.ledger.statuses.has_returned(other) && account.lacks(key);
                 if down.may_cure || entry.failures() > 0 || is_unready {
                     return Some(Obstacle::Queued(format!("{name} is changed first")));
                 }
             } else if account.is_down(key) {
+                // The drain policy `skip` has continued without it, and must spare its other replicas.
                 let message = format!("{} has not returned on {name}", entry.workload());
                 return Some(Obstacle::Final(Box::new(
                     Failure::new(message).hint("repair it, then run again"),
                 )));
-            } else if !account.is_stranded(key) {
+            } else if !self.ledger.is_stranded(account, key) {
                 open.push((other.clone(), key.clone()));
             } else if let Some(obstacle) = self.last_replica(key, account) {
                 return Some(obstacle);
@@ -130,11 +184,11 @@ impl Candidate<'_> {
     }
 
     /// Returns whether the node may have a working replica of the workload of an open entry.
-    fn endangers(&self, account: &Account, key: &String, entry: &Entry) -> bool {
+    fn endangers(&self, account: &Account, key: &WorkloadKey, entry: &Entry) -> bool {
         let is_stable = self.ledger.has_stable_replica(self.node, key);
-        if account.place.swarm_id != self.node.place.swarm_id {
+        if account.id() != self.node.id() {
             return is_stable
-                || self.unread.contains(&entry.kind.source())
+                || self.request.unread.contains(&entry.kind.source())
                 || self.repeats_failure(account, key, entry);
         }
         // A node can cure its own record, unless the last replicas work there, and fail elsewhere.
@@ -143,10 +197,8 @@ impl Candidate<'_> {
 
     /// Returns whether the node would get the change with which its workload fails elsewhere. That is no
     /// cure, and the replicas may be on their way back to this node.
-    fn repeats_failure(&self, account: &Account, key: &String, entry: &Entry) -> bool {
-        let own = self
-            .ledger
-            .entry(&(self.node.place.swarm_id.clone(), key.clone()));
+    fn repeats_failure(&self, account: &Account, key: &WorkloadKey, entry: &Entry) -> bool {
+        let own = self.ledger.entry(self.node.id(), key);
         let can_work_here = own.map_or(self.node.workloads.contains_key(key), |own| {
             own.failures() == 0
         });
@@ -159,50 +211,58 @@ impl Candidate<'_> {
         Some(self.node.change.as_ref() == Some(recorded))
     }
 
-    fn is_pending_here(&self, key: &str) -> bool {
+    fn is_pending_here(&self, key: &WorkloadKey) -> bool {
         let workload = self.node.workloads.get(key);
         workload.is_some_and(|one| one.slots_on(&self.node.place).any(Slot::is_pending))
     }
 
     /// Returns whether open records and downtimes use up the limit, and this node cannot be a cure.
     fn needs_slot(&self) -> bool {
-        let mut busy = BTreeSet::from_iter(self.ledger.down.keys().filter(|id| self.is_peer(id)));
+        let down = self.ledger.statuses.downtimes().map(NodeDown::id);
+        let mut busy = BTreeSet::from_iter(down.filter(|id| self.is_peer(id)));
         for (account, key, _) in self.ledger.open() {
-            if account.place.swarm_id == self.node.place.swarm_id || self.is_pending_here(key) {
+            if account.id() == self.node.id() || self.is_pending_here(key) {
                 return false;
             }
             if self.takes_slot(account, key) {
-                busy.insert(&account.place.swarm_id);
+                busy.insert(account.id());
             }
         }
-        self.node.interruption != Interruption::Removal && busy.len() >= self.slots
+        self.node.interruption != Interruption::Removal && busy.len() >= self.request.slots
     }
 
     /// An open entry counts against the limit for the change that has caused it. Otherwise, each
     /// repetition would break the workloads of one more node.
-    fn takes_slot(&self, account: &Account, key: &str) -> bool {
+    fn takes_slot(&self, account: &Account, key: &WorkloadKey) -> bool {
         self.gets_change_of(account) != Some(false)
-            && self.is_peer(&account.place.swarm_id)
+            && self.is_peer(account.id())
             && !account.is_down(key)
-            && !account.is_stranded(key)
+            && !self.ledger.is_stranded(account, key)
     }
 
-    fn is_peer(&self, other: &str) -> bool {
-        let role = |id: &str| self.nodes.get(id).map(|one| one.is_manager());
-        role(other) == role(&self.node.place.swarm_id)
+    fn is_peer(&self, other: &NodeId) -> bool {
+        let role = |id: &NodeId| {
+            self.request
+                .nodes
+                .get(id.as_ref())
+                .map(|one| one.is_manager())
+        };
+        role(other) == role(self.node.id())
     }
 
-    /// Objects to stopping the last replica of a workload that another node still lacks.
-    fn last_replica(&self, key: &str, account: &Account) -> Option<Obstacle> {
+    /// Objects to stopping the last replica of a workload that another node still lacks. The workload
+    /// would stay down for as long as that node does, or for its restart delay.
+    fn last_replica(&self, key: &WorkloadKey, account: &Account) -> Option<Obstacle> {
         let workload = self.node.workloads.get(key)?;
         let has_spare = self
+            .request
             .spares
             .get(key)
-            .is_some_and(|node| !self.ledger.down.contains_key(node));
+            .is_some_and(|node| !self.ledger.is_in_downtime(node));
         if has_spare || self.is_ready_elsewhere(workload) {
             return None;
         }
-        let other = self.ledger.name(&account.place.swarm_id);
+        let other = self.ledger.name(account.id());
         let (cause, hint) = if account.has_verdict(key, Verdict::Delayed) {
             (
                 format!("the replica that was stopped on {other} waits for its restart delay"),
@@ -217,7 +277,7 @@ impl Candidate<'_> {
             )
         };
         let reason = format!("{workload} has no ready replica on another node while {cause}");
-        if !self.ledger.down.is_empty() {
+        if self.ledger.statuses.has_downtimes() {
             return Some(Obstacle::Queued(reason));
         }
         let failure = CheckId::WorkloadDown.failure(Failure::new(reason).hint(hint));
@@ -227,24 +287,22 @@ impl Candidate<'_> {
         ))))
     }
 
-    /// Objects to an outage that the plan has not announced. `unreported` is a node that the scheduler
-    /// overlooks since an election.
-    pub(crate) fn outages(
-        &self,
-        services: &Census,
-        unreported: Option<&String>,
-    ) -> Option<Obstacle> {
-        let mut down = self.ledger.down.values();
+    /// Objects to an outage that the plan has not announced.
+    fn outages(&self) -> Option<Obstacle> {
+        // Gathered replicas may be moving to this node, and would all stop a second time.
+        let mut down = self.ledger.statuses.downtimes();
         if let Some(other) = down.find(|other| other.gathered().any(|(_, one)| one.is_redundant()))
         {
-            let name = self.ledger.name(&other.place.swarm_id);
+            let name = self.ledger.name(other.id());
             return Some(Obstacle::Queued(format!("{name} is changed alone")));
         }
         let mut working = self
             .node
             .stopped()
             .filter(|(key, _)| self.ledger.has_stable_replica(self.node, key));
-        let mut moving = services
+        let mut moving = self
+            .request
+            .services
             .iter()
             .filter(|(key, _)| self.node.stops(key) || self.is_interrupted(key));
         working
@@ -254,7 +312,7 @@ impl Candidate<'_> {
                 // The tasks would move to nodes that already have a replica, and never move back.
                 let reason = format!(
                     "{} has not reported to the leader of the swarm yet",
-                    unreported?
+                    self.request.unreported?
                 );
                 let moves_tasks = self
                     .node
@@ -265,46 +323,51 @@ impl Candidate<'_> {
     }
 
     /// Objects if the node would take the last ready replicas of a workload.
-    fn outage(&self, key: &str, workload: &Workload) -> Option<Obstacle> {
+    fn outage(&self, key: &WorkloadKey, workload: &Workload) -> Option<Obstacle> {
         if self.is_ready_elsewhere(workload) {
             return None;
         }
         let reason = format!("{workload} has no ready replica on another node");
         if !workload.is_redundant() {
+            // Concurrent downtimes would stop all tasks of a global service.
             return (workload.kind == Kind::Global && self.is_interrupted(key))
                 .then_some(Obstacle::Queued(reason));
         }
         let drains = self.node.interruption.evicts_pods();
         let is_incomplete = workload.total() < workload.desired;
         match self.ledger.terms.outages.get(key) {
-            _ if !self.ledger.down.is_empty() => Some(Obstacle::Queued(reason)),
+            // The spare is on a node that is down now, so waiting avoids the outage.
+            _ if self.ledger.statuses.has_downtimes() => Some(Obstacle::Queued(reason)),
             _ if self.ledger.waived.contains_key(key) => None,
             Some(Outage::Always) => None,
             Some(Outage::WithoutDrain) if !drains => None,
+            // Even an announced outage is unnecessary if a spare is about to be ready.
             Some(Outage::IfIncomplete) => (workload.is_starting && is_incomplete)
-                .then(|| Obstacle::Starting(key.to_owned(), reason)),
+                .then(|| Obstacle::Starting(key.clone(), reason)),
+            // The workload has lost its spare since the plan.
             _ if is_incomplete => Some(Obstacle::Recovering(reason)),
             // Pods are evicted one at a time, but the swarm stops all tasks of a node at once.
             _ if drains && !workload.is_service() => None,
             // The plan says that MKE restarts with its hosts.
             _ if !drains && workload.is_vendor => None,
+            // The replicas have gathered since the plan, so the operator has not approved this outage.
             _ => Some(Obstacle::Final(Box::new(unannounced(&reason, workload)))),
         }
     }
 
     /// Objects if concurrent downtimes would leave a service only one node, on which all its replicas
-    /// would then stay.
+    /// would then stay. The downtime of that node would stop them all.
     fn crowding(&self, workload: &Workload) -> Option<Obstacle> {
         let rules = workload.rules.as_ref()?;
         if !workload.is_redundant() || rules.per_node() < workload.desired {
             return None;
         }
-        let eligible = BTreeSet::from_iter(rules.eligible(self.nodes));
+        let eligible = BTreeSet::from_iter(rules.eligible(self.request.nodes).map(String::as_str));
         let away = self
             .away()
-            .filter(|one| eligible.contains(&one.place.swarm_id))
+            .filter(|one| eligible.contains(one.id().as_ref()))
             .count();
-        let is_crowded = eligible.contains(&self.node.place.swarm_id) && away > 0;
+        let is_crowded = eligible.contains(self.node.id().as_ref()) && away > 0;
         let in_service = eligible.len().saturating_sub(away + 1);
         (is_crowded && in_service < 2)
             .then(|| Obstacle::Queued(format!("{workload} needs two other nodes in service")))
@@ -319,11 +382,14 @@ impl Candidate<'_> {
     }
 
     fn away(&self) -> impl Iterator<Item = &NodeDown> {
-        self.ledger.down.values().filter(|down| !down.is_back)
+        let statuses = &self.ledger.statuses;
+        statuses
+            .downtimes()
+            .filter(|down| !statuses.has_returned(down.id()))
     }
 
-    fn is_interrupted(&self, key: &str) -> bool {
-        self.ledger.down.values().any(|down| down.stops(key))
+    fn is_interrupted(&self, key: &WorkloadKey) -> bool {
+        self.ledger.statuses.downtimes().any(|down| down.stops(key))
     }
 }
 

@@ -1,20 +1,41 @@
 //! Decides what is recorded, what has returned, and which node may go down. Nothing here does I/O.
 //!
+//! All state is in the [`Ledger`](ledger::Ledger), whose fields are private to this module. Each node has one status:
+//!
+//! ```text
+//!                admit             open_record          bring_back            release
+//!   InService ─────────► Admitted ────────────► Down ────────────► Returned ─────────► InService
+//!     ▲   ▲                 │                   │  ▲
+//!     │   └──── release ────┘           release │  │ admit
+//!     │                                         ▼  │
+//!     └─────────────── bring_back ──────────── LeftOut ◄── load
+//! ```
+//!
 //! | module | contents |
 //! |---|---|
 //! | `terms` | what a plan does to nodes, and what it has announced |
 //! | `baseline` | what the history of a workload shows before its first downtime |
 //! | `record` | what must return, as a node stores it |
 //! | `verdict` | compares an entry of a record with an observation |
-//! | `shortfall` | the text and the cure for a verdict |
+//! | `names`, `shortfall` | the text and the cure for a verdict |
+//! | `findings` | a verdict with its text and its age |
 //! | `sightings` | follows replicas from one observation to the next |
+//! | `node_status` | the statuses above |
 //! | `ledger` | the records of all nodes |
-//! | `recording` | adds downtimes and failures to the records |
+//! | `recording`, `failures` | add downtimes and failures to the records |
+//! | `judging` | closes entries, and decides how long to wait for the others |
 //! | `admission` | the obstacles to taking a node down |
+//! | `moves` | what a drain must wait for |
 
 pub(crate) mod admission;
 pub(crate) mod baseline;
+mod failures;
+pub(crate) mod findings;
+pub(crate) mod judging;
 pub(crate) mod ledger;
+pub(crate) mod moves;
+mod names;
+mod node_status;
 pub(crate) mod record;
 mod recording;
 pub(crate) mod shortfall;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::baseline::Baseline;
 use crate::facts::{LABEL_DOWNTIME, Node};
 use crate::workloads::census::{Kind, Place, Workload};
+use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
 
 /// Maximum size of the label in bytes. Every discovery reads it.
 const MAX_SIZE: usize = 32 << 10;
@@ -18,9 +19,9 @@ const MAX_EARLIER: usize = 300;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Record {
-    pub(crate) kubernetes_name: Option<String>,
+    pub(crate) kubernetes_name: Option<KubeName>,
     /// By the key of the workload. Release 0.4.0 has stored ids instead.
-    pub(crate) workloads: BTreeMap<String, Entry>,
+    pub(crate) workloads: BTreeMap<WorkloadKey, Entry>,
     /// Whether entries are missing. Every incomplete workload may then be one of them.
     pub(crate) is_partial: bool,
     /// The ids of the workloads whose replicas were all in a crash loop. A downtime erases that history.
@@ -33,7 +34,7 @@ pub(crate) struct Record {
     /// Some nodes that got the same change just before, each with its name in Kubernetes. Their records
     /// have closed, but the replicas of this node may move there. `earlier` covers them, too.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) predecessors: BTreeMap<String, Option<String>>,
+    pub(crate) predecessors: BTreeMap<NodeId, Option<KubeName>>,
     /// A digest of the change that the node gets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) change: Option<String>,
@@ -255,7 +256,7 @@ mod tests {
         for id in 0..250 {
             record.add(Entry {
                 name: format!("shop/app{id}-5d"),
-                ..record.workloads["deployment/shop/app"].clone()
+                ..record.workloads[&WorkloadKey::new("deployment/shop/app")].clone()
             });
         }
 
@@ -271,9 +272,9 @@ mod tests {
 
         record.add(Entry {
             ready: 2,
-            ..record.workloads["service/web"].clone()
+            ..record.workloads[&WorkloadKey::new("service/web")].clone()
         });
 
-        assert_eq!(record.workloads["service/web"].ready, 3);
+        assert_eq!(record.workloads[&WorkloadKey::new("service/web")].ready, 3);
     }
 }

@@ -1,35 +1,32 @@
-//! Adds to the records what a downtime stops, and what fails afterwards.
+//! Follows the downtime of a node, and adds what it stops to the record.
 
 use std::collections::BTreeSet;
 
 use tokio::time::Instant;
 
-use super::baseline::Baseline;
-use super::ledger::{Account, Evidence, Ledger, NodeDown, scope};
+use super::ledger::{Account, Ledger, scope};
+use super::node_status::NodeDown;
 use super::record::Entry;
-use super::sightings::PROVEN;
 use super::terms::Interruption;
-use super::verdict::{REPEATED, SETTLE_TIME};
-use crate::workloads::census::{Census, Exit, Kind, Place, Slot, Source, Workload};
-
-/// Maximum number of characters of an error in a record.
-const MAX_ERROR: usize = 200;
+use super::verdict::REPEATED;
+use crate::workloads::census::{Census, Kind, Place, Slot, Source, Workload};
+use crate::workloads::ids::NodeId;
 
 /// Maximum number of other nodes that a record names.
 const MAX_PREDECESSORS: usize = 8;
 
 impl Ledger {
     /// Records what an admitted node is about to stop.
-    pub(crate) fn open_record(&mut self, node: &str) {
-        let Some(down) = self.down.remove(node) else {
+    pub(crate) fn open_record(&mut self, node: &NodeId) {
+        let Some(down) = self.statuses.downtime(node).cloned() else {
             return;
         };
+        self.statuses.take_down(node);
         let is_removal = down.interruption == Interruption::Removal;
         let account = self.watch(&down.place, &down.workloads);
         if is_removal {
             account.clear();
         }
-        account.is_away = true;
         account.findings.clear();
         // Otherwise, the digest changes only with the change itself, which a failed drain prevents.
         if account
@@ -46,14 +43,13 @@ impl Ledger {
             }
         }
         self.note_predecessors(&down);
-        self.down.insert(node.to_owned(), down);
     }
 
     /// Lets a later run continue to watch the nodes that have returned last.
     fn note_predecessors(&mut self, down: &NodeDown) {
         // A later run would not know that a workload had failed on a node before its change.
         let mut others = Vec::from_iter(self.nodes.values().filter(|one| {
-            !one.is_away
+            !self.statuses.is_away(one.id())
                 && one.exempt.iter().all(|key| !down.stops(key))
                 && one.record.change == down.change
         }));
@@ -84,9 +80,10 @@ impl Ledger {
     }
 
     /// Begins to count the failures on a node. Those in `census` precede its change.
-    pub(crate) fn watch(&mut self, place: &Place, census: &Census) -> &mut Account {
+    pub(super) fn watch(&mut self, place: &Place, census: &Census) -> &mut Account {
+        let is_new = !self.nodes.contains_key(&place.swarm_id);
         let account = self.nodes.entry(place.swarm_id.clone()).or_default();
-        if place.kubernetes_name.is_some() || account.place.swarm_id.is_empty() {
+        if place.kubernetes_name.is_some() || is_new {
             account.place.clone_from(place);
             account
                 .record
@@ -118,12 +115,12 @@ impl Ledger {
     }
 
     /// Fixes the baseline of a workload, and adds it to the record of a node if it has a ready replica there.
-    pub(crate) fn record(&mut self, place: &Place, now: &Workload) {
+    fn record(&mut self, place: &Place, now: &Workload) {
         let node = &place.swarm_id;
         if now.slots_on(place).next().is_none() {
             return;
         }
-        let mut baseline = self.baseline(now, node);
+        let mut baseline = self.baseline(now, Some(node));
         // A health check in the image shows only on a node with a running replica.
         baseline.has_health_check |= now.has_health_check;
         baseline.may_finish &= !now.has_health_check;
@@ -132,7 +129,8 @@ impl Ledger {
         }
         let entry = Entry::before_downtime(now, place, &baseline)
             .and_then(|entry| self.adjust(node, entry));
-        self.baselines.insert(scope(now, node), Some(baseline));
+        self.baselines
+            .insert(scope(now, Some(node)), Some(baseline));
         let record = &mut self.nodes.entry(node.clone()).or_default().record;
         record.crashing.clone_from(&self.crashing);
         if let Some(entry) = entry {
@@ -141,7 +139,7 @@ impl Ledger {
     }
 
     /// Adds the replicas that other downtimes have stopped, and omits those that cannot return.
-    fn adjust(&mut self, node: &str, mut entry: Entry) -> Option<Entry> {
+    fn adjust(&mut self, node: &NodeId, mut entry: Entry) -> Option<Entry> {
         let key = entry.workload().key();
         self.stopped.extend(entry.replicas.iter().cloned());
         let others = self
@@ -152,14 +150,14 @@ impl Ledger {
         if let Some(limit) = self.terms.limits.get(&key) {
             self.waived
                 .entry(key)
-                .or_insert_with(|| (node.to_owned(), entry.clone()));
+                .or_insert_with(|| (node.clone(), entry.clone()));
             entry.ready = entry.ready.min(*limit);
         }
         (entry.ready > 0).then_some(entry)
     }
 
     /// Notes that a downtime has not stopped the tasks of its node after all.
-    pub(crate) fn spare_tasks(&mut self, node: &str, tasks: &BTreeSet<String>) {
+    pub(crate) fn spare_tasks(&mut self, node: &NodeId, tasks: &BTreeSet<String>) {
         self.stopped.retain(|task| !tasks.contains(task));
         let Some(Account { record, .. }) = self.nodes.get_mut(node) else {
             return;
@@ -177,163 +175,65 @@ impl Ledger {
         }
     }
 
-    /// Adds an observation: annotates its replicas, and stores their failures with the changed nodes on
-    /// which they have occurred. `node` is the node for which `census` was read, if any.
-    pub(crate) fn observe(&mut self, census: &mut Census, node: &str, time: Instant) {
-        let is_away = |node: &String| self.nodes.get(node).is_some_and(|one| one.is_away);
-        let away = self.down.iter().filter(|(node, _)| is_away(node));
-        let away = Vec::from_iter(away.map(|(_, down)| down.place.clone()));
-        for now in census.values_mut() {
-            let scope = scope(now, node);
-            let has_had_downtime = self.baselines.contains_key(&scope);
-            let baseline = self.baseline(now, node);
-            baseline.excuse(now);
-            let away = Vec::from_iter(away.iter().filter_map(|place| now.node_name(place)));
-            let uptimes = self
-                .sightings
-                .entry(scope)
-                .or_default()
-                .update(now, &away, time);
-            // Only the swarm ends a replica whose health check fails.
-            if now.kind.is_local() && !baseline.may_finish {
-                self.reopen_where_unready(now);
-            }
-            // Upgrades of MKE restart its pods, and the successor of a crashing pod cannot be told from the others.
-            let is_erratic = matches!(now.kind, Kind::Pods(_))
-                && (now.is_vendor || !baseline.looping.is_empty());
-            for slot in now.slots.values() {
-                for exit in &slot.exits {
-                    let Some(node) = self.take_exit(now, exit) else {
-                        continue;
-                    };
-                    let uptime = uptimes.get(&exit.attempt).copied().unwrap_or_default();
-                    let has_returned =
-                        uptime >= SETTLE_TIME && self.entry(&(node.clone(), now.key())).is_none();
-                    let has_finished = exit.error.is_none()
-                        && baseline.may_finish
-                        && (has_returned || !baseline.must_last);
-                    let is_own_fault = is_erratic || slot.is_excused || uptime >= PROVEN;
-                    if has_had_downtime && !has_finished && !is_own_fault {
-                        self.add_failure(&node, now, exit, &baseline);
-                    }
-                }
-            }
-        }
-    }
-
-    /// Stores the pods that are not ready with the nodes to which they have moved, if these were changed or
-    /// will be. Kubernetes never moves a pod back, so its old node would otherwise hold up the cure.
-    pub(crate) fn follow_pods(&mut self, evidence: &dyn Evidence) {
-        for id in self.select(|_, _, entry| matches!(entry.kind, Kind::Pods(_))) {
-            let Some(Ok(Some(now))) = self.entry(&id).map(|entry| evidence.seen(&id, entry)) else {
-                continue;
-            };
-            for name in now.unready_nodes() {
-                if self.account(now, name).is_none()
-                    && let Some(node) = self.planned.get(name)
-                {
-                    let place = Place {
-                        swarm_id: node.clone(),
-                        kubernetes_name: Some(name.clone()),
-                    };
-                    self.watch(&place, &Census::new());
-                }
-            }
-            self.reopen_where_unready(now);
-        }
-    }
-
-    /// Opens the entries of a workload on the watched nodes that are in service, but fail to run it.
-    fn reopen_where_unready(&mut self, now: &Workload) {
-        for name in now.unready_nodes() {
-            if let Some(account) = self.account(now, name).filter(|one| !one.is_away) {
-                let node = account.place.swarm_id.clone();
-                self.reopen(&node, now);
-            }
-        }
-    }
-
-    /// Finds a node by the name that the orchestrator of a workload uses.
-    fn account(&self, now: &Workload, name: &str) -> Option<&Account> {
-        if now.kind.source() != Source::Kubernetes {
-            return self.nodes.get(name);
-        }
-        self.nodes
-            .values()
-            .find(|one| now.node_name(&one.place) == Some(name))
-    }
-
-    /// Returns the node of an exit, if that node is back from a change, and the exit is new since then.
-    fn take_exit(&mut self, now: &Workload, exit: &Exit) -> Option<String> {
-        let account = self.account(now, &exit.node);
-        if account.is_some_and(|one| one.is_away) || self.stopped.contains(&exit.attempt) {
-            return None;
-        }
-        let is_earlier = |account: &Account| {
-            let earlier = account.record.earlier.as_ref();
-            earlier.map_or(exit.is_old, |all| all.contains(&exit.attempt))
-        };
-        let node = account
-            .filter(|one| !is_earlier(one))
-            .map(|one| one.place.swarm_id.clone());
-        let counted = self.counted.entry(exit.node.clone()).or_default();
-        // The exit of a container is seen only once, and its number recurs after a restart of the engine.
-        let is_new = now.kind.source() == Source::Engine || counted.insert(exit.attempt.clone());
-        if is_new { node } else { None }
-    }
-
-    fn add_failure(&mut self, node: &str, now: &Workload, exit: &Exit, baseline: &Baseline) {
-        let Some(entry) = self.reopen(node, now) else {
+    /// Records the containers that have appeared on a node since its admission.
+    pub(crate) fn record_new(&mut self, node: &NodeId, mut containers: Census, time: Instant) {
+        let Some(down) = self.statuses.downtime(node).cloned() else {
             return;
         };
-        let relapse = entry.relapse.get_or_insert_default();
-        // A successor is trusted once it has lived twice as long.
-        let probation = PROVEN.min(exit.lifetime.unwrap_or_default() * 2);
-        relapse.seconds = relapse.seconds.max(probation.as_secs() as u16);
-        if relapse.attempts.len() < REPEATED {
-            relapse.attempts.insert(exit.attempt.clone());
-        }
-        relapse.error = Some(match &exit.error {
-            Some(error) => error.chars().take(MAX_ERROR).collect(),
-            None if now.is_service() && baseline.has_health_check => {
-                "its health check fails".to_owned()
-            }
-            None => "new replicas exit".to_owned(),
-        });
-        if baseline.must_last {
-            self.stopped.insert(exit.attempt.clone());
+        containers.retain(|key, _| !down.workloads.contains_key(key));
+        self.observe(&mut containers, Some(node), time);
+        containers
+            .values()
+            .for_each(|one| self.record(&down.place, one));
+    }
+
+    /// Notes that a step begins to change the host of an admitted node.
+    pub(crate) fn begin_change(&mut self, node: &NodeId) {
+        if let Some((down, account)) = self.statuses.downtime(node).zip(self.nodes.get_mut(node)) {
+            account.record.begin_change(down.change.clone());
         }
     }
 
-    /// Returns the entry of a workload on a node, and opens it if necessary. Returns `None` unless a
-    /// recent downtime has stopped the workload.
-    fn reopen(&mut self, node: &str, now: &Workload) -> Option<&mut Entry> {
-        let key = now.key();
-        let recent = |account: &Account| {
-            let closed = account.closed.get(&key).map(|(entry, _)| entry);
-            account.record.workloads.get(&key).or(closed).cloned()
+    /// See [`Record::has_unfinished_command`](super::record::Record::has_unfinished_command).
+    pub(crate) fn set_unfinished_command(&mut self, node: &NodeId, is_unfinished: bool) {
+        if let Some(account) = self.nodes.get_mut(node) {
+            account.record.has_unfinished_command = is_unfinished;
+        }
+    }
+
+    /// Notes that a node can run workloads again. Returns whether that is new.
+    pub(crate) fn bring_back(&mut self, node: &NodeId) -> bool {
+        let was_away = self.statuses.is_away(node);
+        self.statuses.bring_back(node);
+        self.set_unfinished_command(node, false);
+        was_away
+    }
+
+    /// Brings back a node that an earlier run has drained. A downtime waits for the report of its node instead.
+    pub(crate) fn note_return(&mut self, node: &NodeId) {
+        if !self.is_in_downtime(node) {
+            self.bring_back(node);
+        }
+    }
+
+    /// Ends the downtime of a node.
+    pub(crate) fn release(&mut self, node: &NodeId) {
+        self.statuses.release(node);
+    }
+
+    pub(crate) fn is_in_downtime(&self, node: &NodeId) -> bool {
+        self.statuses.downtime(node).is_some()
+    }
+
+    /// Returns the tasks that were ready on a node at its admission.
+    pub(crate) fn admitted_tasks(&self, node: &NodeId) -> Vec<String> {
+        let Some(down) = self.statuses.downtime(node) else {
+            return Vec::new();
         };
-        let entry = match recent(
-            self.nodes
-                .get(node)
-                .filter(|one| !one.exempt.contains(&key))?,
-        ) {
-            Some(own) => own,
-            None if now.kind.is_local() => return None,
-            // The replica has moved here, or an earlier run has closed its entry.
-            None => Entry {
-                replicas: Vec::new(),
-                relapse: None,
-                ..self.nodes.values().find_map(recent)?
-            },
-        };
-        Some(
-            self.nodes
-                .get_mut(node)?
-                .record
-                .workloads
-                .entry(key)
-                .or_insert(entry),
-        )
+        let services = down.workloads.values().filter(|one| one.is_service());
+        services
+            .flat_map(|one| one.replicas_on(&down.place))
+            .cloned()
+            .collect()
     }
 }

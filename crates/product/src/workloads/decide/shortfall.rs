@@ -1,10 +1,11 @@
 //! Describes the workloads that are less available than before, with their causes and cures.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 
 use phase::Failure;
 
+use super::names::Names;
 use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::check_id::CheckId;
 use crate::workloads::census::{Kind, Source, Workload};
@@ -30,8 +31,7 @@ pub(crate) enum Cure {
 }
 
 impl Shortfall {
-    /// `names` has the name of each node by its id.
-    pub(crate) fn of(case: &Case<'_>, verdict: Verdict, names: &BTreeMap<String, String>) -> Self {
+    pub(super) fn of(case: &Case<'_>, verdict: Verdict, names: &Names) -> Self {
         let recorded = case.entry.workload();
         let mut this = Self {
             name: recorded.stable_name().to_owned(),
@@ -48,15 +48,8 @@ impl Shortfall {
         this
     }
 
-    fn describe(
-        &mut self,
-        case: &Case<'_>,
-        verdict: Verdict,
-        now: &Workload,
-        names: &BTreeMap<String, String>,
-    ) {
-        let name_of = |node: &String| names.get(node).unwrap_or(node).clone();
-        let host = name_of(&case.place.swarm_id);
+    fn describe(&mut self, case: &Case<'_>, verdict: Verdict, now: &Workload, names: &Names) {
+        let host = names.of(&case.place.swarm_id).to_owned();
         if verdict == Verdict::Delayed {
             self.text = format!(
                 "{now} has {} of {} replicas ready until its restart delay has passed",
@@ -84,7 +77,9 @@ impl Shortfall {
             .slots
             .values()
             .filter(|slot| slot.is_pending() && !slot.node.is_empty());
-        self.suspects = pending.map(|slot| name_of(&slot.node)).collect();
+        self.suspects = pending
+            .map(|slot| names.translate(now, &slot.node))
+            .collect();
         if case.entry.failures() > 0 {
             self.text += &format!(" (replicas fail on {host})");
             self.suspects = [host].into();

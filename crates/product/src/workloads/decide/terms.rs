@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use phase::Effect;
 
+use crate::workloads::ids::{NodeId, WorkloadKey};
+
 #[derive(Default)]
 pub(crate) struct Terms {
     /// The announced outages, by the key of the workload. They permit a stop, and excuse no loss.
-    pub(crate) outages: BTreeMap<String, Outage>,
+    pub(crate) outages: BTreeMap<WorkloadKey, Outage>,
     /// The number of replicas that can return, if the plan has said that the others will not.
-    pub(crate) limits: BTreeMap<String, usize>,
+    pub(crate) limits: BTreeMap<WorkloadKey, usize>,
     /// The ids of the nodes that can run a workload, by its name, if there are few of them.
-    pub(crate) placements: BTreeMap<String, BTreeSet<String>>,
+    pub(crate) placements: BTreeMap<String, BTreeSet<NodeId>>,
     /// A digest of the steps of each host, by its name.
     pub(crate) changes: BTreeMap<String, String>,
     /// Whether the plan could read the pods. If not, it has warned of that.
@@ -31,8 +33,8 @@ impl Terms {
     /// Returns the workloads for which the `drained` nodes leave only one node, each with that node.
     pub(crate) fn last_nodes<'a>(
         &'a self,
-        drained: &'a BTreeSet<String>,
-    ) -> impl Iterator<Item = (&'a String, &'a String)> {
+        drained: &'a BTreeSet<NodeId>,
+    ) -> impl Iterator<Item = (&'a String, &'a NodeId)> {
         self.placements.iter().filter_map(|(name, nodes)| {
             match Vec::from_iter(nodes.difference(drained))[..] {
                 [last] if nodes.len() > 1 => Some((name, last)),

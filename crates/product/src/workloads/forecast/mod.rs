@@ -22,6 +22,7 @@ use crate::swarm::node::Node;
 use crate::workloads::census::{Census, Pattern, Workload};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::terms::{Interruption, Outage, Terms};
+use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::read::{self, services::Detail};
 use crate::workloads::text::list;
 use crate::workloads::wait::state::{State, warn_unknown};
@@ -88,7 +89,7 @@ pub(crate) async fn announce(
             volumes::mark_shared(cx, &hosts.cluster.nodes, &mut found).await;
             state.observer.specify(&mut found);
             let mut ledger = state.ledger();
-            ledger.observe(&mut found.census, "", Instant::now());
+            ledger.observe(&mut found.census, None, Instant::now());
             services::add(&mut forecast, &ledger, &found.census, hosts, plan, &nodes);
             forecast.note_ignored(&cx.run, &found.census);
         }
@@ -101,7 +102,7 @@ pub(crate) async fn announce(
     plan.steps[first].notices.extend(unknown);
     forecast.terms.changes = unfinished::changes(plan);
     unfinished::spare_last_nodes(cx, &forecast.terms, &forecast.left_drained, &nodes)?;
-    state.ledger().terms = forecast.terms;
+    state.ledger().set_terms(forecast.terms);
     if !forecast.left_drained.is_empty() {
         let names = list(
             forecast.left_drained.iter().map(|node| &node.hostname),
@@ -218,7 +219,7 @@ impl Forecast {
     }
 
     /// Adds the first of `outages` that applies, and permits it.
-    fn add_outage(&mut self, id: &str, workload: &Workload, outages: &[(bool, Cause)]) {
+    fn add_outage(&mut self, id: &WorkloadKey, workload: &Workload, outages: &[(bool, Cause)]) {
         if let Some(&(_, cause)) = outages.iter().find(|(applies, _)| *applies) {
             self.add(
                 if workload.is_vendor {
@@ -234,7 +235,7 @@ impl Forecast {
                 Cause::Undrained => Outage::WithoutDrain,
                 _ => Outage::Always,
             };
-            self.terms.outages.insert(id.to_owned(), outage);
+            self.terms.outages.insert(id.clone(), outage);
         }
     }
 
@@ -243,7 +244,7 @@ impl Forecast {
     fn add_last_replica(
         &mut self,
         ledger: &Ledger,
-        id: &str,
+        id: &WorkloadKey,
         workload: &Workload,
         is_stopped: impl Fn(&String) -> bool,
     ) {
@@ -257,17 +258,17 @@ impl Forecast {
             && nodes.into_iter().all(is_stopped)
             && others_fail
             && !workload.is_vendor
-            && ledger.open().all(|(_, key, _)| key != id)
+            && ledger.select(|_, key, _| key == id).is_empty()
         {
             self.add(Cause::LastReplica, &workload.name, None);
         }
     }
 
     /// Records that at most `limit` replicas of a workload will return.
-    fn limit(&mut self, id: &str, name: &str, cause: Cause, limit: usize) {
+    fn limit(&mut self, id: &WorkloadKey, name: &str, cause: Cause, limit: usize) {
         self.add(cause, name, None);
-        self.terms.limits.insert(id.to_owned(), limit);
-        self.terms.outages.insert(id.to_owned(), Outage::Always);
+        self.terms.limits.insert(id.clone(), limit);
+        self.terms.outages.insert(id.clone(), Outage::Always);
     }
 
     /// Replaces what the plan says about the availability of ignored workloads with one notice. Warnings
@@ -300,7 +301,7 @@ impl Forecast {
         &mut self,
         run: &Run,
         workload: &Workload,
-        nodes: impl Iterator<Item = String>,
+        nodes: impl Iterator<Item = NodeId>,
     ) {
         let most = self.left_drained.len() + self.concurrency + 1;
         let nodes = BTreeSet::from_iter(nodes.take(most + 1));

@@ -11,6 +11,7 @@ use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::Run;
 use crate::workloads::census::{Census, Workload};
 use crate::workloads::decide::terms::Interruption;
+use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::read::pods;
 use crate::workloads::wait::state::State;
 
@@ -80,11 +81,11 @@ pub(super) async fn add(
     let state = run.cache::<State>();
     let mut ledger = state.ledger();
     let mut census = pods::group(run, &all);
-    ledger.observe(&mut census, "", Instant::now());
+    ledger.observe(&mut census, None, Instant::now());
     forecast.note_incomplete(&census);
     let mut controllers: BTreeMap<_, (_, Vec<&Pod>)> = BTreeMap::new();
     for (pod, owner) in all.iter().filter_map(|pod| Some((pod, pod.owner()?))) {
-        let id = pods::workload(pod).map_or_else(|| owner.uid.clone(), |one| one.key());
+        let id = pods::workload(pod).map_or_else(|| WorkloadKey::new(&owner.uid), |one| one.key());
         controllers
             .entry(id)
             .or_insert_with(|| (pods::name(pod, owner), Vec::new()))
@@ -101,7 +102,7 @@ pub(super) async fn add(
             forecast.note_placement(
                 run,
                 workload,
-                accepting.map(|name| ids.get(name.as_str()).unwrap_or(name).clone()),
+                accepting.map(|name| NodeId::new(ids.get(name.as_str()).unwrap_or(name))),
             );
             cluster.add_outage(forecast, id, workload, own);
             let goes_down = |node: &String| {
@@ -146,7 +147,13 @@ impl Cluster<'_> {
         }
     }
 
-    fn add_outage(&self, forecast: &mut Forecast, id: &str, workload: &Workload, own: &[&Pod]) {
+    fn add_outage(
+        &self,
+        forecast: &mut Forecast,
+        id: &WorkloadKey,
+        workload: &Workload,
+        own: &[&Pod],
+    ) {
         let evicted = Vec::from_iter(own.iter().filter(|pod| {
             workload.slots.get(&pod.metadata.uid).is_some_and(|slot| {
                 slot.ready.is_some() && self.evicted.contains(slot.node.as_str())
@@ -162,7 +169,7 @@ impl Cluster<'_> {
             if !workload.is_vendor {
                 return forecast.limit(id, &workload.name, Cause::NoNode, room);
             }
-            forecast.terms.limits.insert(id.to_owned(), room);
+            forecast.terms.limits.insert(id.clone(), room);
         }
         let is_gathered = workload.ready.len() == 1;
         let is_restarted = !workload.is_vendor

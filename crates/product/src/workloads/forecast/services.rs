@@ -11,6 +11,7 @@ use crate::run::Hosts;
 use crate::workloads::census::{Census, Kind, Workload};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::terms::{Interruption, Outage};
+use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::rules::{Condition, Nodes, Rules};
 
 type Ids<'a> = BTreeSet<&'a String>;
@@ -28,7 +29,7 @@ struct Swarm<'a> {
 
 /// One service under that plan.
 struct Prospect<'a> {
-    id: &'a str,
+    id: &'a WorkloadKey,
     service: &'a Workload,
     rules: &'a Rules,
     swarm: &'a Swarm<'a>,
@@ -75,13 +76,13 @@ pub(super) fn add(
         forecast.note_placement(
             &hosts.run,
             service,
-            prospect.eligible.iter().copied().cloned(),
+            prospect.eligible.iter().copied().map(NodeId::new),
         );
-        let baseline = ledger.baseline(service, "");
+        let baseline = ledger.baseline(service, None);
         let idle = service
             .slots
             .values()
-            .filter(|slot| baseline.is_idle(slot, &ledger.stopped))
+            .filter(|slot| baseline.is_idle(slot, ledger.stopped_tasks()))
             .count();
         if service.total() == 0 && idle >= service.desired {
             // A task that a scheduler starts during the run must not stop it.
@@ -168,7 +169,12 @@ impl Swarm<'_> {
 }
 
 impl<'a> Prospect<'a> {
-    fn of(id: &'a str, service: &'a Workload, rules: &'a Rules, swarm: &'a Swarm<'a>) -> Self {
+    fn of(
+        id: &'a WorkloadKey,
+        service: &'a Workload,
+        rules: &'a Rules,
+        swarm: &'a Swarm<'a>,
+    ) -> Self {
         let eligible = Ids::from_iter(rules.eligible(&swarm.planned));
         let leaves = |node: &&String| {
             !swarm.planned.contains_key(*node)

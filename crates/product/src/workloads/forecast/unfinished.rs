@@ -18,6 +18,7 @@ use crate::swarm::node::Node;
 use crate::workloads::census::Source;
 use crate::workloads::decide::shortfall::offer_override;
 use crate::workloads::decide::terms::{Interruption, Terms};
+use crate::workloads::ids::{KubeName, NodeId};
 use crate::workloads::read::observer::Sources;
 use crate::workloads::text::list;
 use crate::workloads::wait::downtime::goes_first;
@@ -69,9 +70,10 @@ pub(super) async fn open(
             .filter(|(_, how)| *how != Interruption::Removal)
         {
             if let Some(index) = KubeNode::position(&all, &node.hostname, &node.addresses) {
-                state
-                    .ledger()
-                    .note_planned(&node.id, &all[index].metadata.name);
+                state.ledger().note_planned(
+                    NodeId::new(&node.id),
+                    KubeName::new(&all[index].metadata.name),
+                );
             }
         }
     }
@@ -145,13 +147,13 @@ pub(super) fn spare_last_nodes(
     drained: &[Node],
     nodes: &Interruptions,
 ) -> Result<(), Failure> {
-    let ids = drained.iter().map(|node| node.id.clone()).collect();
+    let ids = drained.iter().map(|node| NodeId::new(&node.id)).collect();
     let mut last = BTreeSet::new();
     let mut workloads = Vec::new();
     for (name, id) in terms.last_nodes(&ids) {
         if let Some((node, _)) = nodes
             .iter()
-            .find(|(node, how)| node.id == *id && *how != Interruption::Eviction)
+            .find(|(node, how)| node.id == id.as_ref() && *how != Interruption::Eviction)
         {
             last.insert(&node.hostname);
             workloads.push(name.as_str());

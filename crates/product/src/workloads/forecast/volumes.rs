@@ -8,6 +8,7 @@ use rig::Command;
 use serde_json::Value;
 
 use crate::run::MkeDomain;
+use crate::workloads::ids::NodeId;
 use crate::workloads::read::services::Services;
 use crate::workloads::read::{PARALLEL_READS, containers};
 use crate::workloads::rules::{Nodes, is_local_driver};
@@ -66,7 +67,12 @@ async fn shared_on(
     node: &str,
     names: &BTreeSet<String>,
 ) -> Option<Vec<String>> {
-    let host = *cx.run.cache::<State>().session().hosts.get(node)?;
+    let host = *cx
+        .run
+        .cache::<State>()
+        .session()
+        .hosts
+        .get(&NodeId::new(node))?;
     let list = Command::read("docker").args(["volume", "ls", "--quiet"]);
     let listed = containers::docker(cx, host, "list the volumes", list)
         .await

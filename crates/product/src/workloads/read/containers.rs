@@ -11,6 +11,7 @@ use crate::run::failure::explain;
 use crate::tool::names::POD_PREFIX;
 use crate::tool::origin::Origin;
 use crate::workloads::census::{Census, Kind, Pattern, Place, Slot, Workload};
+use crate::workloads::ids::WorkloadKey;
 
 /// How late a restarted engine may report the tasks that it has stopped.
 const REPORT_DELAY: Duration = Duration::from_secs(10);
@@ -192,7 +193,7 @@ impl Container {
         }
     }
 
-    pub(crate) fn key(&self) -> String {
+    pub(crate) fn key(&self) -> WorkloadKey {
         Workload::new(
             self.name.clone(),
             Kind::Container { was_healthy: true },
@@ -205,7 +206,7 @@ impl Container {
         let is_ready = self.state() == State::Ready
             || self.runs() && kind == Kind::Container { was_healthy: false };
         let mut slot = Slot {
-            node: place.swarm_id.clone(),
+            node: place.swarm_id.as_ref().to_owned(),
             attempt: Some(format!("{}#{}", self.id, self.restarts)),
             ready: is_ready.then(|| self.id.clone()),
             age: self.age(),

@@ -13,6 +13,7 @@ use crate::tool::origin::Origin;
 use crate::workloads::census::{
     Census, Controller, Exit, Kind, Label, Pattern, Place, Slot, Workload,
 };
+use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
 
 /// The label that a Deployment gives to the pods of each of its ReplicaSets.
 const TEMPLATE_HASH: &str = "pod-template-hash";
@@ -99,7 +100,10 @@ pub(crate) async fn on_node(
     let Some((kubernetes, name)) = kubernetes.zip(place.kubernetes_name.as_ref()) else {
         return Ok(Census::new());
     };
-    let mut pods = kubernetes.pods_on(name).await.map_err(unreadable)?;
+    let mut pods = kubernetes
+        .pods_on(name.as_ref())
+        .await
+        .map_err(unreadable)?;
     // A reboot can leave the pod of a DaemonSet failed until it is replaced.
     pods.retain(|pod| !pod.is_ignored() || pod.controller() == Some("DaemonSet"));
     Ok(group(run, &pods))
@@ -111,15 +115,15 @@ pub(crate) async fn of_node(
     kubernetes: Option<&Kubernetes>,
     node: &Node,
 ) -> Result<(Place, Census), Failure> {
-    let mut place = Place {
-        swarm_id: node.id.clone(),
-        kubernetes_name: None,
-    };
+    let mut place = Place::in_swarm(NodeId::new(&node.id));
     if let Some(kubernetes) = kubernetes {
         match kubernetes.find(&node.hostname, &node.addresses).await {
             // A drain reports this.
             Err(KubernetesError::UnknownNode(_)) => {}
-            found => place.kubernetes_name = Some(found.map_err(unreadable)?.metadata.name),
+            found => {
+                place.kubernetes_name =
+                    Some(KubeName::new(found.map_err(unreadable)?.metadata.name))
+            }
         }
     }
     let own = on_node(run, kubernetes, &place).await?;
@@ -228,7 +232,7 @@ async fn list(
         pods.extend(kubernetes.pods_with(namespace, &selector).await?);
     }
     let mut seen = group(run, &pods);
-    let current = |(key, before): (&String, &Workload)| {
+    let current = |(key, before): (&WorkloadKey, &Workload)| {
         let empty = || Workload::new(before.name.clone(), before.kind.clone(), before.is_vendor);
         (key.clone(), seen.remove(key).unwrap_or_else(empty))
     };

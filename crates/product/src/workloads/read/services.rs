@@ -13,6 +13,7 @@ use crate::run::failure::explain;
 use crate::run::retry::retry;
 use crate::tool::origin::Origin;
 use crate::workloads::census::{Census, Kind, Presence, Slot, Workload};
+use crate::workloads::ids::NodeId;
 use crate::workloads::rules::Rules;
 
 const SCRIPT: &str = include_str!("read_services.sh");
@@ -41,12 +42,14 @@ pub(crate) struct Services {
     /// The specifications that were requested, until [`Self::specify`] takes them.
     pub(crate) rules: BTreeMap<String, Rules>,
     /// The nodes that get no new tasks, by their ids.
-    unavailable: BTreeMap<String, Presence>,
+    unavailable: BTreeMap<NodeId, Presence>,
     /// The names of the nodes that have not reported since the last election. The scheduler skips
     /// them, and a node that stays silent is down after about 30 seconds.
     pub(crate) unreported: Vec<String>,
     /// The number of running tasks of each service, by its id, as the swarm counts them.
     pub(crate) running: BTreeMap<String, usize>,
+    /// The services by their ids, until all lines are parsed.
+    listed: BTreeMap<String, Workload>,
     /// The ended tasks in each slot, as far as the swarm keeps them.
     history: BTreeMap<String, History>,
 }
@@ -86,7 +89,7 @@ pub(crate) async fn query(manager: &Host, detail: Detail) -> Result<Services, Fa
 }
 
 impl Services {
-    pub(crate) fn presence(&self, node: &str) -> Presence {
+    pub(crate) fn presence(&self, node: &NodeId) -> Presence {
         self.unavailable
             .get(node)
             .copied()
@@ -107,13 +110,13 @@ impl Services {
         self.census.values().all(|one| one.rules.is_some())
     }
 
-    /// Adds the history to each slot, and replaces the ids in the census with keys.
+    /// Adds the history to each slot, and fills the census.
     fn interpret(&mut self) {
         // The global services of MKE cannot move, and the waits for MKE cover them.
         self.census
             .retain(|_, one| one.kind != Kind::Global || !one.is_agent());
         for (name, history) in std::mem::take(&mut self.history) {
-            let service = name.get(..SHORT_ID).and_then(|id| self.census.get_mut(id));
+            let service = name.get(..SHORT_ID).and_then(|id| self.listed.get_mut(id));
             let Some((service, latest)) = service.zip(history.0.first()) else {
                 continue;
             };
@@ -139,7 +142,7 @@ impl Services {
                 slot.is_delayed = false;
             }
         }
-        for mut service in std::mem::take(&mut self.census).into_values() {
+        for mut service in std::mem::take(&mut self.listed).into_values() {
             service.count_ready();
             self.census.insert(service.key(), service);
         }
@@ -166,7 +169,7 @@ impl Services {
                 state,
                 ref age @ ..,
             ] => {
-                let service = self.census.get_mut(slot.get(..SHORT_ID)?)?;
+                let service = self.listed.get_mut(slot.get(..SHORT_ID)?)?;
                 let slot = service.slots.entry(slot.to_owned()).or_default();
                 // During an update, a slot can have two tasks.
                 if slot.ready.is_none() {
@@ -207,7 +210,7 @@ impl Services {
                 } else {
                     Presence::Unready
                 };
-                self.unavailable.insert(id.to_owned(), presence);
+                self.unavailable.insert(NodeId::new(id), presence);
                 // A node without a name has never reported.
                 self.unreported
                     .extend((state == "Unknown" && !name.is_empty()).then(|| name.to_owned()));
@@ -234,7 +237,7 @@ impl Services {
         let id = id.get(..SHORT_ID)?;
         id.clone_into(&mut service.id);
         self.running.insert(id.to_owned(), running.parse().ok()?);
-        self.census.insert(id.to_owned(), service);
+        self.listed.insert(id.to_owned(), service);
         Some(())
     }
 }
@@ -288,7 +291,7 @@ mod tests {
 
         services.interpret();
 
-        let web = &services.census["service/web"];
+        let web = &services.census[&WorkloadKey::new("service/web")];
         assert_eq!((web.desired, web.total(), web.is_starting), (4, 2, true));
         assert_eq!(web.ready["n1"], ["t1", "t2"]);
         assert_eq!(web.problem.as_deref(), Some("no suitable node"));

@@ -15,7 +15,7 @@ use super::state::{State, warn_unknown};
 use crate::kubernetes::Kubernetes;
 use crate::run::{Hosts, MkeDomain};
 use crate::workloads::census::Source;
-use crate::workloads::decide::ledger::EntryId;
+use crate::workloads::ids::EntryId;
 use crate::workloads::read::observer::Sources;
 
 struct AllWorkers {
@@ -51,7 +51,7 @@ pub(crate) async fn admit(
     // The drain policy `skip` continues without them, but this step cannot leave out a node.
     if open_pods(&state)
         .iter()
-        .any(|(node, key)| state.ledger().nodes[node].is_down(key))
+        .any(|(node, key)| state.ledger().is_marked_down(node, key))
     {
         return Err(
             Failure::new("MKE is not upgraded, because pods have not returned")
@@ -102,7 +102,7 @@ impl Admission<MkeDomain> for AllWorkers {
             holds_node_back: false,
         };
         let ending = wait.run(&|_| Some(ids.clone())).await;
-        state.save_all(cx, step.host, Some(step.host), "").await;
+        state.save_all(cx, step.host, Some(step.host), None).await;
         ending?.into_result()
     }
 }

@@ -6,24 +6,16 @@ use phase::{Context, Failure, HostId, StopReason};
 use tokio::time::{Instant, timeout};
 
 use super::lookout::{Lookout, Wanted};
-use super::recovery::{self, Findings};
+use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::check_id::CheckId;
 use crate::run::{Hosts, MkeDomain, Run, lock};
+use crate::workloads::decide::findings::Findings;
+use crate::workloads::decide::judging::Hold;
 use crate::workloads::decide::record::Record;
-use crate::workloads::decide::shortfall::Cure;
-use crate::workloads::decide::verdict::Verdict;
+use crate::workloads::ids::NodeId;
 use crate::workloads::read::observer::Sources;
-use crate::workloads::text::{MAKE_ROOM, list};
-
-/// The reason why the next run would not take the remaining hosts down. Each has the names of workloads.
-#[derive(Debug)]
-pub enum Hold {
-    /// They have not returned.
-    Down(String),
-    /// They need a host that this run has left out of service.
-    NeedsHost(String),
-}
+use crate::workloads::text::list;
 
 /// Waits for the workloads that an earlier run has stopped on a host, before its hooks.
 pub(crate) async fn finish_host(
@@ -31,15 +23,13 @@ pub(crate) async fn finish_host(
     host: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
-    let Some(node) = hosts[host].facts.node_id() else {
+    let Some(node) = hosts[host].facts.node_id().map(NodeId::new) else {
         return Ok(());
     };
     let state = cx.run.cache::<State>();
-    let ids = state
-        .ledger()
-        .select(|account, _, _| account.place.swarm_id == node);
+    let ids = state.ledger().select(|one, _, _| *one == node);
     recovery::resume(cx, host, hosts, ids, None).await?;
-    recovery::allow_hooks(&state, node)
+    recovery::allow_hooks(&state, &node)
 }
 
 /// Waits for the records of all selected nodes that are still open, or that a relapse reopens.
@@ -60,9 +50,10 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
         .await
         .check_relapses()
         .await;
-    let ids = state.ledger().select(|account, key, _| {
-        hosts.cluster.is_selected(&account.place.swarm_id) && !account.is_down(key)
-    });
+    let mut ids = state
+        .ledger()
+        .select(|node, _, _| hosts.cluster.is_selected(node.as_ref()));
+    ids.retain(|(node, key)| !state.ledger().is_marked_down(node, key));
     let host = ids
         .iter()
         .find_map(|(node, _)| state.session().hosts.get(node).copied());
@@ -74,11 +65,7 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
         None,
     ))
     .await?;
-    state
-        .ledger()
-        .nodes
-        .values_mut()
-        .for_each(|one| one.closed.clear());
+    state.ledger().forget_closed();
     Ok(())
 }
 
@@ -91,7 +78,7 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
 pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
     let state = &*cx.run.cache::<State>();
     let deferred = state.session().deferred.take();
-    let has_waived = !state.ledger().waived.is_empty();
+    let has_waived = !state.ledger().waived().is_empty();
     if state.session().changed.is_empty() && !has_waived {
         return deferred.map_or(Ok(()), Err);
     }
@@ -102,13 +89,7 @@ pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(
             Vec::new()
         });
     let title = "still down after the run";
-    let failed = BTreeSet::from_iter(
-        state
-            .ledger()
-            .select(|one, key, _| one.is_down(key))
-            .into_iter()
-            .map(|(_, key)| key),
-    );
+    let failed = BTreeSet::from_iter(state.ledger().marked_down().into_iter().map(|(_, key)| key));
     if deferred.is_some() && down.iter().any(|((_, key), _)| failed.contains(key)) {
         return Err(recovery::failure(&cx.run, title, &down));
     }
@@ -117,7 +98,7 @@ pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(
     if !down.is_empty() {
         let is_planned = down
             .iter()
-            .all(|((_, key), _)| state.ledger().terms.limits.contains_key(key));
+            .all(|((_, key), _)| state.ledger().terms().limits.contains_key(key));
         let check = if is_planned {
             CheckId::WillNotReturn
         } else {
@@ -136,77 +117,35 @@ pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(
 
 async fn still_down(cx: &Context<MkeDomain>, state: &State, hosts: &Hosts) -> Findings {
     let changed = state.session().changed.clone();
-    let open = || {
-        state
-            .ledger()
-            .select(|account, _, _| changed.contains(&account.place.swarm_id))
-    };
+    let open = || state.ledger().select(|node, _, _| changed.contains(node));
     let mut wanted = Wanted::of(state, &open());
     if cx.run.protects_workloads() {
         wanted = wanted.with_recent(state, usize::MAX);
     }
-    let waived = state.ledger().waived.clone();
-    for (node, entry) in waived.values() {
-        wanted.add(&state.ledger().nodes[node].place, entry);
+    let waived = state.ledger().waived();
+    for (node, entry) in &waived {
+        wanted.add(&state.ledger().place(node), entry);
     }
     let lookout = Lookout::connect(cx, state, hosts, Sources::default(), wanted).await;
     let view = lookout.look().await;
     let ids = open();
-    let mut down = state.ledger().judge(&ids, &view, Instant::now());
-    // The run has reported the hosts that it leaves out of service.
-    down.retain(|((node, _), _)| !state.ledger().nodes[node].is_away);
-    for (key, (node, entry)) in waived {
-        let ledger = state.ledger();
-        let id = (node, key);
-        let mut finding = ledger.find(&id, &entry, &[], &view, Instant::now());
-        if finding.verdict == Verdict::Lacking && ledger.terms.limits.contains_key(&id.1) {
-            finding.shortfall.cure = Cure::Advice(MAKE_ROOM.to_owned());
-        }
-        down.push((id, finding));
-    }
+    let down = state.ledger().still_down(&ids, &view, Instant::now());
     drop(view);
     if matches!(
         cx.stop.reason(),
         Some(StopReason::Signal(_) | StopReason::Timeout)
     ) {
-        for account in state.ledger().nodes.values_mut() {
-            account.reopen_unproven(Instant::now());
-        }
+        state.ledger().reopen_unproven(Instant::now());
     }
     if let Some(leader) = hosts.cluster.leader {
-        state.save_all(cx, leader, Some(leader), "").await;
+        state.save_all(cx, leader, Some(leader), None).await;
     }
-    down.retain(|(_, one)| one.is_bad);
     down
 }
 
 /// Returns what would hold back the hosts that a run has not reached.
 pub fn hold(run: &Run) -> Option<Hold> {
-    let state = run.cache::<State>();
-    let ledger = state.ledger();
-    let down = ledger
-        .findings()
-        .filter(|one| one.is_down || one.verdict.is_final());
-    let down = BTreeSet::from_iter(down.map(|one| &one.shortfall.name));
-    if !down.is_empty() {
-        return Some(Hold::Down(list(down.iter(), ", ")));
-    }
-    let away = BTreeSet::from_iter(
-        ledger
-            .nodes
-            .iter()
-            .filter(|(_, one)| one.is_away)
-            .map(|(id, _)| id.clone()),
-    );
-    let mut names = BTreeSet::from_iter(ledger.terms.last_nodes(&away).map(|(name, _)| name));
-    for (account, key, entry) in ledger.open().filter(|(account, ..)| account.is_away) {
-        // With two replicas on other nodes, these can still go down one at a time.
-        let has_spares = account.is_stranded(key) && entry.ready > away.len() + 1;
-        if !has_spares && account.findings.get(key).is_none_or(|one| one.is_bad) {
-            names.insert(&entry.name);
-        }
-    }
-    (!names.is_empty()).then(|| Hold::NeedsHost(list(names.iter(), ", ")))
+    run.cache::<State>().ledger().hold()
 }
 
 /// Says what a run without steps waits for, if anything.

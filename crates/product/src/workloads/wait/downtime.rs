@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::lookout::{Lookout, View, Wanted};
 use super::recovery::{self, Ending, Wait};
 use super::state::{State, warn_unknown};
-use super::turn::{Heed, Turn};
+use super::turn::Turn;
 use crate::check_id::CheckId;
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
@@ -19,8 +19,9 @@ use crate::run::retry::retry;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node::Node;
 use crate::workloads::census::{Source, Workload};
-use crate::workloads::decide::ledger::{Account, EntryId};
+use crate::workloads::decide::admission::Heed;
 use crate::workloads::decide::terms::Interruption;
+use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::read::containers::Container;
 use crate::workloads::read::observer::Sources;
 
@@ -91,7 +92,7 @@ pub(crate) fn goes_first(hosts: &Hosts, host: HostId) -> bool {
     hosts[host]
         .facts
         .node_id()
-        .is_some_and(|node| state.ledger().needs_cure(node))
+        .is_some_and(|node| state.ledger().needs_cure(&NodeId::new(node)))
 }
 
 #[async_trait]
@@ -120,8 +121,7 @@ impl Admission<MkeDomain> for Downtime {
             self.record_new_containers(cx).await;
         }
         if changes_host {
-            let digest = self.turn.state.ledger().down[&self.turn.id].change.clone();
-            self.edit(|account| account.record.begin_change(digest));
+            self.turn.state.ledger().begin_change(&self.turn.id);
         }
         if changes_host || step.has(Effect::RestartsMke) {
             self.stage = Stage::Changed;
@@ -137,7 +137,10 @@ impl Admission<MkeDomain> for Downtime {
             self.stage = self.stage.max(Stage::Outdated);
         }
         if step.has(Effect::RunsCommand) {
-            self.edit(|account| account.record.has_unfinished_command = false);
+            self.turn
+                .state
+                .ledger()
+                .set_unfinished_command(&self.turn.id, false);
             self.record_new_containers(cx).await;
         }
         if !interrupts(step) {
@@ -148,7 +151,6 @@ impl Admission<MkeDomain> for Downtime {
             return Ok(());
         }
         let ending = Box::pin(self.wait(cx)).await;
-        self.mark_back();
         let Turn {
             state,
             host,
@@ -156,8 +158,9 @@ impl Admission<MkeDomain> for Downtime {
             id,
             ..
         } = &self.turn;
+        state.ledger().bring_back(id);
         state
-            .save_all(cx, *host, node.as_ref().map(|one| one.leader), id)
+            .save_all(cx, *host, node.as_ref().map(|one| one.leader), Some(id))
             .await;
         if ending? == Ending::CutShort {
             let Failure { message, hint, .. } = recovery::cut_short();
@@ -177,9 +180,9 @@ impl Drop for Downtime {
     fn drop(&mut self) {
         // A drain that fails is reverted.
         if self.stage == Stage::Recorded {
-            self.edit(Account::return_to_service);
+            self.turn.state.ledger().bring_back(&self.turn.id);
         }
-        self.turn.state.ledger().down.remove(&self.turn.id);
+        self.turn.state.ledger().release(&self.turn.id);
         self.turn.state.session().sources.remove(&self.turn.id);
     }
 }
@@ -216,10 +219,10 @@ impl Downtime {
         let turn = Turn {
             state: cx.run.cache(),
             host: first.host,
-            id: node
-                .as_ref()
-                .map_or(cx.run.name(first.host), |node| &node.id)
-                .to_owned(),
+            id: NodeId::new(
+                node.as_ref()
+                    .map_or(cx.run.name(first.host), |node| &node.id),
+            ),
             node,
             interruption,
             sources: Sources::default(),
@@ -253,7 +256,7 @@ impl Downtime {
         let mut downtime = Self::new(Turn {
             state: cx.run.cache(),
             host,
-            id: node.id.clone(),
+            id: NodeId::new(&node.id),
             node: Some(node),
             interruption: Interruption::Eviction,
             sources,
@@ -271,7 +274,7 @@ impl Downtime {
             return Ok(());
         };
         turn.sources.swarm = (turn.interruption != Interruption::Eviction).then_some(leader);
-        let knows_pods = turn.state.ledger().terms.knows_pods;
+        let knows_pods = turn.state.ledger().terms().knows_pods;
         if turn.interruption.evicts_pods() {
             let connect = || Kubernetes::connect(cx, leader, hosts);
             turn.sources.kubernetes = retry(cx, turn.host, "connect to Kubernetes", connect)
@@ -301,13 +304,8 @@ impl Downtime {
         self.replicas = running(&listed);
         if hosts[self.turn.host].facts.is_hanging() {
             // Until the engine answers again, only the managers know its tasks.
-            let down = &self.turn.state.ledger().down[&self.turn.id];
-            let services = down.workloads.values().filter(|one| one.is_service());
-            self.replicas.extend(
-                services
-                    .flat_map(|one| one.replicas_on(&down.place))
-                    .cloned(),
-            );
+            self.replicas
+                .extend(self.turn.state.ledger().admitted_tasks(&self.turn.id));
         }
         self.tasks = listed
             .iter()
@@ -327,9 +325,9 @@ impl Downtime {
             ..
         } = &self.turn;
         state.ledger().open_record(id);
-        self.edit(|account| {
-            account.record.has_unfinished_command = self.runs_command && interruption.evicts_pods()
-        });
+        state
+            .ledger()
+            .set_unfinished_command(id, self.runs_command && interruption.evicts_pods());
         let mut session = state.session();
         session.changed.insert(id.clone());
         session
@@ -347,16 +345,13 @@ impl Downtime {
 
     async fn record_new_containers(&mut self, cx: &Context<MkeDomain>) {
         let Turn { state, id, .. } = &self.turn;
-        let place = state.ledger().down[id].place.clone();
+        let place = state.ledger().place(id);
         // The command of `roll` may have stopped the engine. The record then stays as it is.
-        let Ok((mut census, listed)) = self.turn.read_engine(cx, &place).await else {
+        let Ok((census, listed)) = self.turn.read_engine(cx, &place).await else {
             return;
         };
         self.replicas.extend(running(&listed));
-        let mut ledger = state.ledger();
-        census.retain(|key, _| !ledger.down[id].workloads.contains_key(key));
-        ledger.observe(&mut census, id, Instant::now());
-        census.values().for_each(|one| ledger.record(&place, one));
+        state.ledger().record_new(id, census, Instant::now());
     }
 
     /// Stores on the node what must return, before anything is stopped.
@@ -371,7 +366,7 @@ impl Downtime {
             return Ok(());
         };
         state
-            .save(cx, *host, node.leader, &node.id)
+            .save(cx, *host, node.leader, &self.turn.id)
             .await
             .or_else(|mut failure| {
                 failure
@@ -384,9 +379,9 @@ impl Downtime {
     async fn wait(&self, cx: &Context<MkeDomain>) -> Result<Ending, Failure> {
         let Turn { state, id, .. } = &self.turn;
         // The run has warned of the sources that it cannot read.
-        let own = state.ledger().select(|account, _, entry| {
-            account.place.swarm_id == *id && self.turn.reads(entry.kind.source())
-        });
+        let own = state
+            .ledger()
+            .select(|node, _, entry| node == id && self.turn.reads(entry.kind.source()));
         if own.is_empty() {
             return Ok(Ending::Finished);
         }
@@ -406,8 +401,7 @@ impl Downtime {
         wait.run(&|view| self.awaited(&own, view)).await
     }
 
-    /// Returns the entries that the node waits for: its own, and those of the changed nodes on which its
-    /// replicas have failed. A cure waits only for its own, so that the next node can follow.
+    /// Returns the entries that the node waits for, or `None` to read again.
     fn awaited(&self, own: &[EntryId], view: &mut View<'_>) -> Option<Vec<EntryId>> {
         let Turn { state, id, .. } = &self.turn;
         if let Some(failure) = self.staleness(view) {
@@ -417,21 +411,11 @@ impl Downtime {
                 .or_default()
                 .failures
                 .extend(all.map(|source| (source, failure.clone())));
-        } else if self.mark_back() {
+        } else if state.ledger().bring_back(id) {
             // Only the next observation counts the failures on the node.
             return None;
         }
-        let mut ledger = state.ledger();
-        let mut ids = own.to_vec();
-        if ledger.down[id].may_cure {
-            ledger.follow_pods(view);
-        } else {
-            ids.extend(ledger.select(|account, key, entry| {
-                let is_shared = !entry.kind.is_per_node() && own.iter().any(|(_, own)| own == key);
-                is_shared && !account.is_away && !ledger.down.contains_key(&account.place.swarm_id)
-            }));
-        }
-        Some(ids)
+        Some(state.ledger().awaited(id, own, view))
     }
 
     /// Returns why an observation cannot be trusted. An orchestrator lists a replica that has ended as
@@ -448,12 +432,8 @@ impl Downtime {
             ledger.spare_tasks(&self.turn.id, &self.tasks);
         }
         let ended = &self.replicas - &running;
-        let account = &ledger.nodes[&self.turn.id];
-        let is_stale = |one: &Workload| {
-            one.replicas_on(&account.place)
-                .iter()
-                .any(|id| ended.contains(id))
-        };
+        let place = ledger.place(&self.turn.id);
+        let is_stale = |one: &Workload| one.replicas_on(&place).iter().any(|id| ended.contains(id));
         let mut all = view
             .survey
             .services
@@ -462,26 +442,10 @@ impl Downtime {
             .chain(&view.survey.pods)
             .chain(&local.census);
         let (_, stale) =
-            all.find(|(key, one)| account.record.workloads.contains_key(*key) && is_stale(one))?;
+            all.find(|(key, one)| ledger.entry(&self.turn.id, key).is_some() && is_stale(one))?;
         Some(Failure::new(format!(
             "the node has not reported that it has stopped {stale}"
         )))
-    }
-
-    /// Returns whether the node was still away.
-    fn mark_back(&self) -> bool {
-        self.edit(Account::return_to_service);
-        let mut ledger = self.turn.state.ledger();
-        ledger
-            .down
-            .get_mut(&self.turn.id)
-            .is_some_and(|down| !std::mem::replace(&mut down.is_back, true))
-    }
-
-    fn edit(&self, change: impl FnOnce(&mut Account)) {
-        if let Some(account) = self.turn.state.ledger().nodes.get_mut(&self.turn.id) {
-            change(account);
-        }
     }
 }
 

@@ -14,16 +14,17 @@ use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::run::{Hosts, MkeDomain, Run};
 use crate::workloads::census::{Census, Kind, Place, Presence, Source, Workload};
-use crate::workloads::decide::ledger::{EntryId, Evidence};
+use crate::workloads::decide::findings::Evidence;
 use crate::workloads::decide::record::Entry;
 use crate::workloads::decide::verdict::Seen;
+use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::read::containers::{self, Container};
 use crate::workloads::read::observer::{Sources, Survey, Watch};
 use crate::workloads::read::{PARALLEL_READS, pods};
 
 /// The workloads to read, by the id of the node that has recorded them.
 #[derive(Default)]
-pub(crate) struct Wanted(BTreeMap<String, (Place, Census)>);
+pub(crate) struct Wanted(BTreeMap<NodeId, (Place, Census)>);
 
 pub(crate) struct Lookout<'a> {
     pub(super) cx: &'a Context<MkeDomain>,
@@ -36,7 +37,7 @@ pub(crate) struct Lookout<'a> {
     /// Whether to start the containers that the engines have left stopped.
     pub(super) starts_containers: bool,
     /// A node whose containers are listed even if none is recorded.
-    pub(super) lists: Option<&'a str>,
+    pub(super) lists: Option<&'a NodeId>,
 }
 
 /// One observation.
@@ -44,7 +45,7 @@ pub(crate) struct View<'a> {
     run: &'a Run,
     missing: &'a BTreeMap<Source, Failure>,
     pub(super) survey: MutexGuard<'a, Survey>,
-    pub(super) nodes: BTreeMap<String, Local>,
+    pub(super) nodes: BTreeMap<NodeId, Local>,
 }
 
 /// What only a query for one node shows.
@@ -59,8 +60,10 @@ impl Wanted {
     pub(crate) fn of(state: &State, ids: &[EntryId]) -> Self {
         let ledger = state.ledger();
         let mut wanted = Self::default();
-        for (id, entry) in ids.iter().filter_map(|id| Some((id, ledger.entry(id)?))) {
-            wanted.add(&ledger.nodes[&id.0].place, entry);
+        for (node, key) in ids {
+            if let Some(entry) = ledger.entry(node, key) {
+                wanted.add(&ledger.place(node), entry);
+            }
         }
         wanted
     }
@@ -73,24 +76,8 @@ impl Wanted {
 
     /// Adds the workloads that have returned recently on the `most` nodes that were checked longest ago.
     pub(super) fn with_recent(mut self, state: &State, most: usize) -> Self {
-        let mut ledger = state.ledger();
-        let checked = &mut state.session().checked;
-        let mut recent = Vec::from_iter(
-            ledger
-                .nodes
-                .iter_mut()
-                .filter(|(_, one)| !one.closed.is_empty()),
-        );
-        recent.sort_by_key(|(node, _)| checked.get(*node).copied());
-        for (node, account) in recent.into_iter().take(most) {
-            // An entry is forgotten only after a check at the end of its period.
-            if let Some(last) = checked.insert(node.clone(), Instant::now()) {
-                account.forget_proven(last);
-            }
-            account
-                .closed
-                .values()
-                .for_each(|(entry, _)| self.add(&account.place, entry));
+        for (place, entry) in state.ledger().take_rechecks(most, Instant::now()) {
+            self.add(place, entry);
         }
         self
     }
@@ -215,7 +202,7 @@ impl<'a> Lookout<'a> {
         }
         self.state
             .ledger()
-            .observe(&mut local.census, &place.swarm_id, Instant::now());
+            .observe(&mut local.census, Some(&place.swarm_id), Instant::now());
         local
     }
 
@@ -256,7 +243,7 @@ pub(super) async fn survey<'o>(
 ) -> MutexGuard<'o, Survey> {
     let annotate = |survey: &mut Survey| {
         for census in [&mut survey.services.census, &mut survey.pods] {
-            state.ledger().observe(census, "", Instant::now());
+            state.ledger().observe(census, None, Instant::now());
         }
     };
     watch.next(cx, annotate).await
@@ -284,7 +271,7 @@ impl Evidence for View<'_> {
         Ok(shared.or_else(|| local?.census.get(key)))
     }
 
-    fn presence(&self, node: &str) -> Presence {
+    fn presence(&self, node: &NodeId) -> Presence {
         self.survey.services.presence(node)
     }
 

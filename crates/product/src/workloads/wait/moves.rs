@@ -6,17 +6,17 @@ use std::time::Duration;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
 
-use super::lookout::{Lookout, View, Wanted};
-use super::recovery::{self, Findings};
+use super::lookout::{Lookout, Wanted};
+use super::recovery;
 use super::state::{READ_TIMEOUT, State};
 use crate::kubernetes::objects::Pod;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::{MkeDomain, Run};
 use crate::swarm::node::Node;
-use crate::workloads::census::{Census, Kind, Place, Workload};
-use crate::workloads::decide::ledger::{EntryId, Evidence as _, Ledger};
-use crate::workloads::decide::terms::{Interruption, Outage};
-use crate::workloads::decide::verdict::{REPEATED, SETTLE_TIME, has_outlived};
+use crate::workloads::census::Census;
+use crate::workloads::decide::findings::Findings;
+use crate::workloads::decide::verdict::{REPEATED, SETTLE_TIME};
+use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::read::pods;
 
 /// How long replacements may keep failing. Their workloads are down meanwhile, but they may only need
@@ -28,25 +28,16 @@ pub(crate) struct Pace(Census);
 
 impl Pace {
     pub(crate) fn of(cx: &Context<MkeDomain>, node: &Node) -> Self {
-        let state = cx.run.cache::<State>();
-        let ledger = state.ledger();
-        let down = ledger
-            .down
-            .get(&node.id)
-            .filter(|one| one.interruption != Interruption::Removal);
-        let paced = down
-            .into_iter()
-            .flat_map(|one| one.gathered())
-            .filter(|(key, one)| {
-                let may_stop = ledger.terms.outages.get(*key) == Some(&Outage::Always)
-                    || ledger.waived.contains_key(*key);
-                one.total() > 1 && !one.is_service() && !may_stop
-            });
-        Self(paced.map(|(key, one)| (key.clone(), one.clone())).collect())
+        Self(
+            cx.run
+                .cache::<State>()
+                .ledger()
+                .paced(&NodeId::new(&node.id)),
+        )
     }
 
     /// Returns the workload of a pod whose eviction is paced.
-    pub(crate) fn key(&self, pod: &Pod) -> Option<String> {
+    pub(crate) fn key(&self, pod: &Pod) -> Option<WorkloadKey> {
         let key = pods::workload(pod)?.key();
         (pod.serves_on().is_some() && self.0.contains_key(&key)).then_some(key)
     }
@@ -56,20 +47,12 @@ impl Pace {
         &self,
         run: &Run,
         kubernetes: &Kubernetes,
-    ) -> Result<BTreeSet<String>, KubernetesError> {
+    ) -> Result<BTreeSet<WorkloadKey>, KubernetesError> {
         let mut census = pods::refresh(run, kubernetes, &self.0).await?;
         let state = run.cache::<State>();
         let mut ledger = state.ledger();
-        ledger.observe(&mut census, "", Instant::now());
-        census.retain(|key, now| {
-            let before = &self.0[key];
-            let old = now
-                .slots
-                .iter()
-                .filter(|(name, slot)| slot.ready.is_some() && before.slots.contains_key(*name));
-            old.count() + working_replacements(&ledger, before, now)
-                >= before.total().min(now.desired)
-        });
+        ledger.observe(&mut census, None, Instant::now());
+        census.retain(|key, now| ledger.may_evict(&self.0[key], now));
         Ok(census.into_keys().collect())
     }
 }
@@ -81,21 +64,14 @@ pub(crate) fn has_job(cx: &Context<MkeDomain>, tasks: &[String]) -> bool {
             .iter()
             .filter_map(|task| Some(task.rsplit_once('.')?.0)),
     );
-    let state = cx.run.cache::<State>();
-    let ledger = state.ledger();
-    let mut all = ledger.down.values().flat_map(|one| one.workloads.values());
-    all.any(|one| one.kind == Kind::Job && names.contains(one.name.as_str()))
+    cx.run.cache::<State>().ledger().has_job(&names)
 }
 
 /// Notes that a node which an earlier run has drained can run workloads again.
 pub(crate) fn note_return(run: &Run, node: &Node) {
-    let state = run.cache::<State>();
-    let mut ledger = state.ledger();
-    if !ledger.down.contains_key(&node.id)
-        && let Some(account) = ledger.nodes.get_mut(&node.id)
-    {
-        account.return_to_service();
-    }
+    run.cache::<State>()
+        .ledger()
+        .note_return(&NodeId::new(&node.id));
 }
 
 /// Waits until each workload whose ready replicas were all on a drained node works on another one.
@@ -109,14 +85,15 @@ pub(crate) async fn wait_for_last_replicas(
     node: &Node,
 ) -> Result<(), Failure> {
     let state = &*cx.run.cache::<State>();
-    let ids = last_replicas(&state.ledger(), &node.id);
+    let node = NodeId::new(&node.id);
+    let ids = state.ledger().last_replicas(&node);
     if ids.is_empty() {
         return Ok(());
     }
     let sources = state
         .session()
         .sources
-        .get(&node.id)
+        .get(&node)
         .cloned()
         .unwrap_or_default();
     let lookout = Lookout::new(cx, state, sources, Wanted::of(state, &ids));
@@ -125,13 +102,18 @@ pub(crate) async fn wait_for_last_replicas(
     let poll = || async {
         let view = lookout.look().await;
         let mut ledger = state.ledger();
-        let late = Findings::from_iter(
-            ids.iter()
-                .flat_map(|id| unmoved(&mut ledger, id, &view, start)),
-        );
-        let all_fail = late.iter().all(|(id, _)| {
+        let late = Findings::from_iter(ids.iter().flat_map(|id| {
+            ledger.unmoved(
+                id,
+                &view,
+                &view.survey.services.census,
+                start,
+                Instant::now(),
+            )
+        }));
+        let all_fail = late.iter().all(|((node, key), _)| {
             ledger
-                .entry(id)
+                .entry(node, key)
                 .is_some_and(|one| one.failures() >= REPEATED)
         });
         if late.is_empty() || start.elapsed() >= timeout || all_fail && start.elapsed() >= GRACE {
@@ -155,106 +137,4 @@ pub(crate) async fn wait_for_last_replicas(
         return Ok(());
     }
     Err(recovery::failure(&cx.run, title, &late).excluding_host())
-}
-
-fn last_replicas(ledger: &Ledger, node: &str) -> Vec<EntryId> {
-    let Some(down) = ledger.down.get(node) else {
-        return Vec::new();
-    };
-    let working = down
-        .gathered()
-        .filter(|(key, _)| ledger.has_stable_replica(down, key));
-    let ids = working.map(|(key, _)| (node.to_owned(), key.clone()));
-    ids.filter(|id| ledger.entry(id).is_some()).collect()
-}
-
-/// Returns the findings on a workload that has yet to move: those of the nodes on which it fails, if any.
-fn unmoved(ledger: &mut Ledger, id: &EntryId, view: &View<'_>, start: Instant) -> Findings {
-    let (node, key) = id;
-    let Some(entry) = ledger.entry(id).cloned() else {
-        return Vec::new();
-    };
-    let seen = view.seen(id, &entry);
-    if let Ok(Some(now)) = seen {
-        let before = &ledger.down[node].workloads[key];
-        let baseline = ledger.baseline(now, node);
-        let has_finished = now.slots.iter().any(|(name, slot)| {
-            let was_ready = before
-                .slots
-                .get(name)
-                .is_some_and(|one| one.ready.is_some());
-            was_ready
-                && (baseline.has_finished(slot, &ledger.stopped)
-                    || baseline.is_idle(slot, &ledger.stopped))
-        });
-        let placed = now
-            .slots
-            .values()
-            .filter(|slot| slot.is_pending() || slot.ready.is_some());
-        let targets = Vec::from_iter(
-            placed
-                .map(|slot| &slot.node)
-                .filter(|one| !one.is_empty() && !before.ready.contains_key(*one)),
-        );
-        // If no other node takes a replica, the announced outage applies.
-        let has_no_room =
-            targets.is_empty() && start.elapsed() >= SETTLE_TIME && failing(ledger, id).is_empty();
-        if has_finished || has_no_room || working_replacements(ledger, before, now) > 0 {
-            return Vec::new();
-        }
-        // An earlier run may have changed these nodes. Their records keep a repetition from trying again.
-        for target in targets {
-            if now.is_service() && !ledger.nodes.contains_key(target) {
-                ledger.watch(
-                    &Place {
-                        swarm_id: target.clone(),
-                        kubernetes_name: None,
-                    },
-                    &view.survey.services.census,
-                );
-            }
-        }
-    } else if seen.is_ok() {
-        return Vec::new();
-    }
-    let mut findings = ledger.judge(&failing(ledger, id), view, Instant::now());
-    if findings.is_empty() {
-        findings.push((
-            id.clone(),
-            ledger.find(id, &entry, &[], view, Instant::now()),
-        ));
-    }
-    findings
-}
-
-/// Returns the entries of the other nodes on which a workload has failed repeatedly.
-fn failing(ledger: &Ledger, (node, key): &EntryId) -> Vec<EntryId> {
-    ledger.select(|account, other, entry| {
-        other == key && account.place.swarm_id != *node && entry.failures() >= REPEATED
-    })
-}
-
-/// Counts the replicas that are new since `before`, and that stay ready.
-fn working_replacements(ledger: &Ledger, before: &Workload, now: &Workload) -> usize {
-    let key = now.key();
-    let entries = Vec::from_iter(
-        ledger
-            .nodes
-            .values()
-            .filter_map(|one| one.record.workloads.get(&key)),
-    );
-    let is_new = |name: &String, attempt| {
-        before
-            .slots
-            .get(name)
-            .is_none_or(|old| now.is_service() && &old.attempt != attempt)
-    };
-    let new = now
-        .slots
-        .iter()
-        .filter(|(name, slot)| slot.ready.is_some() && is_new(name, &slot.attempt));
-    new.filter(|(_, slot)| {
-        slot.uptime >= SETTLE_TIME && entries.iter().all(|entry| has_outlived(now, slot, entry))
-    })
-    .count()
 }

@@ -1,7 +1,6 @@
 //! Waits until entries of the records close, and applies the drain policy to those that do not.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use config::{DrainPolicy, Suggest};
 use phase::{Context, Failure, HostId, Polled, Polling};
@@ -10,17 +9,15 @@ use tokio::time::Instant;
 use super::lookout::{Lookout, View, Wanted};
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::check_id::CheckId;
-use crate::run::skips::SKIPPED_TIMEOUT;
 use crate::run::{Hosts, MkeDomain, Run};
 use crate::workloads::census::Source;
-use crate::workloads::decide::ledger::{EntryId, Evidence as _, Finding, Ledger};
+use crate::workloads::decide::findings::{Evidence as _, Finding, Findings};
 use crate::workloads::decide::shortfall::{self, Cure};
 use crate::workloads::decide::sightings::PROVEN;
-use crate::workloads::decide::verdict::{SETTLE_TIME, Verdict};
+use crate::workloads::decide::verdict::Verdict;
+use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::read::observer::Sources;
 use crate::workloads::text::{DIAGNOSE, list, summarise};
-
-pub(super) type Findings = Vec<(EntryId, Finding)>;
 
 pub(super) struct Wait<'a> {
     /// The host that waits.
@@ -83,13 +80,13 @@ pub(super) async fn resume(
     let select = |_: &mut View<'_>| {
         Some(
             ids.iter()
-                .filter(|(node, _)| !state.ledger().down.contains_key(node))
+                .filter(|(node, _)| !state.ledger().is_in_downtime(node))
                 .cloned()
                 .collect(),
         )
     };
     let ending = wait.run(&select).await;
-    state.save_all(cx, host, hosts.cluster.leader, "").await;
+    state.save_all(cx, host, hosts.cluster.leader, None).await;
     ending?.into_result()
 }
 
@@ -101,11 +98,13 @@ pub(super) fn cut_short() -> Failure {
 
 /// Fails if the run has continued without a workload of the node, so that its hooks stay pending. The
 /// host is then out of service, and keeps its slot in the rollout.
-pub(super) fn allow_hooks(state: &State, node: &str) -> Result<(), Failure> {
-    let down = state
+pub(super) fn allow_hooks(state: &State, node: &NodeId) -> Result<(), Failure> {
+    if state
         .ledger()
-        .select(|one, key, _| one.place.swarm_id == node && one.is_down(key));
-    if down.is_empty() {
+        .marked_down()
+        .iter()
+        .all(|(one, _)| one != node)
+    {
         return Ok(());
     }
     Err(
@@ -155,9 +154,9 @@ impl Wait<'_> {
             }
             let waited = late
                 .iter()
-                .map(|((_, key), _)| timeout_for(&cx.run, &state.ledger(), key))
+                .map(|((_, key), _)| state.ledger().timeout_for(key))
                 .min();
-            let title = if late.iter().all(|(_, one)| is_hopeless(one)) {
+            let title = if late.iter().all(|(_, one)| one.is_hopeless(Instant::now())) {
                 format!("{} will not return by themselves", self.subject)
             } else {
                 format!(
@@ -185,17 +184,15 @@ impl Wait<'_> {
             return Ok(Polled::NotYet("the node is back".to_owned()));
         };
         let mut ledger = state.ledger();
-        ids.retain(|id| !unread.contains(id) && !ledger.nodes[&id.0].is_down(&id.1));
+        ids.retain(|id| !unread.contains(id) && !ledger.is_marked_down(&id.0, &id.1));
         let mut open = ledger.judge(&ids, &view, Instant::now());
         open.retain(|(_, one)| !one.verdict.is_deferred());
         let is_late = |(id, one): &&(EntryId, Finding)| {
-            let overtime = start
-                .elapsed()
-                .checked_sub(timeout_for(&cx.run, &ledger, &id.1));
-            ledger.entry(id).is_some_and(|entry| {
+            let overtime = start.elapsed().checked_sub(ledger.timeout_for(&id.1));
+            ledger.entry(&id.0, &id.1).is_some_and(|entry| {
                 view.seen(id, entry)
                     .is_err_and(|failure| failure.is_permanent() && one.verdict == Verdict::Unknown)
-                    || is_overdue(one, entry.probation(), overtime)
+                    || one.is_overdue(overtime, Instant::now())
             })
         };
         let late = Vec::from_iter(open.iter().filter(is_late).cloned());
@@ -214,31 +211,6 @@ impl Wait<'_> {
             open.retain(|(_, one)| one.is_bad);
             Polled::NotYet(describe(&open))
         })
-    }
-}
-
-/// Once the run has continued without a workload, the other nodes wait only briefly for it. All other
-/// workloads keep their time, because they may just be slow.
-fn timeout_for(run: &Run, ledger: &Ledger, key: &str) -> Duration {
-    if ledger.waived.contains_key(key) && !ledger.terms.limits.contains_key(key) {
-        return run.drain_timeout().min(SKIPPED_TIMEOUT);
-    }
-    run.drain_timeout()
-}
-
-/// A slot also has no task for a moment after each failure.
-fn is_hopeless(finding: &Finding) -> bool {
-    finding.verdict.is_final() && finding.since.elapsed() >= SETTLE_TIME
-}
-
-/// `overtime` is the time since the timeout, if that has expired.
-fn is_overdue(finding: &Finding, probation: Duration, overtime: Option<Duration>) -> bool {
-    match finding.verdict {
-        verdict if verdict.is_closed() => false,
-        _ if is_hopeless(finding) => true,
-        // Replicas that were ready in time may still show that they stay so.
-        Verdict::Unstable => overtime >= Some(probation + SETTLE_TIME * 2),
-        _ => overtime.is_some(),
     }
 }
 

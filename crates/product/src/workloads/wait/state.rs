@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use config::Suggest;
 use phase::{Context, Failure, HostId};
-use tokio::time::Instant;
 
 use crate::check_id::CheckId;
 use crate::facts::LABEL_DOWNTIME;
@@ -17,6 +16,7 @@ use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::record::{Entry, Record};
+use crate::workloads::ids::NodeId;
 use crate::workloads::read::observer::{Observer, Sources, lock};
 use crate::workloads::read::pods;
 use crate::workloads::read::services::{self, Detail};
@@ -32,19 +32,17 @@ pub(crate) struct State {
     pub(crate) observer: Observer,
 }
 
-/// What a run needs for its I/O. The keys are the ids of nodes.
+/// What a run needs for its I/O.
 #[derive(Default)]
 pub(crate) struct Session {
     /// The host of each node whose engine has answered.
-    pub(crate) hosts: BTreeMap<String, HostId>,
+    pub(crate) hosts: BTreeMap<NodeId, HostId>,
     /// The current label of each node that stores its record. The lock orders the updates.
-    pub(super) labels: BTreeMap<String, Arc<tokio::sync::Mutex<Option<String>>>>,
+    pub(super) labels: BTreeMap<NodeId, Arc<tokio::sync::Mutex<Option<String>>>>,
     /// The connections of the nodes that are down.
-    pub(super) sources: BTreeMap<String, Sources>,
+    pub(super) sources: BTreeMap<NodeId, Sources>,
     /// The nodes that this run has taken down.
-    pub(super) changed: BTreeSet<String>,
-    /// When each node was last checked for relapses.
-    pub(super) checked: BTreeMap<String, Instant>,
+    pub(super) changed: BTreeSet<NodeId>,
     pub(super) is_loaded: bool,
     /// Whether the cluster must stay as it is, because another run holds the lock.
     pub(super) is_read_only: bool,
@@ -65,9 +63,9 @@ impl State {
     pub(crate) async fn load(&self, cx: &Context<MkeDomain>, hosts: &Hosts) {
         let running = hosts.facts().filter(|(_, facts)| facts.engine_runs());
         self.session().hosts = running
-            .filter_map(|(host, facts)| Some((facts.node_id()?.to_owned(), host)))
+            .filter_map(|(host, facts)| Some((NodeId::new(facts.node_id()?), host)))
             .collect();
-        self.ledger().timeout = cx.run.drain_timeout();
+        self.ledger().set_timeout(cx.run.drain_timeout());
         let (Some(leader), true) = (hosts.cluster.leader, cx.run.protects_workloads()) else {
             return;
         };
@@ -77,7 +75,7 @@ impl State {
             let label = node.labels.get(LABEL_DOWNTIME).cloned();
             self.session()
                 .labels
-                .insert(id.clone(), Arc::new(label.into()));
+                .insert(NodeId::new(id), Arc::new(label.into()));
             if let Some(record) = Record::of(node).filter(|one| one.is_partial) {
                 match complete(
                     cx,
@@ -87,9 +85,7 @@ impl State {
                 )
                 .await
                 {
-                    Ok(record) => {
-                        self.ledger().adopt(id, record);
-                    }
+                    Ok(record) => self.ledger().adopt(&NodeId::new(id), record),
                     Err(failure) => warn_unknown(cx, None, "workloads", &failure),
                 }
             }
@@ -99,12 +95,13 @@ impl State {
     /// Closes the records of the nodes that have left the swarm.
     pub(super) fn forget_removed(&self, hosts: &Hosts) {
         let listed = &hosts.cluster.nodes;
-        for (id, account) in &mut self.ledger().nodes {
+        let mut ledger = self.ledger();
+        for id in ledger.watched() {
             if !listed.is_empty()
-                && !listed.contains_key(id)
-                && self.session().labels.remove(id).is_some()
+                && !listed.contains_key(id.as_ref())
+                && self.session().labels.remove(&id).is_some()
             {
-                account.clear();
+                ledger.forget(&id);
             }
         }
     }
@@ -115,20 +112,16 @@ impl State {
         cx: &Context<MkeDomain>,
         host: HostId,
         manager: HostId,
-        node: &str,
+        node: &NodeId,
     ) -> Result<(), Failure> {
         let Some(stored) = self.session().labels.get(node).cloned() else {
             return Ok(());
         };
         let mut stored = stored.lock().await;
-        let label = self
-            .ledger()
-            .nodes
-            .get(node)
-            .and_then(|one| one.record.label());
+        let label = self.ledger().record_of(node).and_then(Record::label);
         if *stored != label && !self.session().is_read_only {
             let change = Change::Label([(LABEL_DOWNTIME.to_owned(), label.clone())].into());
-            nodes::change(cx, host, node, &cx.run.manager(manager)?, &change).await?;
+            nodes::change(cx, host, node.as_ref(), &cx.run.manager(manager)?, &change).await?;
             *stored = label;
         }
         Ok(())
@@ -141,11 +134,11 @@ impl State {
         cx: &Context<MkeDomain>,
         host: HostId,
         manager: Option<HostId>,
-        own: &str,
+        own: Option<&NodeId>,
     ) {
         let Some(manager) = manager else { return };
-        let mut nodes = Vec::from_iter(self.ledger().nodes.keys().cloned());
-        nodes.retain(|node| node == own || !self.ledger().down.contains_key(node));
+        let mut nodes = self.ledger().watched();
+        nodes.retain(|node| Some(node) == own || !self.ledger().is_in_downtime(node));
         for node in nodes {
             if let Err(failure) = self.save(cx, host, manager, &node).await {
                 let message = format!(

@@ -15,10 +15,10 @@ use crate::kubernetes::Kubernetes;
 use crate::run::{Hosts, MkeDomain, has_pending_hooks};
 use crate::swarm::node::Node;
 use crate::workloads::census::{Census, Kind, Place, Source, Workload};
-use crate::workloads::decide::admission::{Candidate, Obstacle};
-use crate::workloads::decide::ledger::NodeDown;
-use crate::workloads::decide::terms::{Interruption, Outage};
+use crate::workloads::decide::admission::{Heed, Obstacle, Request};
+use crate::workloads::decide::terms::Interruption;
 use crate::workloads::decide::verdict::SETTLE_TIME;
+use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::read::containers::{self, Container};
 use crate::workloads::read::observer::{Sources, lock};
 use crate::workloads::read::{PARALLEL_READS, pods};
@@ -31,27 +31,15 @@ pub(super) struct Turn {
     pub(super) host: HostId,
     /// `None` for a host outside the swarm, which has only containers.
     pub(super) node: Option<Node>,
-    /// The id of the node, or else the name of the host.
-    pub(super) id: String,
+    pub(super) id: NodeId,
     pub(super) interruption: Interruption,
     pub(super) sources: Sources,
     /// The sources that the node goes down without, because they do not answer.
     pub(super) unread: BTreeSet<Source>,
 }
 
-/// The obstacles that hold a node back.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Heed {
-    All,
-    Records,
-    /// Only those that end with the steps or the waits of other nodes.
-    OtherNodes,
-    Nothing,
-}
-
 enum Delay {
     Unreadable(Source, Box<Failure>),
-    Unsettled(String),
     Blocked(Obstacle),
 }
 
@@ -67,15 +55,15 @@ impl Turn {
         mut heed: Heed,
     ) -> Result<Vec<Container>, Failure> {
         let policy = cx.run.drain_policy();
-        let mut trusts_new = false;
+        let mut has_settled = false;
         loop {
-            let delay = match self.poll(cx, hosts, heed, trusts_new).await? {
+            let delay = match self.poll(cx, hosts, heed, has_settled).await? {
                 Ok(containers) => return Ok(containers),
                 Err(delay) => delay,
             };
             let failure = match delay {
-                Delay::Unsettled(_) => {
-                    trusts_new = true;
+                Delay::Blocked(Obstacle::Unsettled(_)) => {
+                    has_settled = true;
                     continue;
                 }
                 // A drain requires the orchestrators. A restart may be their repair.
@@ -103,11 +91,7 @@ impl Turn {
                     continue;
                 }
                 Delay::Blocked(Obstacle::Starting(key, why)) => {
-                    self.state
-                        .ledger()
-                        .terms
-                        .outages
-                        .insert(key, Outage::Always);
+                    self.state.ledger().permit_outage(key);
                     cx.warn(Some(self.host), format!("{why}; continuing"), None);
                     continue;
                 }
@@ -204,22 +188,23 @@ impl Turn {
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
         heed: Heed,
-        trusts_new: bool,
+        has_settled: bool,
     ) -> Result<Attempt, Failure> {
         let start = Instant::now();
         let timeout = cx.run.drain_timeout();
         let streak = Mutex::new(None);
         let poll = || async {
-            let delay = match Box::pin(self.attempt(cx, hosts, heed, trusts_new)).await {
+            let delay = match Box::pin(self.attempt(cx, hosts, heed, has_settled)).await {
                 Err(delay) => delay,
                 admitted => return Ok(Polled::Done(admitted)),
             };
             let mut streak = lock(&streak);
-            streak.take_if(|(kind, _)| *kind != discriminant(&delay));
-            let lasted = streak
-                .get_or_insert((discriminant(&delay), Instant::now()))
-                .1
-                .elapsed();
+            let kind = match &delay {
+                Delay::Unreadable(..) => None,
+                Delay::Blocked(obstacle) => Some(discriminant(obstacle)),
+            };
+            streak.take_if(|(last, _)| *last != kind);
+            let lasted = streak.get_or_insert((kind, Instant::now())).1.elapsed();
             let has_time = start.elapsed() < timeout;
             Ok(match delay {
                 Delay::Unreadable(source, failure)
@@ -228,7 +213,9 @@ impl Turn {
                 {
                     Polled::NotYet(failure.to_string())
                 }
-                Delay::Unsettled(why) if lasted < SETTLE_TIME * 2 => Polled::NotYet(why),
+                Delay::Blocked(Obstacle::Unsettled(why)) if lasted < SETTLE_TIME * 2 => {
+                    Polled::NotYet(why)
+                }
                 Delay::Blocked(Obstacle::Queued(why))
                     if start.elapsed() < timeout.max(SETTLE_TIME) =>
                 {
@@ -258,7 +245,7 @@ impl Turn {
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
         heed: Heed,
-        trusts_new: bool,
+        has_settled: bool,
     ) -> Attempt {
         let (place, mut own, listed) = self.read_node(cx).await?;
         let mut known = Census::new();
@@ -266,7 +253,7 @@ impl Turn {
         own.retain(|_, one| one.kind.is_local());
         self.state
             .ledger()
-            .observe(&mut own, &self.id, Instant::now());
+            .observe(&mut own, Some(&self.id), Instant::now());
         let spares = self.find_spares(cx, hosts, &own).await;
         let watch = self.state.observer.watch(self.sources.clone(), known);
         let survey = lookout::survey(cx, &self.state, &watch).await;
@@ -296,29 +283,14 @@ impl Turn {
 
         let mut ledger = self.state.ledger();
         let name = cx.run.name(self.host);
-        let may_cure = ledger.open().any(|(account, key, _)| {
-            let other = &account.place.swarm_id;
-            *other == self.id
-                || workloads.contains_key(key)
-                    && !account.is_away
-                    && !ledger.down.contains_key(other)
-        });
-        let node = NodeDown {
+        let request = Request {
+            host: name,
             place,
             interruption: self.interruption,
-            change: ledger.terms.changes.get(name).cloned(),
-            workloads,
-            may_cure,
-            is_back: false,
-        };
-        if !trusts_new && let Some(workload) = node.unsettled() {
-            return Err(Delay::Unsettled(format!(
-                "{workload} has only just started a replica"
-            )));
-        }
-        let candidate = Candidate {
-            ledger: &ledger,
-            node: &node,
+            heed,
+            has_settled,
+            services: &survey.services.census,
+            unreported: survey.services.unreported.first(),
             nodes: &hosts.cluster.nodes,
             slots: if cx.run.is_manager(self.host) {
                 1
@@ -329,25 +301,10 @@ impl Turn {
             has_login: Kubernetes::is_used(hosts),
             spares: &spares,
         };
-        let outages =
-            || candidate.outages(&survey.services.census, survey.services.unreported.first());
-        let is_temporary = |one: &Obstacle| matches!(one, Obstacle::Queued(_) | Obstacle::Open(_));
-        let obstacle = match heed {
-            Heed::All => candidate.open_records().or_else(outages),
-            Heed::Records => candidate.open_records(),
-            Heed::OtherNodes => candidate
-                .open_records()
-                .or_else(outages)
-                .filter(is_temporary),
-            Heed::Nothing => None,
-        };
-        if let Some(obstacle) = obstacle {
-            return Err(Delay::Blocked(obstacle));
-        }
+        ledger.admit(&request, workloads).map_err(Delay::Blocked)?;
         // The facts do not list a node that has joined during the run.
         let name = self.node.as_ref().map_or(name, |node| &node.hostname);
-        ledger.names.insert(self.id.clone(), name.to_owned());
-        ledger.down.insert(self.id.clone(), node);
+        ledger.set_name(&self.id, name);
         Ok(listed)
     }
 
@@ -361,13 +318,7 @@ impl Turn {
             Some(node) => pods::of_node(&cx.run, self.sources.kubernetes.as_deref(), node)
                 .await
                 .map_err(unreadable(Source::Kubernetes))?,
-            None => (
-                Place {
-                    swarm_id: self.id.clone(),
-                    kubernetes_name: None,
-                },
-                Census::new(),
-            ),
+            None => (Place::in_swarm(self.id.clone()), Census::new()),
         };
         let (census, listed) = self
             .read_engine(cx, &place)
@@ -387,10 +338,9 @@ impl Turn {
         }
         // A container that has become unhealthy must not pass as one that never was healthy.
         let mut known = Census::new();
-        if let Some(account) = self.state.ledger().nodes.get(&self.id) {
+        if let Some(record) = self.state.ledger().record_of(&self.id) {
             known.extend(
-                account
-                    .record
+                record
                     .workloads
                     .iter()
                     .map(|(key, one)| (key.clone(), one.workload())),
@@ -420,10 +370,10 @@ impl Turn {
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
         own: &Census,
-    ) -> BTreeMap<String, String> {
+    ) -> BTreeMap<WorkloadKey, NodeId> {
         let mut lacking = BTreeMap::new();
-        for (account, key, entry) in self.state.ledger().open() {
-            if account.is_stranded(key) && own.contains_key(key) {
+        for (key, entry) in self.state.ledger().stranded() {
+            if own.contains_key(key) {
                 lacking.insert(key.clone(), entry.clone());
             }
         }
@@ -435,7 +385,7 @@ impl Turn {
             .cluster
             .nodes
             .iter()
-            .filter(|(id, node)| **id != self.id && !node.is_down());
+            .filter(|(id, node)| *id != self.id.as_ref() && !node.is_down());
         let others = others
             .take(PARALLEL_READS)
             .map(|(id, node)| Node::listed(leader, id, &node.hostname, hosts));
@@ -449,9 +399,9 @@ impl Turn {
             lacking.values().for_each(|entry| wanted.add(&place, entry));
             let lookout = Lookout::new(cx, &self.state, self.sources.clone(), wanted);
             let view = lookout.look().await;
-            for (key, found) in &view.nodes[&node.id].census {
+            for (key, found) in &view.nodes[&place.swarm_id].census {
                 if found.total() > 0 && lacking.remove(key).is_some() {
-                    spares.insert(key.clone(), node.id.clone());
+                    spares.insert(key.clone(), place.swarm_id.clone());
                 }
             }
             if lacking.is_empty() {

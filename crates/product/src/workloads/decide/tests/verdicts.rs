@@ -1,167 +1,8 @@
 //! Tests the records and the verdicts on observations of one service, which starts on w1, w2 and w3.
 
-use std::sync::Arc;
-use std::time::Duration;
-
-use phase::Failure;
 use proptest::prelude::*;
-use serde_json::{Value, json};
-use tokio::time::Instant;
 
-use super::baseline::Baseline;
-use super::ledger::{EntryId, Evidence, Ledger, NodeDown};
-use super::record::{Entry, Record};
-use super::terms::Interruption;
-use super::verdict::{Seen, Verdict};
-use crate::workloads::census::{Census, Exit, Kind, Pattern, Place, Presence, Slot, Workload};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
-const HEALTHY: &str = "w1+a, w2+b, w3+c";
-
-/// Parses slots, each with its newest task first. A task is `NODE`, its state, and its id. The states
-/// are `+` ready, `?` starting, `!` failed, and `.` exited with 0. Three equal exits are a pattern.
-fn service(kind: &Kind, spec: &Value, slots: &str) -> Workload {
-    let mut service = Workload::new("web".to_owned(), kind.clone(), false);
-    service.rules = Some(Arc::new(
-        serde_json::from_value(json!({ "ID": "a", "Spec": spec })).unwrap(),
-    ));
-    for (index, tasks) in slots.split_terminator(", ").enumerate() {
-        let mut slot = Slot {
-            node: tasks[..2].to_owned(),
-            ..Slot::default()
-        };
-        for task in tasks.split(' ') {
-            let id = task[3..].to_owned();
-            match &task[2..3] {
-                state @ ("+" | "?") => {
-                    slot.ready = (state == "+").then(|| id.clone());
-                    slot.attempt = Some(id);
-                    slot.age = Some(Duration::ZERO);
-                }
-                state => slot.exits.push(Exit {
-                    attempt: id,
-                    node: task[..2].to_owned(),
-                    error: (state == "!").then(|| "exit (1)".to_owned()),
-                    lifetime: Some(Duration::from_secs(4)),
-                    is_old: false,
-                }),
-            }
-        }
-        slot.predecessors = slot.exits.len();
-        let clean = slot.exits.first().filter(|one| one.error.is_none());
-        slot.completed = clean.map(|one| one.attempt.clone());
-        if tasks.matches('!').count() >= 3 {
-            slot.pattern = Pattern::CrashLoop;
-        }
-        service.is_periodic |= tasks.matches('.').count() >= 3;
-        service.slots.insert(index.to_string(), slot);
-    }
-    service.desired = service.slots.len();
-    service.count_ready();
-    service
-}
-
-fn restarting(condition: &str) -> Value {
-    json!({ "TaskTemplate": { "RestartPolicy": { "Condition": condition } } })
-}
-
-struct Observation(Result<Census, Failure>);
-
-impl Evidence for Observation {
-    fn seen(&self, (_, key): &EntryId, _: &Entry) -> Seen<'_> {
-        self.0.as_ref().map(|census| census.get(key))
-    }
-
-    fn presence(&self, _: &str) -> Presence {
-        Presence::InService
-    }
-
-    fn is_ignored(&self, _: &Workload) -> bool {
-        false
-    }
-}
-
-struct Trial {
-    ledger: Ledger,
-    time: Instant,
-    kind: Kind,
-    spec: Value,
-}
-
-impl Trial {
-    /// Returns a run that has restarted w1.
-    fn after(kind: Kind, spec: Value, before: &str) -> Self {
-        let mut trial = Self {
-            ledger: Ledger::default(),
-            time: Instant::now(),
-            kind,
-            spec,
-        };
-        trial.ledger.timeout = TIMEOUT;
-        trial.change("w1", "bad", before);
-        trial
-    }
-
-    fn ordinary() -> Self {
-        Self::after(Kind::Replicated, restarting("any"), HEALTHY)
-    }
-
-    fn candidate(&mut self, node: &str, digest: &str, before: &str) -> NodeDown {
-        NodeDown {
-            place: Place {
-                swarm_id: node.to_owned(),
-                kubernetes_name: None,
-            },
-            interruption: Interruption::Restart,
-            change: Some(digest.to_owned()),
-            workloads: self.observe(before),
-            may_cure: false,
-            is_back: false,
-        }
-    }
-
-    fn change(&mut self, node: &str, digest: &str, before: &str) {
-        let down = self.candidate(node, digest, before);
-        self.ledger.down.insert(node.to_owned(), down);
-        self.ledger.open_record(node);
-        self.observe(before);
-        self.ledger.down.clear();
-        let account = self.ledger.nodes.get_mut(node).unwrap();
-        account.record.begin_change(Some(digest.to_owned()));
-        account.return_to_service();
-    }
-
-    fn observe(&mut self, slots: &str) -> Census {
-        let service = service(&self.kind, &self.spec, slots);
-        let mut census = Census::from([(service.key(), service)]);
-        self.ledger.observe(&mut census, "", self.time);
-        census
-    }
-
-    /// Returns the verdict on the entry of w1, after an observation has held for some seconds.
-    fn verdict(&mut self, slots: &str, seconds: u64) -> Verdict {
-        self.observe(slots);
-        self.time += Duration::from_secs(seconds);
-        let census = self.observe(slots);
-        self.judge(&Observation(Ok(census)))
-    }
-
-    fn judge(&mut self, seen: &Observation) -> Verdict {
-        let id = ("w1".to_owned(), "service/web".to_owned());
-        let open = self.ledger.judge(&[id], seen, self.time).pop();
-        open.map_or(Verdict::Back, |(_, finding)| finding.verdict)
-    }
-
-    /// Ends the run, and starts another one from the labels.
-    fn restart(&mut self) {
-        for (node, account) in std::mem::take(&mut self.ledger).nodes {
-            if let Some(label) = account.record.label() {
-                self.ledger.adopt(&node, Record::parse(&label));
-            }
-        }
-        self.ledger.timeout = TIMEOUT;
-    }
-}
+use super::*;
 
 #[test]
 fn each_observation_has_one_verdict() {
@@ -214,7 +55,7 @@ fn an_unreadable_workload_is_not_a_removed_one() {
 #[test]
 fn a_drained_node_still_lacks_its_global_task() {
     let mut trial = Trial::after(Kind::Global, restarting("any"), HEALTHY);
-    trial.ledger.nodes.get_mut("w1").unwrap().is_away = true;
+    trial.ledger.statuses.take_down(&NodeId::new("w1"));
 
     assert_eq!(trial.verdict("w1.a, w2+b, w3+c", 99), Verdict::Away);
 }
@@ -288,10 +129,11 @@ fn a_task_that_has_crashed_only_on_another_node_works() {
     ] {
         let mut trial = Trial::ordinary();
 
-        let node = trial.candidate("w2", "other", slots);
+        trial.admit("w2", "other", slots, Heed::Nothing).unwrap();
+        let node = trial.ledger.statuses.downtimes().next().unwrap();
 
         assert_eq!(
-            trial.ledger.has_stable_replica(&node, "service/web"),
+            trial.ledger.has_stable_replica(node, &web()),
             is_stable,
             "{slots}"
         );
@@ -300,10 +142,7 @@ fn a_task_that_has_crashed_only_on_another_node_works() {
 
 #[test]
 fn a_pod_of_a_daemon_set_that_becomes_unready_reopens_its_entry() {
-    let place = Place {
-        swarm_id: "w1".to_owned(),
-        kubernetes_name: Some("w1".to_owned()),
-    };
+    let place = place("w1");
     let pod = |slots| service(&Kind::DaemonSet, &restarting("any"), slots);
     let key = pod("w1+a").key();
     let entry = Entry::before_downtime(&pod("w1+a"), &place, &Baseline::default()).unwrap();
@@ -314,7 +153,7 @@ fn a_pod_of_a_daemon_set_that_becomes_unready_reopens_its_entry() {
     for (slots, open) in [("w1+b", 0), ("w1?b", 1)] {
         ledger.observe(
             &mut [(key.clone(), pod(slots))].into(),
-            "w1",
+            Some(&place.swarm_id),
             Instant::now(),
         );
 
@@ -329,7 +168,7 @@ fn a_record_of_release_0_4_0_keeps_protecting() {
     let mut trial = Trial::ordinary();
     trial.ledger = Ledger::default();
 
-    trial.ledger.adopt("w1", Record::parse(label));
+    trial.ledger.adopt(&NodeId::new("w1"), Record::parse(label));
 
     assert_eq!(
         trial.verdict("w1?g w1.f w1.e w1.d, w2+b, w3+c", 5),

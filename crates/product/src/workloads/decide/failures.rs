@@ -1,0 +1,207 @@
+//! Stores each failure of a replica with the changed node on which it has occurred.
+
+use tokio::time::Instant;
+
+use super::baseline::Baseline;
+use super::findings::Evidence;
+use super::ledger::{Account, Ledger, scope};
+use super::record::Entry;
+use super::sightings::PROVEN;
+use super::verdict::{REPEATED, SETTLE_TIME};
+use crate::workloads::census::{Census, Exit, Kind, Place, Source, Workload};
+use crate::workloads::ids::{EntryId, KubeName, NodeId};
+
+/// Maximum number of characters of an error in a record.
+const MAX_ERROR: usize = 200;
+
+impl Ledger {
+    /// Adds an observation: annotates its replicas, and stores their failures with the changed nodes on
+    /// which they have occurred. `node` is the node for which `census` was read, if any.
+    pub(crate) fn observe(&mut self, census: &mut Census, node: Option<&NodeId>, time: Instant) {
+        let away = self
+            .statuses
+            .downtimes()
+            .filter(|down| self.statuses.is_away(down.id()));
+        let away = Vec::from_iter(away.map(|down| down.place.clone()));
+        for now in census.values_mut() {
+            let scope = scope(now, node);
+            let has_had_downtime = self.baselines.contains_key(&scope);
+            let baseline = self.baseline(now, node);
+            baseline.excuse(now);
+            let away = Vec::from_iter(away.iter().filter_map(|place| now.node_name(place)));
+            let uptimes = self
+                .sightings
+                .entry(scope)
+                .or_default()
+                .update(now, &away, time);
+            // Only the swarm ends a replica whose health check fails.
+            if now.kind.is_local() && !baseline.may_finish {
+                self.reopen_where_unready(now);
+            }
+            // Upgrades of MKE restart its pods, and the successor of a crashing pod cannot be told from the others.
+            let is_erratic = matches!(now.kind, Kind::Pods(_))
+                && (now.is_vendor || !baseline.looping.is_empty());
+            for slot in now.slots.values() {
+                for exit in &slot.exits {
+                    let Some(node) = self.take_exit(now, exit) else {
+                        continue;
+                    };
+                    let uptime = uptimes.get(&exit.attempt).copied().unwrap_or_default();
+                    let has_returned =
+                        uptime >= SETTLE_TIME && self.entry(&node, &now.key()).is_none();
+                    let has_finished = exit.error.is_none()
+                        && baseline.may_finish
+                        && (has_returned || !baseline.must_last);
+                    let is_own_fault = is_erratic || slot.is_excused || uptime >= PROVEN;
+                    if has_had_downtime && !has_finished && !is_own_fault {
+                        self.add_failure(&node, now, exit, &baseline);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the entries that a returned node waits for: its `own`, and those of the changed nodes on which
+    /// its replicas have failed. A cure waits only for its own, so that the next node can follow.
+    pub(crate) fn awaited(
+        &mut self,
+        node: &NodeId,
+        own: &[EntryId],
+        evidence: &dyn Evidence,
+    ) -> Vec<EntryId> {
+        let mut ids = own.to_vec();
+        if self.statuses.downtime(node).is_some_and(|one| one.may_cure) {
+            self.follow_pods(evidence);
+        } else {
+            ids.extend(self.select(|other, key, entry| {
+                let is_shared = !entry.kind.is_per_node() && own.iter().any(|(_, own)| own == key);
+                is_shared && self.statuses.is_in_service(other)
+            }));
+        }
+        ids
+    }
+
+    /// Stores the pods that are not ready with the nodes to which they have moved, if these were changed or
+    /// will be. Kubernetes never moves a pod back, so its old node would otherwise hold up the cure.
+    pub(crate) fn follow_pods(&mut self, evidence: &dyn Evidence) {
+        for id in self.select(|_, _, entry| matches!(entry.kind, Kind::Pods(_))) {
+            let Some(Ok(Some(now))) = self
+                .entry(&id.0, &id.1)
+                .map(|entry| evidence.seen(&id, entry))
+            else {
+                continue;
+            };
+            for name in now.unready_nodes() {
+                if self.account(now, name).is_none()
+                    && let Some(node) = self.names.planned.get(&KubeName::new(name))
+                {
+                    let place = Place {
+                        swarm_id: node.clone(),
+                        kubernetes_name: Some(KubeName::new(name)),
+                    };
+                    self.watch(&place, &Census::new());
+                }
+            }
+            self.reopen_where_unready(now);
+        }
+    }
+
+    /// Opens the entries of a workload on the watched nodes that are in service, but fail to run it.
+    fn reopen_where_unready(&mut self, now: &Workload) {
+        for name in now.unready_nodes() {
+            if let Some(account) = self
+                .account(now, name)
+                .filter(|one| !self.statuses.is_away(one.id()))
+            {
+                let node = account.place.swarm_id.clone();
+                self.reopen(&node, now);
+            }
+        }
+    }
+
+    /// Finds a node by the name that the orchestrator of a workload uses.
+    fn account(&self, now: &Workload, name: &str) -> Option<&Account> {
+        if now.kind.source() != Source::Kubernetes {
+            return self.nodes.get(&NodeId::new(name));
+        }
+        self.nodes
+            .values()
+            .find(|one| now.node_name(&one.place) == Some(name))
+    }
+
+    /// Returns the node of an exit, if that node is back from a change, and the exit is new since then.
+    fn take_exit(&mut self, now: &Workload, exit: &Exit) -> Option<NodeId> {
+        let account = self.account(now, &exit.node);
+        if account.is_some_and(|one| self.statuses.is_away(one.id()))
+            || self.stopped.contains(&exit.attempt)
+        {
+            return None;
+        }
+        let is_earlier = |account: &Account| {
+            let earlier = account.record.earlier.as_ref();
+            earlier.map_or(exit.is_old, |all| all.contains(&exit.attempt))
+        };
+        let node = account
+            .filter(|one| !is_earlier(one))
+            .map(|one| one.place.swarm_id.clone());
+        let counted = self.counted.entry(exit.node.clone()).or_default();
+        // The exit of a container is seen only once, and its number recurs after a restart of the engine.
+        let is_new = now.kind.source() == Source::Engine || counted.insert(exit.attempt.clone());
+        if is_new { node } else { None }
+    }
+
+    fn add_failure(&mut self, node: &NodeId, now: &Workload, exit: &Exit, baseline: &Baseline) {
+        let Some(entry) = self.reopen(node, now) else {
+            return;
+        };
+        let relapse = entry.relapse.get_or_insert_default();
+        // A successor is trusted once it has lived twice as long.
+        let probation = PROVEN.min(exit.lifetime.unwrap_or_default() * 2);
+        relapse.seconds = relapse.seconds.max(probation.as_secs() as u16);
+        if relapse.attempts.len() < REPEATED {
+            relapse.attempts.insert(exit.attempt.clone());
+        }
+        relapse.error = Some(match &exit.error {
+            Some(error) => error.chars().take(MAX_ERROR).collect(),
+            None if now.is_service() && baseline.has_health_check => {
+                "its health check fails".to_owned()
+            }
+            None => "new replicas exit".to_owned(),
+        });
+        if baseline.must_last {
+            self.stopped.insert(exit.attempt.clone());
+        }
+    }
+
+    /// Returns the entry of a workload on a node, and opens it if necessary. Returns `None` unless a
+    /// recent downtime has stopped the workload.
+    fn reopen(&mut self, node: &NodeId, now: &Workload) -> Option<&mut Entry> {
+        let key = now.key();
+        let recent = |account: &Account| {
+            let closed = account.closed.get(&key).map(|(entry, _)| entry);
+            account.record.workloads.get(&key).or(closed).cloned()
+        };
+        let entry = match recent(
+            self.nodes
+                .get(node)
+                .filter(|one| !one.exempt.contains(&key))?,
+        ) {
+            Some(own) => own,
+            None if now.kind.is_local() => return None,
+            // The replica has moved here, or an earlier run has closed its entry.
+            None => Entry {
+                replicas: Vec::new(),
+                relapse: None,
+                ..self.nodes.values().find_map(recent)?
+            },
+        };
+        Some(
+            self.nodes
+                .get_mut(node)?
+                .record
+                .workloads
+                .entry(key)
+                .or_insert(entry),
+        )
+    }
+}

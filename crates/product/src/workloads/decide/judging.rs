@@ -1,0 +1,261 @@
+//! Judges the open entries, closes those that are done, and decides how long to wait for the others.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::findings::{Evidence, Finding, Findings};
+use super::ledger::{Account, Ledger};
+use super::record::Entry;
+use super::shortfall::{Cure, Shortfall};
+use super::verdict::{Case, SETTLE_TIME, Verdict};
+use crate::run::skips::SKIPPED_TIMEOUT;
+use crate::workloads::census::Presence;
+use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
+use crate::workloads::text::{MAKE_ROOM, list};
+
+/// The reason why the next run would not take the remaining hosts down. Each has the names of workloads.
+#[derive(Debug)]
+pub enum Hold {
+    /// They have not returned.
+    Down(String),
+    /// They need a host that this run has left out of service.
+    NeedsHost(String),
+}
+
+impl Ledger {
+    /// Judges open entries, closes those that are done, and returns the findings on the others.
+    pub(crate) fn judge(
+        &mut self,
+        ids: &[EntryId],
+        evidence: &dyn Evidence,
+        time: Instant,
+    ) -> Findings {
+        let with_entries = self
+            .nodes
+            .iter()
+            .filter(|(_, one)| !one.record.workloads.is_empty());
+        let others = Vec::from_iter(with_entries.map(|(node, _)| node.clone()));
+        let mut open = Vec::new();
+        for id @ (node, key) in ids {
+            let finding = self
+                .entry(node, key)
+                .map(|entry| self.find(id, entry, &others, evidence, time));
+            let Some((finding, account)) = finding.zip(self.nodes.get_mut(node)) else {
+                continue;
+            };
+            // A workload also seems removed while its orchestrator is about to create a replica.
+            let has_settled =
+                finding.verdict == Verdict::Back || time >= finding.since + SETTLE_TIME;
+            if !(finding.verdict.is_closed() && has_settled) {
+                account.findings.insert(key.clone(), finding.clone());
+                open.push((id.clone(), finding));
+            } else if let Some(mut entry) = account.close(key)
+                && finding.verdict == Verdict::Back
+            {
+                // Failures count until a replica stays ready on the node.
+                if matches!(evidence.seen(id, &entry), Ok(Some(now)) if now.ready_on(&account.place) > 0)
+                {
+                    entry.relapse = None;
+                }
+                account.closed.insert(key.clone(), (entry, time));
+            }
+        }
+        open
+    }
+
+    /// Returns the finding on an entry. `others` are the nodes whose records may share its replicas.
+    pub(super) fn find(
+        &self,
+        id: &EntryId,
+        entry: &Entry,
+        others: &[NodeId],
+        evidence: &dyn Evidence,
+        time: Instant,
+    ) -> Finding {
+        let (node, key) = id;
+        let account = &self.nodes[node];
+        let seen = evidence.seen(id, entry);
+        let now = seen.ok().flatten();
+        let baseline = now.map(|now| self.baseline(now, Some(node)));
+        let others = others
+            .iter()
+            .filter(|other| *other != node)
+            .filter_map(|other| {
+                Some((
+                    self.entry(other, key)?,
+                    &self.nodes[other].place,
+                    self.statuses.is_away(other),
+                ))
+            });
+        let is_excluded = now
+            .and_then(|now| now.rules.as_ref())
+            .zip(self.listed.get(node.as_ref()))
+            .is_some_and(|(rules, listed)| rules.excludes(node.as_ref(), listed));
+        let case = Case {
+            entry,
+            place: &account.place,
+            baseline: &baseline.unwrap_or_default(),
+            others: others.collect(),
+            stopped: &self.stopped,
+            seen,
+            presence: if is_excluded {
+                Presence::Inactive
+            } else if self.statuses.is_left_out(node) {
+                Presence::Away
+            } else {
+                evidence.presence(node)
+            },
+            is_ignored: evidence.is_ignored(&entry.workload()),
+        };
+        let verdict = case.verdict();
+        let previous = account.findings.get(key);
+        Finding {
+            verdict,
+            since: previous
+                .filter(|one| one.verdict == verdict)
+                .map_or(time, |one| one.since),
+            probation: entry.probation(),
+            shortfall: Shortfall::of(&case, verdict, &self.names),
+            is_bad: !verdict.is_closed()
+                && (verdict != Verdict::Unstable || case.is_on_probation()),
+            is_down: previous.is_some_and(|one| one.is_down),
+        }
+    }
+
+    /// Once the run has continued without a workload, the other nodes wait only briefly for it. All other
+    /// workloads keep their time, because they may just be slow.
+    pub(crate) fn timeout_for(&self, key: &WorkloadKey) -> Duration {
+        if self.waived.contains_key(key) && !self.terms.limits.contains_key(key) {
+            return self.timeout.min(SKIPPED_TIMEOUT);
+        }
+        self.timeout
+    }
+
+    /// Closes an entry for an override.
+    pub(crate) fn waive(&mut self, (node, key): &EntryId) {
+        if let Some(account) = self.nodes.get_mut(node)
+            && let Some(entry) = account.close(key)
+        {
+            account.exempt.insert(key.clone());
+            self.waived
+                .entry(key.clone())
+                .or_insert((node.clone(), entry));
+        }
+    }
+
+    pub(crate) fn waived(&self) -> Vec<(NodeId, Entry)> {
+        self.waived.values().cloned().collect()
+    }
+
+    /// Notes that the wait for an entry has failed. The entry stays open.
+    pub(crate) fn mark_down(&mut self, (node, key): &EntryId) {
+        if let Some(finding) = self
+            .nodes
+            .get_mut(node)
+            .and_then(|one| one.findings.get_mut(key))
+        {
+            finding.is_down = true;
+        }
+    }
+
+    /// Returns the open entries for which this run has waited in vain.
+    pub(crate) fn marked_down(&self) -> Vec<EntryId> {
+        self.select(|node, key, _| self.is_marked_down(node, key))
+    }
+
+    pub(crate) fn is_marked_down(&self, node: &NodeId, key: &WorkloadKey) -> bool {
+        self.nodes.get(node).is_some_and(|one| one.is_down(key))
+    }
+
+    /// Returns whether a node lacks a replica that no run waits for.
+    pub(super) fn is_stranded(&self, account: &Account, key: &WorkloadKey) -> bool {
+        self.statuses.is_away(account.id()) && account.has_verdict(key, Verdict::Away)
+            || account.has_verdict(key, Verdict::Delayed)
+    }
+
+    /// Returns the entries of such replicas.
+    pub(crate) fn stranded(&self) -> impl Iterator<Item = (&WorkloadKey, &Entry)> {
+        let stranded = self
+            .open()
+            .filter(|(account, key, _)| self.is_stranded(account, key));
+        stranded.map(|(_, key, entry)| (key, entry))
+    }
+
+    /// Returns whether a replica that a downtime has stopped waits for a long restart delay.
+    pub(crate) fn is_delayed(&self, key: &WorkloadKey) -> bool {
+        self.nodes
+            .values()
+            .any(|one| one.has_verdict(key, Verdict::Delayed))
+    }
+
+    /// Returns whether workloads fail on a node. If none is known to fail anywhere, any record suffices.
+    pub(crate) fn needs_cure(&self, node: &NodeId) -> bool {
+        let record = self.record_of(node);
+        let mut suspects = self
+            .findings()
+            .filter(|one| one.is_bad)
+            .flat_map(|one| &one.shortfall.suspects)
+            .peekable();
+        if record.is_some_and(|one| one.has_unfinished_command) {
+            return true;
+        }
+        if suspects.peek().is_none() {
+            return record.is_some_and(|one| !one.workloads.is_empty());
+        }
+        suspects.any(|name| name.eq_ignore_ascii_case(self.name(node)))
+    }
+
+    /// Returns what is down at the end of a run, among these entries and the waived ones.
+    pub(crate) fn still_down(
+        &mut self,
+        ids: &[EntryId],
+        evidence: &dyn Evidence,
+        time: Instant,
+    ) -> Findings {
+        let mut down = self.judge(ids, evidence, time);
+        // The run has reported the hosts that it leaves out of service.
+        down.retain(|((node, _), _)| !self.statuses.is_away(node));
+        for (key, (node, entry)) in &self.waived {
+            let id = (node.clone(), key.clone());
+            let mut finding = self.find(&id, entry, &[], evidence, time);
+            if finding.verdict == Verdict::Lacking && self.terms.limits.contains_key(key) {
+                finding.shortfall.cure = Cure::Advice(MAKE_ROOM.to_owned());
+            }
+            down.push((id, finding));
+        }
+        down.retain(|(_, one)| one.is_bad);
+        down
+    }
+
+    /// Returns what would hold back the hosts that a run has not reached.
+    pub(crate) fn hold(&self) -> Option<Hold> {
+        let down = self
+            .findings()
+            .filter(|one| one.is_down || one.verdict.is_final());
+        let down = BTreeSet::from_iter(down.map(|one| &one.shortfall.name));
+        if !down.is_empty() {
+            return Some(Hold::Down(list(down.iter(), ", ")));
+        }
+        let away = BTreeSet::from_iter(
+            self.nodes
+                .keys()
+                .filter(|id| self.statuses.is_away(id))
+                .cloned(),
+        );
+        let mut names = BTreeSet::from_iter(self.terms.last_nodes(&away).map(|(name, _)| name));
+        for (account, key, entry) in self.open().filter(|(one, ..)| away.contains(one.id())) {
+            // With two replicas on other nodes, these can still go down one at a time.
+            let has_spares = self.is_stranded(account, key) && entry.ready > away.len() + 1;
+            if !has_spares && account.findings.get(key).is_none_or(|one| one.is_bad) {
+                names.insert(&entry.name);
+            }
+        }
+        (!names.is_empty()).then(|| Hold::NeedsHost(list(names.iter(), ", ")))
+    }
+
+    fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.nodes.values().flat_map(|one| one.findings.values())
+    }
+}

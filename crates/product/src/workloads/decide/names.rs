@@ -1,0 +1,30 @@
+//! The names by which messages refer to nodes.
+
+use std::collections::BTreeMap;
+
+use crate::workloads::census::{Source, Workload};
+use crate::workloads::ids::{KubeName, NodeId};
+
+#[derive(Default)]
+pub(super) struct Names {
+    pub(super) hosts: BTreeMap<NodeId, String>,
+    /// The nodes that the plan takes down.
+    pub(super) planned: BTreeMap<KubeName, NodeId>,
+}
+
+impl Names {
+    pub(super) fn of<'a>(&'a self, node: &'a NodeId) -> &'a str {
+        self.hosts.get(node).map_or(node.as_ref(), String::as_str)
+    }
+
+    /// Translates the name that the orchestrator of a workload uses for a node.
+    pub(super) fn translate(&self, workload: &Workload, name: &str) -> String {
+        if workload.kind.source() != Source::Kubernetes {
+            return self.of(&NodeId::new(name)).to_owned();
+        }
+        self.planned
+            .get(&KubeName::new(name))
+            .map_or(name, |node| self.of(node))
+            .to_owned()
+    }
+}
