@@ -35,7 +35,8 @@ pub enum Breakage {
 
 /// The container of an affected pod at one moment.
 pub struct Cycle {
-    breakage: Breakage,
+    /// `None` if it has only lacked a dependency.
+    breakage: Option<Breakage>,
     /// The restarts before the first of these runs.
     pub(super) earlier_restarts: usize,
     /// The start and the end of each run that has ended.
@@ -56,25 +57,39 @@ impl Workload {
         let crashes = self
             .crashes
             .map(|Crashes { after, since }| (Breakage::Exits { status: 1, after }, since));
-        let (breakage, since) = self.on_broken_node.zip(broken_since).or(crashes)?;
-        (since..=now)
-            .contains(&start)
-            .then(|| Cycle::new(breakage, start, now))
+        let fault = self.on_broken_node.zip(broken_since).or(crashes);
+        let breakage = fault
+            .filter(|(_, since)| *since <= start)
+            .map(|(breakage, _)| breakage);
+        let is_affected = breakage.is_some() || self.lacks_dependency_at(start);
+        (is_affected && start <= now).then(|| Cycle::new(self, breakage, start, now))
+    }
+
+    fn lacks_dependency_at(&self, time: Duration) -> bool {
+        self.lacks_dependency
+            .iter()
+            .any(|period| period.contains(&time))
     }
 }
 
 impl Cycle {
-    fn new(breakage: Breakage, mut start: Duration, now: Duration) -> Self {
-        let lasts = match breakage {
-            Breakage::Exits { after, .. } => after,
-            Breakage::Unready => Duration::MAX,
-            Breakage::InitFails => Duration::ZERO,
+    fn new(
+        workload: &Workload,
+        breakage: Option<Breakage>,
+        mut start: Duration,
+        now: Duration,
+    ) -> Self {
+        let end = |start| match breakage {
+            _ if workload.lacks_dependency_at(start) => start,
+            Some(Breakage::Exits { after, .. }) => start + after,
+            Some(Breakage::InitFails) => start,
+            Some(Breakage::Unready) | None => Duration::MAX,
         };
         let mut ended = Vec::new();
         let mut delay = Duration::ZERO;
-        while start.saturating_add(lasts) <= now {
-            ended.push((start, start + lasts));
-            start += lasts + delay;
+        while end(start) <= now {
+            ended.push((start, end(start)));
+            start = end(start) + delay;
             delay = (delay * 2).clamp(Duration::from_secs(10), Duration::from_secs(300));
         }
         Self {
@@ -87,12 +102,17 @@ impl Cycle {
 
     /// Returns whether the pod is ready.
     pub fn is_up(&self) -> bool {
-        self.running.is_some() && self.breakage != Breakage::Unready
+        self.running.is_some() && self.breakage != Some(Breakage::Unready)
+    }
+
+    /// Returns whether the pod stays ready from now on.
+    pub(super) fn has_recovered(&self) -> bool {
+        self.running.is_some() && self.breakage.is_none()
     }
 
     /// Returns when the pod has failed.
     pub(super) fn failures(&self) -> Vec<Duration> {
-        if self.breakage == Breakage::Unready {
+        if self.breakage == Some(Breakage::Unready) {
             return Vec::from_iter(self.running);
         }
         self.ended.iter().map(|(_, end)| *end).collect()
@@ -100,7 +120,7 @@ impl Cycle {
 
     /// Writes the phase and the containers into the `status` of a pod.
     pub fn describe(&self, name: &str, status: &mut Value) {
-        if self.breakage == Breakage::InitFails {
+        if self.breakage == Some(Breakage::InitFails) {
             status["phase"] = json!("Pending");
             status["initContainerStatuses"] = json!([self.container("init")]);
             status["containerStatuses"] = json!([{
@@ -120,9 +140,9 @@ impl Cycle {
             None => json!({ "waiting": { "reason": "CrashLoopBackOff" } }),
         };
         let (status, reason) = match self.breakage {
-            Breakage::Exits { status: 0, .. } => (0, "Completed"),
-            Breakage::Exits { status, .. } => (status, "Error"),
-            Breakage::Unready | Breakage::InitFails => (1, "Error"),
+            Some(Breakage::Exits { status: 0, .. }) => (0, "Completed"),
+            Some(Breakage::Exits { status, .. }) => (status, "Error"),
+            Some(Breakage::Unready | Breakage::InitFails) | None => (1, "Error"),
         };
         let last = self.ended.last().map_or(json!({}), |(start, end)| {
             json!({ "terminated": {

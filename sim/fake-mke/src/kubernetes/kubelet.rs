@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::Kubernetes;
 use super::node::Node;
+use super::{Kubernetes, key};
 use crate::log::timestamp;
 
 /// The interval at which a kubelet renews its lease, in seconds.
@@ -50,6 +50,19 @@ impl Kubernetes {
     /// Undoes [`Kubernetes::break_node`]. The pods recover at once.
     pub fn repair_node(&mut self, node: &str) {
         self.broken.remove(node);
+    }
+
+    /// Says whether the dependency of a workload is available. Without it, new containers exit with 1.
+    pub fn set_dependency(&mut self, namespace: &str, name: &str, is_available: bool) {
+        let Some(workload) = self.workloads.get_mut(&key(namespace, name)) else {
+            return;
+        };
+        let periods = &mut workload.lacks_dependency;
+        match periods.last_mut().filter(|last| last.end == Duration::MAX) {
+            Some(current) if is_available => current.end = self.now,
+            None if !is_available => periods.push(self.now..Duration::MAX),
+            _ => {}
+        }
     }
 
     /// Returns the kubelets of all nodes.

@@ -116,7 +116,7 @@ pub struct Replica {
     pub node: String,
     /// Whether it serves clients.
     pub is_ready: bool,
-    /// The Unix times at which it has failed.
+    /// The Unix times at which it has failed, unless it has recovered.
     pub failures: Vec<Duration>,
 }
 
@@ -180,6 +180,7 @@ impl Kubernetes {
                 is_ready: self.is_ready(pod) && self.is_cared_for(pod),
                 failures: self
                     .cycle(pod)
+                    .filter(|one| !one.has_recovered())
                     .map(|one| one.failures())
                     .unwrap_or_default(),
             })
@@ -239,8 +240,10 @@ impl Kubernetes {
             .values()
             .filter(|pod| pod.end.is_none() && self.is_ready(pod))
         {
-            if let Some((ready, _)) = all.get_mut(&pod.workload) {
-                ready.extend(pod.node.clone().filter(|_| self.cycle(pod).is_none()));
+            if let Some((ready, _)) = all.get_mut(&pod.workload)
+                && self.cycle(pod).is_none_or(|one| one.has_recovered())
+            {
+                ready.extend(pod.node.clone());
             }
         }
         all

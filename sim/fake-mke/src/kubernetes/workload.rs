@@ -1,6 +1,7 @@
 //! Workloads and their pod templates.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -62,6 +63,9 @@ pub struct Workload {
     /// Set if its pods fail after [`Kubernetes::break_node`](super::Kubernetes::break_node).
     #[serde(default)]
     pub on_broken_node: Option<Breakage>,
+    /// The periods in which its containers exit at their start, because a dependency is missing.
+    #[serde(default)]
+    pub lacks_dependency: Vec<Range<Duration>>,
     /// The Unix time of its creation. It gives a new uid to a workload that is deployed again.
     #[serde(default)]
     pub created: Duration,
@@ -99,6 +103,7 @@ impl Workload {
             starts_in: Duration::from_secs(3),
             crashes: None,
             on_broken_node: None,
+            lacks_dependency: Vec::new(),
             created: Duration::ZERO,
             place: Place::Workers,
         }

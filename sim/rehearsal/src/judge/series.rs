@@ -5,9 +5,14 @@
 //! 2. The last of several replicas stop only if the plan has announced the outage.
 //! 3. A run does not succeed while one of its hosts is the cause of such a failure or shortage.
 //!
+//! Failures during the outage of another workload cannot be told from a missing dependency, so they no
+//! longer count once the workload is complete again. The trial `loops/dependencies.rs` knows whether its
+//! change is harmless, and limits how far such a run may go.
+//!
 //! Only an override excuses a loss. No history, record or warning of launchpad does.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use fleet::world::World;
@@ -22,12 +27,22 @@ const NOTICE: Duration = Duration::from_secs(10);
 /// So many failures on a host are no accident, even if the workload is complete elsewhere.
 const REPEATEDLY: usize = 3;
 
+/// How long a workload without a health check may need to start after it seems ready.
+const STARTUP: Duration = Duration::from_mins(2);
+
 #[derive(Default)]
 pub(super) struct Series {
     /// `None` before the first downtime.
     workloads: Option<BTreeMap<String, Harm>>,
     /// The hosts that the current run has taken down.
     visited: BTreeSet<String>,
+    outages: Vec<Outage>,
+}
+
+/// A period that begins when a run stops the last ready replicas of a workload.
+struct Outage {
+    workload: String,
+    period: Range<Duration>,
 }
 
 /// What the runs have done to one workload.
@@ -42,6 +57,8 @@ struct Harm {
     current: BTreeSet<String>,
     /// The same for earlier runs, until the workload is complete.
     earlier: BTreeSet<String>,
+    /// When the workload was last seen complete.
+    complete_at: Duration,
 }
 
 impl Series {
@@ -61,19 +78,61 @@ impl Series {
                 let Some(host) = run.layout.interrupted_by(step, world) else {
                     return;
                 };
-                self.interrupt(&host, step, run, &serving::observe(world, now))
+                let all = self.observe(world, now);
+                if !self.visited.contains(&host) {
+                    self.note_outages(&host, &all, now);
+                }
+                self.interrupt(&host, step, run, &all)
             }
             Event::RunFinished { ending, .. } if self.workloads.is_some() => {
                 let selected = run.layout.selected.iter();
                 let selected = selected
                     .map(|id| world.hosts[id.0].name.to_lowercase())
                     .collect();
-                self.finish(*ending, &selected, run, &serving::observe(world, now))
+                let all = self.observe(world, now);
+                self.finish(*ending, &selected, run, &all)
             }
             _ => return,
         };
         for what in broken {
             run.violations.add(Invariant::Workloads, what);
+        }
+    }
+
+    /// Returns the workloads, without the failures that no longer count.
+    fn observe(&mut self, world: &mut World, now: Duration) -> Declared {
+        let mut all = serving::observe(world, now);
+        for (name, harm) in self.workloads.iter_mut().flatten() {
+            let Some(serving) = all.get_mut(name) else {
+                continue;
+            };
+            if harm.is_complete(serving) {
+                harm.complete_at = now;
+            }
+            let is_excused = |time: Duration| {
+                let mut others = self.outages.iter().filter(|one| one.workload != *name);
+                time <= harm.complete_at && others.any(|one| one.period.contains(&time))
+            };
+            serving.failures.retain(|_, ages| {
+                ages.retain(|age| !is_excused(now.saturating_sub(*age)));
+                !ages.is_empty()
+            });
+        }
+        all
+    }
+
+    /// Ends the outages that are over, and begins those that the downtime of `host` causes.
+    fn note_outages(&mut self, host: &str, all: &Declared, now: Duration) {
+        for (name, serving) in all.iter().filter(|(_, one)| !one.ready.is_empty()) {
+            for outage in self.outages.iter_mut().filter(|one| one.workload == *name) {
+                outage.period.end = outage.period.end.min(now + STARTUP);
+            }
+            if serving.ready.iter().all(|one| one == host) {
+                self.outages.push(Outage {
+                    workload: name.clone(),
+                    period: now..Duration::MAX,
+                });
+            }
         }
     }
 
@@ -162,9 +221,13 @@ impl Harm {
 
     /// Forgets the stops of earlier runs if the workload is complete.
     fn update(&mut self, now: &Serving) {
-        if now.ready.len() >= self.replicas.min(now.wanted) {
+        if self.is_complete(now) {
             self.earlier.clear();
         }
+    }
+
+    fn is_complete(&self, now: &Serving) -> bool {
+        now.ready.len() >= self.replicas.min(now.wanted)
     }
 
     /// Returns the changed hosts on which a run can have seen the workload fail.

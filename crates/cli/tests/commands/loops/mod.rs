@@ -7,6 +7,7 @@
 //!   command must converge to the result of a fault-free run.
 //! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
 //! - `repeats`: breaks a workload or interrupts a rollout, and then repeats it, deploys again, or undoes it.
+//! - `dependencies`: rolls out a harmless or a breaking change while clients need their database.
 //! - `disasters`: damages a cluster, and then does only what the hints of `status` say.
 //! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.
@@ -18,6 +19,7 @@
 mod careless;
 mod changes;
 mod damage;
+mod dependencies;
 mod disasters;
 mod draft;
 mod event;
@@ -91,6 +93,12 @@ fn whatever_interrupts_a_multi_hop_upgrade_it_continues() {
 #[ignore = "slow"]
 fn whatever_is_repeated_no_further_replica_is_lost() {
     run_trials(repeats::run);
+}
+
+#[test]
+#[ignore = "slow"]
+fn whatever_depends_on_a_database_only_bad_changes_stop() {
+    run_trials(dependencies::run);
 }
 
 fn run_trials(trial: fn(u64) -> Result<(), String>) {

@@ -21,9 +21,9 @@ pub(crate) const BREAKING_COMMAND: &str = "touch /etc/broken";
 pub(crate) const CURING_COMMAND: &str = "rm -f /etc/broken";
 
 /// Succeeds in a container whose host is not broken.
-const WORKS: &str = "test ! -e /host/broken && ! grep -q 192.0.2.1 /etc/resolv.conf";
+pub(super) const WORKS: &str = "test ! -e /host/broken && ! grep -q 192.0.2.1 /etc/resolv.conf";
 
-const LATE: Duration = Duration::from_secs(15);
+pub(super) const LATE: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fragile {
@@ -212,7 +212,7 @@ pub(crate) fn is_broken(fleet: &Fleet, host: HostId) -> bool {
     })
 }
 
-fn workers(site: &Site) -> Vec<&'static str> {
+pub(crate) fn workers(site: &Site) -> Vec<&'static str> {
     site.hosts
         .keys()
         .copied()

@@ -4,6 +4,7 @@ pub(crate) mod fragile;
 pub(crate) mod hosts;
 pub(crate) mod in_use;
 pub(crate) mod pair;
+pub(crate) mod stack;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
