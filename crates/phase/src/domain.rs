@@ -50,6 +50,11 @@ pub trait Admission<D: Domain>: Send + Sync {
     async fn after(&mut self, _cx: &Context<D>, _step: &AnyStep) -> Result<(), Failure> {
         Ok(())
     }
+
+    /// Returns a host that must be the next in its rollout, because of what the steps have shown.
+    fn successor(&self) -> Option<HostId> {
+        None
+    }
 }
 
 impl<D: Domain> Admission<D> for () {}
@@ -178,7 +183,8 @@ pub trait Domain: Send + Sync + Sized + 'static {
         Ok(())
     }
 
-    /// Waits until the consecutive steps of one host in a phase may begin. Must not change hosts.
+    /// Waits until the consecutive steps of one host in a phase may begin. May change only the product's
+    /// own records, and start what an earlier downtime has stopped on the hosts that the run may change.
     async fn admit(
         _cx: &Context<Self>,
         _steps: &[AnyStep],
@@ -188,13 +194,13 @@ pub trait Domain: Send + Sync + Sized + 'static {
     }
 
     /// Completes what earlier runs were waiting for, after all plans have succeeded, even empty ones.
-    /// May change only the product's own records.
+    /// May change only what [`Domain::admit`] may.
     async fn finish(_cx: &Context<Self>, _hosts: &Hosts<Self>) -> Result<(), Failure> {
         Ok(())
     }
 
     /// Reports what the steps of a run have left down, however the run has ended. An error fails the
-    /// run. Must not change hosts.
+    /// run. May change only the product's own records.
     async fn conclude(_cx: &Context<Self>, _hosts: &Hosts<Self>) -> Result<(), Failure> {
         Ok(())
     }

@@ -113,15 +113,29 @@ struct Order {
     first: BTreeSet<HostId>,
     /// The index of the phase that each host has reached.
     reached: BTreeMap<HostId, usize>,
+    /// For the phase with each index, the hosts that have planned steps, and have not had their turn.
+    queues: Vec<BTreeSet<HostId>>,
 }
 
 impl Order {
-    /// Returns whether `host` must wait for another host to complete the phase at `index`.
+    /// Returns whether `host` must wait for another host in the phase at `index`.
     fn holds_back(&self, host: HostId, index: usize, rollout: &Rollout) -> bool {
         let is_due = |one: &HostId| {
             rollout.includes(*one) && self.reached.get(one).is_none_or(|at| *at <= index)
         };
-        !self.first.contains(&host) && self.first.iter().any(is_due)
+        let next = self.queues.get(index).and_then(BTreeSet::first);
+        !self.first.contains(&host)
+            && (self.first.iter().any(is_due) || next.is_some_and(|next| *next < host))
+    }
+
+    /// Removes a host from the queues of the phases before `index`. Returns whether it was next in one.
+    fn dequeue(&mut self, host: HostId, index: usize) -> bool {
+        let mut was_next = false;
+        for queue in self.queues.iter_mut().take(index) {
+            was_next |= queue.first() == Some(&host);
+            queue.remove(&host);
+        }
+        was_next
     }
 }
 
@@ -157,6 +171,12 @@ impl Window {
             order: Mutex::default(),
             changed: Notify::new(),
         }
+    }
+
+    /// Lets the hosts of each phase take their turns in the order of the configuration. Otherwise, the
+    /// order would depend on how fast they have passed the earlier phases.
+    pub(crate) fn line_up(&self, queues: Vec<BTreeSet<HostId>>) {
+        self.order().queues = queues;
     }
 
     /// Makes the other hosts of each rollout wait until these have completed its phase.
@@ -219,6 +239,9 @@ impl Window {
         let others: Vec<Unavailable> = others.map(|(_, why)| *why).collect();
         if unavailable.contains_key(&host) || others.len() < most {
             unavailable.insert(host, Unavailable::Changing);
+            if self.order().dequeue(host, index + 1) {
+                self.changed.notify_waiters();
+            }
             return Some(Entry::Open);
         }
         let may_end = |one: &Unavailable| match one {
@@ -246,7 +269,8 @@ impl Window {
     /// Records that a host has reached the phase at `index`.
     pub(crate) fn reached(&self, host: HostId, index: usize) {
         self.order().reached.insert(host, index);
-        if self.is_first(host) {
+        let was_next = self.order().dequeue(host, index);
+        if was_next || self.is_first(host) {
             self.changed.notify_waiters();
         }
         if let Some(Unavailable::Down { at }) = self.lock().get_mut(&host) {
@@ -297,6 +321,21 @@ mod tests {
 
         assert_eq!(window.try_enter(C, 1, &all(), 1), None);
         assert_eq!(window.try_enter(C, 0, &all(), 1), Some(Entry::Open));
+    }
+
+    #[test]
+    fn hosts_take_turns_in_order_unless_one_goes_first_or_leaves() {
+        let window = Window::new(&[], &[]);
+        window.line_up(vec![[A, B, C].into()]);
+        assert_eq!(window.try_enter(C, 0, &all(), 3), None);
+
+        window.put_first([C]);
+        assert_eq!(window.try_enter(C, 0, &all(), 3), Some(Entry::Open));
+        window.reached(C, 1);
+        assert_eq!(window.try_enter(B, 0, &all(), 3), None);
+        window.skip(A);
+
+        assert_eq!(window.try_enter(B, 0, &all(), 3), Some(Entry::Open));
     }
 
     const A: HostId = HostId(0);

@@ -89,6 +89,18 @@ pub async fn walk<D: Domain>(
             budget: rules.budget,
         }),
     };
+    let queue = |phase: &PhaseState<D>| {
+        let tally = lock(&phase.tally);
+        tally
+            .due
+            .keys()
+            .copied()
+            .filter(|host| hosts.get(*host).is_some())
+            .collect()
+    };
+    walks
+        .window
+        .line_up(walks.phase_states.iter().map(queue).collect());
     walks.reorder();
     let mut running: FuturesUnordered<_> = hosts
         .ids()
@@ -440,6 +452,9 @@ impl<D: Domain> Walker<'_, D> {
                 }
                 result?;
                 previous = Some(step);
+            }
+            if let Some(next) = admission.successor() {
+                self.window.put_first([next]);
             }
         }
         if let Some((host, rollout)) = alone {

@@ -423,6 +423,10 @@ impl Guard {
 
 #[async_trait]
 impl Admission<MkeDomain> for Guard {
+    fn successor(&self) -> Option<HostId> {
+        self.inner.successor()
+    }
+
     async fn before(
         &mut self,
         cx: &Context<MkeDomain>,
