@@ -162,6 +162,7 @@ checks! {
     DisruptionBudget "disruption-budget" Required Run "a disruption budget allows no eviction of a pod"
     RunningJob "running-job" Required Run "a running job blocks a drain, or is interrupted"
     WorkloadsUnknown "workloads-unknown" Required Run "services, pods or containers cannot be read"
+    WorkloadUnproven "workload-unproven" Required Run "a service failed during another outage, and has not worked on a changed host since"
     UnfinishedDowntime "unfinished-downtime" Required Run "a run has ended before the workloads of a node were back"
     MissingReplicas "missing-replicas" Required Run "a service lacks replicas"
 

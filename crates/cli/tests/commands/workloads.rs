@@ -3,6 +3,7 @@
 
 mod breaking;
 mod containers;
+mod dependencies;
 mod forecast;
 mod history;
 mod relapses;

@@ -11,7 +11,6 @@ use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
 use crate::drain::return_nodes::ReturnNodes;
 use crate::engine::api_clients::InspectApiClients;
-use crate::facts::LABEL_DOWNTIME;
 use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::maintenance::demote_nodes::DemoteNodes;
 use crate::maintenance::promote_nodes::PromoteNodes;
@@ -39,6 +38,7 @@ use crate::recovery::rejoin_managers::LeaveOldSwarm;
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::prune;
+use crate::workloads::has_open_record;
 
 pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDomain> {
     let back_up = BackUpMke {
@@ -108,11 +108,9 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
     };
     let mut nodes = hosts.cluster.nodes.iter();
     let removes_first = nodes.any(|(id, node)| {
-        node.labels.contains_key(LABEL_DOWNTIME)
-            && !is_listed(id)
-            && prune::is_selected(&hosts.run, id, node)
+        has_open_record(node) && !is_listed(id) && prune::is_selected(&hosts.run, id, node)
     });
-    let awaits_cure = hosts.cluster.is_marked(LABEL_DOWNTIME)
+    let awaits_cure = hosts.cluster.nodes.values().any(has_open_record)
         && (!hosts.cluster.pending_hooks.is_empty()
             || hosts
                 .facts()

@@ -146,7 +146,10 @@ impl Node {
                 return Err(Failure::new("not drained: the run is stopping").excluding_host());
             }
         };
-        emptied.or_else(|failure| not_emptied(cx, host, failure, has_job.load(Relaxed)))?;
+        if let Err(failure) = emptied {
+            let stall = Box::pin(moves::explain_stall(cx, self, kubernetes)).await;
+            not_emptied(cx, host, stall.unwrap_or(failure), has_job.load(Relaxed))?;
+        }
         Box::pin(moves::wait_for_last_replicas(cx, host, self)).await
     }
 

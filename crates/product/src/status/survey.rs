@@ -31,7 +31,7 @@ use crate::run::failure::with_stderr;
 use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
 use crate::tool::names::MKE_ETCD;
-use crate::workloads::shortages::{self, Shortages, Unfinished};
+use crate::workloads::shortages::{self, Listing, Shortages, Unfinished};
 
 /// Keeps the deadline within the range of the clock.
 const MAX_LIMIT: Duration = Duration::from_secs(86_400);
@@ -138,7 +138,8 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         }
     }
     let login = asking.login.lock().await.take();
-    let services = asking.services.lock().await.take();
+    let listing = asking.services.lock().await.take();
+    let services = listing.map(|read| Ok(shortages::judge(read?, &hosts)));
     let closing = join_all(run.connected_hosts().into_values().map(Host::close));
     // The connections of frozen hosts end with the process.
     let _ = timeout(second, closing).await;
@@ -187,7 +188,7 @@ struct Asking<'r> {
     /// Locked while a manager tests the login.
     login: Mutex<Option<Result<Login, Failure>>>,
     /// Locked while a manager lists the services.
-    services: Mutex<Option<Result<Shortages, Failure>>>,
+    services: Mutex<Option<Result<Listing, Failure>>>,
     /// Locked while the password of MSR is in use, so that it is not sent again after a rejection.
     is_refused: Mutex<bool>,
     /// The managers that have no installer, and whose stored CA cannot be read.
@@ -264,10 +265,7 @@ impl Asking<'_> {
     async fn list_services(&self, host: &Host, facts: &Facts) {
         let mut found = self.services.lock().await;
         if found.is_none() && !facts.nodes.is_empty() {
-            *found = Some(
-                self.in_time(shortages::read(self.run, host, &facts.nodes))
-                    .await,
-            );
+            *found = Some(self.in_time(shortages::read(host, &facts.nodes)).await);
         }
     }
 

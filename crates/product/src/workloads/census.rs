@@ -35,6 +35,8 @@ pub(crate) struct Workload {
     /// Whether its replicas keep exiting with 0, and are started again.
     pub(crate) is_periodic: bool,
     pub(crate) has_health_check: bool,
+    /// Whether its pods have a persistent volume.
+    pub(crate) has_claim: bool,
     /// The orchestrator's reason why a replica is not ready.
     pub(crate) problem: Option<String>,
     /// The specification of a service.
@@ -97,6 +99,8 @@ pub(crate) struct Exit {
     pub(crate) lifetime: Option<Duration>,
     /// Whether it was an hour or more ago.
     pub(crate) is_old: bool,
+    /// Whether the engine could not start it, for example without its image or a mount.
+    pub(crate) is_rejected: bool,
 }
 
 /// Records of downtimes store this, so its serialised form must stay readable.
@@ -263,6 +267,15 @@ impl Workload {
 
     pub(crate) fn is_ignored(&self, run: &Run) -> bool {
         run.ignores_workload(&self.name) || run.ignores_workload(self.stable_name())
+    }
+
+    /// Returns whether it keeps data that a further replica would lack, or would have to share.
+    pub(crate) fn has_data(&self) -> bool {
+        self.has_claim
+            || self
+                .rules
+                .as_ref()
+                .is_some_and(|one| !one.local_volumes().is_empty())
     }
 
     pub(crate) fn is_service(&self) -> bool {

@@ -2,19 +2,25 @@
 //!
 //! **What launchpad has stopped must work again before it stops more of it.** No forecast can tell
 //! which change breaks a workload, so launchpad observes the first host, and changes the others only
-//! afterwards. Nothing here edits a service or a controller. Two pure functions decide:
+//! afterwards. Nothing here edits a service or a controller. Three pure functions decide:
 //!
 //! 1. Before a node goes down, `Entry::before_downtime` says what is *recorded*: each workload with a
 //!    ready replica there. Its history is judged only once, because the damage of one run would
 //!    otherwise excuse the next. The record is a label of the node, so it outlives the run.
 //! 2. Afterwards, `Case::verdict` compares an entry of a record with an observation. It serves the
 //!    plan, admission, every wait and `status`, and does not know which run has written the entry.
+//! 3. `Ledger::admit` says whether the next node may go down.
 //!
 //! For example, `web` has a replica on each of w1, w2 and w3, and a new setting breaks it. The run
 //! records "3 ready" on w1, and restarts w1. The new tasks there fail, so the swarm moves the replica
 //! to w2. `web` is complete again, but its failures are in the record of w1: it counts as down, and
 //! neither this run nor its repetition restarts w2. Reverting the setting is another change of w1.
 //! Nothing holds that change back, and it clears the failures.
+//!
+//! **A false stop is a defect, too.** If w1 also had the only replica of `db`, `web` may just have missed
+//! its database. Its failures are then *inconclusive*, and the run continues with w2 while w3 is a *safe
+//! place*. A replica that stays ready on w2 *proves* the change; one that fails there stops the run. Add
+//! a rule only for a harm that you have reproduced, and check it with the trial `loops/dependencies.rs`.
 //!
 //! A module imports only modules that are listed above it; a test enforces this.
 //!
@@ -41,5 +47,5 @@ pub(crate) mod text;
 pub(crate) mod wait;
 
 pub use self::decide::judging::Hold;
-pub(crate) use self::decide::record::has_unfinished_command;
+pub(crate) use self::decide::record::{has_open_record, has_unfinished_command};
 pub use self::wait::conclusion::{hold, unfinished_notice};

@@ -7,16 +7,17 @@ use rig::Host;
 use tokio::time::Instant;
 
 use crate::facts::Availability;
-use crate::run::Run;
+use crate::run::{Hosts, Run};
 use crate::workloads::census::{Kind, Presence, Slot, Source, Workload};
 use crate::workloads::decide::findings::{Evidence, Findings};
 use crate::workloads::decide::ledger::Ledger;
-use crate::workloads::decide::record::Entry;
+use crate::workloads::decide::record::{Entry, has_open_record};
 use crate::workloads::decide::shortfall;
 use crate::workloads::decide::verdict::{Seen, Verdict};
 use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
 use crate::workloads::rules::Nodes;
+use crate::workloads::wait::state::name_hosts;
 
 pub(crate) struct Shortages {
     /// The services that run fewer tasks than they should, as `web (1/2)`.
@@ -40,18 +41,35 @@ struct OnlyServices<'a> {
     unread: Failure,
 }
 
-pub(crate) async fn read(run: &Run, manager: &Host, nodes: &Nodes) -> Result<Shortages, Failure> {
+/// The answers of one manager.
+pub(crate) struct Listing {
+    nodes: Nodes,
+    services: Services,
+}
+
+pub(crate) async fn read(manager: &Host, nodes: &Nodes) -> Result<Listing, Failure> {
+    let detail = if nodes.values().any(has_open_record) {
+        Detail::Rules
+    } else {
+        Detail::Incomplete
+    };
+    let mut services = services::query(manager, detail).await?;
+    services.specify(&mut Specifications::new());
+    Ok(Listing {
+        nodes: nodes.clone(),
+        services,
+    })
+}
+
+pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
+    let run = &*hosts.run;
+    let nodes = &listing.nodes;
+    let mut found = listing.services;
     let mut ledger = Ledger::default();
     ledger.set_timeout(run.drain_timeout());
     ledger.load(nodes);
+    name_hosts(&mut ledger, hosts);
     let open = ledger.select(|_, _, _| true);
-    let detail = if open.is_empty() {
-        Detail::Incomplete
-    } else {
-        Detail::Rules
-    };
-    let mut found = services::query(manager, detail).await?;
-    found.specify(&mut Specifications::new());
     let mut lacking = Vec::new();
     for service in found.census.values() {
         let running = found.running[&service.id];
@@ -66,10 +84,10 @@ pub(crate) async fn read(run: &Run, manager: &Host, nodes: &Nodes) -> Result<Sho
         unread: Failure::new("it was not read"),
     };
     let findings = ledger.judge(&open, &evidence, Instant::now());
-    Ok(Shortages {
+    Shortages {
         lacking,
-        unfinished: unfinished(&ledger, &findings),
-    })
+        unfinished: unfinished(&ledger, &findings, nodes),
+    }
 }
 
 /// Returns how many tasks of a service should run.
@@ -99,9 +117,10 @@ fn wanted(service: &Workload, ledger: &Ledger, nodes: &Nodes) -> usize {
     }
 }
 
-fn unfinished(ledger: &Ledger, findings: &Findings) -> Vec<Unfinished> {
+fn unfinished(ledger: &Ledger, findings: &Findings, nodes: &Nodes) -> Vec<Unfinished> {
     let mut all = Vec::new();
-    for node in &ledger.watched() {
+    for (id, listed) in nodes {
+        let node = &NodeId::new(id);
         let open = findings
             .iter()
             .filter(|((own, _), one)| own == node && one.is_bad)
@@ -116,7 +135,7 @@ fn unfinished(ledger: &Ledger, findings: &Findings) -> Vec<Unfinished> {
         if !workloads.is_empty() {
             let down = (!down.is_empty()).then(|| shortfall::failure("workloads are down", &down));
             all.push(Unfinished {
-                node: ledger.name(node).to_owned(),
+                node: listed.hostname.clone(),
                 workloads,
                 down,
             });

@@ -192,6 +192,7 @@ impl Sink for Judge {
         | Event::RunFinished { .. }) = &envelope.event
         {
             enter(&self.fleet, |world, now| {
+                state.workloads.follow_failures(world);
                 lock(&self.series).receive(event, state, world, now);
                 if let Some(blame) = &self.blame {
                     lock(blame).receive(event, state, world, now);

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use fleet::HostId;
 use fleet::world::World;
 use phase::{Effect, Event};
 use product::check_id::CheckId;
@@ -23,6 +24,8 @@ pub(super) struct Workloads {
     /// The workloads that the plans name with an outage, or as not returning.
     announced: BTreeSet<String>,
     not_returning: BTreeSet<String>,
+    /// The services that the plans name with an outage only if their replicas fail first.
+    may_gather: BTreeSet<String>,
     /// Whether the run removes a node or forces its drains.
     allows_outages: bool,
     /// Whether replicas may stay down: the run is forced, or is not an apply or roll job.
@@ -80,6 +83,9 @@ impl Workloads {
                     .extend(unawaited.map(|risk| risk.workload.clone()));
                 self.announced
                     .extend(named("outage").chain(self.not_returning.clone()));
+                let gathering = plan.risks.iter().filter(|risk| risk.cause == "may-gather");
+                self.may_gather
+                    .extend(gathering.map(|risk| risk.workload.clone()));
                 let mut drains = plan.steps.iter().filter(|step| step.has(Effect::Drains));
                 self.allows_outages |= drains.any(|step| !step.changes_host());
                 self.runs_commands |= plan.has(Effect::RunsCommand) || plan.has(Effect::RunsHooks);
@@ -92,6 +98,16 @@ impl Workloads {
             }
             _ => {}
         }
+    }
+
+    /// Permits the outages whose condition has come true.
+    pub(super) fn follow_failures(&mut self, world: &World) {
+        let has_failed = |name: &&String| {
+            (0..world.hosts.len())
+                .any(|host| world.engine(HostId(host)).failures.contains_key(*name))
+        };
+        self.announced
+            .extend(self.may_gather.iter().filter(has_failed).cloned());
     }
 
     pub(super) fn check_outages(&self, world: &World, violations: &mut Violations) {

@@ -135,3 +135,45 @@ async fn a_broken_container_holds_up_every_run_until_its_owner_stops_it() {
 
     site.on("w1", "! docker ps | grep -w db").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_plan_names_the_containers_that_stay_stopped() {
+    let site = Site::installed(&["m1", "r1"], &[]).await;
+    let script = "run='docker run --detach --name'; $run plain nginx; $run brief --rm nginx; \
+        $run kept --restart always nginx; $run old nginx; docker stop old";
+    site.on("r1", script).await;
+
+    let plan = site.expect("roll --reboot --dry-run", 3).await;
+
+    assert_has(
+        &plan.stdout,
+        "Outage: plain containers without a restart policy stay stopped after their engine restarts: plain (r1). ",
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_container_is_started_on_a_host_that_the_run_does_not_select() {
+    let site = Site::installed(TWO, &[]).await;
+    site.on(
+        "m1",
+        "docker network create --driver overlay --attachable mesh",
+    )
+    .await;
+    site.on(
+        "w1",
+        "docker run --detach --name db --restart always --network mesh nginx",
+    )
+    .await;
+    site.on("m1", "docker node update --availability drain w1")
+        .await;
+    let roll = |only| format!("roll --yes --reboot --drain-timeout 1m --only {only}");
+    site.expect(&roll("w1"), 1).await;
+    site.on("m1", "docker node update --availability active w1")
+        .await;
+
+    site.expect(&roll("w2"), 1).await;
+
+    site.on("w1", "! docker ps | grep -w db").await;
+    site.expect("apply --only w1", 0).await;
+    site.on("w1", "docker ps | grep -w db").await;
+}

@@ -233,3 +233,19 @@ async fn a_volume_is_local_unless_each_eligible_node_has_it_on_shared_storage() 
             .contains("[local-volume]")
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pinned_service_does_not_move_and_one_with_a_volume_gets_no_second_replica() {
+    let site = Site::installed(TWO, &[]).await;
+    let pin = "--constraint node.hostname==w1";
+    create(&site, "db", &format!("{VOLUME} {pin}")).await;
+    create(&site, "cache", pin).await;
+    create(&site, "files", VOLUME).await;
+
+    let plan = site.expect(&format!("{ROLL} --dry-run"), 3).await.stdout;
+
+    assert_has(&plan, "of their volume are down while it is drained: db.");
+    assert_has(&plan, "only one node are down while it is drained: cache.");
+    assert_has(&plan, "while that replica moves: files.");
+    assert!(!plan.contains("add a replica"), "{plan}");
+}

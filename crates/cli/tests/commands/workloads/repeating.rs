@@ -1,7 +1,14 @@
 //! Tests that repeating a failed or interrupted run does no more harm than the first one.
 
+use std::sync::Arc;
+
+use cli::world::Capture;
+use phase::{Envelope, Sink};
+use tokio::sync::Notify;
+
 use super::returning::{assert_replicas, with_new_setting};
 use super::*;
+use crate::harness::{run_unjudged, trace};
 
 const LABEL: &str = "com.mirantis.launchpad.downtime";
 
@@ -290,4 +297,43 @@ async fn a_replica_in_a_long_restart_delay_is_not_an_old_fault() {
         site.expect("apply", 0).await;
     }
     assert!(!has_record(&site).await);
+}
+
+/// Notifies the test when a run has loaded the records, and has not taken the lock yet.
+#[derive(Default)]
+struct Planning(Notify);
+
+impl Sink for Planning {
+    fn receive(&self, envelope: &Envelope) {
+        if serde_json::to_string(envelope)
+            .unwrap()
+            .contains("read the services")
+        {
+            self.0.notify_one();
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_whose_second_plan_is_empty_waits_for_what_another_run_has_stopped() {
+    let mut site = Site::installed(TWO, &[]).await;
+    serve(&site, "web", "--mode global").await;
+    site.hosts.insert("w1", "mcrConfig: {debug: true}");
+    let printed = Capture::default();
+    let planning = Arc::new(Planning::default());
+    let mut world = trace::world(&site.fleet, site.config(), &printed, None);
+    world.listeners.push(planning.clone());
+    let mut slow = Box::pin(run_unjudged(
+        world,
+        &["apply", "-c", "-", "--drain-timeout", "10s"],
+    ));
+    tokio::select! {
+        () = planning.0.notified() => {}
+        _ = &mut slow => panic!("the run has ended: {}", printed.text()),
+    }
+
+    site.expect("apply --drain-timeout 10s", 1).await;
+
+    assert_eq!(slow.await, 1, "{}", printed.text());
+    assert_has(&printed.text(), "that an earlier run has stopped on w1");
 }

@@ -8,12 +8,13 @@ use phase::Failure;
 
 use super::ledger::{Account, Ledger};
 use super::node_status::NodeDown;
+use super::proof::{Doubts, downtimes};
 use super::record::Entry;
-use super::shortfall::offer_override;
+use super::shortfall::{self, offer_override};
 use super::terms::{Interruption, Outage};
 use super::verdict::{Verdict, has_outlived};
 use crate::check_id::CheckId;
-use crate::workloads::census::{Census, Kind, Pattern, Place, Slot, Source, Workload};
+use crate::workloads::census::{Census, Kind, Pattern, Place, Presence, Slot, Source, Workload};
 use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
 use crate::workloads::rules::Nodes;
 use crate::workloads::text::AWAIT_DELAY;
@@ -56,6 +57,7 @@ pub(crate) struct Request<'a> {
     pub(crate) has_settled: bool,
     /// All services of the swarm.
     pub(crate) services: &'a Census,
+    pub(crate) presence: &'a dyn Fn(&NodeId) -> Presence,
     /// A node that the scheduler overlooks since an election.
     pub(crate) unreported: Option<&'a String>,
     pub(crate) nodes: &'a Nodes,
@@ -118,6 +120,8 @@ impl Ledger {
                 && now.slots_on(&node.place).any(|slot| match entry {
                     _ if slot.ready.is_none() => false,
                     Some(entry) if entry.relapse.is_some() => has_outlived(now, slot, entry),
+                    // A client has the history of a crash loop after it has waited for its database.
+                    _ if self.excused.contains(key) => true,
                     // The history of a task follows it from the node on which it has crashed.
                     _ if now.is_service() && now.exits_on(&node.place).next().is_none() => true,
                     _ => slot.pattern != Pattern::CrashLoop,
@@ -136,7 +140,11 @@ impl Candidate<'_> {
                 "{workload} has only just started a replica"
             )));
         }
-        let any = || self.open_records().or_else(|| self.outages());
+        let any = || {
+            self.open_records()
+                .or_else(|| self.unproven())
+                .or_else(|| self.outages())
+        };
         match self.request.heed {
             Heed::All => any(),
             Heed::Records => self.open_records(),
@@ -287,6 +295,74 @@ impl Candidate<'_> {
         ))))
     }
 
+    /// Limits how far a change goes while launchpad cannot tell whether it breaks a service.
+    fn unproven(&self) -> Option<Obstacle> {
+        let mut all = self.ledger.unproven(self.request.services);
+        all.find_map(|(now, doubts)| self.needs_proof(now, &doubts))
+    }
+
+    fn needs_proof(&self, now: &Workload, doubts: &Doubts<'_>) -> Option<Obstacle> {
+        let Self {
+            ledger,
+            node,
+            request,
+        } = self;
+        let key = now.key();
+        let has_replica = ledger.has_stable_replica(node, &key);
+        let spreads_change = doubts.iter().all(|(one, _)| one.id() != node.id())
+            && doubts
+                .iter()
+                .any(|(one, _)| self.gets_change_of(one) == Some(true));
+        if !has_replica && !spreads_change {
+            return None;
+        }
+        // With a bad change, each concurrent downtime would lose another node of the service.
+        if let Some(other) = ledger
+            .statuses
+            .downtimes()
+            .find(|other| has_replica || other.stops(&key))
+        {
+            return Some(Obstacle::Queued(format!(
+                "{} is changed alone",
+                ledger.name(other.id())
+            )));
+        }
+        // A replica that is about to crash would pass for a safe place.
+        if let Some(duration) = ledger.pending_proof(now) {
+            return Some(Obstacle::Recovering(format!(
+                "{now} has not stayed ready for {} s",
+                duration.as_secs()
+            )));
+        }
+        let refuse = |title| {
+            let failure = shortfall::failure(title, &[ledger.describe_doubts(doubts).about(now)]);
+            Some(Obstacle::Final(Box::new(offer_override(
+                failure,
+                [now.stable_name()],
+            ))))
+        };
+        // If each node has a single replica of something, a bad change would be excused on all of them.
+        let downtimes = downtimes(doubts);
+        if downtimes.len() > 1 {
+            return refuse("replicas have failed in two downtimes");
+        }
+        if !has_replica {
+            // This node already has a slot, so it would overtake the one that tests the change.
+            let next = ledger.next_test(request.services)?;
+            let gives_way = request.slots > 1 && !request.has_settled;
+            return gives_way
+                .then(|| Obstacle::Unsettled(format!("{} is changed first", ledger.name(next))));
+        }
+        // A bad change would leave no node on which the service works. A drain finds that out while the node
+        // is unchanged, but one that has already failed to do so would only repeat its outage.
+        let drain_tests =
+            node.interruption == Interruption::Drain && !downtimes.contains(node.id());
+        if drain_tests || ledger.has_safe_place(node, now, request.presence) {
+            return None;
+        }
+        refuse("this is the last node on which a service is known to work")
+    }
+
     /// Objects to an outage that the plan has not announced.
     fn outages(&self) -> Option<Obstacle> {
         // Gathered replicas may be moving to this node, and would all stop a second time.
@@ -346,6 +422,16 @@ impl Candidate<'_> {
                 .then(|| Obstacle::Starting(key.clone(), reason)),
             // The workload has lost its spare since the plan.
             _ if is_incomplete => Some(Obstacle::Recovering(reason)),
+            // The plan has said that clients may gather while they wait for another workload.
+            _ if self.ledger.terms.may_gather.contains(key)
+                && self.ledger.excused.contains(key)
+                && (drains
+                    || self
+                        .ledger
+                        .has_safe_place(self.node, workload, self.request.presence)) =>
+            {
+                None
+            }
             // Pods are evicted one at a time, but the swarm stops all tasks of a node at once.
             _ if drains && !workload.is_service() => None,
             // The plan says that MKE restarts with its hosts.
@@ -394,14 +480,7 @@ impl Candidate<'_> {
 }
 
 fn unannounced(reason: &str, workload: &Workload) -> Failure {
-    let command = if workload.is_service() {
-        format!(
-            "`docker service update --force {}` on a manager",
-            rig::shell::show([workload.name.as_str()])
-        )
-    } else {
-        "`kubectl rollout restart`".to_owned()
-    };
+    let command = shortfall::restart(workload);
     Failure::new(format!("{reason}, and the plan did not announce its outage"))
         .hint(format!("spread its replicas with {command}, then run again; otherwise, the next plan announces the outage"))
 }

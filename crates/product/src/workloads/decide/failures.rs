@@ -5,9 +5,9 @@ use tokio::time::Instant;
 use super::baseline::Baseline;
 use super::findings::Evidence;
 use super::ledger::{Account, Ledger, scope};
-use super::record::Entry;
+use super::record::{Entry, Excuse};
 use super::sightings::PROVEN;
-use super::verdict::{REPEATED, SETTLE_TIME};
+use super::verdict::SETTLE_TIME;
 use crate::workloads::census::{Census, Exit, Kind, Place, Source, Workload};
 use crate::workloads::ids::{EntryId, KubeName, NodeId};
 
@@ -43,21 +43,28 @@ impl Ledger {
                 && (now.is_vendor || !baseline.looping.is_empty());
             for slot in now.slots.values() {
                 for exit in &slot.exits {
-                    let Some(node) = self.take_exit(now, exit) else {
+                    if !self.take_exit(now, exit) {
                         continue;
-                    };
+                    }
+                    let node = self.account(now, &exit.node).map(|one| one.id().clone());
                     let uptime = uptimes.get(&exit.attempt).copied().unwrap_or_default();
-                    let has_returned =
-                        uptime >= SETTLE_TIME && self.entry(&node, &now.key()).is_none();
+                    let has_returned = uptime >= SETTLE_TIME
+                        && node
+                            .as_ref()
+                            .is_none_or(|node| self.entry(node, &now.key()).is_none());
                     let has_finished = exit.error.is_none()
                         && baseline.may_finish
                         && (has_returned || !baseline.must_last);
                     let is_own_fault = is_erratic || slot.is_excused || uptime >= PROVEN;
                     if has_had_downtime && !has_finished && !is_own_fault {
-                        self.add_failure(&node, now, exit, &baseline);
+                        let excuse = self.excuse(&now.key(), exit, time);
+                        if let Some(node) = node {
+                            self.add_failure(&node, now, exit, &baseline, excuse);
+                        }
                     }
                 }
             }
+            self.clear_proven(now);
         }
     }
 
@@ -129,28 +136,39 @@ impl Ledger {
             .find(|one| now.node_name(&one.place) == Some(name))
     }
 
-    /// Returns the node of an exit, if that node is back from a change, and the exit is new since then.
-    fn take_exit(&mut self, now: &Workload, exit: &Exit) -> Option<NodeId> {
+    /// Returns whether an exit is new, and was not caused by a downtime of its node.
+    fn take_exit(&mut self, now: &Workload, exit: &Exit) -> bool {
         let account = self.account(now, &exit.node);
         if account.is_some_and(|one| self.statuses.is_away(one.id()))
             || self.stopped.contains(&exit.attempt)
         {
-            return None;
+            return false;
         }
-        let is_earlier = |account: &Account| {
-            let earlier = account.record.earlier.as_ref();
-            earlier.map_or(exit.is_old, |all| all.contains(&exit.attempt))
-        };
-        let node = account
-            .filter(|one| !is_earlier(one))
-            .map(|one| one.place.swarm_id.clone());
+        let earlier = account.and_then(|one| one.record.earlier.as_ref());
+        let is_earlier = earlier.map_or(exit.is_old, |all| all.contains(&exit.attempt));
         let counted = self.counted.entry(exit.node.clone()).or_default();
         // The exit of a container is seen only once, and its number recurs after a restart of the engine.
         let is_new = now.kind.source() == Source::Engine || counted.insert(exit.attempt.clone());
-        if is_new { node } else { None }
+        is_new && !is_earlier
     }
 
-    fn add_failure(&mut self, node: &NodeId, now: &Workload, exit: &Exit, baseline: &Baseline) {
+    fn add_failure(
+        &mut self,
+        node: &NodeId,
+        now: &Workload,
+        exit: &Exit,
+        baseline: &Baseline,
+        excuse: Option<Excuse>,
+    ) {
+        let key = now.key();
+        // A notice can be months old, and must not turn every crash since then into a fault of the change.
+        if exit.is_old && self.nodes.keys().all(|one| self.entry(one, &key).is_none()) {
+            return;
+        }
+        if excuse.is_none() {
+            self.withdraw_proof(&key, exit);
+        }
+        let agents = self.nodes[node].starting_agents();
         let Some(entry) = self.reopen(node, now) else {
             return;
         };
@@ -158,9 +176,11 @@ impl Ledger {
         // A successor is trusted once it has lived twice as long.
         let probation = PROVEN.min(exit.lifetime.unwrap_or_default() * 2);
         relapse.seconds = relapse.seconds.max(probation.as_secs() as u16);
-        if relapse.attempts.len() < REPEATED {
-            relapse.attempts.insert(exit.attempt.clone());
+        relapse.count(&exit.attempt, excuse.as_ref());
+        if now.kind == Kind::Replicated && !relapse.is_inconclusive() {
+            relapse.missed = agents;
         }
+        entry.excuse = excuse;
         relapse.error = Some(match &exit.error {
             Some(error) => error.chars().take(MAX_ERROR).collect(),
             None if now.is_service() && baseline.has_health_check => {
@@ -179,7 +199,13 @@ impl Ledger {
         let key = now.key();
         let recent = |account: &Account| {
             let closed = account.closed.get(&key).map(|(entry, _)| entry);
-            account.record.workloads.get(&key).or(closed).cloned()
+            account
+                .record
+                .workloads
+                .get(&key)
+                .or(account.record.inconclusive.get(&key))
+                .or(closed)
+                .cloned()
         };
         let entry = match recent(
             self.nodes
@@ -192,6 +218,7 @@ impl Ledger {
             None => Entry {
                 replicas: Vec::new(),
                 relapse: None,
+                is_last: false,
                 ..self.nodes.values().find_map(recent)?
             },
         };

@@ -22,6 +22,8 @@ pub(crate) struct Finding {
     pub(crate) shortfall: Shortfall,
     /// Whether the replicas are missing or have failed, as far as a single observation can tell.
     pub(crate) is_bad: bool,
+    /// Whether the missing replicas are on their way, and nothing shows that they will fail.
+    pub(super) is_starting: bool,
     /// Whether this run has waited for it in vain.
     pub(super) is_down: bool,
 }

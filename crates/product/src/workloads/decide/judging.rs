@@ -42,27 +42,45 @@ impl Ledger {
             let finding = self
                 .entry(node, key)
                 .map(|entry| self.find(id, entry, &others, evidence, time));
-            let Some((finding, account)) = finding.zip(self.nodes.get_mut(node)) else {
+            let Some(finding) = finding else {
                 continue;
             };
             // A workload also seems removed while its orchestrator is about to create a replica.
             let has_settled =
                 finding.verdict == Verdict::Back || time >= finding.since + SETTLE_TIME;
-            if !(finding.verdict.is_closed() && has_settled) {
+            if finding.verdict.is_closed() && has_settled {
+                self.close(id, finding.verdict, evidence, time);
+            } else if let Some(account) = self.nodes.get_mut(node) {
                 account.findings.insert(key.clone(), finding.clone());
                 open.push((id.clone(), finding));
-            } else if let Some(mut entry) = account.close(key)
-                && finding.verdict == Verdict::Back
-            {
-                // Failures count until a replica stays ready on the node.
-                if matches!(evidence.seen(id, &entry), Ok(Some(now)) if now.ready_on(&account.place) > 0)
-                {
-                    entry.relapse = None;
-                }
-                account.closed.insert(key.clone(), (entry, time));
             }
         }
         open
+    }
+
+    fn close(&mut self, id: &EntryId, verdict: Verdict, evidence: &dyn Evidence, time: Instant) {
+        let (node, key) = id;
+        let Some(account) = self.nodes.get_mut(node) else {
+            return;
+        };
+        let (Some(mut entry), Verdict::Back) = (account.close(key), verdict) else {
+            return;
+        };
+        let Ok(Some(now)) = evidence.seen(id, &entry) else {
+            return;
+        };
+        entry.excuse = None;
+        // Failures count until a replica stays ready on the node.
+        if now.ready_on(&account.place) > 0 {
+            entry.relapse = None;
+        } else if entry.is_in_doubt() {
+            account
+                .record
+                .inconclusive
+                .insert(key.clone(), entry.clone());
+        }
+        account.closed.insert(key.clone(), (entry, time));
+        self.clear_proven(now);
     }
 
     /// Returns the finding on an entry. `others` are the nodes whose records may share its replicas.
@@ -108,6 +126,7 @@ impl Ledger {
                 evidence.presence(node)
             },
             is_ignored: evidence.is_ignored(&entry.workload()),
+            pending_proof: now.and_then(|now| self.pending_proof(now)),
         };
         let verdict = case.verdict();
         let previous = account.findings.get(key);
@@ -116,8 +135,11 @@ impl Ledger {
             since: previous
                 .filter(|one| one.verdict == verdict)
                 .map_or(time, |one| one.since),
-            probation: entry.probation(),
-            shortfall: Shortfall::of(&case, verdict, &self.names),
+            probation: case.probation(),
+            is_starting: case.is_starting(verdict),
+            shortfall: Shortfall::of(&case, verdict, &self.names, &|| {
+                self.changed_hosts(&[account])
+            }),
             is_bad: !verdict.is_closed()
                 && (verdict != Verdict::Unstable || case.is_on_probation()),
             is_down: previous.is_some_and(|one| one.is_down),
@@ -143,6 +165,7 @@ impl Ledger {
                 .entry(key.clone())
                 .or_insert((node.clone(), entry));
         }
+        self.retain_doubts(|other| other != key);
     }
 
     pub(crate) fn waived(&self) -> Vec<(NodeId, Entry)> {
@@ -157,6 +180,14 @@ impl Ledger {
             .and_then(|one| one.findings.get_mut(key))
         {
             finding.is_down = true;
+        }
+        // Further failures are inconclusive only if another workload is still down.
+        for entry in self
+            .nodes
+            .values_mut()
+            .filter_map(|one| one.record.workloads.get_mut(key))
+        {
+            entry.excuse = None;
         }
     }
 
@@ -198,13 +229,21 @@ impl Ledger {
             .filter(|one| one.is_bad)
             .flat_map(|one| &one.shortfall.suspects)
             .peekable();
-        if record.is_some_and(|one| one.has_unfinished_command) {
+        let may_be_reverted = |one: &Account| {
+            !one.record.inconclusive.is_empty()
+                && one.has_change
+                && one.old_attempts.is_none()
+                && !self.repeats_change(one)
+        };
+        if record.is_some_and(|one| one.has_unfinished_command)
+            || self.nodes.get(node).is_some_and(may_be_reverted)
+        {
             return true;
         }
         if suspects.peek().is_none() {
             return record.is_some_and(|one| !one.workloads.is_empty());
         }
-        suspects.any(|name| name.eq_ignore_ascii_case(self.name(node)))
+        suspects.any(|name| name == self.name(node))
     }
 
     /// Returns what is down at the end of a run, among these entries and the waived ones.
@@ -217,6 +256,7 @@ impl Ledger {
         let mut down = self.judge(ids, evidence, time);
         // The run has reported the hosts that it leaves out of service.
         down.retain(|((node, _), _)| !self.statuses.is_away(node));
+        down.retain(|(_, one)| one.is_down || !one.is_starting);
         for (key, (node, entry)) in &self.waived {
             let id = (node.clone(), key.clone());
             let mut finding = self.find(&id, entry, &[], evidence, time);

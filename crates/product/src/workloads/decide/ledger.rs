@@ -38,6 +38,8 @@ pub(crate) struct Ledger {
     pub(super) waived: BTreeMap<WorkloadKey, (NodeId, Entry)>,
     /// The exits that this run has dealt with, by the name that the orchestrator uses for their node.
     pub(super) counted: BTreeMap<String, BTreeSet<String>>,
+    /// The workloads that have had inconclusive failures, on any node.
+    pub(super) excused: BTreeSet<WorkloadKey>,
     /// See [`Record::crashing`].
     pub(super) crashing: BTreeSet<String>,
     /// `None` stands for a baseline without history.
@@ -50,6 +52,12 @@ pub(crate) struct Ledger {
 pub(super) struct Account {
     pub(super) place: Place,
     pub(super) record: Record,
+    /// Whether the node is known to have had the change of its record.
+    pub(super) has_change: bool,
+    /// The attempts on the node before this run took it down, if it has. They say nothing about its change.
+    pub(super) old_attempts: Option<BTreeSet<String>>,
+    /// The inconclusive entries that a proof has cleared, each with the attempt that is the proof.
+    pub(super) proven: BTreeMap<WorkloadKey, (Entry, String)>,
     /// The latest verdict on each open entry.
     pub(super) findings: BTreeMap<WorkloadKey, Finding>,
     /// The entries that have closed recently, each with that time. A relapse reopens them.
@@ -75,6 +83,7 @@ impl Ledger {
         self.statuses = NodeStatuses::default();
         for account in self.nodes.values_mut() {
             account.record.workloads.clear();
+            account.record.inconclusive.clear();
             account.record.is_partial = false;
             account.record.has_unfinished_command = false;
             account.findings.clear();
@@ -82,6 +91,9 @@ impl Ledger {
         for (id, node) in nodes {
             let id = NodeId::new(id);
             self.set_name(&id, &node.hostname);
+            self.names
+                .hostnames
+                .insert(KubeName::new(node.hostname.to_lowercase()), id.clone());
             if let Some(record) = Record::of(node) {
                 self.adopt(&id, record);
                 if node.state == NodeState::Down || node.labels.contains_key(LABEL_DRAINED) {
@@ -105,7 +117,10 @@ impl Ledger {
             }
         }
         self.crashing.extend(record.crashing.iter().cloned());
-        for entry in record.workloads.values() {
+        for (key, entry) in record.inconclusive.iter().chain(&record.workloads) {
+            if entry.excuse.is_some() || entry.has_inconclusive_failures() {
+                self.excused.insert(key.clone());
+            }
             self.stopped.extend(entry.replicas.iter().cloned());
             if entry.kind.source() == Source::Swarm
                 && let Some(relapse) = &entry.relapse
@@ -124,6 +139,7 @@ impl Ledger {
             swarm_id: node.clone(),
             kubernetes_name: record.kubernetes_name.clone(),
         };
+        account.has_change = record.change.is_some() && !record.is_unchanged;
         account.record = record;
     }
 
@@ -158,6 +174,20 @@ impl Ledger {
 
     pub(crate) fn name<'a>(&'a self, node: &'a NodeId) -> &'a str {
         self.names.of(node)
+    }
+
+    /// Returns the names of the nodes that are known to have had a change: from this run, or the same one
+    /// as a node among `like`.
+    pub(super) fn changed_hosts(&self, like: &[&Account]) -> BTreeSet<&str> {
+        let is_alike = |one: &Account| {
+            like.iter()
+                .any(|other| other.record.change == one.record.change)
+        };
+        let changed = self
+            .nodes
+            .values()
+            .filter(|one| one.has_change && (one.old_attempts.is_some() || is_alike(one)));
+        changed.map(|one| self.name(one.id())).collect()
     }
 
     /// Returns the baseline of a workload. Until its first downtime, that follows its history.

@@ -22,6 +22,8 @@
 //! | `sightings` | follows replicas from one observation to the next |
 //! | `node_status` | the statuses above |
 //! | `ledger` | the records of all nodes |
+//! | `excuses` | whether another outage may explain a failure |
+//! | `proof` | what must hold after such failures |
 //! | `recording`, `failures` | add downtimes and failures to the records |
 //! | `judging` | closes entries, and decides how long to wait for the others |
 //! | `admission` | the obstacles to taking a node down |
@@ -29,6 +31,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod baseline;
+mod excuses;
 mod failures;
 pub(crate) mod findings;
 pub(crate) mod judging;
@@ -36,6 +39,7 @@ pub(crate) mod ledger;
 pub(crate) mod moves;
 mod names;
 mod node_status;
+mod proof;
 pub(crate) mod record;
 mod recording;
 pub(crate) mod shortfall;

@@ -1,15 +1,223 @@
-//! Decides whether the last replicas of a workload have moved off a drained node.
+//! Decides whether a drained node may get its change, or must wait for replicas to work elsewhere.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::findings::{Evidence, Findings};
 use super::ledger::Ledger;
+use super::node_status::NodeDown;
+use super::proof::downtimes;
+use super::record::REPEATED;
+use super::shortfall::Shortfall;
 use super::terms::{Interruption, Outage};
-use super::verdict::{REPEATED, SETTLE_TIME, has_outlived};
-use crate::workloads::census::{Census, Kind, Place, Workload};
+use super::verdict::{SETTLE_TIME, has_outlived};
+use crate::workloads::census::{Census, Kind, Place, Slot, Workload};
 use crate::workloads::ids::{EntryId, NodeId};
+
+/// How long replacements may keep failing. Their workloads are down meanwhile.
+const GRACE: Duration = Duration::from_secs(60);
+
+/// The same, if they may need another workload that has just started. That one may have no health check,
+/// and the kubelet waits 160 seconds after the sixth failure.
+const DEPENDENCY_GRACE: Duration = Duration::from_mins(3);
+
+/// The wait of one drain for the workloads that had all working replicas on the node, or need a proof.
+pub(crate) struct Moves {
+    down: Arc<NodeDown>,
+    ids: Vec<EntryId>,
+    start: Instant,
+    /// The smallest number of late workloads so far.
+    fewest: usize,
+    /// When a workload has last moved, or was last seen on its way.
+    progress: Instant,
+}
+
+pub(crate) enum Progress {
+    Done,
+    Waiting(Findings),
+    Failed(Findings),
+}
+
+impl Moves {
+    /// Returns `None` if there is nothing to wait for.
+    pub(crate) fn begin(ledger: &Ledger, node: &NodeId, time: Instant) -> Option<Self> {
+        let down = ledger.statuses.downtime(node)?;
+        let mut keys = BTreeSet::from_iter(down.gathered().map(|(key, _)| key.clone()));
+        keys.extend(ledger.unproven(&down.workloads).map(|(now, _)| now.key()));
+        keys.retain(|key| {
+            ledger.has_stable_replica(down, key) && ledger.entry(node, key).is_some()
+        });
+        (!keys.is_empty()).then(|| Self {
+            down: Arc::clone(down),
+            fewest: keys.len(),
+            ids: keys.into_iter().map(|key| (node.clone(), key)).collect(),
+            start: time,
+            progress: time,
+        })
+    }
+
+    pub(crate) fn entries(&self) -> &[EntryId] {
+        &self.ids
+    }
+
+    /// Judges an observation, of which `services` is a part.
+    pub(crate) fn judge(
+        &mut self,
+        ledger: &mut Ledger,
+        evidence: &dyn Evidence,
+        services: &Census,
+        time: Instant,
+    ) -> Progress {
+        let mut late = BTreeMap::new();
+        for id in &self.ids {
+            if !self.has_moved(ledger, id, evidence, services, time) {
+                late.insert(id.clone(), ledger.findings_on_move(id, evidence, time));
+            }
+        }
+        let is_over = time - self.start >= ledger.timeout.saturating_add(SETTLE_TIME * 2);
+        let kept_down = ledger.select(|node, key, entry| {
+            let id = (node.clone(), key.clone());
+            node == self.down.id()
+                && entry.is_last
+                && !late.contains_key(&id)
+                && ledger
+                    .seen(&id, evidence)
+                    .is_some_and(|now| now.total() == 0)
+        });
+        // Clients of a pinned workload cannot start before the drain ends, so the drain must not wait for them.
+        let may_stay_down = |id: &EntryId| {
+            !kept_down.is_empty()
+                && (ledger.is_excused(id) || is_over && !ledger.fails_conclusively(id))
+                && ledger.seen(id, evidence).is_some_and(|now| {
+                    let is_first_doubt = downtimes(&ledger.doubts(now))
+                        .iter()
+                        .all(|one| *one == self.down.id());
+                    is_first_doubt
+                        && ledger.has_safe_place(&self.down, now, &|node| evidence.presence(node))
+                })
+        };
+        if late.keys().all(may_stay_down) {
+            return Progress::Done;
+        }
+        let has_moved_some = self
+            .ids
+            .iter()
+            .any(|id| !late.contains_key(id) && !kept_down.contains(id));
+        let grace = if has_moved_some || kept_down.is_empty() {
+            DEPENDENCY_GRACE
+        } else {
+            GRACE
+        };
+        if !self.has_stalled(ledger, &late, grace, time) && !is_over {
+            return Progress::Waiting(late.into_values().flatten().collect());
+        }
+        for (id, findings) in &mut late {
+            if let Some(shortfall) = ledger
+                .seen(id, evidence)
+                .and_then(|now| ledger.describe_excuse(&id.0, now))
+            {
+                findings
+                    .iter_mut()
+                    .for_each(|(_, one)| one.shortfall = shortfall.clone());
+            }
+        }
+        Progress::Failed(late.into_values().flatten().collect())
+    }
+
+    /// Returns whether all late workloads fail, and have had their time. Inconclusive failures get `grace`.
+    fn has_stalled(
+        &mut self,
+        ledger: &Ledger,
+        late: &BTreeMap<EntryId, Findings>,
+        grace: Duration,
+        time: Instant,
+    ) -> bool {
+        let all_fail = late
+            .keys()
+            .all(|id| ledger.is_excused(id) || ledger.fails_conclusively(id));
+        let elsewhere = ledger.select(|node, _, entry| {
+            entry.is_last && node != self.down.id() && ledger.is_in_downtime(node)
+        });
+        if !all_fail || !elsewhere.is_empty() || late.len() < self.fewest {
+            self.progress = time;
+        }
+        self.fewest = self.fewest.min(late.len());
+        if late.keys().any(|id| ledger.fails_conclusively(id)) {
+            return all_fail && time >= self.start + GRACE;
+        }
+        time >= self.progress + grace
+    }
+
+    /// Returns whether a workload works elsewhere, or never will. Begins to watch the nodes that try to run it.
+    fn has_moved(
+        &self,
+        ledger: &mut Ledger,
+        id: &EntryId,
+        evidence: &dyn Evidence,
+        services: &Census,
+        time: Instant,
+    ) -> bool {
+        let (node, key) = id;
+        let now = match ledger
+            .entry(node, key)
+            .map(|entry| evidence.seen(id, entry))
+        {
+            Some(Ok(Some(now))) => now,
+            Some(Ok(None)) | None => return true,
+            Some(Err(_)) => return false,
+        };
+        let before = &self.down.workloads[key];
+        let baseline = ledger.baseline(now, Some(node));
+        let has_finished = now.slots.iter().any(|(name, slot)| {
+            let was_ready = before
+                .slots
+                .get(name)
+                .is_some_and(|one| one.ready.is_some());
+            was_ready
+                && (baseline.has_finished(slot, &ledger.stopped)
+                    || baseline.is_idle(slot, &ledger.stopped))
+        });
+        let is_elsewhere = |slot: &&Slot| {
+            !slot.node.is_empty() && now.node_name(&self.down.place) != Some(&slot.node)
+        };
+        let was_ready =
+            |replica: &String| before.ready.values().flatten().any(|one| one == replica);
+        let placed = now.slots.values().filter(|slot| {
+            slot.is_pending()
+                || slot
+                    .ready
+                    .as_ref()
+                    .is_some_and(|one| !now.is_service() || !was_ready(one))
+        });
+        let targets = Vec::from_iter(placed.filter(is_elsewhere));
+        // If no other node takes a replica, the announced outage applies.
+        let has_no_room = targets.is_empty()
+            && time >= self.start + SETTLE_TIME
+            && ledger.failing(id).is_empty()
+            && !ledger.is_excused(id);
+        // This drain may be the only test of an unproven service, so all its replicas must have a result.
+        let doubts = ledger.doubts(now);
+        let has_result = doubts.is_empty()
+            || targets.iter().all(|slot| slot.uptime >= SETTLE_TIME)
+                && ledger.pending_proof(now).is_none()
+                && !ledger.fails_conclusively(id)
+                && downtimes(&doubts).len() == 1;
+        if has_finished || has_no_room || has_result && ledger.working_replacements(before, now) > 0
+        {
+            return true;
+        }
+        // An earlier run may have changed these nodes. Their records keep a repetition from trying again.
+        for target in targets.into_iter().map(|slot| NodeId::new(&slot.node)) {
+            if now.is_service() && !ledger.nodes.contains_key(&target) {
+                ledger.watch(&Place::in_swarm(target), services);
+            }
+        }
+        false
+    }
+}
 
 impl Ledger {
     /// Returns the workloads whose ready pods are all on a node, and are evicted one at a time.
@@ -47,78 +255,58 @@ impl Ledger {
         all.any(|one| one.kind == Kind::Job && names.contains(one.name.as_str()))
     }
 
-    /// Returns the entries of the workloads whose working replicas were all on a node.
-    pub(crate) fn last_replicas(&self, node: &NodeId) -> Vec<EntryId> {
-        let Some(down) = self.statuses.downtime(node) else {
-            return Vec::new();
-        };
-        let working = down
-            .gathered()
-            .filter(|(key, _)| self.has_stable_replica(down, key));
-        let ids = working.map(|(key, _)| (node.clone(), key.clone()));
-        ids.filter(|(node, key)| self.entry(node, key).is_some())
-            .collect()
+    /// Describes a workload that has left `node`, if only inconclusive failures have followed.
+    pub(crate) fn describe_excuse(&self, node: &NodeId, now: &Workload) -> Option<Shortfall> {
+        let excuse = self.entry(node, &now.key())?.excuse.as_ref()?;
+        if self.fails_conclusively(&(node.clone(), now.key())) {
+            return None;
+        }
+        let mut doubt = self.describe_doubts(&self.doubts(now));
+        doubt.missed.extend(excuse.down.iter().map(String::as_str));
+        let exits = now
+            .slots
+            .values()
+            .filter_map(|slot| slot.exits.first())
+            .filter(|exit| !exit.is_old);
+        doubt
+            .failed_on
+            .extend(exits.map(|exit| self.names.translate(now, &exit.node)));
+        doubt.failed_on.remove(self.name(node));
+        (!doubt.failed_on.is_empty()).then(|| doubt.about(now))
     }
 
     /// Returns the findings on a workload that has yet to move: those of the nodes on which it fails, if any.
-    pub(crate) fn unmoved(
+    fn findings_on_move(
         &mut self,
         id: &EntryId,
-        view: &dyn Evidence,
-        services: &Census,
-        start: Instant,
+        evidence: &dyn Evidence,
         time: Instant,
     ) -> Findings {
-        let (node, key) = id;
-        let Some((entry, down)) = self
-            .entry(node, key)
-            .cloned()
-            .zip(self.statuses.downtime(node).cloned())
-        else {
-            return Vec::new();
-        };
-        let seen = view.seen(id, &entry);
-        if let Ok(Some(now)) = seen {
-            let before = &down.workloads[key];
-            let baseline = self.baseline(now, Some(node));
-            let has_finished = now.slots.iter().any(|(name, slot)| {
-                let was_ready = before
-                    .slots
-                    .get(name)
-                    .is_some_and(|one| one.ready.is_some());
-                was_ready
-                    && (baseline.has_finished(slot, &self.stopped)
-                        || baseline.is_idle(slot, &self.stopped))
-            });
-            let placed = now
-                .slots
-                .values()
-                .filter(|slot| slot.is_pending() || slot.ready.is_some());
-            let targets = Vec::from_iter(
-                placed
-                    .map(|slot| &slot.node)
-                    .filter(|one| !one.is_empty() && !before.ready.contains_key(*one)),
-            );
-            // If no other node takes a replica, the announced outage applies.
-            let has_no_room =
-                targets.is_empty() && time - start >= SETTLE_TIME && self.failing(id).is_empty();
-            if has_finished || has_no_room || self.working_replacements(before, now) > 0 {
-                return Vec::new();
-            }
-            // An earlier run may have changed these nodes. Their records keep a repetition from trying again.
-            for target in targets.into_iter().map(NodeId::new) {
-                if now.is_service() && !self.nodes.contains_key(&target) {
-                    self.watch(&Place::in_swarm(target), services);
-                }
-            }
-        } else if seen.is_ok() {
-            return Vec::new();
-        }
-        let mut findings = self.judge(&self.failing(id), view, time);
-        if findings.is_empty() {
-            findings.push((id.clone(), self.find(id, &entry, &[], view, time)));
+        let mut findings = self.judge(&self.failing(id), evidence, time);
+        if findings.is_empty()
+            && let Some(entry) = self.entry(&id.0, &id.1)
+        {
+            findings.push((id.clone(), self.find(id, entry, &[], evidence, time)));
         }
         findings
+    }
+
+    fn seen<'e>(&self, id: &EntryId, evidence: &'e dyn Evidence) -> Option<&'e Workload> {
+        evidence.seen(id, self.entry(&id.0, &id.1)?).ok()?
+    }
+
+    fn is_excused(&self, id: &EntryId) -> bool {
+        self.entry(&id.0, &id.1)
+            .is_some_and(|one| one.excuse.is_some())
+            && !self.fails_conclusively(id)
+    }
+
+    fn fails_conclusively(&self, id: &EntryId) -> bool {
+        let failing = self.failing(id);
+        let mut entries = failing
+            .iter()
+            .filter_map(|(node, key)| self.entry(node, key));
+        entries.any(|entry| !entry.has_inconclusive_failures())
     }
 
     /// Returns the entries of the other nodes on which a workload has failed repeatedly.
@@ -136,19 +324,23 @@ impl Ledger {
                 .values()
                 .filter_map(|one| one.record.workloads.get(&key)),
         );
-        let is_new = |name: &String, attempt| {
-            before
-                .slots
-                .get(name)
-                .is_none_or(|old| now.is_service() && &old.attempt != attempt)
-        };
-        let new = now
-            .slots
-            .iter()
-            .filter(|(name, slot)| slot.ready.is_some() && is_new(name, &slot.attempt));
-        new.filter(|(_, slot)| {
-            slot.uptime >= SETTLE_TIME && entries.iter().all(|entry| has_outlived(now, slot, entry))
-        })
-        .count()
+        replacements(before, now)
+            .filter(|slot| {
+                slot.ready.is_some()
+                    && slot.uptime >= SETTLE_TIME
+                    && entries.iter().all(|entry| has_outlived(now, slot, entry))
+            })
+            .count()
     }
+}
+
+/// Returns the slots with another replica than `before`.
+fn replacements<'w>(before: &Workload, now: &'w Workload) -> impl Iterator<Item = &'w Slot> {
+    let is_new = |(name, slot): &(&String, &Slot)| {
+        before
+            .slots
+            .get(*name)
+            .is_none_or(|old| now.is_service() && old.attempt != slot.attempt)
+    };
+    now.slots.iter().filter(is_new).map(|(_, slot)| slot)
 }

@@ -7,8 +7,11 @@ use crate::workloads::ids::{KubeName, NodeId};
 
 #[derive(Default)]
 pub(super) struct Names {
+    /// The name that `--only` accepts, or the hostname of a node that is not in the configuration.
     pub(super) hosts: BTreeMap<NodeId, String>,
-    /// The nodes that the plan takes down.
+    /// The usual name of each node in Kubernetes.
+    pub(super) hostnames: BTreeMap<KubeName, NodeId>,
+    /// The actual names of the nodes that the plan takes down.
     pub(super) planned: BTreeMap<KubeName, NodeId>,
 }
 
@@ -22,8 +25,10 @@ impl Names {
         if workload.kind.source() != Source::Kubernetes {
             return self.of(&NodeId::new(name)).to_owned();
         }
+        let key = KubeName::new(name);
         self.planned
-            .get(&KubeName::new(name))
+            .get(&key)
+            .or(self.hostnames.get(&key))
             .map_or(name, |node| self.of(node))
             .to_owned()
     }

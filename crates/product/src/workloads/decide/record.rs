@@ -10,6 +10,9 @@ use crate::facts::{LABEL_DOWNTIME, Node};
 use crate::workloads::census::{Kind, Place, Workload};
 use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
 
+/// How many failures on a node are not an accident.
+pub(super) const REPEATED: usize = 2;
+
 /// Maximum size of the label in bytes. Every discovery reads it.
 const MAX_SIZE: usize = 32 << 10;
 
@@ -41,6 +44,13 @@ pub(crate) struct Record {
     /// Whether the node was drained for a command of `roll` that has not succeeded yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_unfinished_command: bool,
+    /// Whether the downtime has ended before the node got `change`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_unchanged: bool,
+    /// The closed entries of services that have left the node after inconclusive failures, and are not
+    /// proven. They are only a notice: no run waits for them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) inconclusive: BTreeMap<WorkloadKey, Entry>,
 }
 
 /// A workload as it was before the downtime, and its failures on the node since.
@@ -57,6 +67,21 @@ pub(crate) struct Entry {
     pub(crate) baseline: Option<Baseline>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) relapse: Option<Relapse>,
+    /// Whether the downtime stops all its ready replicas, so that its clients may fail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_last: bool,
+    /// Set from its first inconclusive failure on any node until the entry closes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) excuse: Option<Excuse>,
+}
+
+/// An outage of other workloads, which may explain why replicas fail.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Excuse {
+    /// The node whose downtime has caused it.
+    pub(crate) downtime: NodeId,
+    /// The names of those workloads.
+    pub(crate) down: BTreeSet<String>,
 }
 
 /// The failures of new replicas, and what their successors must show.
@@ -71,6 +96,20 @@ pub(crate) struct Relapse {
     pub(crate) attempts: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<String>,
+    /// The nodes whose downtimes may explain failures.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) downtimes: BTreeSet<NodeId>,
+    /// The first attempts that those downtimes do not explain. Unused if there are no such downtimes.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unexplained: BTreeSet<String>,
+    /// The names of the workloads that the replicas may have missed.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) missed: BTreeSet<String>,
+}
+
+/// Returns whether a node has a record that is more than a notice.
+pub(crate) fn has_open_record(node: &Node) -> bool {
+    Record::of(node).is_some_and(|record| record.is_open())
 }
 
 /// Returns whether a node was drained for a command of `roll` that was not seen to succeed.
@@ -97,9 +136,13 @@ impl Record {
         record
     }
 
-    /// Returns the value of the label, or `None` if the record is closed.
+    fn is_open(&self) -> bool {
+        !self.workloads.is_empty() || self.is_partial || self.has_unfinished_command
+    }
+
+    /// Returns the value of the label, or `None` if there is nothing to store.
     pub(crate) fn label(&self) -> Option<String> {
-        if self.workloads.is_empty() && !self.is_partial && !self.has_unfinished_command {
+        if !self.is_open() && self.inconclusive.is_empty() {
             return None;
         }
         let mut record = self.clone();
@@ -113,10 +156,15 @@ impl Record {
         }
         loop {
             let text = serde_json::json!(record).to_string();
-            if text.len() <= MAX_SIZE || record.workloads.pop_last().is_none() {
+            if text.len() <= MAX_SIZE {
                 return Some(text);
             }
-            record.is_partial = true;
+            // A later run can find missing entries again, but not their past failures.
+            if record.workloads.pop_last().is_some() {
+                record.is_partial = true;
+            } else if record.inconclusive.pop_last().is_none() {
+                return Some(text);
+            }
         }
     }
 
@@ -128,6 +176,7 @@ impl Record {
         entry.replicas.truncate(lost);
         entry.replicas.extend(new.replicas);
         entry.ready = entry.ready.max(new.ready);
+        entry.is_last |= new.is_last;
         entry.relapse = entry.relapse.take().or(new.relapse);
     }
 
@@ -138,8 +187,10 @@ impl Record {
                 .workloads
                 .values_mut()
                 .filter_map(|one| one.relapse.as_mut());
-            relapses.for_each(|relapse| relapse.attempts.clear());
+            relapses.for_each(Relapse::clear);
+            self.inconclusive.clear();
         }
+        self.is_unchanged = false;
         self.change = digest;
     }
 }
@@ -163,6 +214,12 @@ impl Entry {
             name: now.name.clone(),
             kind: now.kind.clone(),
             ready: now.total(),
+            // The pods of a DaemonSet are read for one node, so each would seem to be the last.
+            is_last: replicas.len() == now.total()
+                && now.kind != Kind::DaemonSet
+                && !now.is_vendor
+                && !now.is_periodic,
+            excuse: None,
             replicas,
             baseline: Some(baseline.clone()),
             relapse: None,
@@ -181,9 +238,50 @@ impl Entry {
         self.relapse.as_ref().map_or(0, |one| one.attempts.len())
     }
 
+    pub(super) fn has_inconclusive_failures(&self) -> bool {
+        self.relapse.as_ref().is_some_and(Relapse::is_inconclusive)
+    }
+
+    /// Returns whether the swarm may avoid the node, although the change is harmless. Other replicas stay
+    /// on their node, so waiting shows whether they work.
+    pub(super) fn is_in_doubt(&self) -> bool {
+        self.kind == Kind::Replicated
+            && self.failures() >= REPEATED
+            && self.has_inconclusive_failures()
+    }
+
     /// Returns how long a replica on the node must stay ready, because others have failed there.
     pub(crate) fn probation(&self) -> Duration {
         Duration::from_secs(self.relapse.as_ref().map_or(0, |one| one.seconds.into()))
+    }
+}
+
+impl Relapse {
+    pub(super) fn count(&mut self, attempt: &str, excuse: Option<&Excuse>) {
+        if let Some(excuse) = excuse {
+            if self.downtimes.is_empty() {
+                self.unexplained.clone_from(&self.attempts);
+            }
+            self.downtimes.insert(excuse.downtime.clone());
+            self.missed.extend(excuse.down.iter().cloned());
+        } else if self.is_inconclusive() {
+            self.unexplained.insert(attempt.to_owned());
+        }
+        if self.attempts.len() < REPEATED {
+            self.attempts.insert(attempt.to_owned());
+        }
+    }
+
+    pub(super) fn is_inconclusive(&self) -> bool {
+        !self.downtimes.is_empty() && self.unexplained.len() < REPEATED
+    }
+
+    /// Forgets the failures. New replicas must still outlive them.
+    fn clear(&mut self) {
+        self.attempts.clear();
+        self.downtimes.clear();
+        self.unexplained.clear();
+        self.missed.clear();
     }
 }
 

@@ -6,10 +6,9 @@ use tokio::time::Instant;
 
 use super::ledger::{Account, Ledger, scope};
 use super::node_status::NodeDown;
-use super::record::Entry;
+use super::record::{Entry, REPEATED};
 use super::terms::Interruption;
-use super::verdict::REPEATED;
-use crate::workloads::census::{Census, Kind, Place, Slot, Source, Workload};
+use crate::workloads::census::{Census, Exit, Kind, Place, Slot, Source, Workload};
 use crate::workloads::ids::NodeId;
 
 /// Maximum number of other nodes that a record names.
@@ -22,21 +21,16 @@ impl Ledger {
             return;
         };
         self.statuses.take_down(node);
+        if let Some(index) = self.terms.upcoming.iter().position(|(one, _)| one == node) {
+            self.terms.upcoming.remove(index);
+        }
         let is_removal = down.interruption == Interruption::Removal;
         let account = self.watch(&down.place, &down.workloads);
         if is_removal {
             account.clear();
         }
         account.findings.clear();
-        // Otherwise, the digest changes only with the change itself, which a failed drain prevents.
-        if account
-            .record
-            .workloads
-            .values()
-            .all(|one| one.failures() == 0)
-        {
-            account.record.change.clone_from(&down.change);
-        }
+        account.begin_downtime(&down);
         for now in down.workloads.values() {
             if !(is_removal && now.kind.is_per_node()) {
                 self.record(&down.place, now);
@@ -50,6 +44,7 @@ impl Ledger {
         // A later run would not know that a workload had failed on a node before its change.
         let mut others = Vec::from_iter(self.nodes.values().filter(|one| {
             !self.statuses.is_away(one.id())
+                && one.has_change
                 && one.exempt.iter().all(|key| !down.stops(key))
                 && one.record.change == down.change
         }));
@@ -101,8 +96,12 @@ impl Ledger {
             earlier.extend(current.filter_map(|slot| slot.attempt.clone()));
             // An exit with 0 may come from a restart of the engine, unless its successor is not ready either.
             let is_pending = now.slots_on(place).any(Slot::is_pending);
+            // Replicas that have only missed a dependency must not hide what the change does here.
+            let is_own_fault = |exit: &Exit| exit.is_rejected || !self.excused.contains(key);
             let failures = now.exits_on(place).filter(|exit| {
-                (is_pending || exit.error.is_some()) && !self.stopped.contains(&exit.attempt)
+                is_own_fault(exit)
+                    && (is_pending || exit.error.is_some())
+                    && !self.stopped.contains(&exit.attempt)
             });
             if now.ready_on(place) > 0 || account.record.workloads.contains_key(key) {
                 account.exempt.remove(key);
@@ -194,6 +193,13 @@ impl Ledger {
         }
     }
 
+    /// Notes that a node has its change, or a part of it.
+    pub(crate) fn mark_changed(&mut self, node: &NodeId) {
+        if let Some(account) = self.nodes.get_mut(node) {
+            account.has_change = true;
+        }
+    }
+
     /// See [`Record::has_unfinished_command`](super::record::Record::has_unfinished_command).
     pub(crate) fn set_unfinished_command(&mut self, node: &NodeId, is_unfinished: bool) {
         if let Some(account) = self.nodes.get_mut(node) {
@@ -219,6 +225,9 @@ impl Ledger {
     /// Ends the downtime of a node.
     pub(crate) fn release(&mut self, node: &NodeId) {
         self.statuses.release(node);
+        if let Some(account) = self.nodes.get_mut(node) {
+            account.record.is_unchanged = !account.has_change;
+        }
     }
 
     pub(crate) fn is_in_downtime(&self, node: &NodeId) -> bool {
@@ -235,5 +244,33 @@ impl Ledger {
             .flat_map(|one| one.replicas_on(&down.place))
             .cloned()
             .collect()
+    }
+}
+
+impl Account {
+    fn begin_downtime(&mut self, down: &NodeDown) {
+        let slots = down
+            .workloads
+            .values()
+            .flat_map(|one| one.slots_on(&down.place));
+        self.old_attempts = Some(slots.filter_map(|slot| slot.attempt.clone()).collect());
+        // Inconclusive failures before a change say nothing about it.
+        for (entry, _) in self.closed.values_mut() {
+            entry.relapse.take_if(|one| one.is_inconclusive());
+        }
+        if !self.has_change {
+            self.record.inconclusive.clear();
+            self.proven.clear();
+        }
+        // With failures, the digest changes only with the change itself, which a failed drain prevents.
+        let mut entries = self
+            .record
+            .workloads
+            .values()
+            .chain(self.record.inconclusive.values());
+        if entries.all(|one| one.failures() == 0) {
+            self.has_change &= self.record.change == down.change;
+            self.record.change.clone_from(&down.change);
+        }
     }
 }

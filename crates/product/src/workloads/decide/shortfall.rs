@@ -8,9 +8,9 @@ use phase::Failure;
 use super::names::Names;
 use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::check_id::CheckId;
-use crate::workloads::census::{Kind, Source, Workload};
+use crate::workloads::census::{Controller, Kind, Label, Source, Workload};
 use crate::workloads::rules::Rules;
-use crate::workloads::text::{AWAIT_DELAY, DIAGNOSE, MAX_NAMED, list};
+use crate::workloads::text::{AWAIT_DELAY, MAX_NAMED, list};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Shortfall {
@@ -30,25 +30,74 @@ pub(crate) enum Cure {
     Advice(String),
 }
 
+/// Returns the names of the hosts that have had the change. There can be many, and few findings need them.
+type Changed<'a> = &'a dyn Fn() -> BTreeSet<&'a str>;
+
+/// Failures that either the change or the outage of another workload has caused.
+pub(super) struct Doubt<'a> {
+    pub(super) failed_on: BTreeSet<String>,
+    /// The workloads that were down.
+    pub(super) missed: BTreeSet<&'a str>,
+    pub(super) changed: BTreeSet<&'a str>,
+}
+
+impl Doubt<'_> {
+    pub(super) fn about(self, now: &Workload) -> Shortfall {
+        let hosts = list(self.failed_on.iter(), ", ");
+        let missed = list(self.missed.iter().map(|name| format!("`{name}`")), ", ");
+        Shortfall {
+            name: now.stable_name().to_owned(),
+            source: now.kind.source(),
+            text: format!(
+                "{now} {}, but launchpad cannot tell whether it works with the change: its replicas failed on {hosts} during an outage of {missed}",
+                completeness(now)
+            ),
+            cure: Cure::Advice(format!(
+                "to test it, wait until that outage is over, and run {}. If a replica then stays ready on {hosts}, you can continue. Otherwise, {}",
+                restart(now),
+                revert(&self.changed, &hosts)
+            )),
+            suspects: self.failed_on,
+        }
+    }
+}
+
 impl Shortfall {
-    pub(super) fn of(case: &Case<'_>, verdict: Verdict, names: &Names) -> Self {
+    pub(super) fn of(
+        case: &Case<'_>,
+        verdict: Verdict,
+        names: &Names,
+        changed: Changed<'_>,
+    ) -> Self {
         let recorded = case.entry.workload();
         let mut this = Self {
             name: recorded.stable_name().to_owned(),
             source: recorded.kind.source(),
             text: format!("{recorded} is no longer expected"),
-            cure: Cure::Advice(DIAGNOSE.to_owned()),
+            cure: Cure::Advice(format!(
+                "see {}; `--drain-timeout` gives workloads more time",
+                inspect(&recorded)
+            )),
             suspects: BTreeSet::new(),
         };
         match case.seen {
-            Ok(Some(now)) if !verdict.is_closed() => this.describe(case, verdict, now, names),
+            Ok(Some(now)) if !verdict.is_closed() => {
+                this.describe(case, verdict, now, names, changed)
+            }
             Ok(_) => {}
             Err(failure) => this.text = format!("the state of {recorded} is unknown: {failure}"),
         }
         this
     }
 
-    fn describe(&mut self, case: &Case<'_>, verdict: Verdict, now: &Workload, names: &Names) {
+    fn describe(
+        &mut self,
+        case: &Case<'_>,
+        verdict: Verdict,
+        now: &Workload,
+        names: &Names,
+        changed: Changed<'_>,
+    ) {
         let host = names.of(&case.place.swarm_id).to_owned();
         if verdict == Verdict::Delayed {
             self.text = format!(
@@ -59,18 +108,40 @@ impl Shortfall {
             self.cure = Cure::Advice(AWAIT_DELAY.to_owned());
             return;
         }
+        if let Some(relapse) = case
+            .entry
+            .relapse
+            .as_ref()
+            .filter(|one| !one.missed.is_empty())
+            && verdict == Verdict::Avoided
+            && now.is_service()
+        {
+            let missed = relapse.missed.iter().map(String::as_str).collect();
+            *self = Doubt {
+                failed_on: [host].into(),
+                missed,
+                changed: changed(),
+            }
+            .about(now);
+            return;
+        }
         let expected = case.expected(now);
         self.text = if verdict == Verdict::Unstable {
-            let seconds = case.entry.probation().max(SETTLE_TIME).as_secs();
+            let seconds = case.probation().max(SETTLE_TIME).as_secs();
             format!("{now} has not stayed ready for {seconds} s")
         } else if now.kind.source() == Source::Engine {
             format!("{now} is not ready")
-        } else if now.kind.is_per_node() || now.total() >= expected {
+        } else if now.kind.is_per_node() {
             format!("{now} has no ready replica on {host}")
+        } else if now.total() >= expected {
+            format!(
+                "{now} {}, but has no ready replica on {host}",
+                completeness(now)
+            )
         } else {
             format!("{now} has {} of {expected} replicas ready", now.total())
         };
-        if let Some(cause) = self.diagnose(case, verdict, now, &host) {
+        if let Some(cause) = self.diagnose(case, verdict, now, &host, changed) {
             self.text = format!("{}: {cause}", self.text);
         }
         let pending = now
@@ -97,13 +168,11 @@ impl Shortfall {
         verdict: Verdict,
         now: &Workload,
         host: &str,
+        changed: Changed<'_>,
     ) -> Option<String> {
         let rules = now.rules.as_deref();
         let name = rig::shell::show([now.name.as_str()]);
-        let restart = format!("`docker service update --force {name}`");
-        let revert = format!(
-            "revert or correct the change on {host}, and on any other host that has had it"
-        );
+
         if rules.is_some_and(Rules::has_paused_update) {
             self.cure = Cure::Command(format!("`docker service rollback {name}`"));
             return Some("new tasks get the specification of its failed update".to_owned());
@@ -111,10 +180,12 @@ impl Shortfall {
         if verdict == Verdict::Abandoned {
             // An update would move working replicas to the hosts that are still broken.
             self.cure = match case.entry.relapse {
-                Some(_) => {
-                    Cure::Advice(format!("first {revert}; then, on a manager, run {restart}"))
-                }
-                None => Cure::Command(restart),
+                Some(_) => Cure::Advice(format!(
+                    "first {}; then run {}",
+                    revert(&changed(), host),
+                    restart(now)
+                )),
+                None => Cure::Command(format!("`docker service update --force {name}`")),
             };
             let limits = rules.and_then(Rules::restart_limits);
             let limits = limits.as_deref().unwrap_or("its restart policy");
@@ -125,21 +196,12 @@ impl Shortfall {
         if let Some(advice) = move_back(case, now) {
             self.cure = Cure::Advice(advice);
         } else if case.entry.failures() > 0 {
-            let (see, place) = if now.is_service() {
-                (
-                    format!("`docker service ps --no-trunc {name}`"),
-                    format!("{restart} on a manager spreads the replicas"),
-                )
-            } else {
-                (
-                    "`kubectl get pods -A -o wide`".to_owned(),
-                    "`kubectl rollout restart` spreads the pods".to_owned(),
-                )
-            };
-            let mut advice = format!("see {see}, and {revert}");
+            let mut advice = format!("see {}, and {}", inspect(now), revert(&changed(), host));
             if !now.kind.is_per_node() {
-                advice +=
-                    &format!(". After a repair by hand, a replica must stay ready there: {place}");
+                advice += &format!(
+                    ". After a repair by hand, a replica must stay ready on {host}: {} spreads the replicas",
+                    restart(now)
+                );
             }
             self.cure = Cure::Advice(advice);
         }
@@ -152,6 +214,67 @@ impl Shortfall {
         let unhealthy = is_checked.then(|| "its health check has not succeeded".to_owned());
         now.problem.clone().or(stored).or(unhealthy)
     }
+}
+
+fn completeness(now: &Workload) -> String {
+    let count = format!("{} of {} replicas ready", now.total(), now.desired);
+    if now.total() >= now.desired {
+        format!("is complete now ({count})")
+    } else {
+        format!("has {count}")
+    }
+}
+
+/// Names the command that shows why replicas are not ready.
+fn inspect(workload: &Workload) -> String {
+    if !workload.is_service() {
+        return "`kubectl get pods -A -o wide`".to_owned();
+    }
+    format!(
+        "`docker service ps --no-trunc {}`",
+        rig::shell::show([workload.name.as_str()])
+    )
+}
+
+/// Names the command that replaces all replicas, and spreads them over the nodes.
+pub(super) fn restart(workload: &Workload) -> String {
+    let name = workload.stable_name();
+    let resource = match &workload.kind {
+        Kind::Pods(Controller {
+            label: Label::TemplateHash(_),
+            ..
+        }) => "deployment",
+        Kind::Pods(Controller {
+            label: Label::StatefulPod,
+            ..
+        }) => "statefulset",
+        Kind::Pods(_) => return "`kubectl rollout restart`".to_owned(),
+        _ => {
+            return format!(
+                "`docker service update --force {}` on a manager",
+                rig::shell::show([name])
+            );
+        }
+    };
+    let (namespace, name) = name.split_once('/').unwrap_or_default();
+    format!(
+        "`kubectl rollout restart {}`",
+        rig::shell::show(["-n", namespace, resource, name])
+    )
+}
+
+/// Says where to undo the change. The list is never shortened, because the operator needs all of it.
+fn revert(changed: &BTreeSet<&str>, failed_on: &str) -> String {
+    if changed.is_empty() {
+        return format!(
+            "check what the workload lacks on {failed_on}; this run has not changed any host, but an earlier one may have"
+        );
+    }
+    // A record closes with its workloads, so the hosts of an earlier run can be unknown.
+    format!(
+        "revert or correct the change on {}, and on any other host that has had it in an earlier run",
+        Vec::from_iter(changed.iter().copied()).join(", ")
+    )
 }
 
 /// Says how to move a failing pod that has no ready sibling. Kubernetes never does that by itself.

@@ -14,6 +14,12 @@ pub(crate) struct Terms {
     pub(crate) limits: BTreeMap<WorkloadKey, usize>,
     /// The ids of the nodes that can run a workload, by its name, if there are few of them.
     pub(crate) placements: BTreeMap<String, BTreeSet<NodeId>>,
+    /// The services that may have an outage if their replicas gather while another workload is down.
+    pub(crate) may_gather: BTreeSet<WorkloadKey>,
+    /// The downtimes that have not begun, in the order of the plan, without removals.
+    pub(crate) upcoming: Vec<(NodeId, Interruption)>,
+    /// The last few of these nodes that can run each workload.
+    pub(crate) fallbacks: BTreeMap<WorkloadKey, Vec<NodeId>>,
     /// A digest of the steps of each host, by its name.
     pub(crate) changes: BTreeMap<String, String>,
     /// Whether the plan could read the pods. If not, it has warned of that.
@@ -30,6 +36,14 @@ pub(crate) enum Outage {
 }
 
 impl Terms {
+    /// Returns whether a node has yet to get the change that is being rolled out. Engines are changed before
+    /// MKE, so a node that only awaits its eviction for MKE already has the new engine.
+    pub(super) fn is_upcoming(&self, node: &NodeId, is_eviction: bool) -> bool {
+        self.upcoming
+            .iter()
+            .any(|(one, how)| one == node && (is_eviction || *how != Interruption::Eviction))
+    }
+
     /// Returns the workloads for which the `drained` nodes leave only one node, each with that node.
     pub(crate) fn last_nodes<'a>(
         &'a self,

@@ -6,15 +6,12 @@ use std::time::Duration;
 use phase::Failure;
 
 use super::baseline::Baseline;
-use super::record::Entry;
+use super::record::{Entry, REPEATED};
 use crate::workloads::census::{Kind, Place, Presence, Slot, Workload};
 
 /// How long a result must hold. A task that crashes runs for a moment, and the swarm takes a moment
 /// to create one. The swarm's own updates monitor a task for as long.
 pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(5);
-
-/// How many failures on a node are not an accident.
-pub(crate) const REPEATED: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -57,6 +54,8 @@ pub(crate) struct Case<'a> {
     pub(crate) seen: Seen<'a>,
     pub(crate) presence: Presence,
     pub(crate) is_ignored: bool,
+    /// How long a replica that tests the change must stay ready, if it has not done so yet.
+    pub(crate) pending_proof: Option<Duration>,
 }
 
 impl Verdict {
@@ -88,7 +87,7 @@ impl Case<'_> {
             Ok(Some(now)) if self.fails_here(now) && self.may_be_tried_here(now) => {
                 Verdict::Failing
             }
-            Ok(Some(now)) if self.fails_here(now) => Verdict::Avoided,
+            Ok(Some(now)) if self.fails_here(now) && !self.entry.is_in_doubt() => Verdict::Avoided,
             Ok(Some(now)) if self.stays_ready(now) && self.is_delayed(now) => Verdict::Delayed,
             Ok(Some(now)) if self.stays_ready(now) => Verdict::Back,
             Ok(Some(now)) if self.has_enough(now, |slot| slot.ready.is_some()) => Verdict::Unstable,
@@ -144,7 +143,7 @@ impl Case<'_> {
     fn stays_ready(&self, now: &Workload) -> bool {
         let is_stable = |slot: &Slot| self.is_stable(now, slot);
         let is_proven = now.ready_on(self.place) == 0 || now.slots_on(self.place).any(is_stable);
-        is_proven && self.has_enough(now, is_stable)
+        is_proven && self.pending_proof.is_none() && self.has_enough(now, is_stable)
     }
 
     /// If the entry closed now, the next run would take the missing replica for an old fault, and stop
@@ -162,14 +161,37 @@ impl Case<'_> {
         slot.ready.is_some() && (has_lasted || self.baseline.has_finished(slot, self.stopped))
     }
 
+    pub(crate) fn is_starting(&self, verdict: Verdict) -> bool {
+        let Ok(Some(now)) = self.seen else {
+            return false;
+        };
+        let has_failed = self.entry.failures() > 0 && !self.entry.has_inconclusive_failures();
+        // A pending task without a node and with an error has found no node that can take it.
+        let has_room =
+            |slot: &Slot| !slot.is_pending() || !slot.node.is_empty() || now.problem.is_none();
+        let is_on_its_way = verdict == Verdict::Lacking
+            && now.slots.values().all(has_room)
+            && self.has_enough(now, |slot| slot.attempt.is_some())
+            && (now.is_service() || now.is_starting);
+        !has_failed && (verdict == Verdict::Unstable || is_on_its_way)
+    }
+
+    /// Returns how long a replica must stay ready, because others have failed.
+    pub(crate) fn probation(&self) -> Duration {
+        self.entry
+            .probation()
+            .max(self.pending_proof.unwrap_or_default())
+    }
+
     /// Returns whether a ready replica has yet to outlive those that have failed.
     pub(crate) fn is_on_probation(&self) -> bool {
         let mut seen = self.seen.iter().flatten();
-        seen.any(|now| {
-            self.count(now, |slot| {
-                slot.ready.is_some() && self.is_distrusted(now, slot)
-            }) > 0
-        })
+        self.pending_proof.is_some()
+            || seen.any(|now| {
+                self.count(now, |slot| {
+                    slot.ready.is_some() && self.is_distrusted(now, slot)
+                }) > 0
+            })
     }
 
     fn is_distrusted(&self, now: &Workload, slot: &Slot) -> bool {
@@ -222,7 +244,11 @@ impl Case<'_> {
 
 /// Returns whether a ready replica has outlived those that have failed on the node of `entry`.
 pub(crate) fn has_outlived(now: &Workload, slot: &Slot, entry: &Entry) -> bool {
+    has_lasted(now, slot, entry.probation())
+}
+
+pub(super) fn has_lasted(now: &Workload, slot: &Slot, duration: Duration) -> bool {
     // The age of a pod depends on the clock of this machine, so only the swarm's is trusted.
-    let is_old = now.is_service() && slot.age.is_none_or(|age| age >= entry.probation());
-    is_old || slot.uptime >= entry.probation()
+    let is_old = now.is_service() && slot.age.is_none_or(|age| age >= duration);
+    is_old || slot.uptime >= duration
 }

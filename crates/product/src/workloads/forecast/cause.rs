@@ -41,6 +41,19 @@ macro_rules! causes {
     };
 }
 
+impl Cause {
+    /// Returns the variant for a workload with a volume. A second replica or another node would start a
+    /// second server on the same data, or one without the data, so these have no remedy.
+    pub(super) fn with_data(self) -> Self {
+        match self {
+            Self::OneReplica => Self::OneReplicaWithData,
+            Self::Pinned => Self::PinnedWithData,
+            Self::Undrained => Self::UndrainedWithData,
+            other => other,
+        }
+    }
+}
+
 const RESTART_ALWAYS: &str = "let one-time tasks complete; for others, run `docker service update --restart-condition any NAME` first";
 const LIFT_LIMIT: &str = "run `docker service update --restart-max-attempts 0 NAME` first";
 
@@ -87,12 +100,21 @@ causes! {
     InterruptedJob "interrupted-job" Warning(CheckId::RunningJob),
         "running jobs are interrupted, which may count as a failure"
         "let them complete first";
+    StaysStopped "no-restart-policy" Outage,
+        "plain containers without a restart policy stay stopped after their engine restarts"
+        "run `docker update --restart unless-stopped NAME` on their host first";
     OneReplica "one-replica" Outage,
         "workloads with one replica are down while that replica moves"
         "add a replica";
     Pinned "pinned" Outage,
         "workloads that can run on only one node are down while it is drained"
         MAKE_ROOM;
+    OneReplicaWithData "one-replica" Outage,
+        "workloads with one replica and a volume are down while that replica moves"
+        "";
+    PinnedWithData "pinned" Outage,
+        "workloads that are pinned to the node of their volume are down while it is drained"
+        "";
     Gathered "gathered" Outage,
         "services whose replicas are all on one node are down while they move"
         "spread them with `docker service update --force NAME`";
@@ -108,6 +130,9 @@ causes! {
     Undrained "one-node" Outage,
         "workloads that run on only one node are down while its engine restarts"
         "run a replica on another node";
+    UndrainedWithData "one-node" Outage,
+        "workloads that run only on the node of their volume are down while its engine restarts"
+        "";
     Incomplete "incomplete" Outage,
         "workloads that already lack replicas are down if no other replica becomes ready"
         "repair them first";
@@ -123,6 +148,12 @@ causes! {
     Unfinished "unfinished-downtime" Unknown,
         "an earlier run has not seen these workloads return, so this one waits for them"
         "repair them, or pass `--ignore-workload NAME`";
+    Unproven "unproven" Unknown,
+        "these services failed during another outage, and have not yet been seen to work with that change"
+        "test each with `docker service update --force NAME` first";
+    MayGather "may-gather" Unknown,
+        "if these services cannot start during another outage, their replicas may gather on one node, and then go down together"
+        "set `--replicas-max-per-node`";
     UnknownRule "unknown-rule" Unknown,
         "workloads with rules that launchpad cannot evaluate may be down until their node is back"
         "make sure that another node can take them";

@@ -4,6 +4,7 @@ mod cause;
 mod left_behind;
 mod pods;
 mod services;
+mod stays_stopped;
 mod unfinished;
 mod volumes;
 
@@ -27,6 +28,10 @@ use crate::workloads::read::{self, services::Detail};
 use crate::workloads::text::list;
 use crate::workloads::wait::state::{State, warn_unknown};
 
+/// How many of the last nodes that can run a workload are noted as its safe places. Hosts rarely leave their
+/// order, so the others have been changed by the time that these have.
+const FALLBACKS: usize = 3;
+
 /// The nodes that a plan takes down, once for each phase.
 type Interruptions = Vec<(Node, Interruption)>;
 
@@ -40,6 +45,10 @@ struct Forecast {
     left_drained: Vec<Node>,
     /// How many workers may be down at the same time.
     concurrency: usize,
+    /// Whether a workload that others may need loses all its replicas for a time.
+    stops_workload: bool,
+    /// The names of the services whose replicas the swarm could then place on one node.
+    can_gather: BTreeMap<WorkloadKey, String>,
 }
 
 /// Adds the risks to `plan`, with their notices and warnings. `kubernetes` is the client of its drains.
@@ -84,12 +93,25 @@ pub(crate) async fn announce(
         ..Forecast::default()
     };
 
+    let staying = nodes
+        .iter()
+        .filter(|(_, how)| *how != Interruption::Removal);
+    forecast.terms.upcoming = staying
+        .map(|(node, how)| (NodeId::new(&node.id), *how))
+        .collect();
+
     match read::services::read(cx, leader, Detail::Rules).await {
         Ok(mut found) => {
             volumes::mark_shared(cx, &hosts.cluster.nodes, &mut found).await;
             state.observer.specify(&mut found);
             let mut ledger = state.ledger();
             ledger.observe(&mut found.census, None, Instant::now());
+            ledger.retain_doubts(|key| {
+                found
+                    .census
+                    .get(key)
+                    .is_some_and(|one| one.desired > 0 && !one.is_ignored(&cx.run))
+            });
             services::add(&mut forecast, &ledger, &found.census, hosts, plan, &nodes);
             forecast.note_ignored(&cx.run, &found.census);
         }
@@ -100,6 +122,9 @@ pub(crate) async fn announce(
     forecast.terms.knows_pods = knows_pods.unwrap_or(false);
     let unknown = Box::pin(left_behind::add(cx, hosts, &nodes, &mut forecast)).await;
     plan.steps[first].notices.extend(unknown);
+    let unknown = Box::pin(stays_stopped::add(cx, hosts, plan, &mut forecast)).await;
+    plan.steps[first].notices.extend(unknown);
+    forecast.add_gathering();
     forecast.terms.changes = unfinished::changes(plan);
     unfinished::spare_last_nodes(cx, &forecast.terms, &forecast.left_drained, &nodes)?;
     state.ledger().set_terms(forecast.terms);
@@ -224,12 +249,15 @@ impl Forecast {
             self.add(
                 if workload.is_vendor {
                     Cause::Vendor
+                } else if workload.has_data() {
+                    cause.with_data()
                 } else {
                     cause
                 },
                 &workload.name,
                 None,
             );
+            self.stops_workload |= !workload.is_vendor && workload.total() > 0;
             let outage = match cause {
                 Cause::Incomplete => Outage::IfIncomplete,
                 Cause::Undrained => Outage::WithoutDrain,
@@ -287,6 +315,28 @@ impl Forecast {
             });
             self.add(Cause::Ignored, &workload.name, None);
         }
+    }
+
+    /// Announces that clients may gather on one node. The swarm avoids the nodes on which they fail while
+    /// their dependency is down, and the plan cannot know which services are clients.
+    fn add_gathering(&mut self) {
+        if !self.stops_workload {
+            return;
+        }
+        for (key, name) in std::mem::take(&mut self.can_gather) {
+            self.add(Cause::MayGather, &name, None);
+            self.terms.may_gather.insert(key);
+        }
+    }
+
+    fn note_fallbacks(&mut self, workload: &Workload, can_run: impl Fn(&NodeId) -> bool) {
+        let nodes = self.terms.upcoming.iter().rev().map(|(node, _)| node);
+        let last = nodes
+            .filter(|node| can_run(node))
+            .take(FALLBACKS)
+            .cloned()
+            .collect();
+        self.terms.fallbacks.insert(workload.key(), last);
     }
 
     fn note_incomplete(&mut self, census: &Census) {

@@ -56,12 +56,14 @@ pub(super) async fn add(
     cluster
         .remaining
         .retain(|one| !ids.contains_key(one.metadata.name.as_str()));
+    let mut planned = BTreeMap::new();
     for (node, interruption) in interruptions {
         let Some(index) = KubeNode::position(&nodes, &node.hostname, &node.addresses) else {
             continue;
         };
         let name = nodes[index].metadata.name.as_str();
         ids.insert(name, node.id.clone());
+        planned.insert(NodeId::new(&node.id), &nodes[index]);
         cluster
             .commanded
             .extend((*interruption == Interruption::Command).then_some(name));
@@ -104,6 +106,9 @@ pub(super) async fn add(
                 workload,
                 accepting.map(|name| NodeId::new(ids.get(name.as_str()).unwrap_or(name))),
             );
+            forecast.note_fallbacks(workload, |node| {
+                planned.get(node).is_some_and(|one| one.accepts(own[0]))
+            });
             cluster.add_outage(forecast, id, workload, own);
             let goes_down = |node: &String| {
                 cluster.evicted.contains(node.as_str()) || cluster.restarted.contains(node.as_str())
@@ -182,13 +187,13 @@ impl Cluster<'_> {
                 .failing()
                 .any(|slot| self.restarted.contains(slot.node.as_str()));
         let outages = [
-            (moves && workload.desired == 1, Cause::OneReplica),
             (
                 moves
                     && is_gathered
                     && accepting.all(|node| workload.ready.contains_key(&node.metadata.name)),
                 Cause::Pinned,
             ),
+            (moves && workload.desired == 1, Cause::OneReplica),
             // A replacement may be unable to attach the volume while another pod holds it.
             (
                 is_gathered && evicted.len() > 1 && evicted[0].has_claim(),

@@ -13,6 +13,7 @@ use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::terms::{Interruption, Outage};
 use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::rules::{Condition, Nodes, Rules};
+use crate::workloads::text::list;
 
 type Ids<'a> = BTreeSet<&'a String>;
 
@@ -64,6 +65,13 @@ pub(super) fn add(
         commanded: with(Interruption::Command),
     };
     forecast.note_incomplete(census);
+    for one in ledger.describe_unproven(census) {
+        forecast.add(
+            Cause::Unproven,
+            &one.name,
+            Some(list(one.suspects.iter(), ", ")),
+        );
+    }
     for (id, service) in census {
         let Some(rules) = service.rules.as_deref() else {
             continue;
@@ -78,6 +86,9 @@ pub(super) fn add(
             service,
             prospect.eligible.iter().copied().map(NodeId::new),
         );
+        forecast.note_fallbacks(service, |node| {
+            prospect.eligible.contains(&node.as_ref().to_owned())
+        });
         let baseline = ledger.baseline(service, None);
         let idle = service
             .slots
@@ -95,6 +106,12 @@ pub(super) fn add(
         // The run does not stop the last replica while another waits for its restart delay.
         if !ledger.is_delayed(id) {
             prospect.add_outage(forecast, idle);
+        }
+        if prospect.can_gather()
+            && !forecast.terms.outages.contains_key(id)
+            && !service.is_ignored(&hosts.run)
+        {
+            forecast.can_gather.insert(id.clone(), service.name.clone());
         }
         forecast.add_last_replica(ledger, id, service, |node| prospect.stopped.contains(node));
         if !service.is_vendor && !prospect.stopped.is_empty() {
@@ -252,12 +269,12 @@ impl<'a> Prospect<'a> {
                 Cause::Role,
             ),
             (
-                moves && service.desired == 1 && is_complete,
-                Cause::OneReplica,
-            ),
-            (
                 is_drained && eligible.len() < 2 && is_all_drained,
                 Cause::Pinned,
+            ),
+            (
+                moves && service.desired == 1 && is_complete,
+                Cause::OneReplica,
             ),
             (moves && is_gathered && is_complete, Cause::Gathered),
             (
@@ -322,6 +339,21 @@ impl<'a> Prospect<'a> {
         if is_replicated && let Some(rule) = nodes.find_map(|node| rules.unknown_rule(node)) {
             forecast.add(Cause::UnknownRule, name, Some(rule.to_owned()));
         }
+    }
+
+    /// Returns whether one downtime can move all replicas to the node of a later one.
+    fn can_gather(&self) -> bool {
+        let Self { service, swarm, .. } = self;
+        let goes_down = |node: &String| {
+            swarm.drained.contains(node)
+                || swarm.restarted.contains(node)
+                || swarm.commanded.contains(node)
+        };
+        service.is_redundant()
+            && !service.is_vendor
+            && self.rules.per_node() >= service.desired
+            && service.ready.len() > 1
+            && service.ready.keys().all(goes_down)
     }
 
     /// Returns whether the plan removes a node that has one of its tasks.

@@ -148,6 +148,8 @@ pub(super) fn spare_last_nodes(
     nodes: &Interruptions,
 ) -> Result<(), Failure> {
     let ids = drained.iter().map(|node| NodeId::new(&node.id)).collect();
+    let state = cx.run.cache::<State>();
+    let host_name = |node: &Node| state.ledger().name(&NodeId::new(&node.id)).to_owned();
     let mut last = BTreeSet::new();
     let mut workloads = Vec::new();
     for (name, id) in terms.last_nodes(&ids) {
@@ -155,7 +157,7 @@ pub(super) fn spare_last_nodes(
             .iter()
             .find(|(node, how)| node.id == id.as_ref() && *how != Interruption::Eviction)
         {
-            last.insert(&node.hostname);
+            last.insert(host_name(node));
             workloads.push(name.as_str());
         }
     }
@@ -165,7 +167,7 @@ pub(super) fn spare_last_nodes(
     {
         return Ok(());
     }
-    let drained = list(drained.iter().map(|node| &node.hostname), ", ");
+    let drained = list(drained.iter().map(host_name), ", ");
     let message = format!(
         "while {drained} stays drained, only {} can run these workloads: {}",
         list(last.iter(), ", "),

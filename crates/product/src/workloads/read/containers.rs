@@ -30,6 +30,15 @@ pub(crate) struct Container {
     restarts: usize,
 }
 
+/// The restart policy of a container, and what the engine has done about it.
+pub(crate) struct Policy {
+    name: String,
+    /// Whether it was started with `--rm`.
+    removes_itself: bool,
+    restarts: usize,
+    has_failed_to_start: bool,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Stopped,
@@ -93,36 +102,43 @@ pub(crate) fn refine(service: &mut Workload, place: &Place, listed: &[Container]
 pub(crate) async fn meant_to_run(
     cx: &Context<MkeDomain>,
     host: HostId,
-    mut all: Vec<Container>,
+    all: Vec<Container>,
 ) -> Result<Vec<Container>, Failure> {
+    let covered = |(one, policy): (Container, Policy)| {
+        let is_wanted =
+            policy.always_restarts() && (!one.is_stopped() || policy.has_failed_to_start);
+        is_wanted.then_some(Container {
+            restarts: policy.restarts,
+            ..one
+        })
+    };
+    Ok(policies(cx, host, all)
+        .await?
+        .into_iter()
+        .filter_map(covered)
+        .collect())
+}
+
+/// Returns the standalone containers among `all`, each with its restart policy.
+pub(crate) async fn policies(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    mut all: Vec<Container>,
+) -> Result<Vec<(Container, Policy)>, Failure> {
     all.retain(Container::is_standalone);
     if all.is_empty() {
-        return Ok(all);
+        return Ok(Vec::new());
     }
-    let format = "{{.HostConfig.RestartPolicy.Name}} {{.RestartCount}} {{json .State.Error}}";
+    let format = "{{.RestartCount}} {{.HostConfig.RestartPolicy.Name}} {{.HostConfig.AutoRemove}} {{json .State.Error}}";
     let inspect =
         Command::read("docker").args(["inspect", "--type", "container", "--format", format]);
     let inspect = inspect.args(all.iter().map(|one| &one.name));
     let details = docker(cx, host, "read the restart policies", inspect).await?;
-    if details.lines().count() != all.len() {
+    let policies = Vec::from_iter(details.lines().filter_map(Policy::parse));
+    if policies.len() != all.len() {
         return Err(Failure::new("the engine has not described every container"));
     }
-    let covered = |(one, line): (Container, &str)| match *Vec::from_iter(line.splitn(3, ' ')) {
-        ["always" | "unless-stopped", restarts, error]
-            if one.state() > State::Stopped || error != r#""""# =>
-        {
-            Some(Container {
-                restarts: restarts.parse().unwrap_or_default(),
-                ..one
-            })
-        }
-        _ => None,
-    };
-    Ok(all
-        .into_iter()
-        .zip(details.lines())
-        .filter_map(covered)
-        .collect())
+    Ok(all.into_iter().zip(policies).collect())
 }
 
 /// Returns all containers of a host.
@@ -158,6 +174,29 @@ pub(crate) async fn docker(
     let output = cx.run.host(host)?.run(command).await;
     let output = output.map_err(|error| explain(&format!("cannot {title}"), &error))?;
     Ok(output.stdout_text().into_owned())
+}
+
+impl Policy {
+    fn parse(line: &str) -> Option<Self> {
+        let [restarts, name, removes_itself, error] = *Vec::from_iter(line.splitn(4, ' ')) else {
+            return None;
+        };
+        Some(Self {
+            name: name.to_owned(),
+            removes_itself: removes_itself.parse().ok()?,
+            restarts: restarts.parse().ok()?,
+            has_failed_to_start: error != r#""""#,
+        })
+    }
+
+    pub(crate) fn always_restarts(&self) -> bool {
+        matches!(self.name.as_str(), "always" | "unless-stopped")
+    }
+
+    pub(crate) fn stays_stopped(&self) -> bool {
+        // A client of the API can leave the name empty.
+        matches!(self.name.as_str(), "no" | "") && !self.removes_itself
+    }
 }
 
 impl Container {
@@ -222,6 +261,7 @@ impl Container {
             // The engine does not keep the exit status, so it may end regularly on purpose.
             is_periodic: self.restarts > 0 && self.age().is_some(),
             has_health_check: self.has_health_check(),
+            is_starting: self.status.ends_with("(health: starting)"),
             problem: (!is_ready).then(|| self.status.clone()),
             ..Workload::new(self.name.clone(), kind, false)
         };

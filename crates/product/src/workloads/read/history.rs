@@ -56,6 +56,8 @@ impl History {
             error: task.has_failed().then(|| task.error.clone()),
             lifetime: if index == 0 { self.lifetime() } else { None },
             is_old: task.age.is_none(),
+            is_rejected: task.state == "Rejected"
+                || task.error.starts_with("starting container failed"),
         };
         let has_exited =
             |task: &EndedTask| task.has_completed() || task.has_failed() && !task.was_lost();

@@ -68,6 +68,10 @@ impl Observer {
         found.specify(&mut lock(&self.specifications))
     }
 
+    pub(crate) async fn latest(&self) -> MutexGuard<'_, Survey> {
+        self.latest.lock().await
+    }
+
     fn tick(&self) -> u64 {
         self.clock.fetch_add(1, Relaxed)
     }

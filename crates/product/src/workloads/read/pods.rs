@@ -30,6 +30,7 @@ pub(crate) fn workload(pod: &Pod) -> Option<Workload> {
     Some(Workload {
         id: owner.uid.clone(),
         is_add_on: pod.origin() == Origin::AddOn,
+        has_claim: pod.has_claim(),
         ..Workload::new(name(pod, owner), kind(pod, owner), pod.is_vendor())
     })
 }
@@ -68,7 +69,7 @@ fn slot(pod: &Pod, now: u64) -> Option<Slot> {
             attempt: attempt(restarts.saturating_sub(one.age(now).is_some().into())),
             node: node.to_owned(),
             error: Some(format!("exit status {}", one.last_status()?)),
-            is_old: false,
+            ..Exit::default()
         })
     });
     let pattern = match crash {

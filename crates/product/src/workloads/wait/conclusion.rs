@@ -13,8 +13,10 @@ use crate::run::{Hosts, MkeDomain, Run, lock};
 use crate::workloads::decide::findings::Findings;
 use crate::workloads::decide::judging::Hold;
 use crate::workloads::decide::record::Record;
+use crate::workloads::decide::shortfall;
 use crate::workloads::ids::NodeId;
 use crate::workloads::read::observer::Sources;
+use crate::workloads::read::services::{self, Detail};
 use crate::workloads::text::list;
 
 /// Waits for the workloads that an earlier run has stopped on a host, before its hooks.
@@ -38,7 +40,7 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
         return Ok(());
     };
     let state = &*cx.run.cache::<State>();
-    if !state.session().is_loaded {
+    if state.is_outdated(hosts) {
         state.load(cx, hosts).await;
         // A run without changes takes no lock, so the records may be those of a run in progress.
         state.session().is_read_only =
@@ -65,8 +67,30 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
         None,
     ))
     .await?;
+    Box::pin(warn_unproven(cx, state, leader)).await;
     state.ledger().forget_closed();
     Ok(())
+}
+
+/// Warns of the services that the downtimes of this run have not proven. Their records stay on the nodes.
+async fn warn_unproven(cx: &Context<MkeDomain>, state: &State, leader: HostId) {
+    if !state.ledger().has_doubts() || state.session().changed.is_empty() {
+        return;
+    }
+    let unproven = match services::read(cx, leader, Detail::Tasks).await {
+        Ok(found) => state.ledger().describe_unproven(&found.census),
+        Err(failure) => return warn_unknown(cx, None, "services", &failure),
+    };
+    if !unproven.is_empty() {
+        let Failure { message, hint, .. } =
+            shortfall::failure("the change is not tested yet", &unproven);
+        cx.warn_of(
+            CheckId::WorkloadUnproven.as_str(),
+            None,
+            message,
+            hint.as_deref(),
+        );
+    }
 }
 
 /// Stores the latest failures, and names the workloads that the run has not waited for, if they are

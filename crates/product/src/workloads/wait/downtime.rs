@@ -38,6 +38,7 @@ pub(super) struct Downtime {
     replicas: BTreeSet<String>,
     /// The tasks that ran before the first step.
     tasks: BTreeSet<String>,
+    successor: Option<HostId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -125,6 +126,7 @@ impl Admission<MkeDomain> for Downtime {
         }
         if changes_host || step.has(Effect::RestartsMke) {
             self.stage = Stage::Changed;
+            self.turn.state.ledger().mark_changed(&self.turn.id);
         }
         if changes_host || step.has(Effect::Drains) {
             self.save(cx).await?;
@@ -172,7 +174,12 @@ impl Admission<MkeDomain> for Downtime {
             );
             self.stage = Stage::CutShort;
         }
+        self.successor = state.next_test().await;
         Ok(())
+    }
+
+    fn successor(&self) -> Option<HostId> {
+        self.successor
     }
 }
 
@@ -242,6 +249,7 @@ impl Downtime {
             runs_command: false,
             replicas: BTreeSet::new(),
             tasks: BTreeSet::new(),
+            successor: None,
         }
     }
 
@@ -264,6 +272,7 @@ impl Downtime {
         });
         downtime.take_turn(cx, hosts, Heed::Nothing).await?;
         downtime.open_record(cx);
+        downtime.turn.state.ledger().mark_changed(&downtime.turn.id);
         downtime.save(cx).await?;
         Ok(downtime)
     }

@@ -222,6 +222,7 @@ impl<'a> Lookout<'a> {
             .extend(containers::census(self.cx, host, place, &own, known).await?);
         own.retain(|one| one.is_stopped() && local.census.contains_key(&one.key()));
         if self.starts_containers
+            && self.cx.run.may_change(host)
             && let Err(failure) = stranded::start(self.cx, host, &own).await
         {
             for one in own {

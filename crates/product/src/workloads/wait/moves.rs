@@ -1,7 +1,7 @@
 //! Lets a drain move the last replicas of a workload before their node changes.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::sync::Mutex;
 
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
@@ -14,14 +14,13 @@ use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::{MkeDomain, Run};
 use crate::swarm::node::Node;
 use crate::workloads::census::Census;
-use crate::workloads::decide::findings::Findings;
-use crate::workloads::decide::verdict::{REPEATED, SETTLE_TIME};
+use crate::workloads::decide::moves::{Moves, Progress};
+use crate::workloads::decide::shortfall;
 use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::read::observer::lock;
 use crate::workloads::read::pods;
 
-/// How long replacements may keep failing. Their workloads are down meanwhile, but they may only need
-/// another one that is moving, too.
-const GRACE: Duration = Duration::from_secs(60);
+const UNMOVED: &str = "the replicas that the drain has moved do not work on other nodes";
 
 /// Paces the evictions of workloads whose ready pods are all on one node.
 pub(crate) struct Pace(Census);
@@ -57,6 +56,30 @@ impl Pace {
     }
 }
 
+/// Explains a drain that has timed out, if its paced pods have failed during another outage.
+pub(crate) async fn explain_stall(
+    cx: &Context<MkeDomain>,
+    node: &Node,
+    kubernetes: Option<&Kubernetes>,
+) -> Option<Failure> {
+    let paced = pods::refresh(&cx.run, kubernetes?, &Pace::of(cx, node).0)
+        .await
+        .ok()?;
+    let state = cx.run.cache::<State>();
+    let node = NodeId::new(&node.id);
+    let stalled = Vec::from_iter(
+        paced
+            .values()
+            .filter_map(|now| state.ledger().describe_excuse(&node, now)),
+    );
+    let names = stalled.iter().map(|one| one.name.as_str());
+    (!stalled.is_empty()).then(|| Failure {
+        // No `--skip-check` ends the pacing.
+        id: None,
+        ..shortfall::offer_override(shortfall::failure(UNMOVED, &stalled), names)
+    })
+}
+
 /// Returns whether one of these tasks, named `SERVICE.SLOT`, belongs to a job.
 pub(crate) fn has_job(cx: &Context<MkeDomain>, tasks: &[String]) -> bool {
     let names = BTreeSet::from_iter(
@@ -74,7 +97,8 @@ pub(crate) fn note_return(run: &Run, node: &Node) {
         .note_return(&NodeId::new(&node.id));
 }
 
-/// Waits until each workload whose ready replicas were all on a drained node works on another one.
+/// Waits until each workload whose ready replicas were all on a drained node works on another one. So must
+/// the replicas of an unproven service.
 ///
 /// # Errors
 ///
@@ -86,55 +110,40 @@ pub(crate) async fn wait_for_last_replicas(
 ) -> Result<(), Failure> {
     let state = &*cx.run.cache::<State>();
     let node = NodeId::new(&node.id);
-    let ids = state.ledger().last_replicas(&node);
-    if ids.is_empty() {
+    let Some(moves) = Moves::begin(&state.ledger(), &node, Instant::now()) else {
         return Ok(());
-    }
+    };
     let sources = state
         .session()
         .sources
         .get(&node)
         .cloned()
         .unwrap_or_default();
-    let lookout = Lookout::new(cx, state, sources, Wanted::of(state, &ids));
-    let start = Instant::now();
-    let timeout = cx.run.drain_timeout().saturating_add(SETTLE_TIME * 2);
+    let lookout = Lookout::new(cx, state, sources, Wanted::of(state, moves.entries()));
+    let moves = Mutex::new(moves);
     let poll = || async {
         let view = lookout.look().await;
-        let mut ledger = state.ledger();
-        let late = Findings::from_iter(ids.iter().flat_map(|id| {
-            ledger.unmoved(
-                id,
-                &view,
-                &view.survey.services.census,
-                start,
-                Instant::now(),
-            )
-        }));
-        let all_fail = late.iter().all(|((node, key), _)| {
-            ledger
-                .entry(node, key)
-                .is_some_and(|one| one.failures() >= REPEATED)
-        });
-        if late.is_empty() || start.elapsed() >= timeout || all_fail && start.elapsed() >= GRACE {
-            return Ok(Polled::Done(late));
+        let services = &view.survey.services.census;
+        match lock(&moves).judge(&mut state.ledger(), &view, services, Instant::now()) {
+            Progress::Done => Ok(Polled::Done(Vec::new())),
+            Progress::Failed(late) => Ok(Polled::Done(late)),
+            Progress::Waiting(_) if cx.stop.is_stopping() => {
+                Err(Failure::new("not drained: the run is stopping").excluding_host())
+            }
+            Progress::Waiting(late) => Ok(Polled::NotYet(recovery::describe(&late))),
         }
-        if cx.stop.is_stopping() {
-            return Err(Failure::new("not drained: the run is stopping").excluding_host());
-        }
-        Ok(Polled::NotYet(recovery::describe(&late)))
     };
-    let polling = Polling::until(timeout.saturating_add(READ_TIMEOUT));
+    // `judge` applies the timeout. This deadline only ends a query that hangs.
+    let polling = Polling::until(cx.run.drain_timeout().saturating_add(READ_TIMEOUT * 2));
     let late = cx
         .wait_until(host, "the last replicas to move", polling, poll)
         .await?;
     if late.is_empty() {
         return Ok(());
     }
-    let title = "the last replicas of workloads do not work on other nodes";
-    recovery::give_up(cx, host, title, &late)?;
+    recovery::give_up(cx, host, UNMOVED, &late)?;
     if recovery::is_overridden(&cx.run) {
         return Ok(());
     }
-    Err(recovery::failure(&cx.run, title, &late).excluding_host())
+    Err(recovery::failure(&cx.run, UNMOVED, &late).excluding_host())
 }

@@ -156,7 +156,12 @@ impl Wait<'_> {
                 .iter()
                 .map(|((_, key), _)| state.ledger().timeout_for(key))
                 .min();
-            let title = if late.iter().all(|(_, one)| one.is_hopeless(Instant::now())) {
+            let title = if late.iter().all(|(_, one)| one.verdict == Verdict::Avoided) {
+                format!(
+                    "{} have moved to other nodes after repeated failures",
+                    self.subject
+                )
+            } else if late.iter().all(|(_, one)| one.is_hopeless(Instant::now())) {
                 format!("{} will not return by themselves", self.subject)
             } else {
                 format!(
@@ -275,7 +280,7 @@ pub(super) fn failure(run: &Run, title: &str, findings: &Findings) -> Failure {
                 command,
             });
             shortfall.cure = Cure::Advice(format!(
-                "see `{logs}`, and correct the cause; the next run starts the container"
+                "see `{logs}`, and correct the cause; the next run that selects its host starts the container"
             ));
         }
         shortfall

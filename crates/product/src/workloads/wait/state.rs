@@ -14,6 +14,7 @@ use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node::Node;
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
+use crate::swarm::unlisted_nodes::node_of;
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::record::{Entry, Record};
 use crate::workloads::ids::NodeId;
@@ -43,7 +44,8 @@ pub(crate) struct Session {
     pub(super) sources: BTreeMap<NodeId, Sources>,
     /// The nodes that this run has taken down.
     pub(super) changed: BTreeSet<NodeId>,
-    pub(super) is_loaded: bool,
+    /// The labels from which the records were loaded.
+    loaded: Option<Vec<(String, String)>>,
     /// Whether the cluster must stay as it is, because another run holds the lock.
     pub(super) is_read_only: bool,
     /// The latest failure that the drain policy `skip` has put off until the end of the run.
@@ -59,6 +61,16 @@ impl State {
         lock(&self.session)
     }
 
+    /// Returns whether the facts have records that the ledger does not know. A plan without steps loads none,
+    /// even if another run has written some since the previous plan.
+    pub(super) fn is_outdated(&self, hosts: &Hosts) -> bool {
+        let session = self.session();
+        session
+            .loaded
+            .as_ref()
+            .is_none_or(|loaded| session.changed.is_empty() && *loaded != stored_labels(hosts))
+    }
+
     /// Reads the records from fresh facts. Sends no query unless one is damaged.
     pub(crate) async fn load(&self, cx: &Context<MkeDomain>, hosts: &Hosts) {
         let running = hosts.facts().filter(|(_, facts)| facts.engine_runs());
@@ -70,7 +82,8 @@ impl State {
             return;
         };
         self.ledger().load(&hosts.cluster.nodes);
-        self.session().is_loaded = true;
+        name_hosts(&mut self.ledger(), hosts);
+        self.session().loaded = Some(stored_labels(hosts));
         for (id, node) in &hosts.cluster.nodes {
             let label = node.labels.get(LABEL_DOWNTIME).cloned();
             self.session()
@@ -90,6 +103,16 @@ impl State {
                 }
             }
         }
+    }
+
+    /// Returns the host whose downtime would test an unproven service.
+    pub(super) async fn next_test(&self) -> Option<HostId> {
+        if !self.ledger().has_doubts() {
+            return None;
+        }
+        let survey = self.observer.latest().await;
+        let node = self.ledger().next_test(&survey.services.census)?.clone();
+        self.session().hosts.get(&node).copied()
     }
 
     /// Closes the records of the nodes that have left the swarm.
@@ -153,6 +176,22 @@ impl State {
             }
         }
     }
+}
+
+/// Gives the nodes the names that `--only` accepts.
+pub(crate) fn name_hosts(ledger: &mut Ledger, hosts: &Hosts) {
+    for host in hosts.run.ids() {
+        if let Some(node) = node_of(hosts, host) {
+            ledger.set_name(&NodeId::new(node), hosts.run.name(host));
+        }
+    }
+}
+
+fn stored_labels(hosts: &Hosts) -> Vec<(String, String)> {
+    let labels = hosts.cluster.marked(LABEL_DOWNTIME);
+    labels
+        .map(|(node, text)| (node.to_owned(), text.to_owned()))
+        .collect()
 }
 
 /// Completes a truncated or damaged record with all workloads that lack replicas.

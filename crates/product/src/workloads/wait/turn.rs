@@ -290,6 +290,7 @@ impl Turn {
             heed,
             has_settled,
             services: &survey.services.census,
+            presence: &|node| survey.services.presence(node),
             unreported: survey.services.unreported.first(),
             nodes: &hosts.cluster.nodes,
             slots: if cx.run.is_manager(self.host) {
@@ -303,8 +304,9 @@ impl Turn {
         };
         ledger.admit(&request, workloads).map_err(Delay::Blocked)?;
         // The facts do not list a node that has joined during the run.
-        let name = self.node.as_ref().map_or(name, |node| &node.hostname);
-        ledger.set_name(&self.id, name);
+        if self.interruption != Interruption::Removal {
+            ledger.set_name(&self.id, name);
+        }
         Ok(listed)
     }
 

@@ -1,6 +1,7 @@
 //! The fixture for tests of decisions: a ledger, and a notation for observations.
 
 mod admission;
+mod dependencies;
 mod verdicts;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const HEALTHY: &str = "w1+a, w2+b, w3+c";
 
 /// Parses slots, each with its newest task first. A task is `NODE`, its state, and its id. The states
-/// are `+` ready, `?` starting, `!` failed, and `.` exited with 0. Three equal exits are a pattern.
+/// are `+` ready, `?` starting, `!` failed, `#` rejected, and `.` exited with 0. Three equal exits are a pattern.
 /// The name of the workload is `web`, unless the text begins with `NAME=`.
 fn service(kind: &Kind, spec: &Value, slots: &str) -> Workload {
     let (name, slots) = slots.split_once('=').unwrap_or(("web", slots));
@@ -54,9 +55,10 @@ fn service(kind: &Kind, spec: &Value, slots: &str) -> Workload {
                 state => slot.exits.push(Exit {
                     attempt: id,
                     node: task[..2].to_owned(),
-                    error: (state == "!").then(|| "exit (1)".to_owned()),
+                    error: (state != ".").then(|| "exit (1)".to_owned()),
                     lifetime: Some(Duration::from_secs(4)),
                     is_old: false,
+                    is_rejected: state == "#",
                 }),
             }
         }
@@ -69,6 +71,7 @@ fn service(kind: &Kind, spec: &Value, slots: &str) -> Workload {
         service.is_periodic |= tasks.matches('.').count() >= 3;
         service.slots.insert(index.to_string(), slot);
     }
+    service.id = name.to_owned();
     service.desired = service.slots.len();
     service.count_ready();
     service
@@ -189,6 +192,7 @@ impl Trial {
             slots: self.slots,
             unread: &self.unread,
             has_login: true,
+            presence: &|_| Presence::InService,
             spares: &BTreeMap::new(),
         };
         self.ledger.admit(&request, own)
@@ -212,6 +216,7 @@ impl Trial {
         self.ledger.open_record(&NodeId::new(node));
         self.observe(before);
         self.ledger.begin_change(&NodeId::new(node));
+        self.ledger.mark_changed(&NodeId::new(node));
     }
 
     fn change(&mut self, node: &str, digest: &str, before: &str) {

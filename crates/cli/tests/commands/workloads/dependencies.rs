@@ -1,0 +1,87 @@
+//! Tests what a run does and says when clients exit until their database is back.
+
+use super::repeating::has_record;
+use super::*;
+use crate::site::fragile::BREAKING_COMMAND;
+use crate::site::stack::Stack;
+
+const HARMLESS: (&str, &str) = ("role: worker", "role: worker, mcrConfig: {debug: true}");
+
+async fn with_stack(hosts: &[&'static str], stack: Stack) -> Site {
+    let site = Site::installed(hosts, &[]).await;
+    stack.deploy(&site).await;
+    site
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_partial_run_leaves_a_notice_that_the_next_one_clears() {
+    let mut site = with_stack(THREE, Stack::pinned("w1", &THREE[1..])).await;
+    site.hosts.insert("w1", "mcrConfig: {debug: true}");
+
+    let first = site.expect("apply", 0).await;
+
+    assert_has(&first.stderr, "[workload-unproven]");
+    assert!(has_record(&site).await);
+    site.expect("plan --fail-on-warning --skip-check LP-C0084", 0)
+        .await;
+    let status = site.expect("status", 0).await.stdout;
+    assert!(!status.contains("unfinished-downtime"), "{status}");
+    let idle = site.expect("apply", 0).await;
+    assert!(!idle.log().contains("read the services"), "{}", idle.log());
+
+    site.hosts.insert("w1", "");
+    site.edits.push(HARMLESS);
+    let second = site.expect("apply", 0).await;
+
+    assert_has(&second.stderr, "seen to work with that change: api (w1).");
+    assert!(!has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_a_safe_place_the_run_stops_until_the_printed_test_has_passed() {
+    let mut site = with_stack(TWO, Stack::pinned("w1", &TWO[1..])).await;
+    site.edits.push(HARMLESS);
+
+    let first = site.expect("apply", 1).await;
+    site.expect("apply", 1).await;
+
+    assert_snapshot!(first.transcript());
+    site.on("m1", "docker service update --force api").await;
+    site.expect("apply", 0).await;
+    assert!(!has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_drain_does_not_wait_for_the_client_of_a_database_that_it_keeps_down() {
+    let site = with_stack(TWO, Stack::pinned("w1", &["w1"])).await;
+
+    site.expect("roll --yes --only worker -- true", 0).await;
+
+    assert!(!has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_before_any_change_blames_no_host() {
+    let site = with_stack(TWO, Stack::pinned("w1", &["w1"])).await;
+
+    let ran = site.expect("roll --yes --only w1 -- true", 1).await;
+
+    assert_has(&ran.stderr, "failed on w2 during an outage of `db`");
+    for wrong in ["revert", "still down", "kubectl"] {
+        assert!(!ran.stderr.contains(wrong), "{}", ran.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_lists_the_changed_hosts_by_their_configured_names() {
+    let mut site = with_stack(THREE, Stack::pinned("w3", &THREE[1..])).await;
+    site.edits.push(("name: w", "name: worker-"));
+
+    let roll = format!("roll --yes --only worker --sudo -- {BREAKING_COMMAND}");
+    let ran = site.expect(&roll, 1).await;
+    let status = site.expect("status", 0).await;
+
+    for text in [&ran.stderr, &status.stdout] {
+        assert_has(text, "correct the change on worker-1, worker-2, and");
+    }
+}

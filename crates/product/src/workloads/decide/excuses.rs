@@ -1,0 +1,110 @@
+//! Decides whether a failure is *inconclusive*, because another workload was down at that time.
+//!
+//! Neither orchestrator has a start order, so a client exits until its database is back. launchpad does
+//! not know which workload needs which, and takes any outage for a possible cause.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::ledger::{Account, Ledger};
+use super::record::{Entry, Excuse};
+use super::verdict::Verdict;
+use crate::workloads::census::Exit;
+use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::text::MAX_NAMED;
+
+/// How long a workload without a health check may need to start, although it already counts as ready.
+const STARTUP: Duration = Duration::from_mins(2);
+
+impl Ledger {
+    /// Returns the outage that may explain a new failure of a workload. That outage then explains its further
+    /// failures, too, until the workload is back.
+    pub(super) fn excuse(
+        &mut self,
+        key: &WorkloadKey,
+        exit: &Exit,
+        time: Instant,
+    ) -> Option<Excuse> {
+        // No dependency explains a missing image or mount.
+        if exit.is_rejected {
+            return None;
+        }
+        // Downtimes that overlap count as the first of them.
+        let ongoing = self
+            .nodes
+            .keys()
+            .find_map(|node| self.entry(node, key)?.excuse.clone());
+        let excuse = ongoing.or_else(|| self.outage_besides(key, time))?;
+        self.excused.insert(key.clone());
+        let node = NodeId::new(&exit.node);
+        for (id, Account { record, .. }) in &mut self.nodes {
+            if let Some(entry) = record.workloads.get_mut(key) {
+                entry.excuse = Some(excuse.clone());
+            }
+            // A later run would count the exit again, and would no longer see the outage.
+            if (*id == node || record.predecessors.contains_key(&node))
+                && let Some(earlier) = &mut record.earlier
+            {
+                earlier.insert(exit.attempt.clone());
+            }
+        }
+        Some(excuse)
+    }
+
+    /// Returns the outage of the workloads other than `key` whose last replicas a downtime has stopped.
+    fn outage_besides(&self, key: &WorkloadKey, time: Instant) -> Option<Excuse> {
+        let last_return = self
+            .nodes
+            .values()
+            .filter_map(|one| Some(one.closed.get(key)?.1))
+            .max();
+        // If a new replica has worked since, it has found all that it needs.
+        let may_be_starting = |entry: &Entry, since: Instant| {
+            let is_checked = entry
+                .baseline
+                .as_ref()
+                .is_some_and(|one| one.has_health_check);
+            !is_checked && time < since + STARTUP && last_return < Some(since)
+        };
+        let mut down = Vec::new();
+        for (node, account) in &self.nodes {
+            let is_in_downtime = self.statuses.downtime(node).is_some();
+            let closed = account
+                .closed
+                .iter()
+                .filter(|(_, (entry, since))| is_in_downtime || may_be_starting(entry, *since));
+            let entries = closed
+                .map(|(key, (entry, _))| (key, entry))
+                .chain(&account.record.workloads);
+            let others = entries.filter(|(other, entry)| entry.is_last && *other != key);
+            down.extend(others.map(|(_, entry)| (node, entry)));
+        }
+        let (downtime, _) = *down.first()?;
+        Some(Excuse {
+            downtime: downtime.clone(),
+            down: names(down.into_iter().map(|(_, entry)| entry)),
+        })
+    }
+}
+
+impl Account {
+    /// Returns the names of the agents that are still starting on the node. They excuse nothing, because
+    /// almost every downtime stops one, but a stop names them.
+    pub(super) fn starting_agents(&self) -> BTreeSet<String> {
+        let agents = self.record.workloads.iter().filter(|(key, entry)| {
+            entry.kind.is_per_node()
+                && entry.failures() == 0
+                && self.has_verdict(key, Verdict::Lacking)
+        });
+        names(agents.map(|(_, entry)| entry))
+    }
+}
+
+fn names<'e>(entries: impl Iterator<Item = &'e Entry>) -> BTreeSet<String> {
+    entries
+        .take(MAX_NAMED)
+        .map(|entry| entry.workload().stable_name().to_owned())
+        .collect()
+}

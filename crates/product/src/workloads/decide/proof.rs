@@ -1,0 +1,270 @@
+//! Follows a service that has left a changed node after inconclusive failures, until it is *proven*.
+//!
+//! The swarm avoids a node after five failures, so waiting does not show whether the service works there.
+//! A replica that stays ready on any node with the same change does.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::ledger::{Account, Ledger};
+use super::node_status::NodeDown;
+use super::record::Entry;
+use super::shortfall::{Doubt, Shortfall};
+use super::terms::Interruption;
+use super::verdict::{SETTLE_TIME, has_lasted};
+use crate::workloads::census::{Census, Exit, Presence, Slot, Workload};
+use crate::workloads::ids::{NodeId, WorkloadKey};
+
+/// How long a replica must at least stay ready to be a proof. The failed ones have exited at once for their
+/// dependency, so their lifetime does not show when the change would have made them crash.
+const MIN_PROOF: Duration = Duration::from_secs(60);
+
+/// The entries of one workload that need a proof, each with its node.
+pub(super) type Doubts<'a> = Vec<(&'a Account, &'a Entry)>;
+
+impl Ledger {
+    /// Returns the inconclusive entries of a workload for which `now` shows no proof.
+    pub(super) fn doubts(&self, now: &Workload) -> Doubts<'_> {
+        let key = now.key();
+        let mut doubts = Vec::new();
+        if !self.excused.contains(&key) {
+            return doubts;
+        }
+        // Failures on a node that has yet to change say nothing about the change.
+        for account in self
+            .nodes
+            .values()
+            .filter(|one| one.has_change || !self.terms.is_upcoming(one.id(), false))
+        {
+            // While the node has a replica, the ordinary verdict on that one decides.
+            let open = account
+                .record
+                .workloads
+                .get(&key)
+                .filter(|entry| entry.is_in_doubt() && now.ready_on(&account.place) == 0);
+            if let Some(entry) = open.or(account.record.inconclusive.get(&key))
+                && self.proof(account, entry, now).is_none()
+            {
+                doubts.push((account, entry));
+            }
+        }
+        doubts
+    }
+
+    /// Returns how long a replica must stay ready, if one is about to become a proof.
+    pub(super) fn pending_proof(&self, now: &Workload) -> Option<Duration> {
+        let pending = self.doubts(now).into_iter().filter(|(account, _)| {
+            now.slots
+                .values()
+                .any(|slot| self.tests(slot, account, now))
+        });
+        pending.map(|(_, entry)| proof_time(entry)).max()
+    }
+
+    /// Clears the inconclusive entries of a workload for which `now` shows a proof.
+    pub(super) fn clear_proven(&mut self, now: &Workload) {
+        let key = now.key();
+        if !self.excused.contains(&key) {
+            return;
+        }
+        let proofs = self.nodes.values().filter_map(|account| {
+            let entry = account.record.inconclusive.get(&key)?;
+            Some((
+                account.id().clone(),
+                self.proof(account, entry, now)?.clone(),
+            ))
+        });
+        for (node, attempt) in Vec::from_iter(proofs) {
+            if let Some(account) = self.nodes.get_mut(&node)
+                && let Some(entry) = account.record.inconclusive.remove(&key)
+            {
+                account.proven.insert(key.clone(), (entry, attempt));
+            }
+        }
+    }
+
+    /// Restores the entries whose proof was the replica that has now failed.
+    pub(super) fn withdraw_proof(&mut self, key: &WorkloadKey, exit: &Exit) {
+        for account in self.nodes.values_mut() {
+            if let Some((entry, attempt)) = account.proven.get(key)
+                && *attempt == exit.attempt
+            {
+                account
+                    .record
+                    .inconclusive
+                    .insert(key.clone(), entry.clone());
+            }
+        }
+    }
+
+    /// Forgets the inconclusive entries of the workloads that no longer need protection.
+    pub(crate) fn retain_doubts(&mut self, is_protected: impl Fn(&WorkloadKey) -> bool) {
+        for account in self.nodes.values_mut() {
+            account
+                .record
+                .inconclusive
+                .retain(|key, _| is_protected(key));
+        }
+    }
+
+    /// Returns whether a workload can still run somewhere if the change breaks it on the node of `down`.
+    pub(super) fn has_safe_place(
+        &self,
+        down: &NodeDown,
+        now: &Workload,
+        presence: &dyn Fn(&NodeId) -> Presence,
+    ) -> bool {
+        let key = now.key();
+        let is_other = |node: &NodeId| node != down.id() && self.statuses.is_in_service(node);
+        let is_stable = |slot: &Slot| {
+            let node = NodeId::new(&slot.node);
+            slot.ready.is_some()
+                && is_other(&node)
+                && has_lasted(now, slot, SETTLE_TIME)
+                && self
+                    .entry(&node, &key)
+                    .is_none_or(|entry| entry.failures() == 0)
+        };
+        // An empty node outside the run does not count, because an earlier run may have changed it.
+        let is_unchanged = |node: &NodeId| {
+            is_other(node)
+                && presence(node) == Presence::InService
+                && self
+                    .terms
+                    .is_upcoming(node, down.interruption == Interruption::Eviction)
+                && self
+                    .nodes
+                    .get(node)
+                    .is_none_or(|one| !self.repeats_change(one))
+        };
+        now.is_service() && now.slots.values().any(is_stable)
+            || self
+                .terms
+                .fallbacks
+                .get(&key)
+                .is_some_and(|nodes| nodes.iter().any(is_unchanged))
+    }
+
+    /// Returns whether an earlier run has already made the change that this one plans for a node.
+    pub(super) fn repeats_change(&self, account: &Account) -> bool {
+        account.has_change
+            && account.old_attempts.is_none()
+            && account.record.change.as_ref() == self.terms.changes.get(self.name(account.id()))
+    }
+
+    /// Returns the worker that should go next, because its downtime tests an unproven service. In the usual
+    /// order, any number of workers without a replica could get a bad change first.
+    pub(crate) fn next_test(&self, services: &Census) -> Option<&NodeId> {
+        self.unproven(services).find_map(|(now, doubts)| {
+            let missed = missed(&doubts);
+            // A second outage would make this test inconclusive, too.
+            let outages = |node: &&NodeId| {
+                let mut stopped = services.values().filter(|one| {
+                    !one.is_vendor && one.id != now.id && one.ready.keys().eq([node.as_ref()])
+                });
+                (
+                    stopped
+                        .clone()
+                        .any(|one| missed.contains(one.name.as_str())),
+                    stopped.next().is_some(),
+                )
+            };
+            let is_worker = |node: &NodeId| {
+                self.listed
+                    .get(node.as_ref())
+                    .is_some_and(|one| !one.is_manager())
+            };
+            let upcoming = self.terms.upcoming.iter().filter(|(node, how)| {
+                *how != Interruption::Eviction
+                    && is_worker(node)
+                    && now.ready.contains_key(node.as_ref())
+            });
+            upcoming.map(|(node, _)| node).min_by_key(outages)
+        })
+    }
+
+    /// Returns the services that need a proof.
+    pub(super) fn unproven<'s>(
+        &self,
+        services: &'s Census,
+    ) -> impl Iterator<Item = (&'s Workload, Doubts<'_>)> {
+        let all = self
+            .excused
+            .iter()
+            .filter(|key| !self.waived.contains_key(*key))
+            .filter_map(|key| services.get(key));
+        all.map(|now| (now, self.doubts(now)))
+            .filter(|(_, doubts)| !doubts.is_empty())
+    }
+
+    /// Describes these services.
+    pub(crate) fn describe_unproven(&self, services: &Census) -> Vec<Shortfall> {
+        self.unproven(services)
+            .map(|(now, doubts)| self.describe_doubts(&doubts).about(now))
+            .collect()
+    }
+
+    pub(crate) fn has_doubts(&self) -> bool {
+        self.nodes
+            .values()
+            .any(|one| !one.record.inconclusive.is_empty())
+    }
+
+    pub(super) fn describe_doubts<'a>(&'a self, doubts: &Doubts<'a>) -> Doubt<'a> {
+        let accounts = Vec::from_iter(doubts.iter().map(|(account, _)| *account));
+        Doubt {
+            failed_on: accounts
+                .iter()
+                .map(|one| self.name(one.id()).to_owned())
+                .collect(),
+            missed: missed(doubts),
+            changed: self.changed_hosts(&accounts),
+        }
+    }
+
+    /// Returns the attempt that proves an inconclusive entry.
+    fn proof<'w>(&self, doubted: &Account, entry: &Entry, now: &'w Workload) -> Option<&'w String> {
+        let is_proof = |slot: &&Slot| {
+            self.tests(slot, doubted, now) && has_lasted(now, slot, proof_time(entry))
+        };
+        now.slots.values().find(is_proof)?.attempt.as_ref()
+    }
+
+    /// Returns whether a replica is ready, and has started after its node got the change of `doubted`.
+    fn tests(&self, slot: &Slot, doubted: &Account, now: &Workload) -> bool {
+        let Some((task, own)) = slot
+            .ready
+            .as_ref()
+            .zip(self.nodes.get(&NodeId::new(&slot.node)))
+        else {
+            return false;
+        };
+        let is_alike =
+            own.has_change && (own.record.change == doubted.record.change || !doubted.has_change);
+        // A task can survive a command of `roll`. A node with an inconclusive entry had none left.
+        let is_new = own.record.inconclusive.contains_key(&now.key())
+            || own
+                .old_attempts
+                .as_ref()
+                .is_some_and(|old| !old.contains(task));
+        !self.statuses.is_away(own.id()) && (own.id() == doubted.id() || is_alike && is_new)
+    }
+}
+
+/// Returns the nodes whose downtimes have made the failures inconclusive.
+pub(super) fn downtimes<'a>(doubts: &Doubts<'a>) -> BTreeSet<&'a NodeId> {
+    let relapses = doubts.iter().flat_map(|(_, entry)| &entry.relapse);
+    relapses.flat_map(|one| &one.downtimes).collect()
+}
+
+fn missed<'a>(doubts: &Doubts<'a>) -> BTreeSet<&'a str> {
+    let relapses = doubts.iter().flat_map(|(_, entry)| &entry.relapse);
+    relapses
+        .flat_map(|one| &one.missed)
+        .map(String::as_str)
+        .collect()
+}
+
+fn proof_time(entry: &Entry) -> Duration {
+    entry.probation().max(MIN_PROOF)
+}

@@ -1,0 +1,69 @@
+//! Names the plain containers that no restart policy starts again after the plan has stopped their engine.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt as _, stream};
+use phase::{Context, Effect, Failure, HostId, PlanReport};
+
+use super::Forecast;
+use super::cause::Cause;
+use crate::run::{Hosts, MkeDomain};
+use crate::workloads::read::PARALLEL_READS;
+use crate::workloads::read::containers::{self, Container, Policy};
+use crate::workloads::text::list;
+
+/// Adds the containers to the forecast. Returns a notice if those of a host are unknown.
+pub(super) async fn add(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    plan: &PlanReport,
+    forecast: &mut Forecast,
+) -> Option<String> {
+    let stops = plan
+        .steps
+        .iter()
+        .filter(|step| step.changes_host() && step.has(Effect::StopsEngine));
+    let names = BTreeSet::from_iter(stops.map(|step| step.host.as_str()));
+    let running = hosts
+        .facts()
+        .filter(|(id, facts)| facts.engine_runs() && names.contains(cx.run.name(*id)));
+    let ids = Vec::from_iter(running.map(|(id, _)| id));
+    let reads = Vec::from_iter(ids.iter().map(|id| read(cx, *id)));
+    let answers: Vec<_> = stream::iter(reads).buffered(PARALLEL_READS).collect().await;
+
+    let mut places: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut unread = Vec::new();
+    for (id, answer) in ids.into_iter().zip(answers) {
+        let host = cx.run.name(id);
+        let found = answer.unwrap_or_else(|failure| {
+            unread.push(format!("{host} ({})", failure.message));
+            Vec::new()
+        });
+        for (container, policy) in found {
+            forecast.stops_workload |= policy.always_restarts();
+            if policy.stays_stopped() && !cx.run.ignores_workload(&container.name) {
+                places.entry(container.name).or_default().push(host);
+            }
+        }
+    }
+    for (name, hosts) in places {
+        forecast.add(Cause::StaysStopped, &name, Some(list(hosts.iter(), ", ")));
+    }
+    (!unread.is_empty()).then(|| {
+        format!("Unknown: the plain containers on {}. Those without a restart policy stay stopped; see `docker ps` there.", list(unread.iter(), ", "))
+    })
+}
+
+/// Returns the user's running containers.
+async fn read(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<(Container, Policy)>, Failure> {
+    let attempt = || async {
+        let mut all = containers::list(cx, host).await?;
+        all.retain(|one| one.runs() && !one.is_of_msr());
+        containers::policies(cx, host, all).await
+    };
+    // A container with `--rm` can disappear between the two queries.
+    match attempt().await {
+        Err(failure) if failure.command.is_some() => attempt().await,
+        result => result,
+    }
+}
