@@ -157,6 +157,22 @@ END
         },
     },
     Fault {
+        name: "client-missing",
+        case: "hard/database-first",
+        moment: "workers-changed",
+        about: "the client is stopped after the run",
+        sign: "replicas are missing",
+        plant: |lab| Box::pin(on(lab, "m1", "docker service scale --detach api=0")),
+    },
+    Fault {
+        name: "database-missing",
+        case: "hard/database-last",
+        moment: "workers-changed",
+        about: "the database is stopped after the run",
+        sign: "replicas are missing",
+        plant: |lab| Box::pin(on(lab, "m1", "docker service scale --detach db=0")),
+    },
+    Fault {
         name: "last-replica-stopped",
         case: "hard/breaking",
         moment: "run-failed",

@@ -5,6 +5,7 @@ pub(super) mod breaking;
 mod canary;
 mod clients;
 mod damaged;
+pub(super) mod database;
 mod history;
 pub(super) mod maintenance;
 pub(super) mod repeated;
