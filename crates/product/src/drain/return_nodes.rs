@@ -14,7 +14,7 @@ use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::msr;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::chosen_availability;
-use crate::workloads::wait::stranded;
+use crate::workloads::wait::start_containers;
 
 pub struct ReturnNodes;
 
@@ -107,7 +107,7 @@ impl Phase<MkeDomain> for ReturnNodes {
             node.return_to_service(cx, step.host, hosts).await?;
             let own = hosts.facts().find(|(_, facts)| facts.node_id() == Some(id));
             if let Some(host) = own.map(|(host, _)| host) {
-                stranded::start_all(cx, host).await;
+                start_containers::start_all(cx, host).await;
                 msr::gate_after_restart(cx, host, hosts).await?;
             }
         }

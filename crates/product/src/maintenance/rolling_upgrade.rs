@@ -22,7 +22,7 @@ use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::msr;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::workloads::wait::stranded;
+use crate::workloads::wait::start_containers;
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
 const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
@@ -242,7 +242,7 @@ pub(super) async fn wait_for_replica(
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
-    stranded::start_replica(cx, id, hosts).await?;
+    start_containers::start_replica(cx, id, hosts).await?;
     msr::gate_after_restart(cx, id, hosts).await
 }
 

@@ -31,19 +31,19 @@ impl Observe<MkeDomain> for InspectTasks {
     ) -> Result<(), Failure> {
         // The plan warns if the services cannot be read.
         let (Ok(found), Some(node)) =
-            (services::read(cx, id, Detail::Rules).await, facts.node_id())
+            (services::read(cx, id, Detail::Specs).await, facts.node_id())
         else {
             return Ok(());
         };
         let own = found
-            .census
+            .workloads
             .iter()
             .filter(|(_, one)| one.ready.contains_key(node) && !one.is_agent());
         let may_not_return = |id: &String| {
-            found.rules.get(id).is_some_and(|rules| {
-                rules.restart_limits().is_some()
-                    || rules.has_paused_update()
-                    || !rules.local_volumes().is_empty()
+            found.specs.get(id).is_some_and(|spec| {
+                spec.restart_limits().is_some()
+                    || spec.has_paused_update()
+                    || !spec.local_volumes().is_empty()
             })
         };
         (facts.probed.fragile_services, facts.probed.sole_services) = (

@@ -28,20 +28,20 @@
 //! |---|---|
 //! | `text` | lists of workloads in messages |
 //! | `ids` | the identifiers of nodes and workloads |
-//! | `rules`, `census` | the specification of a service; replicas, in one form for all kinds of workload |
+//! | `service_spec`, `model` | the specification of a service; replicas, in one form for all kinds of workload |
 //! | `read` | queries the swarm, Kubernetes and the engines |
 //! | `decide` | records, verdicts and admission, without I/O |
 //! | `wait` | accompanies the steps of a run, and stores the records |
 //! | `forecast` | the outages and risks in the plan |
 //! | `shortages`, `inspect_tasks` | what `status` and `backup --swarm` need |
 
-mod census;
 mod decide;
 pub(crate) mod forecast;
 mod ids;
 pub(crate) mod inspect_tasks;
+mod model;
 mod read;
-mod rules;
+mod service_spec;
 pub(crate) mod shortages;
 pub(crate) mod text;
 pub(crate) mod wait;

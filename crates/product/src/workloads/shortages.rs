@@ -8,15 +8,15 @@ use tokio::time::Instant;
 
 use crate::facts::Availability;
 use crate::run::{Hosts, Run};
-use crate::workloads::census::{Kind, Presence, Slot, Source, Workload};
 use crate::workloads::decide::findings::{Evidence, Findings};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::record::{Entry, has_open_record};
 use crate::workloads::decide::shortfall;
 use crate::workloads::decide::verdict::{Seen, Verdict};
 use crate::workloads::ids::{EntryId, NodeId};
+use crate::workloads::model::{Kind, Presence, Slot, Source, Workload};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
-use crate::workloads::rules::Nodes;
+use crate::workloads::service_spec::Nodes;
 use crate::workloads::wait::state::name_hosts;
 
 pub(crate) struct Shortages {
@@ -49,7 +49,7 @@ pub(crate) struct Listing {
 
 pub(crate) async fn read(manager: &Host, nodes: &Nodes) -> Result<Listing, Failure> {
     let detail = if nodes.values().any(has_open_record) {
-        Detail::Rules
+        Detail::Specs
     } else {
         Detail::Incomplete
     };
@@ -71,13 +71,13 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
     name_hosts(&mut ledger, hosts);
     let open = ledger.select(|_, _, _| true);
     let mut lacking = Vec::new();
-    for service in found.census.values() {
+    for service in found.workloads.values() {
         let running = found.running[&service.id];
         let wanted = wanted(service, &ledger, nodes);
         lacking
             .extend((running < wanted).then(|| format!("{} ({running}/{wanted})", service.name)));
     }
-    ledger.observe(&mut found.census, None, Instant::now());
+    ledger.observe(&mut found.workloads, None, Instant::now());
     let evidence = OnlyServices {
         run,
         found: &found,
@@ -102,7 +102,7 @@ fn wanted(service: &Workload, ledger: &Ledger, nodes: &Nodes) -> usize {
         // The swarm does not count the tasks of a global service that it does not replace.
         Kind::Global => {
             let limited = service
-                .rules
+                .spec
                 .iter()
                 .filter(|one| one.restart_limits().is_some());
             let eligible = BTreeSet::from_iter(limited.flat_map(|one| one.eligible(nodes)));
@@ -147,7 +147,7 @@ fn unfinished(ledger: &Ledger, findings: &Findings, nodes: &Nodes) -> Vec<Unfini
 impl Evidence for OnlyServices<'_> {
     fn seen(&self, (_, key): &EntryId, entry: &Entry) -> Seen<'_> {
         match entry.kind.source() {
-            Source::Swarm => Ok(self.found.census.get(key)),
+            Source::Swarm => Ok(self.found.workloads.get(key)),
             Source::Kubernetes | Source::Engine => Err(&self.unread),
         }
     }

@@ -6,17 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use phase::Failure;
 
-use super::ledger::{Account, Ledger};
+use super::disruption::{Interruption, Outage};
+use super::ledger::{Ledger, NodeEntry};
 use super::node_status::NodeDown;
 use super::proof::{Doubts, downtimes};
 use super::record::Entry;
 use super::shortfall::{self, offer_override};
-use super::terms::{Interruption, Outage};
 use super::verdict::{Verdict, has_outlived};
 use crate::check_id::CheckId;
-use crate::workloads::census::{Census, Kind, Pattern, Place, Presence, Slot, Source, Workload};
 use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
-use crate::workloads::rules::Nodes;
+use crate::workloads::model::{
+    Kind, NodeRef, Pattern, Presence, Slot, Source, Workload, Workloads,
+};
+use crate::workloads::service_spec::Nodes;
 use crate::workloads::text::AWAIT_DELAY;
 
 /// The reason why a node cannot go down now.
@@ -38,7 +40,7 @@ pub(crate) enum Obstacle {
 
 /// The obstacles that hold a node back.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Heed {
+pub(crate) enum AdmissionScope {
     All,
     Records,
     /// Only those that end with the steps or the waits of other nodes.
@@ -47,16 +49,16 @@ pub(crate) enum Heed {
 }
 
 /// A node that asks to go down, and all that the decision depends on.
-pub(crate) struct Request<'a> {
+pub(crate) struct AdmissionInput<'a> {
     /// The name of the host that executes the steps.
     pub(crate) host: &'a str,
-    pub(crate) place: Place,
+    pub(crate) node_ref: NodeRef,
     pub(crate) interruption: Interruption,
-    pub(crate) heed: Heed,
+    pub(crate) scope: AdmissionScope,
     /// Whether the node has already waited for [`Obstacle::Unsettled`].
     pub(crate) has_settled: bool,
     /// All services of the swarm.
-    pub(crate) services: &'a Census,
+    pub(crate) services: &'a Workloads,
     pub(crate) presence: &'a dyn Fn(&NodeId) -> Presence,
     /// A node that the scheduler overlooks since an election.
     pub(crate) unreported: Option<&'a String>,
@@ -74,31 +76,31 @@ pub(crate) struct Request<'a> {
 struct Candidate<'a> {
     ledger: &'a Ledger,
     node: &'a NodeDown,
-    request: &'a Request<'a>,
+    input: &'a AdmissionInput<'a>,
 }
 
 impl Ledger {
     /// Admits a node that has these `workloads`, or returns why it must wait.
     pub(crate) fn admit(
         &mut self,
-        request: &Request<'_>,
-        workloads: Census,
+        input: &AdmissionInput<'_>,
+        workloads: Workloads,
     ) -> Result<(), Obstacle> {
-        let may_cure = self.open().any(|(account, key, _)| {
-            *account.id() == request.place.swarm_id
-                || workloads.contains_key(key) && self.statuses.is_in_service(account.id())
+        let may_repair = self.open().any(|(node_entry, key, _)| {
+            *node_entry.id() == input.node_ref.swarm_id
+                || workloads.contains_key(key) && self.statuses.is_in_service(node_entry.id())
         });
         let node = NodeDown {
-            place: request.place.clone(),
-            interruption: request.interruption,
-            change: self.terms.changes.get(request.host).cloned(),
+            node_ref: input.node_ref.clone(),
+            interruption: input.interruption,
+            change: self.disruption.changes.get(input.host).cloned(),
             workloads,
-            may_cure,
+            may_repair,
         };
         let candidate = Candidate {
             ledger: self,
             node: &node,
-            request,
+            input,
         };
         if let Some(obstacle) = candidate.obstacle() {
             return Err(obstacle);
@@ -109,21 +111,21 @@ impl Ledger {
 
     /// Permits the outage of a workload after a wait for [`Obstacle::Starting`].
     pub(crate) fn permit_outage(&mut self, key: WorkloadKey) {
-        self.terms.outages.insert(key, Outage::Always);
+        self.disruption.outages.insert(key, Outage::Always);
     }
 
-    /// Returns whether a node has a replica that works. Stopping any other does no harm, and may cure it.
+    /// Returns whether a node has a replica that works. Stopping any other does no harm, and may repair it.
     pub(super) fn has_stable_replica(&self, node: &NodeDown, key: &WorkloadKey) -> bool {
         let entry = self.entry(node.id(), key);
         node.workloads.get(key).is_some_and(|now| {
             node.stops(key)
-                && now.slots_on(&node.place).any(|slot| match entry {
+                && now.slots_on(&node.node_ref).any(|slot| match entry {
                     _ if slot.ready.is_none() => false,
                     Some(entry) if entry.relapse.is_some() => has_outlived(now, slot, entry),
                     // A client has the history of a crash loop after it has waited for its database.
                     _ if self.excused.contains(key) => true,
                     // The history of a task follows it from the node on which it has crashed.
-                    _ if now.is_service() && now.exits_on(&node.place).next().is_none() => true,
+                    _ if now.is_service() && now.exits_on(&node.node_ref).next().is_none() => true,
                     _ => slot.pattern != Pattern::CrashLoop,
                 })
         })
@@ -133,7 +135,7 @@ impl Ledger {
 impl Candidate<'_> {
     fn obstacle(&self) -> Option<Obstacle> {
         // A replica between two crashes would pass for a spare, and the last working one would stop.
-        if !self.request.has_settled
+        if !self.input.has_settled
             && let Some(workload) = self.node.unsettled()
         {
             return Some(Obstacle::Unsettled(format!(
@@ -145,13 +147,13 @@ impl Candidate<'_> {
                 .or_else(|| self.unproven())
                 .or_else(|| self.outages())
         };
-        match self.request.heed {
-            Heed::All => any(),
-            Heed::Records => self.open_records(),
-            Heed::OtherNodes => {
+        match self.input.scope {
+            AdmissionScope::All => any(),
+            AdmissionScope::Records => self.open_records(),
+            AdmissionScope::OtherNodes => {
                 any().filter(|one| matches!(one, Obstacle::Queued(_) | Obstacle::Open(_)))
             }
-            Heed::Nothing => None,
+            AdmissionScope::Nothing => None,
         }
     }
 
@@ -159,32 +161,32 @@ impl Candidate<'_> {
     fn open_records(&self) -> Option<Obstacle> {
         let needs_slot = self.needs_slot();
         let mut open = Vec::new();
-        for (account, key, entry) in self.ledger.open() {
-            let other = account.id();
+        for (node_entry, key, entry) in self.ledger.open() {
+            let other = node_entry.id();
             let name = self.ledger.name(other);
-            if entry.kind.source() == Source::Kubernetes && !self.request.has_login {
+            if entry.kind.source() == Source::Kubernetes && !self.input.has_login {
                 continue;
             }
-            let takes_slot = needs_slot && self.takes_slot(account, key);
-            if !takes_slot && !self.endangers(account, key, entry) {
+            let takes_slot = needs_slot && self.takes_slot(node_entry, key);
+            if !takes_slot && !self.endangers(node_entry, key, entry) {
                 continue;
             }
             if let Some(down) = self.ledger.statuses.downtime(other) {
                 // A free slot would pass the change on while its first node already shows trouble. A
                 // replica that never becomes ready does not exit, and cannot be told from a slow one.
-                let is_unready = self.ledger.statuses.has_returned(other) && account.lacks(key);
-                if down.may_cure || entry.failures() > 0 || is_unready {
+                let is_unready = self.ledger.statuses.has_returned(other) && node_entry.lacks(key);
+                if down.may_repair || entry.failures() > 0 || is_unready {
                     return Some(Obstacle::Queued(format!("{name} is changed first")));
                 }
-            } else if account.is_down(key) {
+            } else if node_entry.is_down(key) {
                 // The drain policy `skip` has continued without it, and must spare its other replicas.
                 let message = format!("{} has not returned on {name}", entry.workload());
                 return Some(Obstacle::Final(Box::new(
                     Failure::new(message).hint("repair it, then run again"),
                 )));
-            } else if !self.ledger.is_stranded(account, key) {
+            } else if !self.ledger.is_stranded(node_entry, key) {
                 open.push((other.clone(), key.clone()));
-            } else if let Some(obstacle) = self.last_replica(key, account) {
+            } else if let Some(obstacle) = self.last_replica(key, node_entry) {
                 return Some(obstacle);
             }
         }
@@ -192,65 +194,65 @@ impl Candidate<'_> {
     }
 
     /// Returns whether the node may have a working replica of the workload of an open entry.
-    fn endangers(&self, account: &Account, key: &WorkloadKey, entry: &Entry) -> bool {
+    fn endangers(&self, node_entry: &NodeEntry, key: &WorkloadKey, entry: &Entry) -> bool {
         let is_stable = self.ledger.has_stable_replica(self.node, key);
-        if account.id() != self.node.id() {
+        if node_entry.id() != self.node.id() {
             return is_stable
-                || self.request.unread.contains(&entry.kind.source())
-                || self.repeats_failure(account, key, entry);
+                || self.input.unread.contains(&entry.kind.source())
+                || self.repeats_failure(node_entry, key, entry);
         }
-        // A node can cure its own record, unless the last replicas work there, and fail elsewhere.
+        // A node can repair its own record, unless the last replicas work there, and fail elsewhere.
         is_stable && !self.is_pending_here(key) && self.node.gathered().any(|(own, _)| own == key)
     }
 
     /// Returns whether the node would get the change with which its workload fails elsewhere. That is no
-    /// cure, and the replicas may be on their way back to this node.
-    fn repeats_failure(&self, account: &Account, key: &WorkloadKey, entry: &Entry) -> bool {
+    /// repair, and the replicas may be on their way back to this node.
+    fn repeats_failure(&self, node_entry: &NodeEntry, key: &WorkloadKey, entry: &Entry) -> bool {
         let own = self.ledger.entry(self.node.id(), key);
         let can_work_here = own.map_or(self.node.workloads.contains_key(key), |own| {
             own.failures() == 0
         });
-        can_work_here && entry.failures() > 0 && self.gets_change_of(account) == Some(true)
+        can_work_here && entry.failures() > 0 && self.gets_change_of(node_entry) == Some(true)
     }
 
     /// Returns `None` if the record has no digest: it is from 0.4.0, or a pod has only moved to its node.
-    fn gets_change_of(&self, account: &Account) -> Option<bool> {
-        let recorded = account.record.change.as_ref()?;
+    fn gets_change_of(&self, node_entry: &NodeEntry) -> Option<bool> {
+        let recorded = node_entry.record.change.as_ref()?;
         Some(self.node.change.as_ref() == Some(recorded))
     }
 
     fn is_pending_here(&self, key: &WorkloadKey) -> bool {
         let workload = self.node.workloads.get(key);
-        workload.is_some_and(|one| one.slots_on(&self.node.place).any(Slot::is_pending))
+        workload.is_some_and(|one| one.slots_on(&self.node.node_ref).any(Slot::is_pending))
     }
 
-    /// Returns whether open records and downtimes use up the limit, and this node cannot be a cure.
+    /// Returns whether open records and downtimes use up the limit, and this node cannot be a repair.
     fn needs_slot(&self) -> bool {
         let down = self.ledger.statuses.downtimes().map(NodeDown::id);
         let mut busy = BTreeSet::from_iter(down.filter(|id| self.is_peer(id)));
-        for (account, key, _) in self.ledger.open() {
-            if account.id() == self.node.id() || self.is_pending_here(key) {
+        for (node_entry, key, _) in self.ledger.open() {
+            if node_entry.id() == self.node.id() || self.is_pending_here(key) {
                 return false;
             }
-            if self.takes_slot(account, key) {
-                busy.insert(account.id());
+            if self.takes_slot(node_entry, key) {
+                busy.insert(node_entry.id());
             }
         }
-        self.node.interruption != Interruption::Removal && busy.len() >= self.request.slots
+        self.node.interruption != Interruption::Removal && busy.len() >= self.input.slots
     }
 
     /// An open entry counts against the limit for the change that has caused it. Otherwise, each
     /// repetition would break the workloads of one more node.
-    fn takes_slot(&self, account: &Account, key: &WorkloadKey) -> bool {
-        self.gets_change_of(account) != Some(false)
-            && self.is_peer(account.id())
-            && !account.is_down(key)
-            && !self.ledger.is_stranded(account, key)
+    fn takes_slot(&self, node_entry: &NodeEntry, key: &WorkloadKey) -> bool {
+        self.gets_change_of(node_entry) != Some(false)
+            && self.is_peer(node_entry.id())
+            && !node_entry.is_down(key)
+            && !self.ledger.is_stranded(node_entry, key)
     }
 
     fn is_peer(&self, other: &NodeId) -> bool {
         let role = |id: &NodeId| {
-            self.request
+            self.input
                 .nodes
                 .get(id.as_ref())
                 .map(|one| one.is_manager())
@@ -260,18 +262,18 @@ impl Candidate<'_> {
 
     /// Objects to stopping the last replica of a workload that another node still lacks. The workload
     /// would stay down for as long as that node does, or for its restart delay.
-    fn last_replica(&self, key: &WorkloadKey, account: &Account) -> Option<Obstacle> {
+    fn last_replica(&self, key: &WorkloadKey, node_entry: &NodeEntry) -> Option<Obstacle> {
         let workload = self.node.workloads.get(key)?;
         let has_spare = self
-            .request
+            .input
             .spares
             .get(key)
             .is_some_and(|node| !self.ledger.is_in_downtime(node));
         if has_spare || self.is_ready_elsewhere(workload) {
             return None;
         }
-        let other = self.ledger.name(account.id());
-        let (cause, hint) = if account.has_verdict(key, Verdict::Delayed) {
+        let other = self.ledger.name(node_entry.id());
+        let (cause, hint) = if node_entry.has_verdict(key, Verdict::Delayed) {
             (
                 format!("the replica that was stopped on {other} waits for its restart delay"),
                 AWAIT_DELAY.to_owned(),
@@ -297,7 +299,7 @@ impl Candidate<'_> {
 
     /// Limits how far a change goes while launchpad cannot tell whether it breaks a service.
     fn unproven(&self) -> Option<Obstacle> {
-        let mut all = self.ledger.unproven(self.request.services);
+        let mut all = self.ledger.unproven(self.input.services);
         all.find_map(|(now, doubts)| self.needs_proof(now, &doubts))
     }
 
@@ -305,7 +307,7 @@ impl Candidate<'_> {
         let Self {
             ledger,
             node,
-            request,
+            input,
         } = self;
         let key = now.key();
         let has_replica = ledger.has_stable_replica(node, &key);
@@ -348,8 +350,8 @@ impl Candidate<'_> {
         }
         if !has_replica {
             // This node already has a slot, so it would overtake the one that tests the change.
-            let next = ledger.next_test(request.services)?;
-            let gives_way = request.slots > 1 && !request.has_settled;
+            let next = ledger.next_test(input.services)?;
+            let gives_way = input.slots > 1 && !input.has_settled;
             return gives_way
                 .then(|| Obstacle::Unsettled(format!("{} is changed first", ledger.name(next))));
         }
@@ -357,7 +359,7 @@ impl Candidate<'_> {
         // is unchanged, but one that has already failed to do so would only repeat its outage.
         let drain_tests =
             node.interruption == Interruption::Drain && !downtimes.contains(node.id());
-        if drain_tests || ledger.has_safe_place(node, now, request.presence) {
+        if drain_tests || ledger.has_safe_place(node, now, input.presence) {
             return None;
         }
         refuse("this is the last node on which a service is known to work")
@@ -377,7 +379,7 @@ impl Candidate<'_> {
             .stopped()
             .filter(|(key, _)| self.ledger.has_stable_replica(self.node, key));
         let mut moving = self
-            .request
+            .input
             .services
             .iter()
             .filter(|(key, _)| self.node.stops(key) || self.is_interrupted(key));
@@ -388,7 +390,7 @@ impl Candidate<'_> {
                 // The tasks would move to nodes that already have a replica, and never move back.
                 let reason = format!(
                     "{} has not reported to the leader of the swarm yet",
-                    self.request.unreported?
+                    self.input.unreported?
                 );
                 let moves_tasks = self
                     .node
@@ -411,7 +413,7 @@ impl Candidate<'_> {
         }
         let drains = self.node.interruption.evicts_pods();
         let is_incomplete = workload.total() < workload.desired;
-        match self.ledger.terms.outages.get(key) {
+        match self.ledger.disruption.outages.get(key) {
             // The spare is on a node that is down now, so waiting avoids the outage.
             _ if self.ledger.statuses.has_downtimes() => Some(Obstacle::Queued(reason)),
             _ if self.ledger.waived.contains_key(key) => None,
@@ -423,12 +425,12 @@ impl Candidate<'_> {
             // The workload has lost its spare since the plan.
             _ if is_incomplete => Some(Obstacle::Recovering(reason)),
             // The plan has said that clients may gather while they wait for another workload.
-            _ if self.ledger.terms.may_gather.contains(key)
+            _ if self.ledger.disruption.may_gather.contains(key)
                 && self.ledger.excused.contains(key)
                 && (drains
                     || self
                         .ledger
-                        .has_safe_place(self.node, workload, self.request.presence)) =>
+                        .has_safe_place(self.node, workload, self.input.presence)) =>
             {
                 None
             }
@@ -444,11 +446,11 @@ impl Candidate<'_> {
     /// Objects if concurrent downtimes would leave a service only one node, on which all its replicas
     /// would then stay. The downtime of that node would stop them all.
     fn crowding(&self, workload: &Workload) -> Option<Obstacle> {
-        let rules = workload.rules.as_ref()?;
-        if !workload.is_redundant() || rules.per_node() < workload.desired {
+        let spec = workload.spec.as_ref()?;
+        if !workload.is_redundant() || spec.per_node() < workload.desired {
             return None;
         }
-        let eligible = BTreeSet::from_iter(rules.eligible(self.request.nodes).map(String::as_str));
+        let eligible = BTreeSet::from_iter(spec.eligible(self.input.nodes).map(String::as_str));
         let away = self
             .away()
             .filter(|one| eligible.contains(one.id().as_ref()))
@@ -463,7 +465,7 @@ impl Candidate<'_> {
         let leaving = self
             .away()
             .chain([self.node])
-            .map(|one| workload.ready_on(&one.place));
+            .map(|one| workload.ready_on(&one.node_ref));
         workload.total() > leaving.sum::<usize>()
     }
 

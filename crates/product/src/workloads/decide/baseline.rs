@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::workloads::census::{Kind, Pattern, Slot, Workload};
-use crate::workloads::rules::{Condition, Rules};
+use crate::workloads::model::{Kind, Pattern, Slot, Workload};
+use crate::workloads::service_spec::{Condition, ServiceSpec};
 
 /// A replica that has run for so long has left an earlier crash loop.
 const OUTLIVED: Duration = Duration::from_mins(5);
@@ -56,9 +56,9 @@ impl Baseline {
 
     /// Returns the baseline of a workload whose history a run may already have caused.
     pub(crate) fn without_history(now: &Workload, timeout: Duration) -> Self {
-        let rules = now.rules.as_deref();
-        let is_slow = rules.is_some_and(|one| one.restart_delay() > timeout);
-        let runs_once = rules.is_some_and(|one| one.restart_policy().condition != Condition::Any);
+        let spec = now.spec.as_deref();
+        let is_slow = spec.is_some_and(|one| one.restart_delay() > timeout);
+        let runs_once = spec.is_some_and(|one| one.restart_policy().condition != Condition::Any);
         Self {
             looping: BTreeSet::new(),
             may_finish: (is_slow || runs_once) && !is_server(now),
@@ -107,5 +107,9 @@ impl Baseline {
 
 /// A server exits with 0 when the swarm stops it for a failing health check.
 fn is_server(now: &Workload) -> bool {
-    now.has_health_check || now.rules.as_deref().is_some_and(Rules::publishes_ports)
+    now.has_health_check
+        || now
+            .spec
+            .as_deref()
+            .is_some_and(ServiceSpec::publishes_ports)
 }

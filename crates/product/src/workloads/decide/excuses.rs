@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::ledger::{Account, Ledger};
+use super::ledger::{Ledger, NodeEntry};
 use super::record::{Entry, Excuse};
 use super::verdict::Verdict;
-use crate::workloads::census::Exit;
 use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::model::Exit;
 use crate::workloads::text::MAX_NAMED;
 
 /// How long a workload without a health check may need to start, although it already counts as ready.
@@ -39,7 +39,7 @@ impl Ledger {
         let excuse = ongoing.or_else(|| self.outage_besides(key, time))?;
         self.excused.insert(key.clone());
         let node = NodeId::new(&exit.node);
-        for (id, Account { record, .. }) in &mut self.nodes {
+        for (id, NodeEntry { record, .. }) in &mut self.nodes {
             if let Some(entry) = record.workloads.get_mut(key) {
                 entry.excuse = Some(excuse.clone());
             }
@@ -69,15 +69,15 @@ impl Ledger {
             !is_checked && time < since + STARTUP && last_return < Some(since)
         };
         let mut down = Vec::new();
-        for (node, account) in &self.nodes {
+        for (node, node_entry) in &self.nodes {
             let is_in_downtime = self.statuses.downtime(node).is_some();
-            let closed = account
+            let closed = node_entry
                 .closed
                 .iter()
                 .filter(|(_, (entry, since))| is_in_downtime || may_be_starting(entry, *since));
             let entries = closed
                 .map(|(key, (entry, _))| (key, entry))
-                .chain(&account.record.workloads);
+                .chain(&node_entry.record.workloads);
             let others = entries.filter(|(other, entry)| entry.is_last && *other != key);
             down.extend(others.map(|(_, entry)| (node, entry)));
         }
@@ -89,7 +89,7 @@ impl Ledger {
     }
 }
 
-impl Account {
+impl NodeEntry {
     /// Returns the names of the agents that are still starting on the node. They excuse nothing, because
     /// almost every downtime stops one, but a stop names them.
     pub(super) fn starting_agents(&self) -> BTreeSet<String> {

@@ -4,31 +4,36 @@ use tokio::time::Instant;
 
 use super::baseline::Baseline;
 use super::findings::Evidence;
-use super::ledger::{Account, Ledger, scope};
+use super::ledger::{Ledger, NodeEntry, scope};
 use super::record::{Entry, Excuse};
 use super::sightings::PROVEN;
 use super::verdict::SETTLE_TIME;
-use crate::workloads::census::{Census, Exit, Kind, Place, Source, Workload};
 use crate::workloads::ids::{EntryId, KubeName, NodeId};
+use crate::workloads::model::{Exit, Kind, NodeRef, Source, Workload, Workloads};
 
 /// Maximum number of characters of an error in a record.
 const MAX_ERROR: usize = 200;
 
 impl Ledger {
     /// Adds an observation: annotates its replicas, and stores their failures with the changed nodes on
-    /// which they have occurred. `node` is the node for which `census` was read, if any.
-    pub(crate) fn observe(&mut self, census: &mut Census, node: Option<&NodeId>, time: Instant) {
+    /// which they have occurred. `node` is the node for which `workloads` was read, if any.
+    pub(crate) fn observe(
+        &mut self,
+        workloads: &mut Workloads,
+        node: Option<&NodeId>,
+        time: Instant,
+    ) {
         let away = self
             .statuses
             .downtimes()
             .filter(|down| self.statuses.is_away(down.id()));
-        let away = Vec::from_iter(away.map(|down| down.place.clone()));
-        for now in census.values_mut() {
+        let away = Vec::from_iter(away.map(|down| down.node_ref.clone()));
+        for now in workloads.values_mut() {
             let scope = scope(now, node);
             let has_had_downtime = self.baselines.contains_key(&scope);
             let baseline = self.baseline(now, node);
             baseline.excuse(now);
-            let away = Vec::from_iter(away.iter().filter_map(|place| now.node_name(place)));
+            let away = Vec::from_iter(away.iter().filter_map(|node_ref| now.node_name(node_ref)));
             let uptimes = self
                 .sightings
                 .entry(scope)
@@ -46,7 +51,7 @@ impl Ledger {
                     if !self.take_exit(now, exit) {
                         continue;
                     }
-                    let node = self.account(now, &exit.node).map(|one| one.id().clone());
+                    let node = self.node_entry(now, &exit.node).map(|one| one.id().clone());
                     let uptime = uptimes.get(&exit.attempt).copied().unwrap_or_default();
                     let has_returned = uptime >= SETTLE_TIME
                         && node
@@ -69,7 +74,7 @@ impl Ledger {
     }
 
     /// Returns the entries that a returned node waits for: its `own`, and those of the changed nodes on which
-    /// its replicas have failed. A cure waits only for its own, so that the next node can follow.
+    /// its replicas have failed. A repair waits only for its own, so that the next node can follow.
     pub(crate) fn awaited(
         &mut self,
         node: &NodeId,
@@ -77,7 +82,11 @@ impl Ledger {
         evidence: &dyn Evidence,
     ) -> Vec<EntryId> {
         let mut ids = own.to_vec();
-        if self.statuses.downtime(node).is_some_and(|one| one.may_cure) {
+        if self
+            .statuses
+            .downtime(node)
+            .is_some_and(|one| one.may_repair)
+        {
             self.follow_pods(evidence);
         } else {
             ids.extend(self.select(|other, key, entry| {
@@ -89,7 +98,7 @@ impl Ledger {
     }
 
     /// Stores the pods that are not ready with the nodes to which they have moved, if these were changed or
-    /// will be. Kubernetes never moves a pod back, so its old node would otherwise hold up the cure.
+    /// will be. Kubernetes never moves a pod back, so its old node would otherwise hold up the repair.
     pub(crate) fn follow_pods(&mut self, evidence: &dyn Evidence) {
         for id in self.select(|_, _, entry| matches!(entry.kind, Kind::Pods(_))) {
             let Some(Ok(Some(now))) = self
@@ -99,14 +108,14 @@ impl Ledger {
                 continue;
             };
             for name in now.unready_nodes() {
-                if self.account(now, name).is_none()
+                if self.node_entry(now, name).is_none()
                     && let Some(node) = self.names.planned.get(&KubeName::new(name))
                 {
-                    let place = Place {
+                    let node_ref = NodeRef {
                         swarm_id: node.clone(),
                         kubernetes_name: Some(KubeName::new(name)),
                     };
-                    self.watch(&place, &Census::new());
+                    self.watch(&node_ref, &Workloads::new());
                 }
             }
             self.reopen_where_unready(now);
@@ -116,35 +125,35 @@ impl Ledger {
     /// Opens the entries of a workload on the watched nodes that are in service, but fail to run it.
     fn reopen_where_unready(&mut self, now: &Workload) {
         for name in now.unready_nodes() {
-            if let Some(account) = self
-                .account(now, name)
+            if let Some(node_entry) = self
+                .node_entry(now, name)
                 .filter(|one| !self.statuses.is_away(one.id()))
             {
-                let node = account.place.swarm_id.clone();
+                let node = node_entry.node_ref.swarm_id.clone();
                 self.reopen(&node, now);
             }
         }
     }
 
     /// Finds a node by the name that the orchestrator of a workload uses.
-    fn account(&self, now: &Workload, name: &str) -> Option<&Account> {
+    fn node_entry(&self, now: &Workload, name: &str) -> Option<&NodeEntry> {
         if now.kind.source() != Source::Kubernetes {
             return self.nodes.get(&NodeId::new(name));
         }
         self.nodes
             .values()
-            .find(|one| now.node_name(&one.place) == Some(name))
+            .find(|one| now.node_name(&one.node_ref) == Some(name))
     }
 
     /// Returns whether an exit is new, and was not caused by a downtime of its node.
     fn take_exit(&mut self, now: &Workload, exit: &Exit) -> bool {
-        let account = self.account(now, &exit.node);
-        if account.is_some_and(|one| self.statuses.is_away(one.id()))
+        let node_entry = self.node_entry(now, &exit.node);
+        if node_entry.is_some_and(|one| self.statuses.is_away(one.id()))
             || self.stopped.contains(&exit.attempt)
         {
             return false;
         }
-        let earlier = account.and_then(|one| one.record.earlier.as_ref());
+        let earlier = node_entry.and_then(|one| one.record.earlier.as_ref());
         let is_earlier = earlier.map_or(exit.is_old, |all| all.contains(&exit.attempt));
         let counted = self.counted.entry(exit.node.clone()).or_default();
         // The exit of a container is seen only once, and its number recurs after a restart of the engine.
@@ -197,13 +206,13 @@ impl Ledger {
     /// recent downtime has stopped the workload.
     fn reopen(&mut self, node: &NodeId, now: &Workload) -> Option<&mut Entry> {
         let key = now.key();
-        let recent = |account: &Account| {
-            let closed = account.closed.get(&key).map(|(entry, _)| entry);
-            account
+        let recent = |node_entry: &NodeEntry| {
+            let closed = node_entry.closed.get(&key).map(|(entry, _)| entry);
+            node_entry
                 .record
                 .workloads
                 .get(&key)
-                .or(account.record.inconclusive.get(&key))
+                .or(node_entry.record.inconclusive.get(&key))
                 .or(closed)
                 .cloned()
         };

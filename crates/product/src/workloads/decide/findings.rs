@@ -7,8 +7,8 @@ use tokio::time::Instant;
 use super::record::Entry;
 use super::shortfall::Shortfall;
 use super::verdict::{SETTLE_TIME, Seen, Verdict};
-use crate::workloads::census::{Presence, Workload};
 use crate::workloads::ids::{EntryId, NodeId};
+use crate::workloads::model::{Presence, Workload};
 
 pub(crate) type Findings = Vec<(EntryId, Finding)>;
 

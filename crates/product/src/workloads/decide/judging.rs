@@ -6,13 +6,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::findings::{Evidence, Finding, Findings};
-use super::ledger::{Account, Ledger};
+use super::ledger::{Ledger, NodeEntry};
 use super::record::Entry;
-use super::shortfall::{Cure, Shortfall};
+use super::shortfall::{Remedy, Shortfall};
 use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::run::skips::SKIPPED_TIMEOUT;
-use crate::workloads::census::Presence;
 use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
+use crate::workloads::model::Presence;
 use crate::workloads::text::{MAKE_ROOM, list};
 
 /// The reason why the next run would not take the remaining hosts down. Each has the names of workloads.
@@ -50,8 +50,8 @@ impl Ledger {
                 finding.verdict == Verdict::Back || time >= finding.since + SETTLE_TIME;
             if finding.verdict.is_closed() && has_settled {
                 self.close(id, finding.verdict, evidence, time);
-            } else if let Some(account) = self.nodes.get_mut(node) {
-                account.findings.insert(key.clone(), finding.clone());
+            } else if let Some(node_entry) = self.nodes.get_mut(node) {
+                node_entry.findings.insert(key.clone(), finding.clone());
                 open.push((id.clone(), finding));
             }
         }
@@ -60,10 +60,10 @@ impl Ledger {
 
     fn close(&mut self, id: &EntryId, verdict: Verdict, evidence: &dyn Evidence, time: Instant) {
         let (node, key) = id;
-        let Some(account) = self.nodes.get_mut(node) else {
+        let Some(node_entry) = self.nodes.get_mut(node) else {
             return;
         };
-        let (Some(mut entry), Verdict::Back) = (account.close(key), verdict) else {
+        let (Some(mut entry), Verdict::Back) = (node_entry.close(key), verdict) else {
             return;
         };
         let Ok(Some(now)) = evidence.seen(id, &entry) else {
@@ -71,15 +71,15 @@ impl Ledger {
         };
         entry.excuse = None;
         // Failures count until a replica stays ready on the node.
-        if now.ready_on(&account.place) > 0 {
+        if now.ready_on(&node_entry.node_ref) > 0 {
             entry.relapse = None;
         } else if entry.is_in_doubt() {
-            account
+            node_entry
                 .record
                 .inconclusive
                 .insert(key.clone(), entry.clone());
         }
-        account.closed.insert(key.clone(), (entry, time));
+        node_entry.closed.insert(key.clone(), (entry, time));
         self.clear_proven(now);
     }
 
@@ -93,7 +93,7 @@ impl Ledger {
         time: Instant,
     ) -> Finding {
         let (node, key) = id;
-        let account = &self.nodes[node];
+        let node_entry = &self.nodes[node];
         let seen = evidence.seen(id, entry);
         let now = seen.ok().flatten();
         let baseline = now.map(|now| self.baseline(now, Some(node)));
@@ -103,17 +103,17 @@ impl Ledger {
             .filter_map(|other| {
                 Some((
                     self.entry(other, key)?,
-                    &self.nodes[other].place,
+                    &self.nodes[other].node_ref,
                     self.statuses.is_away(other),
                 ))
             });
         let is_excluded = now
-            .and_then(|now| now.rules.as_ref())
+            .and_then(|now| now.spec.as_ref())
             .zip(self.listed.get(node.as_ref()))
-            .is_some_and(|(rules, listed)| rules.excludes(node.as_ref(), listed));
+            .is_some_and(|(spec, listed)| spec.excludes(node.as_ref(), listed));
         let case = Case {
             entry,
-            place: &account.place,
+            node_ref: &node_entry.node_ref,
             baseline: &baseline.unwrap_or_default(),
             others: others.collect(),
             stopped: &self.stopped,
@@ -129,7 +129,7 @@ impl Ledger {
             pending_proof: now.and_then(|now| self.pending_proof(now)),
         };
         let verdict = case.verdict();
-        let previous = account.findings.get(key);
+        let previous = node_entry.findings.get(key);
         Finding {
             verdict,
             since: previous
@@ -138,7 +138,7 @@ impl Ledger {
             probation: case.probation(),
             is_starting: case.is_starting(verdict),
             shortfall: Shortfall::of(&case, verdict, &self.names, &|| {
-                self.changed_hosts(&[account])
+                self.changed_hosts(&[node_entry])
             }),
             is_bad: !verdict.is_closed()
                 && (verdict != Verdict::Unstable || case.is_on_probation()),
@@ -149,7 +149,7 @@ impl Ledger {
     /// Once the run has continued without a workload, the other nodes wait only briefly for it. All other
     /// workloads keep their time, because they may just be slow.
     pub(crate) fn timeout_for(&self, key: &WorkloadKey) -> Duration {
-        if self.waived.contains_key(key) && !self.terms.limits.contains_key(key) {
+        if self.waived.contains_key(key) && !self.disruption.limits.contains_key(key) {
             return self.timeout.min(SKIPPED_TIMEOUT);
         }
         self.timeout
@@ -157,10 +157,10 @@ impl Ledger {
 
     /// Closes an entry for an override.
     pub(crate) fn waive(&mut self, (node, key): &EntryId) {
-        if let Some(account) = self.nodes.get_mut(node)
-            && let Some(entry) = account.close(key)
+        if let Some(node_entry) = self.nodes.get_mut(node)
+            && let Some(entry) = node_entry.close(key)
         {
-            account.exempt.insert(key.clone());
+            node_entry.exempt.insert(key.clone());
             self.waived
                 .entry(key.clone())
                 .or_insert((node.clone(), entry));
@@ -201,16 +201,16 @@ impl Ledger {
     }
 
     /// Returns whether a node lacks a replica that no run waits for.
-    pub(super) fn is_stranded(&self, account: &Account, key: &WorkloadKey) -> bool {
-        self.statuses.is_away(account.id()) && account.has_verdict(key, Verdict::Away)
-            || account.has_verdict(key, Verdict::Delayed)
+    pub(super) fn is_stranded(&self, node_entry: &NodeEntry, key: &WorkloadKey) -> bool {
+        self.statuses.is_away(node_entry.id()) && node_entry.has_verdict(key, Verdict::Away)
+            || node_entry.has_verdict(key, Verdict::Delayed)
     }
 
     /// Returns the entries of such replicas.
     pub(crate) fn stranded(&self) -> impl Iterator<Item = (&WorkloadKey, &Entry)> {
         let stranded = self
             .open()
-            .filter(|(account, key, _)| self.is_stranded(account, key));
+            .filter(|(node_entry, key, _)| self.is_stranded(node_entry, key));
         stranded.map(|(_, key, entry)| (key, entry))
     }
 
@@ -222,14 +222,14 @@ impl Ledger {
     }
 
     /// Returns whether workloads fail on a node. If none is known to fail anywhere, any record suffices.
-    pub(crate) fn needs_cure(&self, node: &NodeId) -> bool {
+    pub(crate) fn needs_repair(&self, node: &NodeId) -> bool {
         let record = self.record_of(node);
         let mut suspects = self
             .findings()
             .filter(|one| one.is_bad)
             .flat_map(|one| &one.shortfall.suspects)
             .peekable();
-        let may_be_reverted = |one: &Account| {
+        let may_be_reverted = |one: &NodeEntry| {
             !one.record.inconclusive.is_empty()
                 && one.has_change
                 && one.old_attempts.is_none()
@@ -260,8 +260,8 @@ impl Ledger {
         for (key, (node, entry)) in &self.waived {
             let id = (node.clone(), key.clone());
             let mut finding = self.find(&id, entry, &[], evidence, time);
-            if finding.verdict == Verdict::Lacking && self.terms.limits.contains_key(key) {
-                finding.shortfall.cure = Cure::Advice(MAKE_ROOM.to_owned());
+            if finding.verdict == Verdict::Lacking && self.disruption.limits.contains_key(key) {
+                finding.shortfall.remedy = Remedy::Advice(MAKE_ROOM.to_owned());
             }
             down.push((id, finding));
         }
@@ -284,11 +284,12 @@ impl Ledger {
                 .filter(|id| self.statuses.is_away(id))
                 .cloned(),
         );
-        let mut names = BTreeSet::from_iter(self.terms.last_nodes(&away).map(|(name, _)| name));
-        for (account, key, entry) in self.open().filter(|(one, ..)| away.contains(one.id())) {
+        let mut names =
+            BTreeSet::from_iter(self.disruption.last_nodes(&away).map(|(name, _)| name));
+        for (node_entry, key, entry) in self.open().filter(|(one, ..)| away.contains(one.id())) {
             // With two replicas on other nodes, these can still go down one at a time.
-            let has_spares = self.is_stranded(account, key) && entry.ready > away.len() + 1;
-            if !has_spares && account.findings.get(key).is_none_or(|one| one.is_bad) {
+            let has_spares = self.is_stranded(node_entry, key) && entry.ready > away.len() + 1;
+            if !has_spares && node_entry.findings.get(key).is_none_or(|one| one.is_bad) {
                 names.insert(&entry.name);
             }
         }

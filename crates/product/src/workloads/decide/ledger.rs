@@ -6,17 +6,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::baseline::Baseline;
+use super::disruption::PlannedDisruption;
 use super::findings::Finding;
 use super::names::Names;
 use super::node_status::NodeStatuses;
 use super::record::{Entry, Record};
 use super::sightings::{PROVEN, Sightings};
-use super::terms::Terms;
 use super::verdict::Verdict;
 use crate::facts::{LABEL_DRAINED, NodeState};
-use crate::workloads::census::{Place, Source, Workload};
 use crate::workloads::ids::{EntryId, KubeName, NodeId, WorkloadKey};
-use crate::workloads::rules::Nodes;
+use crate::workloads::model::{NodeRef, Source, Workload};
+use crate::workloads::service_spec::Nodes;
 
 /// With the engine's default settings, a failing health check takes 90 seconds to show.
 const UNPROVEN: Duration = Duration::from_mins(2);
@@ -24,12 +24,12 @@ const UNPROVEN: Duration = Duration::from_mins(2);
 #[derive(Default)]
 pub(crate) struct Ledger {
     /// The nodes on which failures count: this run has changed them, or they have a record.
-    pub(super) nodes: BTreeMap<NodeId, Account>,
+    pub(super) nodes: BTreeMap<NodeId, NodeEntry>,
     pub(super) statuses: NodeStatuses,
     pub(super) names: Names,
     /// The nodes as the managers have listed them for the plan.
     pub(super) listed: Nodes,
-    pub(super) terms: Terms,
+    pub(super) disruption: PlannedDisruption,
     pub(super) timeout: Duration,
     /// The tasks that downtimes have stopped, or that their changes have broken.
     pub(super) stopped: BTreeSet<String>,
@@ -49,8 +49,8 @@ pub(crate) struct Ledger {
 
 /// The record of one node, and what this run has seen there.
 #[derive(Default)]
-pub(super) struct Account {
-    pub(super) place: Place,
+pub(super) struct NodeEntry {
+    pub(super) node_ref: NodeRef,
     pub(super) record: Record,
     /// Whether the node is known to have had the change of its record.
     pub(super) has_change: bool,
@@ -81,12 +81,12 @@ impl Ledger {
     pub(crate) fn load(&mut self, nodes: &Nodes) {
         self.listed.clone_from(nodes);
         self.statuses = NodeStatuses::default();
-        for account in self.nodes.values_mut() {
-            account.record.workloads.clear();
-            account.record.inconclusive.clear();
-            account.record.is_partial = false;
-            account.record.has_unfinished_command = false;
-            account.findings.clear();
+        for node_entry in self.nodes.values_mut() {
+            node_entry.record.workloads.clear();
+            node_entry.record.inconclusive.clear();
+            node_entry.record.is_partial = false;
+            node_entry.record.has_unfinished_command = false;
+            node_entry.findings.clear();
         }
         for (id, node) in nodes {
             let id = NodeId::new(id);
@@ -134,19 +134,19 @@ impl Ledger {
         if let Some(name) = &record.kubernetes_name {
             self.counted.remove(name.as_ref());
         }
-        let account = self.nodes.entry(node.clone()).or_default();
-        account.place = Place {
+        let node_entry = self.nodes.entry(node.clone()).or_default();
+        node_entry.node_ref = NodeRef {
             swarm_id: node.clone(),
             kubernetes_name: record.kubernetes_name.clone(),
         };
-        account.has_change = record.change.is_some() && !record.is_unchanged;
-        account.record = record;
+        node_entry.has_change = record.change.is_some() && !record.is_unchanged;
+        node_entry.record = record;
     }
 
     /// Closes the record of a node that has left the swarm.
     pub(crate) fn forget(&mut self, node: &NodeId) {
-        if let Some(account) = self.nodes.get_mut(node) {
-            account.clear();
+        if let Some(node_entry) = self.nodes.get_mut(node) {
+            node_entry.clear();
         }
         self.note_return(node);
     }
@@ -155,12 +155,12 @@ impl Ledger {
         self.timeout = timeout;
     }
 
-    pub(crate) fn set_terms(&mut self, terms: Terms) {
-        self.terms = terms;
+    pub(crate) fn set_disruption(&mut self, disruption: PlannedDisruption) {
+        self.disruption = disruption;
     }
 
-    pub(crate) fn terms(&self) -> &Terms {
-        &self.terms
+    pub(crate) fn disruption(&self) -> &PlannedDisruption {
+        &self.disruption
     }
 
     /// Notes that the plan takes down a node, which can have any name in Kubernetes.
@@ -178,8 +178,8 @@ impl Ledger {
 
     /// Returns the names of the nodes that are known to have had a change: from this run, or the same one
     /// as a node among `like`.
-    pub(super) fn changed_hosts(&self, like: &[&Account]) -> BTreeSet<&str> {
-        let is_alike = |one: &Account| {
+    pub(super) fn changed_hosts(&self, like: &[&NodeEntry]) -> BTreeSet<&str> {
+        let is_alike = |one: &NodeEntry| {
             like.iter()
                 .any(|other| other.record.change == one.record.change)
         };
@@ -212,17 +212,18 @@ impl Ledger {
         Some(&self.nodes.get(node)?.record)
     }
 
-    pub(crate) fn place(&self, node: &NodeId) -> Place {
-        self.nodes
-            .get(node)
-            .map_or_else(|| Place::in_swarm(node.clone()), |one| one.place.clone())
+    pub(crate) fn node_ref(&self, node: &NodeId) -> NodeRef {
+        self.nodes.get(node).map_or_else(
+            || NodeRef::in_swarm(node.clone()),
+            |one| one.node_ref.clone(),
+        )
     }
 
-    /// Returns all open entries, each with the account of its node.
-    pub(super) fn open(&self) -> impl Iterator<Item = (&Account, &WorkloadKey, &Entry)> {
-        self.nodes.values().flat_map(|account| {
-            let entries = account.record.workloads.iter();
-            entries.map(move |(key, entry)| (account, key, entry))
+    /// Returns all open entries, each with its node.
+    pub(super) fn open(&self) -> impl Iterator<Item = (&NodeEntry, &WorkloadKey, &Entry)> {
+        self.nodes.values().flat_map(|node_entry| {
+            let entries = node_entry.record.workloads.iter();
+            entries.map(move |(key, entry)| (node_entry, key, entry))
         })
     }
 
@@ -233,9 +234,9 @@ impl Ledger {
     ) -> Vec<EntryId> {
         let selected = self
             .open()
-            .filter(|(account, key, entry)| wanted(account.id(), key, entry));
+            .filter(|(node_entry, key, entry)| wanted(node_entry.id(), key, entry));
         selected
-            .map(|(account, key, _)| (account.id().clone(), key.clone()))
+            .map(|(node_entry, key, _)| (node_entry.id().clone(), key.clone()))
             .collect()
     }
 
@@ -245,20 +246,25 @@ impl Ledger {
 
     /// Returns the entries to check for relapses: those that have closed recently, on the `most` nodes that
     /// were checked longest ago.
-    pub(crate) fn take_rechecks(&mut self, most: usize, time: Instant) -> Vec<(&Place, &Entry)> {
+    pub(crate) fn take_rechecks(&mut self, most: usize, time: Instant) -> Vec<(&NodeRef, &Entry)> {
         let mut recent =
             Vec::from_iter(self.nodes.values_mut().filter(|one| !one.closed.is_empty()));
         recent.sort_by_key(|one| one.checked);
         let mut entries = Vec::new();
-        for account in recent.into_iter().take(most) {
+        for node_entry in recent.into_iter().take(most) {
             // An entry is forgotten only after a check at the end of its period.
-            if let Some(last) = account.checked.replace(time) {
-                account
+            if let Some(last) = node_entry.checked.replace(time) {
+                node_entry
                     .closed
                     .retain(|_, (_, since)| last < *since + PROVEN);
             }
-            let place = &account.place;
-            entries.extend(account.closed.values().map(|(entry, _)| (place, entry)));
+            let node_ref = &node_entry.node_ref;
+            entries.extend(
+                node_entry
+                    .closed
+                    .values()
+                    .map(|(entry, _)| (node_ref, entry)),
+            );
         }
         entries
     }
@@ -271,22 +277,22 @@ impl Ledger {
     /// Leaves the replicas that have only just returned to the next run, which would otherwise take
     /// their failure for an old one. An entry for replicas that can move would excuse other nodes.
     pub(crate) fn reopen_unproven(&mut self, time: Instant) {
-        for account in self.nodes.values_mut() {
-            for (key, (entry, since)) in std::mem::take(&mut account.closed) {
+        for node_entry in self.nodes.values_mut() {
+            for (key, (entry, since)) in std::mem::take(&mut node_entry.closed) {
                 if entry.kind.is_per_node()
                     && time < since + UNPROVEN
-                    && !account.exempt.contains(&key)
+                    && !node_entry.exempt.contains(&key)
                 {
-                    account.record.workloads.entry(key).or_insert(entry);
+                    node_entry.record.workloads.entry(key).or_insert(entry);
                 }
             }
         }
     }
 }
 
-impl Account {
+impl NodeEntry {
     pub(super) fn id(&self) -> &NodeId {
-        &self.place.swarm_id
+        &self.node_ref.swarm_id
     }
 
     pub(super) fn is_down(&self, key: &WorkloadKey) -> bool {
@@ -306,7 +312,7 @@ impl Account {
     /// Forgets the workloads of a node that leaves the cluster.
     pub(super) fn clear(&mut self) {
         *self = Self {
-            place: self.place.clone(),
+            node_ref: self.node_ref.clone(),
             ..Self::default()
         };
     }

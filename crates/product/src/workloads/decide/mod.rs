@@ -13,11 +13,11 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `terms` | what a plan does to nodes, and what it has announced |
+//! | `disruption` | what a plan does to nodes, and what it has announced |
 //! | `baseline` | what the history of a workload shows before its first downtime |
 //! | `record` | what must return, as a node stores it |
 //! | `verdict` | compares an entry of a record with an observation |
-//! | `names`, `shortfall` | the text and the cure for a verdict |
+//! | `names`, `shortfall` | the text and the remedy for a verdict |
 //! | `findings` | a verdict with its text and its age |
 //! | `sightings` | follows replicas from one observation to the next |
 //! | `node_status` | the statuses above |
@@ -31,6 +31,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod baseline;
+pub(crate) mod disruption;
 mod excuses;
 mod failures;
 pub(crate) mod findings;
@@ -44,7 +45,6 @@ pub(crate) mod record;
 mod recording;
 pub(crate) mod shortfall;
 pub(crate) mod sightings;
-pub(crate) mod terms;
 pub(crate) mod verdict;
 
 #[cfg(test)]

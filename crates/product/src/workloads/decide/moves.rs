@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::disruption::{Interruption, Outage};
 use super::findings::{Evidence, Findings};
 use super::ledger::Ledger;
 use super::node_status::NodeDown;
 use super::proof::downtimes;
 use super::record::REPEATED;
 use super::shortfall::Shortfall;
-use super::terms::{Interruption, Outage};
 use super::verdict::{SETTLE_TIME, has_outlived};
-use crate::workloads::census::{Census, Kind, Place, Slot, Workload};
 use crate::workloads::ids::{EntryId, NodeId};
+use crate::workloads::model::{Kind, NodeRef, Slot, Workload, Workloads};
 
 /// How long replacements may keep failing. Their workloads are down meanwhile.
 const GRACE: Duration = Duration::from_secs(60);
@@ -68,7 +68,7 @@ impl Moves {
         &mut self,
         ledger: &mut Ledger,
         evidence: &dyn Evidence,
-        services: &Census,
+        services: &Workloads,
         time: Instant,
     ) -> Progress {
         let mut late = BTreeMap::new();
@@ -157,7 +157,7 @@ impl Moves {
         ledger: &mut Ledger,
         id: &EntryId,
         evidence: &dyn Evidence,
-        services: &Census,
+        services: &Workloads,
         time: Instant,
     ) -> bool {
         let (node, key) = id;
@@ -181,7 +181,7 @@ impl Moves {
                     || baseline.is_idle(slot, &ledger.stopped))
         });
         let is_elsewhere = |slot: &&Slot| {
-            !slot.node.is_empty() && now.node_name(&self.down.place) != Some(&slot.node)
+            !slot.node.is_empty() && now.node_name(&self.down.node_ref) != Some(&slot.node)
         };
         let was_ready =
             |replica: &String| before.ready.values().flatten().any(|one| one == replica);
@@ -212,7 +212,7 @@ impl Moves {
         // An earlier run may have changed these nodes. Their records keep a repetition from trying again.
         for target in targets.into_iter().map(|slot| NodeId::new(&slot.node)) {
             if now.is_service() && !ledger.nodes.contains_key(&target) {
-                ledger.watch(&Place::in_swarm(target), services);
+                ledger.watch(&NodeRef::in_swarm(target), services);
             }
         }
         false
@@ -221,7 +221,7 @@ impl Moves {
 
 impl Ledger {
     /// Returns the workloads whose ready pods are all on a node, and are evicted one at a time.
-    pub(crate) fn paced(&self, node: &NodeId) -> Census {
+    pub(crate) fn paced(&self, node: &NodeId) -> Workloads {
         let down = self
             .statuses
             .downtime(node)
@@ -230,7 +230,7 @@ impl Ledger {
             .into_iter()
             .flat_map(|one| one.gathered())
             .filter(|(key, one)| {
-                let may_stop = self.terms.outages.get(*key) == Some(&Outage::Always)
+                let may_stop = self.disruption.outages.get(*key) == Some(&Outage::Always)
                     || self.waived.contains_key(*key);
                 one.total() > 1 && !one.is_service() && !may_stop
             });

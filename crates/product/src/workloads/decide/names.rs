@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::workloads::census::{Source, Workload};
 use crate::workloads::ids::{KubeName, NodeId};
+use crate::workloads::model::{Source, Workload};
 
 #[derive(Default)]
 pub(super) struct Names {

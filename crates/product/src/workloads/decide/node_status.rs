@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::terms::Interruption;
+use super::disruption::Interruption;
 use super::verdict::SETTLE_TIME;
-use crate::workloads::census::{Census, Kind, Place, Slot, Workload};
 use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::model::{Kind, NodeRef, Slot, Workload, Workloads};
 
 #[derive(Default)]
 pub(super) enum NodeStatus {
@@ -27,14 +27,14 @@ pub(super) struct NodeStatuses(BTreeMap<NodeId, NodeStatus>);
 
 /// A node that goes down, with its workloads as they were before.
 pub(super) struct NodeDown {
-    pub(super) place: Place,
+    pub(super) node_ref: NodeRef,
     pub(super) interruption: Interruption,
     /// A digest of its change.
     pub(super) change: Option<String>,
     /// The workloads that have or had a replica on the node.
-    pub(super) workloads: Census,
-    /// Whether one of them had not returned from another downtime, so that this one may be the cure.
-    pub(super) may_cure: bool,
+    pub(super) workloads: Workloads,
+    /// Whether one of them had not returned from another downtime, so that this one may be the repair.
+    pub(super) may_repair: bool,
 }
 
 impl NodeStatus {
@@ -127,7 +127,7 @@ impl NodeStatuses {
 
 impl NodeDown {
     pub(super) fn id(&self) -> &NodeId {
-        &self.place.swarm_id
+        &self.node_ref.swarm_id
     }
 
     /// Returns the workloads of which it stops a ready replica.
@@ -138,7 +138,7 @@ impl NodeDown {
     pub(super) fn stops(&self, key: &WorkloadKey) -> bool {
         self.workloads
             .get(key)
-            .is_some_and(|one| one.kind != Kind::Job && one.ready_on(&self.place) > 0)
+            .is_some_and(|one| one.kind != Kind::Job && one.ready_on(&self.node_ref) > 0)
     }
 
     /// Returns the workloads that can move, and whose ready replicas are all on the node.

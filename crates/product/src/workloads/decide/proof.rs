@@ -6,21 +6,21 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::ledger::{Account, Ledger};
+use super::disruption::Interruption;
+use super::ledger::{Ledger, NodeEntry};
 use super::node_status::NodeDown;
 use super::record::Entry;
 use super::shortfall::{Doubt, Shortfall};
-use super::terms::Interruption;
 use super::verdict::{SETTLE_TIME, has_lasted};
-use crate::workloads::census::{Census, Exit, Presence, Slot, Workload};
 use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::model::{Exit, Presence, Slot, Workload, Workloads};
 
 /// How long a replica must at least stay ready to be a proof. The failed ones have exited at once for their
 /// dependency, so their lifetime does not show when the change would have made them crash.
 const MIN_PROOF: Duration = Duration::from_secs(60);
 
 /// The entries of one workload that need a proof, each with its node.
-pub(super) type Doubts<'a> = Vec<(&'a Account, &'a Entry)>;
+pub(super) type Doubts<'a> = Vec<(&'a NodeEntry, &'a Entry)>;
 
 impl Ledger {
     /// Returns the inconclusive entries of a workload for which `now` shows no proof.
@@ -31,21 +31,21 @@ impl Ledger {
             return doubts;
         }
         // Failures on a node that has yet to change say nothing about the change.
-        for account in self
+        for node_entry in self
             .nodes
             .values()
-            .filter(|one| one.has_change || !self.terms.is_upcoming(one.id(), false))
+            .filter(|one| one.has_change || !self.disruption.is_upcoming(one.id(), false))
         {
             // While the node has a replica, the ordinary verdict on that one decides.
-            let open = account
+            let open = node_entry
                 .record
                 .workloads
                 .get(&key)
-                .filter(|entry| entry.is_in_doubt() && now.ready_on(&account.place) == 0);
-            if let Some(entry) = open.or(account.record.inconclusive.get(&key))
-                && self.proof(account, entry, now).is_none()
+                .filter(|entry| entry.is_in_doubt() && now.ready_on(&node_entry.node_ref) == 0);
+            if let Some(entry) = open.or(node_entry.record.inconclusive.get(&key))
+                && self.proof(node_entry, entry, now).is_none()
             {
-                doubts.push((account, entry));
+                doubts.push((node_entry, entry));
             }
         }
         doubts
@@ -53,10 +53,10 @@ impl Ledger {
 
     /// Returns how long a replica must stay ready, if one is about to become a proof.
     pub(super) fn pending_proof(&self, now: &Workload) -> Option<Duration> {
-        let pending = self.doubts(now).into_iter().filter(|(account, _)| {
+        let pending = self.doubts(now).into_iter().filter(|(node_entry, _)| {
             now.slots
                 .values()
-                .any(|slot| self.tests(slot, account, now))
+                .any(|slot| self.tests(slot, node_entry, now))
         });
         pending.map(|(_, entry)| proof_time(entry)).max()
     }
@@ -67,29 +67,29 @@ impl Ledger {
         if !self.excused.contains(&key) {
             return;
         }
-        let proofs = self.nodes.values().filter_map(|account| {
-            let entry = account.record.inconclusive.get(&key)?;
+        let proofs = self.nodes.values().filter_map(|node_entry| {
+            let entry = node_entry.record.inconclusive.get(&key)?;
             Some((
-                account.id().clone(),
-                self.proof(account, entry, now)?.clone(),
+                node_entry.id().clone(),
+                self.proof(node_entry, entry, now)?.clone(),
             ))
         });
         for (node, attempt) in Vec::from_iter(proofs) {
-            if let Some(account) = self.nodes.get_mut(&node)
-                && let Some(entry) = account.record.inconclusive.remove(&key)
+            if let Some(node_entry) = self.nodes.get_mut(&node)
+                && let Some(entry) = node_entry.record.inconclusive.remove(&key)
             {
-                account.proven.insert(key.clone(), (entry, attempt));
+                node_entry.proven.insert(key.clone(), (entry, attempt));
             }
         }
     }
 
     /// Restores the entries whose proof was the replica that has now failed.
     pub(super) fn withdraw_proof(&mut self, key: &WorkloadKey, exit: &Exit) {
-        for account in self.nodes.values_mut() {
-            if let Some((entry, attempt)) = account.proven.get(key)
+        for node_entry in self.nodes.values_mut() {
+            if let Some((entry, attempt)) = node_entry.proven.get(key)
                 && *attempt == exit.attempt
             {
-                account
+                node_entry
                     .record
                     .inconclusive
                     .insert(key.clone(), entry.clone());
@@ -99,8 +99,8 @@ impl Ledger {
 
     /// Forgets the inconclusive entries of the workloads that no longer need protection.
     pub(crate) fn retain_doubts(&mut self, is_protected: impl Fn(&WorkloadKey) -> bool) {
-        for account in self.nodes.values_mut() {
-            account
+        for node_entry in self.nodes.values_mut() {
+            node_entry
                 .record
                 .inconclusive
                 .retain(|key, _| is_protected(key));
@@ -130,7 +130,7 @@ impl Ledger {
             is_other(node)
                 && presence(node) == Presence::InService
                 && self
-                    .terms
+                    .disruption
                     .is_upcoming(node, down.interruption == Interruption::Eviction)
                 && self
                     .nodes
@@ -139,22 +139,23 @@ impl Ledger {
         };
         now.is_service() && now.slots.values().any(is_stable)
             || self
-                .terms
+                .disruption
                 .fallbacks
                 .get(&key)
                 .is_some_and(|nodes| nodes.iter().any(is_unchanged))
     }
 
     /// Returns whether an earlier run has already made the change that this one plans for a node.
-    pub(super) fn repeats_change(&self, account: &Account) -> bool {
-        account.has_change
-            && account.old_attempts.is_none()
-            && account.record.change.as_ref() == self.terms.changes.get(self.name(account.id()))
+    pub(super) fn repeats_change(&self, node_entry: &NodeEntry) -> bool {
+        node_entry.has_change
+            && node_entry.old_attempts.is_none()
+            && node_entry.record.change.as_ref()
+                == self.disruption.changes.get(self.name(node_entry.id()))
     }
 
     /// Returns the worker that should go next, because its downtime tests an unproven service. In the usual
     /// order, any number of workers without a replica could get a bad change first.
-    pub(crate) fn next_test(&self, services: &Census) -> Option<&NodeId> {
+    pub(crate) fn next_test(&self, services: &Workloads) -> Option<&NodeId> {
         self.unproven(services).find_map(|(now, doubts)| {
             let missed = missed(&doubts);
             // A second outage would make this test inconclusive, too.
@@ -174,7 +175,7 @@ impl Ledger {
                     .get(node.as_ref())
                     .is_some_and(|one| !one.is_manager())
             };
-            let upcoming = self.terms.upcoming.iter().filter(|(node, how)| {
+            let upcoming = self.disruption.upcoming.iter().filter(|(node, how)| {
                 *how != Interruption::Eviction
                     && is_worker(node)
                     && now.ready.contains_key(node.as_ref())
@@ -186,7 +187,7 @@ impl Ledger {
     /// Returns the services that need a proof.
     pub(super) fn unproven<'s>(
         &self,
-        services: &'s Census,
+        services: &'s Workloads,
     ) -> impl Iterator<Item = (&'s Workload, Doubts<'_>)> {
         let all = self
             .excused
@@ -198,7 +199,7 @@ impl Ledger {
     }
 
     /// Describes these services.
-    pub(crate) fn describe_unproven(&self, services: &Census) -> Vec<Shortfall> {
+    pub(crate) fn describe_unproven(&self, services: &Workloads) -> Vec<Shortfall> {
         self.unproven(services)
             .map(|(now, doubts)| self.describe_doubts(&doubts).about(now))
             .collect()
@@ -211,19 +212,24 @@ impl Ledger {
     }
 
     pub(super) fn describe_doubts<'a>(&'a self, doubts: &Doubts<'a>) -> Doubt<'a> {
-        let accounts = Vec::from_iter(doubts.iter().map(|(account, _)| *account));
+        let node_entries = Vec::from_iter(doubts.iter().map(|(node_entry, _)| *node_entry));
         Doubt {
-            failed_on: accounts
+            failed_on: node_entries
                 .iter()
                 .map(|one| self.name(one.id()).to_owned())
                 .collect(),
             missed: missed(doubts),
-            changed: self.changed_hosts(&accounts),
+            changed: self.changed_hosts(&node_entries),
         }
     }
 
     /// Returns the attempt that proves an inconclusive entry.
-    fn proof<'w>(&self, doubted: &Account, entry: &Entry, now: &'w Workload) -> Option<&'w String> {
+    fn proof<'w>(
+        &self,
+        doubted: &NodeEntry,
+        entry: &Entry,
+        now: &'w Workload,
+    ) -> Option<&'w String> {
         let is_proof = |slot: &&Slot| {
             self.tests(slot, doubted, now) && has_lasted(now, slot, proof_time(entry))
         };
@@ -231,7 +237,7 @@ impl Ledger {
     }
 
     /// Returns whether a replica is ready, and has started after its node got the change of `doubted`.
-    fn tests(&self, slot: &Slot, doubted: &Account, now: &Workload) -> bool {
+    fn tests(&self, slot: &Slot, doubted: &NodeEntry, now: &Workload) -> bool {
         let Some((task, own)) = slot
             .ready
             .as_ref()

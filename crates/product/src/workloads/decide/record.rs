@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::baseline::Baseline;
 use crate::facts::{LABEL_DOWNTIME, Node};
-use crate::workloads::census::{Kind, Place, Workload};
 use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
+use crate::workloads::model::{Kind, NodeRef, Workload};
 
 /// How many failures on a node are not an accident.
 pub(super) const REPEATED: usize = 2;
@@ -180,7 +180,7 @@ impl Record {
         entry.relapse = entry.relapse.take().or(new.relapse);
     }
 
-    /// Notes that the node gets a change. Another one than before may be the cure for its failures.
+    /// Notes that the node gets a change. Another one than before may repair its failures.
     pub(crate) fn begin_change(&mut self, digest: Option<String>) {
         if self.change != digest {
             let relapses = self
@@ -196,14 +196,14 @@ impl Record {
 }
 
 impl Entry {
-    /// Returns what must return after a downtime of `place`, from a fresh observation. `baseline` has
+    /// Returns what must return after a downtime of `node_ref`, from a fresh observation. `baseline` has
     /// already excused the replicas of `now` that were down.
     pub(crate) fn before_downtime(
         now: &Workload,
-        place: &Place,
+        node_ref: &NodeRef,
         baseline: &Baseline,
     ) -> Option<Self> {
-        let mut replicas = now.replicas_on(place).to_vec();
+        let mut replicas = now.replicas_on(node_ref).to_vec();
         if replicas.is_empty() || !now.is_awaitable() {
             return None;
         }

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use tokio::time::Instant;
 
-use super::ledger::{Account, Ledger, scope};
+use super::disruption::Interruption;
+use super::ledger::{Ledger, NodeEntry, scope};
 use super::node_status::NodeDown;
 use super::record::{Entry, REPEATED};
-use super::terms::Interruption;
-use crate::workloads::census::{Census, Exit, Kind, Place, Slot, Source, Workload};
 use crate::workloads::ids::NodeId;
+use crate::workloads::model::{Exit, Kind, NodeRef, Slot, Source, Workload, Workloads};
 
 /// Maximum number of other nodes that a record names.
 const MAX_PREDECESSORS: usize = 8;
@@ -21,19 +21,24 @@ impl Ledger {
             return;
         };
         self.statuses.take_down(node);
-        if let Some(index) = self.terms.upcoming.iter().position(|(one, _)| one == node) {
-            self.terms.upcoming.remove(index);
+        if let Some(index) = self
+            .disruption
+            .upcoming
+            .iter()
+            .position(|(one, _)| one == node)
+        {
+            self.disruption.upcoming.remove(index);
         }
         let is_removal = down.interruption == Interruption::Removal;
-        let account = self.watch(&down.place, &down.workloads);
+        let node_entry = self.watch(&down.node_ref, &down.workloads);
         if is_removal {
-            account.clear();
+            node_entry.clear();
         }
-        account.findings.clear();
-        account.begin_downtime(&down);
+        node_entry.findings.clear();
+        node_entry.begin_downtime(&down);
         for now in down.workloads.values() {
             if !(is_removal && now.kind.is_per_node()) {
-                self.record(&down.place, now);
+                self.record(&down.node_ref, now);
             }
         }
         self.note_predecessors(&down);
@@ -54,15 +59,18 @@ impl Ledger {
                 .iter()
                 .rev()
                 .take(MAX_PREDECESSORS)
-                .map(|one| one.place.clone()),
+                .map(|one| one.node_ref.clone()),
         );
         let record = &mut self
             .nodes
-            .entry(down.place.swarm_id.clone())
+            .entry(down.node_ref.swarm_id.clone())
             .or_default()
             .record;
-        for place in &places {
-            let exits = down.workloads.values().flat_map(|now| now.exits_on(place));
+        for node_ref in &places {
+            let exits = down
+                .workloads
+                .values()
+                .flat_map(|now| now.exits_on(node_ref));
             record
                 .earlier
                 .get_or_insert_default()
@@ -74,49 +82,49 @@ impl Ledger {
             .collect();
     }
 
-    /// Begins to count the failures on a node. Those in `census` precede its change.
-    pub(super) fn watch(&mut self, place: &Place, census: &Census) -> &mut Account {
-        let is_new = !self.nodes.contains_key(&place.swarm_id);
-        let account = self.nodes.entry(place.swarm_id.clone()).or_default();
-        if place.kubernetes_name.is_some() || is_new {
-            account.place.clone_from(place);
-            account
+    /// Begins to count the failures on a node. Those in `workloads` precede its change.
+    pub(super) fn watch(&mut self, node_ref: &NodeRef, workloads: &Workloads) -> &mut NodeEntry {
+        let is_new = !self.nodes.contains_key(&node_ref.swarm_id);
+        let node_entry = self.nodes.entry(node_ref.swarm_id.clone()).or_default();
+        if node_ref.kubernetes_name.is_some() || is_new {
+            node_entry.node_ref.clone_from(node_ref);
+            node_entry
                 .record
                 .kubernetes_name
-                .clone_from(&place.kubernetes_name);
+                .clone_from(&node_ref.kubernetes_name);
         }
-        let mut earlier = account.record.earlier.take().unwrap_or_default();
+        let mut earlier = node_entry.record.earlier.take().unwrap_or_default();
         // The engine counts the restarts of a container from zero after its own restart.
-        for (key, now) in census
+        for (key, now) in workloads
             .iter()
             .filter(|(_, one)| one.kind.source() != Source::Engine)
         {
-            earlier.extend(now.exits_on(place).map(|exit| exit.attempt.clone()));
-            let current = now.slots_on(place).filter(|slot| slot.ready.is_none());
+            earlier.extend(now.exits_on(node_ref).map(|exit| exit.attempt.clone()));
+            let current = now.slots_on(node_ref).filter(|slot| slot.ready.is_none());
             earlier.extend(current.filter_map(|slot| slot.attempt.clone()));
             // An exit with 0 may come from a restart of the engine, unless its successor is not ready either.
-            let is_pending = now.slots_on(place).any(Slot::is_pending);
+            let is_pending = now.slots_on(node_ref).any(Slot::is_pending);
             // Replicas that have only missed a dependency must not hide what the change does here.
             let is_own_fault = |exit: &Exit| exit.is_rejected || !self.excused.contains(key);
-            let failures = now.exits_on(place).filter(|exit| {
+            let failures = now.exits_on(node_ref).filter(|exit| {
                 is_own_fault(exit)
                     && (is_pending || exit.error.is_some())
                     && !self.stopped.contains(&exit.attempt)
             });
-            if now.ready_on(place) > 0 || account.record.workloads.contains_key(key) {
-                account.exempt.remove(key);
+            if now.ready_on(node_ref) > 0 || node_entry.record.workloads.contains_key(key) {
+                node_entry.exempt.remove(key);
             } else if failures.count() >= REPEATED {
-                account.exempt.insert(key.clone());
+                node_entry.exempt.insert(key.clone());
             }
         }
-        account.record.earlier = Some(earlier);
-        account
+        node_entry.record.earlier = Some(earlier);
+        node_entry
     }
 
     /// Fixes the baseline of a workload, and adds it to the record of a node if it has a ready replica there.
-    fn record(&mut self, place: &Place, now: &Workload) {
-        let node = &place.swarm_id;
-        if now.slots_on(place).next().is_none() {
+    fn record(&mut self, node_ref: &NodeRef, now: &Workload) {
+        let node = &node_ref.swarm_id;
+        if now.slots_on(node_ref).next().is_none() {
             return;
         }
         let mut baseline = self.baseline(now, Some(node));
@@ -126,7 +134,7 @@ impl Ledger {
         if baseline.all_crash(now) && now.kind != Kind::DaemonSet {
             self.crashing.insert(now.id.clone());
         }
-        let entry = Entry::before_downtime(now, place, &baseline)
+        let entry = Entry::before_downtime(now, node_ref, &baseline)
             .and_then(|entry| self.adjust(node, entry));
         self.baselines
             .insert(scope(now, Some(node)), Some(baseline));
@@ -146,7 +154,7 @@ impl Ledger {
             .values()
             .filter_map(|one| one.record.workloads.get(&key));
         entry.ready = others.map(|one| one.ready).fold(entry.ready, usize::max);
-        if let Some(limit) = self.terms.limits.get(&key) {
+        if let Some(limit) = self.disruption.limits.get(&key) {
             self.waived
                 .entry(key)
                 .or_insert_with(|| (node.clone(), entry.clone()));
@@ -158,7 +166,7 @@ impl Ledger {
     /// Notes that a downtime has not stopped the tasks of its node after all.
     pub(crate) fn spare_tasks(&mut self, node: &NodeId, tasks: &BTreeSet<String>) {
         self.stopped.retain(|task| !tasks.contains(task));
-        let Some(Account { record, .. }) = self.nodes.get_mut(node) else {
+        let Some(NodeEntry { record, .. }) = self.nodes.get_mut(node) else {
             return;
         };
         for entry in record.workloads.values_mut() {
@@ -175,7 +183,7 @@ impl Ledger {
     }
 
     /// Records the containers that have appeared on a node since its admission.
-    pub(crate) fn record_new(&mut self, node: &NodeId, mut containers: Census, time: Instant) {
+    pub(crate) fn record_new(&mut self, node: &NodeId, mut containers: Workloads, time: Instant) {
         let Some(down) = self.statuses.downtime(node).cloned() else {
             return;
         };
@@ -183,27 +191,28 @@ impl Ledger {
         self.observe(&mut containers, Some(node), time);
         containers
             .values()
-            .for_each(|one| self.record(&down.place, one));
+            .for_each(|one| self.record(&down.node_ref, one));
     }
 
     /// Notes that a step begins to change the host of an admitted node.
     pub(crate) fn begin_change(&mut self, node: &NodeId) {
-        if let Some((down, account)) = self.statuses.downtime(node).zip(self.nodes.get_mut(node)) {
-            account.record.begin_change(down.change.clone());
+        if let Some((down, node_entry)) = self.statuses.downtime(node).zip(self.nodes.get_mut(node))
+        {
+            node_entry.record.begin_change(down.change.clone());
         }
     }
 
     /// Notes that a node has its change, or a part of it.
     pub(crate) fn mark_changed(&mut self, node: &NodeId) {
-        if let Some(account) = self.nodes.get_mut(node) {
-            account.has_change = true;
+        if let Some(node_entry) = self.nodes.get_mut(node) {
+            node_entry.has_change = true;
         }
     }
 
     /// See [`Record::has_unfinished_command`](super::record::Record::has_unfinished_command).
     pub(crate) fn set_unfinished_command(&mut self, node: &NodeId, is_unfinished: bool) {
-        if let Some(account) = self.nodes.get_mut(node) {
-            account.record.has_unfinished_command = is_unfinished;
+        if let Some(node_entry) = self.nodes.get_mut(node) {
+            node_entry.record.has_unfinished_command = is_unfinished;
         }
     }
 
@@ -225,8 +234,8 @@ impl Ledger {
     /// Ends the downtime of a node.
     pub(crate) fn release(&mut self, node: &NodeId) {
         self.statuses.release(node);
-        if let Some(account) = self.nodes.get_mut(node) {
-            account.record.is_unchanged = !account.has_change;
+        if let Some(node_entry) = self.nodes.get_mut(node) {
+            node_entry.record.is_unchanged = !node_entry.has_change;
         }
     }
 
@@ -241,18 +250,18 @@ impl Ledger {
         };
         let services = down.workloads.values().filter(|one| one.is_service());
         services
-            .flat_map(|one| one.replicas_on(&down.place))
+            .flat_map(|one| one.replicas_on(&down.node_ref))
             .cloned()
             .collect()
     }
 }
 
-impl Account {
+impl NodeEntry {
     fn begin_downtime(&mut self, down: &NodeDown) {
         let slots = down
             .workloads
             .values()
-            .flat_map(|one| one.slots_on(&down.place));
+            .flat_map(|one| one.slots_on(&down.node_ref));
         self.old_attempts = Some(slots.filter_map(|slot| slot.attempt.clone()).collect());
         // Inconclusive failures before a change say nothing about it.
         for (entry, _) in self.closed.values_mut() {

@@ -1,4 +1,4 @@
-//! Describes the workloads that are less available than before, with their causes and cures.
+//! Describes the workloads that are less available than before, with their causes and remedies.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,8 +8,8 @@ use phase::Failure;
 use super::names::Names;
 use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::check_id::CheckId;
-use crate::workloads::census::{Controller, Kind, Label, Source, Workload};
-use crate::workloads::rules::Rules;
+use crate::workloads::model::{Controller, Kind, Label, Source, Workload};
+use crate::workloads::service_spec::ServiceSpec;
 use crate::workloads::text::{AWAIT_DELAY, MAX_NAMED, list};
 
 #[derive(Debug, Clone)]
@@ -18,13 +18,13 @@ pub(crate) struct Shortfall {
     pub(crate) name: String,
     pub(crate) source: Source,
     pub(crate) text: String,
-    pub(crate) cure: Cure,
-    /// The names of the nodes that most likely need a cure.
+    pub(crate) remedy: Remedy,
+    /// The names of the nodes that most likely need a repair.
     pub(crate) suspects: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Cure {
+pub(crate) enum Remedy {
     /// A command for a manager.
     Command(String),
     Advice(String),
@@ -52,7 +52,7 @@ impl Doubt<'_> {
                 "{now} {}, but launchpad cannot tell whether it works with the change: its replicas failed on {hosts} during an outage of {missed}",
                 completeness(now)
             ),
-            cure: Cure::Advice(format!(
+            remedy: Remedy::Advice(format!(
                 "to test it, wait until that outage is over, and run {}. If a replica then stays ready on {hosts}, you can continue. Otherwise, {}",
                 restart(now),
                 revert(&self.changed, &hosts)
@@ -74,7 +74,7 @@ impl Shortfall {
             name: recorded.stable_name().to_owned(),
             source: recorded.kind.source(),
             text: format!("{recorded} is no longer expected"),
-            cure: Cure::Advice(format!(
+            remedy: Remedy::Advice(format!(
                 "see {}; `--drain-timeout` gives workloads more time",
                 inspect(&recorded)
             )),
@@ -98,14 +98,14 @@ impl Shortfall {
         names: &Names,
         changed: Changed<'_>,
     ) {
-        let host = names.of(&case.place.swarm_id).to_owned();
+        let host = names.of(&case.node_ref.swarm_id).to_owned();
         if verdict == Verdict::Delayed {
             self.text = format!(
                 "{now} has {} of {} replicas ready until its restart delay has passed",
                 now.total(),
                 now.desired
             );
-            self.cure = Cure::Advice(AWAIT_DELAY.to_owned());
+            self.remedy = Remedy::Advice(AWAIT_DELAY.to_owned());
             return;
         }
         if let Some(relapse) = case
@@ -156,12 +156,12 @@ impl Shortfall {
             self.suspects = [host].into();
         } else if !self.suspects.is_empty() && !now.kind.is_per_node() {
             self.text += &format!(" (not ready on {})", list(self.suspects.iter(), ", "));
-        } else if verdict != Verdict::Unstable && now.ready_on(case.place) == 0 {
+        } else if verdict != Verdict::Unstable && now.ready_on(case.node_ref) == 0 {
             self.suspects = [host].into();
         }
     }
 
-    /// Sets the cure, and returns the cause.
+    /// Sets the remedy, and returns the cause.
     fn diagnose(
         &mut self,
         case: &Case<'_>,
@@ -170,31 +170,31 @@ impl Shortfall {
         host: &str,
         changed: Changed<'_>,
     ) -> Option<String> {
-        let rules = now.rules.as_deref();
+        let spec = now.spec.as_deref();
         let name = rig::shell::show([now.name.as_str()]);
 
-        if rules.is_some_and(Rules::has_paused_update) {
-            self.cure = Cure::Command(format!("`docker service rollback {name}`"));
+        if spec.is_some_and(ServiceSpec::has_paused_update) {
+            self.remedy = Remedy::Command(format!("`docker service rollback {name}`"));
             return Some("new tasks get the specification of its failed update".to_owned());
         }
         if verdict == Verdict::Abandoned {
             // An update would move working replicas to the hosts that are still broken.
-            self.cure = match case.entry.relapse {
-                Some(_) => Cure::Advice(format!(
+            self.remedy = match case.entry.relapse {
+                Some(_) => Remedy::Advice(format!(
                     "first {}; then run {}",
                     revert(&changed(), host),
                     restart(now)
                 )),
-                None => Cure::Command(format!("`docker service update --force {name}`")),
+                None => Remedy::Command(format!("`docker service update --force {name}`")),
             };
-            let limits = rules.and_then(Rules::restart_limits);
+            let limits = spec.and_then(ServiceSpec::restart_limits);
             let limits = limits.as_deref().unwrap_or("its restart policy");
             return Some(format!(
                 "the swarm does not replace the task because of {limits}"
             ));
         }
         if let Some(advice) = move_back(case, now) {
-            self.cure = Cure::Advice(advice);
+            self.remedy = Remedy::Advice(advice);
         } else if case.entry.failures() > 0 {
             let mut advice = format!("see {}, and {}", inspect(now), revert(&changed(), host));
             if !now.kind.is_per_node() {
@@ -203,7 +203,7 @@ impl Shortfall {
                     restart(now)
                 );
             }
-            self.cure = Cure::Advice(advice);
+            self.remedy = Remedy::Advice(advice);
         }
         let stored = case
             .entry
@@ -283,7 +283,8 @@ fn move_back(case: &Case<'_>, now: &Workload) -> Option<String> {
         return None;
     };
     let slot = now.slots.values().find(|slot| slot.is_pending())?;
-    let has_moved = case.entry.replicas.is_empty() || now.node_name(case.place) != Some(&slot.node);
+    let has_moved =
+        case.entry.replicas.is_empty() || now.node_name(case.node_ref) != Some(&slot.node);
     let [node, namespace, pod] = [&slot.node, &controller.namespace, &slot.pod]
         .map(|word| rig::shell::show([word.as_str()]));
     (has_moved && now.total() == 0).then(|| {
@@ -300,14 +301,14 @@ impl fmt::Display for Shortfall {
     }
 }
 
-/// Returns the failure that names workloads, their causes and their cures.
+/// Returns the failure that names workloads, their causes and their remedies.
 pub(crate) fn failure(title: &str, shortfalls: &[Shortfall]) -> Failure {
     let mut commands = Vec::new();
     let mut hints = Vec::new();
-    for cure in BTreeSet::from_iter(shortfalls.iter().map(|one| &one.cure)) {
-        match cure {
-            Cure::Command(command) => commands.push(command),
-            Cure::Advice(advice) => hints.push(advice.clone()),
+    for remedy in BTreeSet::from_iter(shortfalls.iter().map(|one| &one.remedy)) {
+        match remedy {
+            Remedy::Command(command) => commands.push(command),
+            Remedy::Advice(advice) => hints.push(advice.clone()),
         }
     }
     if !commands.is_empty() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::verdict::SETTLE_TIME;
-use crate::workloads::census::{Exit, Slot, Workload};
+use crate::workloads::model::{Exit, Slot, Workload};
 
 /// If a replica has been ready for so long, a later failure is not the fault of a change.
 pub(crate) const PROVEN: Duration = Duration::from_mins(10);

@@ -7,7 +7,7 @@ use phase::Failure;
 
 use super::baseline::Baseline;
 use super::record::{Entry, REPEATED};
-use crate::workloads::census::{Kind, Place, Presence, Slot, Workload};
+use crate::workloads::model::{Kind, NodeRef, Presence, Slot, Workload};
 
 /// How long a result must hold. A task that crashes runs for a moment, and the swarm takes a moment
 /// to create one. The swarm's own updates monitor a task for as long.
@@ -45,10 +45,10 @@ pub(crate) type Seen<'a> = Result<Option<&'a Workload>, &'a Failure>;
 /// Everything that a verdict depends on.
 pub(crate) struct Case<'a> {
     pub(crate) entry: &'a Entry,
-    pub(crate) place: &'a Place,
+    pub(crate) node_ref: &'a NodeRef,
     pub(crate) baseline: &'a Baseline,
     /// The entries of the workload in the other records, and whether their nodes are away.
-    pub(crate) others: Vec<(&'a Entry, &'a Place, bool)>,
+    pub(crate) others: Vec<(&'a Entry, &'a NodeRef, bool)>,
     /// The tasks that downtimes have stopped.
     pub(crate) stopped: &'a BTreeSet<String>,
     pub(crate) seen: Seen<'a>,
@@ -110,19 +110,21 @@ impl Case<'_> {
     }
 
     /// Returns how many of the expected replicas other records answer for. Without this, nodes could
-    /// neither be down together, nor be cured one after the other.
+    /// neither be down together, nor be repaired one after the other.
     fn owed_by_others(&self, now: &Workload) -> usize {
         if now.kind.is_per_node() {
             return 0;
         }
-        let owed = |&(entry, place, is_away): &(&Entry, &Place, bool)| {
+        let owed = |&(entry, node_ref, is_away): &(&Entry, &NodeRef, bool)| {
             if !is_away && self.is_tried_here(now) {
                 return 0;
             }
             let placed = now
-                .slots_on(place)
+                .slots_on(node_ref)
                 .filter(|slot| slot.ready.is_some() || slot.is_pending());
-            let stable = now.slots_on(place).filter(|slot| self.is_stable(now, slot));
+            let stable = now
+                .slots_on(node_ref)
+                .filter(|slot| self.is_stable(now, slot));
             entry.replicas.len().max(placed.count()) - stable.count()
         };
         self.others.iter().map(owed).sum()
@@ -142,7 +144,8 @@ impl Case<'_> {
 
     fn stays_ready(&self, now: &Workload) -> bool {
         let is_stable = |slot: &Slot| self.is_stable(now, slot);
-        let is_proven = now.ready_on(self.place) == 0 || now.slots_on(self.place).any(is_stable);
+        let is_proven =
+            now.ready_on(self.node_ref) == 0 || now.slots_on(self.node_ref).any(is_stable);
         is_proven && self.pending_proof.is_none() && self.has_enough(now, is_stable)
     }
 
@@ -202,11 +205,11 @@ impl Case<'_> {
     }
 
     fn is_here(&self, now: &Workload, slot: &Slot) -> bool {
-        now.node_name(self.place) == Some(&slot.node)
+        now.node_name(self.node_ref) == Some(&slot.node)
     }
 
     fn is_tried_here(&self, now: &Workload) -> bool {
-        now.slots_on(self.place).any(Slot::is_pending)
+        now.slots_on(self.node_ref).any(Slot::is_pending)
     }
 
     /// A task has no node during a part of its restart delay.
@@ -218,7 +221,7 @@ impl Case<'_> {
     fn fails_here(&self, now: &Workload) -> bool {
         let works =
             |slot: &Slot| slot.ready.is_some() || self.baseline.has_finished(slot, self.stopped);
-        self.entry.failures() >= REPEATED && !now.slots_on(self.place).any(works)
+        self.entry.failures() >= REPEATED && !now.slots_on(self.node_ref).any(works)
     }
 
     fn is_unwanted(&self, now: &Workload) -> bool {
@@ -227,7 +230,7 @@ impl Case<'_> {
         }
         // Unless its restart policy explains a missing task, a global service excludes the node.
         let may_give_up = now
-            .rules
+            .spec
             .as_ref()
             .is_none_or(|one| one.restart_limits().is_some());
         let is_excluded = self.presence == Presence::Inactive

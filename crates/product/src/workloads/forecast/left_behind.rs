@@ -16,8 +16,8 @@ use crate::mke::api::login::ErrorResponse;
 use crate::mke::api::session::Session;
 use crate::run::failure::Classify as _;
 use crate::run::{Hosts, MkeDomain};
-use crate::workloads::census::{Kind, Workload};
-use crate::workloads::decide::terms::Interruption;
+use crate::workloads::decide::disruption::Interruption;
+use crate::workloads::model::{Kind, Workload};
 use crate::workloads::read::containers::Container;
 use crate::workloads::text::list;
 

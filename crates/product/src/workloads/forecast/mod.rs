@@ -20,10 +20,10 @@ use crate::check_id::CheckId;
 use crate::kubernetes::Kubernetes;
 use crate::run::{Hosts, MkeDomain, Run};
 use crate::swarm::node::Node;
-use crate::workloads::census::{Census, Pattern, Workload};
+use crate::workloads::decide::disruption::{Interruption, Outage, PlannedDisruption};
 use crate::workloads::decide::ledger::Ledger;
-use crate::workloads::decide::terms::{Interruption, Outage, Terms};
 use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::model::{Pattern, Workload, Workloads};
 use crate::workloads::read::{self, services::Detail};
 use crate::workloads::text::list;
 use crate::workloads::wait::state::{State, warn_unknown};
@@ -35,12 +35,12 @@ const FALLBACKS: usize = 3;
 /// The nodes that a plan takes down, once for each phase.
 type Interruptions = Vec<(Node, Interruption)>;
 
-/// The findings for the plan, and the terms that they set for the run.
+/// The findings for the plan, and the disruption that they permit.
 #[derive(Default)]
 struct Forecast {
     /// The names of the workloads for each cause, each with an optional detail.
     causes: BTreeMap<Cause, BTreeMap<String, Option<String>>>,
-    terms: Terms,
+    disruption: PlannedDisruption,
     /// The nodes that stay drained from an earlier run.
     left_drained: Vec<Node>,
     /// How many workers may be down at the same time.
@@ -73,7 +73,7 @@ pub(crate) async fn announce(
     let open = Box::pin(unfinished::open(cx, hosts, kubernetes.clone(), &nodes)).await;
     if !open.is_empty() {
         present(cx, plan, 0, Cause::Unfinished, open)?;
-        let notice = unfinished::cure_first(hosts, plan);
+        let notice = unfinished::repair_first(hosts, plan);
         plan.steps[0].notices.extend(notice);
     }
     let is_relevant = |step: &PlannedStep| {
@@ -96,38 +96,45 @@ pub(crate) async fn announce(
     let staying = nodes
         .iter()
         .filter(|(_, how)| *how != Interruption::Removal);
-    forecast.terms.upcoming = staying
+    forecast.disruption.upcoming = staying
         .map(|(node, how)| (NodeId::new(&node.id), *how))
         .collect();
 
-    match read::services::read(cx, leader, Detail::Rules).await {
+    match read::services::read(cx, leader, Detail::Specs).await {
         Ok(mut found) => {
             volumes::mark_shared(cx, &hosts.cluster.nodes, &mut found).await;
             state.observer.specify(&mut found);
             let mut ledger = state.ledger();
-            ledger.observe(&mut found.census, None, Instant::now());
+            ledger.observe(&mut found.workloads, None, Instant::now());
             ledger.retain_doubts(|key| {
                 found
-                    .census
+                    .workloads
                     .get(key)
                     .is_some_and(|one| one.desired > 0 && !one.is_ignored(&cx.run))
             });
-            services::add(&mut forecast, &ledger, &found.census, hosts, plan, &nodes);
-            forecast.note_ignored(&cx.run, &found.census);
+            services::add(
+                &mut forecast,
+                &ledger,
+                &found.workloads,
+                hosts,
+                plan,
+                &nodes,
+            );
+            forecast.note_ignored(&cx.run, &found.workloads);
         }
         Err(failure) => warn_unknown(cx, None, "services", &failure),
     }
     let knows_pods = add_pods(cx, hosts, kubernetes, &nodes, &mut forecast).await;
     let knows_pods = knows_pods.inspect_err(|failure| warn_unknown(cx, None, "pods", failure));
-    forecast.terms.knows_pods = knows_pods.unwrap_or(false);
+    forecast.disruption.knows_pods = knows_pods.unwrap_or(false);
     let unknown = Box::pin(left_behind::add(cx, hosts, &nodes, &mut forecast)).await;
     plan.steps[first].notices.extend(unknown);
     let unknown = Box::pin(stays_stopped::add(cx, hosts, plan, &mut forecast)).await;
     plan.steps[first].notices.extend(unknown);
     forecast.add_gathering();
-    forecast.terms.changes = unfinished::changes(plan);
-    unfinished::spare_last_nodes(cx, &forecast.terms, &forecast.left_drained, &nodes)?;
-    state.ledger().set_terms(forecast.terms);
+    forecast.disruption.changes = unfinished::changes(plan);
+    unfinished::spare_last_nodes(cx, &forecast.disruption, &forecast.left_drained, &nodes)?;
+    state.ledger().set_disruption(forecast.disruption);
     if !forecast.left_drained.is_empty() {
         let names = list(
             forecast.left_drained.iter().map(|node| &node.hostname),
@@ -263,7 +270,7 @@ impl Forecast {
                 Cause::Undrained => Outage::WithoutDrain,
                 _ => Outage::Always,
             };
-            self.terms.outages.insert(id.clone(), outage);
+            self.disruption.outages.insert(id.clone(), outage);
         }
     }
 
@@ -295,15 +302,15 @@ impl Forecast {
     /// Records that at most `limit` replicas of a workload will return.
     fn limit(&mut self, id: &WorkloadKey, name: &str, cause: Cause, limit: usize) {
         self.add(cause, name, None);
-        self.terms.limits.insert(id.clone(), limit);
-        self.terms.outages.insert(id.clone(), Outage::Always);
+        self.disruption.limits.insert(id.clone(), limit);
+        self.disruption.outages.insert(id.clone(), Outage::Always);
     }
 
     /// Replaces what the plan says about the availability of ignored workloads with one notice. Warnings
     /// about their data, and about drains that they block, stay.
-    fn note_ignored(&mut self, run: &Run, census: &Census) {
+    fn note_ignored(&mut self, run: &Run, workloads: &Workloads) {
         use Cause::{BlockingJob, Budget, EmptyDir, LocalVolume, RemovedVolume};
-        for workload in census.values().filter(|one| one.is_ignored(run)) {
+        for workload in workloads.values().filter(|one| one.is_ignored(run)) {
             self.causes.retain(|cause, names| {
                 if !matches!(
                     cause,
@@ -325,23 +332,25 @@ impl Forecast {
         }
         for (key, name) in std::mem::take(&mut self.can_gather) {
             self.add(Cause::MayGather, &name, None);
-            self.terms.may_gather.insert(key);
+            self.disruption.may_gather.insert(key);
         }
     }
 
     fn note_fallbacks(&mut self, workload: &Workload, can_run: impl Fn(&NodeId) -> bool) {
-        let nodes = self.terms.upcoming.iter().rev().map(|(node, _)| node);
+        let nodes = self.disruption.upcoming.iter().rev().map(|(node, _)| node);
         let last = nodes
             .filter(|node| can_run(node))
             .take(FALLBACKS)
             .cloned()
             .collect();
-        self.terms.fallbacks.insert(workload.key(), last);
+        self.disruption.fallbacks.insert(workload.key(), last);
     }
 
-    fn note_incomplete(&mut self, census: &Census) {
-        let incomplete = census.iter().filter(|(_, one)| one.total() < one.desired);
-        self.terms
+    fn note_incomplete(&mut self, workloads: &Workloads) {
+        let incomplete = workloads
+            .iter()
+            .filter(|(_, one)| one.total() < one.desired);
+        self.disruption
             .outages
             .extend(incomplete.map(|(id, _)| (id.clone(), Outage::IfIncomplete)));
     }
@@ -360,7 +369,7 @@ impl Forecast {
             && workload.is_awaitable()
             && !workload.is_ignored(run)
         {
-            self.terms
+            self.disruption
                 .placements
                 .insert(workload.stable_name().to_owned(), nodes);
         }

@@ -9,9 +9,9 @@ use super::{Forecast, Interruptions};
 use crate::kubernetes::objects::{Budget, KubeNode, Pod};
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::Run;
-use crate::workloads::census::{Census, Workload};
-use crate::workloads::decide::terms::Interruption;
+use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::model::{Workload, Workloads};
 use crate::workloads::read::pods;
 use crate::workloads::wait::state::State;
 
@@ -36,7 +36,7 @@ pub(super) async fn add(
     kubernetes: &Kubernetes,
     interruptions: &Interruptions,
     gains_nodes: bool,
-) -> Result<Census, KubernetesError> {
+) -> Result<Workloads, KubernetesError> {
     let (nodes, all) = (
         kubernetes.nodes().await?,
         kubernetes.pods_with(None, "").await?,
@@ -82,9 +82,9 @@ pub(super) async fn add(
     }
     let state = run.cache::<State>();
     let mut ledger = state.ledger();
-    let mut census = pods::group(run, &all);
-    ledger.observe(&mut census, None, Instant::now());
-    forecast.note_incomplete(&census);
+    let mut workloads = pods::group(run, &all);
+    ledger.observe(&mut workloads, None, Instant::now());
+    forecast.note_incomplete(&workloads);
     let mut controllers: BTreeMap<_, (_, Vec<&Pod>)> = BTreeMap::new();
     for (pod, owner) in all.iter().filter_map(|pod| Some((pod, pod.owner()?))) {
         let id = pods::workload(pod).map_or_else(|| WorkloadKey::new(&owner.uid), |one| one.key());
@@ -96,7 +96,7 @@ pub(super) async fn add(
     }
     for (id, (name, own)) in &controllers {
         cluster.add_risks(forecast, name, own);
-        if let Some(workload) = census.get(id) {
+        if let Some(workload) = workloads.get(id) {
             let accepting = nodes
                 .iter()
                 .filter(|node| node.accepts(own[0]))
@@ -116,7 +116,7 @@ pub(super) async fn add(
             forecast.add_last_replica(&ledger, id, workload, goes_down);
         }
     }
-    Ok(census)
+    Ok(workloads)
 }
 
 impl Cluster<'_> {
@@ -174,7 +174,7 @@ impl Cluster<'_> {
             if !workload.is_vendor {
                 return forecast.limit(id, &workload.name, Cause::NoNode, room);
             }
-            forecast.terms.limits.insert(id.clone(), room);
+            forecast.disruption.limits.insert(id.clone(), room);
         }
         let is_gathered = workload.ready.len() == 1;
         let is_restarted = !workload.is_vendor

@@ -8,11 +8,11 @@ use super::cause::Cause;
 use super::{Forecast, Interruptions};
 use crate::facts::{Availability, Facts, Node, NodePlatform, NodeRole, NodeState};
 use crate::run::Hosts;
-use crate::workloads::census::{Census, Kind, Workload};
+use crate::workloads::decide::disruption::{Interruption, Outage};
 use crate::workloads::decide::ledger::Ledger;
-use crate::workloads::decide::terms::{Interruption, Outage};
 use crate::workloads::ids::{NodeId, WorkloadKey};
-use crate::workloads::rules::{Condition, Nodes, Rules};
+use crate::workloads::model::{Kind, Workload, Workloads};
+use crate::workloads::service_spec::{Condition, Nodes, ServiceSpec};
 use crate::workloads::text::list;
 
 type Ids<'a> = BTreeSet<&'a String>;
@@ -32,7 +32,7 @@ struct Swarm<'a> {
 struct Prospect<'a> {
     id: &'a WorkloadKey,
     service: &'a Workload,
-    rules: &'a Rules,
+    spec: &'a ServiceSpec,
     swarm: &'a Swarm<'a>,
     /// The nodes that can run it after the plan.
     eligible: Ids<'a>,
@@ -45,7 +45,7 @@ struct Prospect<'a> {
 pub(super) fn add(
     forecast: &mut Forecast,
     ledger: &Ledger,
-    census: &Census,
+    workloads: &Workloads,
     hosts: &Hosts,
     plan: &PlanReport,
     nodes: &Interruptions,
@@ -64,19 +64,19 @@ pub(super) fn add(
         restarted: with(Interruption::Restart),
         commanded: with(Interruption::Command),
     };
-    forecast.note_incomplete(census);
-    for one in ledger.describe_unproven(census) {
+    forecast.note_incomplete(workloads);
+    for one in ledger.describe_unproven(workloads) {
         forecast.add(
             Cause::Unproven,
             &one.name,
             Some(list(one.suspects.iter(), ", ")),
         );
     }
-    for (id, service) in census {
-        let Some(rules) = service.rules.as_deref() else {
+    for (id, service) in workloads {
+        let Some(spec) = service.spec.as_deref() else {
             continue;
         };
-        let prospect = Prospect::of(id, service, rules, &swarm);
+        let prospect = Prospect::of(id, service, spec, &swarm);
         if service.kind == Kind::Job {
             prospect.add_job(forecast);
             continue;
@@ -97,9 +97,12 @@ pub(super) fn add(
             .count();
         if service.total() == 0 && idle >= service.desired {
             // A task that a scheduler starts during the run must not stop it.
-            forecast.terms.outages.insert(id.clone(), Outage::Always);
-            forecast.terms.limits.extend(
-                (rules.restart_policy().condition == Condition::None).then(|| (id.clone(), 0)),
+            forecast
+                .disruption
+                .outages
+                .insert(id.clone(), Outage::Always);
+            forecast.disruption.limits.extend(
+                (spec.restart_policy().condition == Condition::None).then(|| (id.clone(), 0)),
             );
             continue;
         }
@@ -108,7 +111,7 @@ pub(super) fn add(
             prospect.add_outage(forecast, idle);
         }
         if prospect.can_gather()
-            && !forecast.terms.outages.contains_key(id)
+            && !forecast.disruption.outages.contains_key(id)
             && !service.is_ignored(&hosts.run)
         {
             forecast.can_gather.insert(id.clone(), service.name.clone());
@@ -122,7 +125,7 @@ pub(super) fn add(
         } else if !prospect.stopped.is_empty()
             && let Some(room) = prospect.insufficient_room()
         {
-            forecast.terms.limits.insert(id.clone(), room);
+            forecast.disruption.limits.insert(id.clone(), room);
         }
         if !service.is_vendor && prospect.can_end_cleanly() {
             forecast.add(Cause::OnFailure, &service.name, None);
@@ -189,10 +192,10 @@ impl<'a> Prospect<'a> {
     fn of(
         id: &'a WorkloadKey,
         service: &'a Workload,
-        rules: &'a Rules,
+        spec: &'a ServiceSpec,
         swarm: &'a Swarm<'a>,
     ) -> Self {
-        let eligible = Ids::from_iter(rules.eligible(&swarm.planned));
+        let eligible = Ids::from_iter(spec.eligible(&swarm.planned));
         let leaves = |node: &&String| {
             !swarm.planned.contains_key(*node)
                 || swarm.changes_role(node) && !eligible.contains(node)
@@ -208,7 +211,7 @@ impl<'a> Prospect<'a> {
         Self {
             id,
             service,
-            rules,
+            spec,
             swarm,
             eligible,
             stopped,
@@ -258,7 +261,7 @@ impl<'a> Prospect<'a> {
             service.ready.len() == 1,
             service.total() + idle >= service.desired,
         );
-        let can_gather = self.rules.per_node() >= service.desired;
+        let can_gather = self.spec.per_node() >= service.desired;
         let fails_there = !service.is_vendor
             && service
                 .failing()
@@ -293,11 +296,11 @@ impl<'a> Prospect<'a> {
     fn add_risks(&self, forecast: &mut Forecast) {
         let Self {
             service,
-            rules,
+            spec,
             swarm,
             ..
         } = self;
-        let (name, policy) = (&service.name, rules.restart_policy());
+        let (name, policy) = (&service.name, spec.restart_policy());
         let is_replicated = service.kind == Kind::Replicated;
         if let Some(room) = self.insufficient_room() {
             forecast.limit(self.id, name, Cause::NoNode, room);
@@ -312,18 +315,18 @@ impl<'a> Prospect<'a> {
             .filter(|(_, slot)| slot.ready.is_some() && self.stopped.contains(&slot.node));
         if policy.condition == Condition::None {
             return forecast.limit(self.id, name, Cause::NoRestart, 0);
-        } else if is_replicated && slots.all(|(_, slot)| rules.has_used_attempts(slot.predecessors))
+        } else if is_replicated && slots.all(|(_, slot)| spec.has_used_attempts(slot.predecessors))
         {
             return forecast.limit(self.id, name, Cause::NoAttempts, 0);
         }
         let risks = [
             (policy.max_attempts > 0, Cause::MaxAttempts),
-            (rules.has_paused_update(), Cause::PausedUpdate),
+            (spec.has_paused_update(), Cause::PausedUpdate),
         ];
         for (_, cause) in risks.into_iter().filter(|(applies, _)| *applies) {
             forecast.add(cause, name, None);
         }
-        let volumes = rules.local_volumes();
+        let volumes = spec.local_volumes();
         if is_replicated && volumes.iter().any(|volume| self.can_leave(volume)) {
             let cause = if self.loses_node() {
                 Cause::RemovedVolume
@@ -336,7 +339,7 @@ impl<'a> Prospect<'a> {
             .stopped
             .iter()
             .filter_map(|node| swarm.present.get(*node));
-        if is_replicated && let Some(rule) = nodes.find_map(|node| rules.unknown_rule(node)) {
+        if is_replicated && let Some(rule) = nodes.find_map(|node| spec.unknown_rule(node)) {
             forecast.add(Cause::UnknownRule, name, Some(rule.to_owned()));
         }
     }
@@ -351,7 +354,7 @@ impl<'a> Prospect<'a> {
         };
         service.is_redundant()
             && !service.is_vendor
-            && self.rules.per_node() >= service.desired
+            && self.spec.per_node() >= service.desired
             && service.ready.len() > 1
             && service.ready.keys().all(goes_down)
     }
@@ -371,7 +374,7 @@ impl<'a> Prospect<'a> {
             ..
         } = self.swarm;
         let is_exposed = |node| restarted.contains(node) || commanded.contains(node);
-        self.rules.restart_policy().condition == Condition::OnFailure
+        self.spec.restart_policy().condition == Condition::OnFailure
             && self.service.ready.keys().any(is_exposed)
     }
 
@@ -392,7 +395,7 @@ impl<'a> Prospect<'a> {
         let room = self
             .eligible
             .len()
-            .saturating_mul(self.rules.per_node())
+            .saturating_mul(self.spec.per_node())
             .saturating_add(kept);
         (room < self.service.total()).then_some(room)
     }
@@ -402,7 +405,7 @@ impl<'a> Prospect<'a> {
         // Tasks that fill their nodes can only exchange them, which matters if each has its own volume.
         let is_full = |node: &String| {
             let tasks = self.service.ready.get(node).map_or(0, Vec::len);
-            tasks >= self.rules.per_node() && !volume.contains(".Task.")
+            tasks >= self.spec.per_node() && !volume.contains(".Task.")
         };
         let is_other = |node: &String| self.stopped.iter().any(|own| *own != node);
         self.eligible

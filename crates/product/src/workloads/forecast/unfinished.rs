@@ -15,14 +15,14 @@ use crate::kubernetes::Kubernetes;
 use crate::kubernetes::objects::KubeNode;
 use crate::run::{Hosts, Job, MkeDomain};
 use crate::swarm::node::Node;
-use crate::workloads::census::Source;
+use crate::workloads::decide::disruption::{Interruption, PlannedDisruption};
 use crate::workloads::decide::shortfall::offer_override;
-use crate::workloads::decide::terms::{Interruption, Terms};
 use crate::workloads::ids::{KubeName, NodeId};
+use crate::workloads::model::Source;
 use crate::workloads::read::observer::Sources;
 use crate::workloads::text::list;
 use crate::workloads::wait::downtime::goes_first;
-use crate::workloads::wait::lookout::{Lookout, Wanted};
+use crate::workloads::wait::poller::{Poller, Wanted};
 use crate::workloads::wait::state::State;
 
 /// The number of digits of a digest in a label. Steps can contain secrets, so it must be too short to
@@ -77,7 +77,7 @@ pub(super) async fn open(
             }
         }
     }
-    let lookout = Lookout::new(
+    let poller = Poller::new(
         cx,
         state,
         Sources {
@@ -86,7 +86,7 @@ pub(super) async fn open(
         },
         wanted,
     );
-    let view = lookout.look().await;
+    let view = poller.poll().await;
     let mut ledger = state.ledger();
     ledger.follow_pods(&view);
     let ids = ledger.select(|_, _, _| true);
@@ -106,7 +106,7 @@ pub(super) async fn open(
 }
 
 /// Says how to change a failing host first, if the plan takes other hosts down in an earlier phase.
-pub(super) fn cure_first(hosts: &Hosts, plan: &PlanReport) -> Option<String> {
+pub(super) fn repair_first(hosts: &Hosts, plan: &PlanReport) -> Option<String> {
     let mut steps = plan
         .steps
         .iter()
@@ -118,14 +118,14 @@ pub(super) fn cure_first(hosts: &Hosts, plan: &PlanReport) -> Option<String> {
             .filter(|id| goes_first(hosts, *id))
             .map(|id| hosts.run.name(id)),
     );
-    let cure = steps.find(|step| failing.contains(step.host.as_str()))?;
-    let host = cure.host.as_str();
+    let repair = steps.find(|step| failing.contains(step.host.as_str()))?;
+    let host = repair.host.as_str();
     let command = if matches!(hosts.run.inputs.job, Job::Apply(_)) {
         hosts.run.config.command_line(Suggest::ApplyOnly { host })
     } else {
         format!("--only {}", rig::shell::show([host]))
     };
-    (cure.phase != first.phase).then(|| format!("Other hosts come before {host}. If its change is the cure, make it first, with `{command}`."))
+    (repair.phase != first.phase).then(|| format!("Other hosts come before {host}. If its change is the cure, make it first, with `{command}`."))
 }
 
 /// Returns the nodes that an earlier run has drained, and that this one does not return to service.
@@ -143,7 +143,7 @@ pub(super) fn left_drained(hosts: &Hosts) -> Vec<Node> {
 /// Refuses to take down the only node that the `drained` ones leave for a workload.
 pub(super) fn spare_last_nodes(
     cx: &Context<MkeDomain>,
-    terms: &Terms,
+    disruption: &PlannedDisruption,
     drained: &[Node],
     nodes: &Interruptions,
 ) -> Result<(), Failure> {
@@ -152,7 +152,7 @@ pub(super) fn spare_last_nodes(
     let host_name = |node: &Node| state.ledger().name(&NodeId::new(&node.id)).to_owned();
     let mut last = BTreeSet::new();
     let mut workloads = Vec::new();
-    for (name, id) in terms.last_nodes(&ids) {
+    for (name, id) in disruption.last_nodes(&ids) {
         if let Some((node, _)) = nodes
             .iter()
             .find(|(node, how)| node.id == id.as_ref() && *how != Interruption::Eviction)

@@ -11,13 +11,13 @@ use crate::run::MkeDomain;
 use crate::workloads::ids::NodeId;
 use crate::workloads::read::services::Services;
 use crate::workloads::read::{PARALLEL_READS, containers};
-use crate::workloads::rules::{Nodes, is_local_driver};
+use crate::workloads::service_spec::{Nodes, is_local_driver};
 use crate::workloads::wait::state::State;
 
-/// Sets `shared_volumes` in the rules. A volume stays local if one eligible node lacks it, or is not read.
+/// Sets `shared_volumes` in the specifications. A volume stays local if one eligible node lacks it, or is not read.
 pub(super) async fn mark_shared(cx: &Context<MkeDomain>, nodes: &Nodes, found: &mut Services) {
-    for rules in found.rules.values_mut() {
-        rules.shared_volumes = rules
+    for spec in found.specs.values_mut() {
+        spec.shared_volumes = spec
             .local_volumes()
             .into_iter()
             .map(str::to_owned)
@@ -26,16 +26,16 @@ pub(super) async fn mark_shared(cx: &Context<MkeDomain>, nodes: &Nodes, found: &
     // One node disproves most candidates, so the others are asked only about the rest.
     for most in [1, usize::MAX] {
         let mut wanted: BTreeMap<&String, BTreeSet<String>> = BTreeMap::new();
-        for rules in found
-            .rules
+        for spec in found
+            .specs
             .values()
             .filter(|one| !one.shared_volumes.is_empty())
         {
-            for node in rules.eligible(nodes).take(most) {
+            for node in spec.eligible(nodes).take(most) {
                 wanted
                     .entry(node)
                     .or_default()
-                    .extend(rules.shared_volumes.clone());
+                    .extend(spec.shared_volumes.clone());
             }
         }
         let reads = Vec::from_iter(
@@ -45,13 +45,13 @@ pub(super) async fn mark_shared(cx: &Context<MkeDomain>, nodes: &Nodes, found: &
         );
         let answers: Vec<_> = stream::iter(reads).buffered(PARALLEL_READS).collect().await;
         let shared = BTreeMap::from_iter(wanted.into_keys().zip(answers));
-        for rules in found
-            .rules
+        for spec in found
+            .specs
             .values_mut()
             .filter(|one| !one.shared_volumes.is_empty())
         {
-            let asked = Vec::from_iter(rules.eligible(nodes).take(most).map(|node| &shared[node]));
-            rules.shared_volumes.retain(|name| {
+            let asked = Vec::from_iter(spec.eligible(nodes).take(most).map(|node| &shared[node]));
+            spec.shared_volumes.retain(|name| {
                 !asked.is_empty()
                     && asked
                         .iter()

@@ -10,8 +10,8 @@ use crate::run::MkeDomain;
 use crate::run::failure::explain;
 use crate::tool::names::POD_PREFIX;
 use crate::tool::origin::Origin;
-use crate::workloads::census::{Census, Kind, Pattern, Place, Slot, Workload};
 use crate::workloads::ids::WorkloadKey;
+use crate::workloads::model::{Kind, NodeRef, Pattern, Slot, Workload, Workloads};
 
 /// How late a restarted engine may report the tasks that it has stopped.
 const REPORT_DELAY: Duration = Duration::from_secs(10);
@@ -50,33 +50,36 @@ enum State {
 
 /// Returns the workloads among `listed`, without those that their owner has stopped. One that is
 /// `known` keeps its kind.
-pub(crate) async fn census(
+pub(crate) async fn workloads(
     cx: &Context<MkeDomain>,
     host: HostId,
-    place: &Place,
+    node_ref: &NodeRef,
     listed: &[Container],
-    known: &Census,
-) -> Result<Census, Failure> {
+    known: &Workloads,
+) -> Result<Workloads, Failure> {
     let kind = |one: &Container| Some(known.get(&one.key())?.kind.clone());
     // The waits for MSR cover its containers.
     let relevant = listed
         .iter()
         .filter(|one| !one.is_of_msr() && (!one.is_stopped() || kind(one).is_some()));
     let relevant = Vec::from_iter(relevant.cloned());
-    let mut census = Census::new();
+    let mut workloads = Workloads::new();
     for one in meant_to_run(cx, host, relevant).await? {
         let was_healthy = one.state() == State::Ready;
-        census.insert(
+        workloads.insert(
             one.key(),
-            one.workload(kind(&one).unwrap_or(Kind::Container { was_healthy }), place),
+            one.workload(
+                kind(&one).unwrap_or(Kind::Container { was_healthy }),
+                node_ref,
+            ),
         );
     }
-    Ok(census)
+    Ok(workloads)
 }
 
 /// Adds to a service what only the containers of a node show.
-pub(crate) fn refine(service: &mut Workload, place: &Place, listed: &[Container]) {
-    let tasks = service.replicas_on(place);
+pub(crate) fn refine(service: &mut Workload, node_ref: &NodeRef, listed: &[Container]) {
+    let tasks = service.replicas_on(node_ref);
     let is_own = |one: &&Container| tasks.iter().any(|task| task == one.replica());
     // The health check can be a part of the image.
     let has_health_check = listed
@@ -92,7 +95,7 @@ pub(crate) fn refine(service: &mut Workload, place: &Place, listed: &[Container]
         let mut running = listed.iter().filter(|one| one.runs());
         running.all(|one| one.age().is_some_and(|age| age <= ago + REPORT_DELAY))
     };
-    if !listed.is_empty() && service.slots_on(place).any(was_restart) {
+    if !listed.is_empty() && service.slots_on(node_ref).any(was_restart) {
         service.is_periodic = false;
     }
 }
@@ -241,11 +244,11 @@ impl Container {
         .key()
     }
 
-    fn workload(&self, kind: Kind, place: &Place) -> Workload {
+    fn workload(&self, kind: Kind, node_ref: &NodeRef) -> Workload {
         let is_ready = self.state() == State::Ready
             || self.runs() && kind == Kind::Container { was_healthy: false };
         let mut slot = Slot {
-            node: place.swarm_id.as_ref().to_owned(),
+            node: node_ref.swarm_id.as_ref().to_owned(),
             attempt: Some(format!("{}#{}", self.id, self.restarts)),
             ready: is_ready.then(|| self.id.clone()),
             age: self.age(),

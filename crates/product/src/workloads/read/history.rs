@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::tool::messages::NO_SUCH_CONTAINER;
-use crate::workloads::census::{Exit, Pattern};
+use crate::workloads::model::{Exit, Pattern};
 
 /// How many crashes in a row make a loop. By default, the swarm keeps five tasks of each slot.
 pub(crate) const CRASHES: usize = 3;

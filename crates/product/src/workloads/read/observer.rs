@@ -1,4 +1,4 @@
-//! Shares one census between all hosts that wait, so that the load on the managers does not grow
+//! Shares one snapshot between all hosts that wait, so that the load on the managers does not grow
 //! with `--concurrency`.
 
 use std::collections::BTreeMap;
@@ -12,17 +12,17 @@ use super::pods;
 use super::services::{self, Detail, Services, Specifications};
 use crate::kubernetes::Kubernetes;
 use crate::run::MkeDomain;
-use crate::workloads::census::{Census, Source};
+use crate::workloads::model::{Source, Workloads};
 
 #[derive(Default)]
 pub(crate) struct Observer {
-    /// Orders the starts of watches and of surveys.
+    /// Orders the starts of watches and of snapshots.
     clock: AtomicU64,
     /// What each watch needs, by its start.
-    watches: Mutex<BTreeMap<u64, (Sources, Census)>>,
+    watches: Mutex<BTreeMap<u64, (Sources, Workloads)>>,
     /// They are large, so they are read again only if a service is new.
     specifications: Mutex<Specifications>,
-    latest: tokio::sync::Mutex<Survey>,
+    latest: tokio::sync::Mutex<Snapshot>,
 }
 
 /// The connections to the orchestrators.
@@ -35,24 +35,24 @@ pub(crate) struct Sources {
 
 /// All services, and the pods of the watched controllers.
 #[derive(Default)]
-pub(crate) struct Survey {
+pub(crate) struct Snapshot {
     started: u64,
     pub(crate) services: Services,
-    pub(crate) pods: Census,
+    pub(crate) pods: Workloads,
     pub(crate) failures: BTreeMap<Source, Failure>,
 }
 
-/// The interest of one host in the surveys.
+/// The interest of one host in the snapshots.
 pub(crate) struct Watch<'o> {
     observer: &'o Observer,
     started: u64,
-    /// The start of the last survey that it has returned.
+    /// The start of the last snapshot that it has returned.
     seen: AtomicU64,
 }
 
 impl Observer {
-    /// Includes `sources`, and the controllers in `known`, in all surveys until the watch is dropped.
-    pub(crate) fn watch(&self, sources: Sources, known: Census) -> Watch<'_> {
+    /// Includes `sources`, and the controllers in `known`, in all snapshots until the watch is dropped.
+    pub(crate) fn watch(&self, sources: Sources, known: Workloads) -> Watch<'_> {
         let mut watches = lock(&self.watches);
         let started = self.tick();
         watches.insert(started, (sources, known));
@@ -68,7 +68,7 @@ impl Observer {
         found.specify(&mut lock(&self.specifications))
     }
 
-    pub(crate) async fn latest(&self) -> MutexGuard<'_, Survey> {
+    pub(crate) async fn latest(&self) -> MutexGuard<'_, Snapshot> {
         self.latest.lock().await
     }
 
@@ -76,16 +76,16 @@ impl Observer {
         self.clock.fetch_add(1, Relaxed)
     }
 
-    async fn survey(&self, cx: &Context<MkeDomain>) -> Survey {
-        let mut survey = Survey {
+    async fn snapshot(&self, cx: &Context<MkeDomain>) -> Snapshot {
+        let mut snapshot = Snapshot {
             started: self.tick(),
-            ..Survey::default()
+            ..Snapshot::default()
         };
         let (sources, known) = self.wanted();
         if let Some(manager) = sources.swarm {
             match self.services(cx, manager).await {
-                Ok(services) => survey.services = services,
-                Err(failure) => survey.failures.extend([(Source::Swarm, failure)]),
+                Ok(services) => snapshot.services = services,
+                Err(failure) => snapshot.failures.extend([(Source::Swarm, failure)]),
             }
         }
         if let Some(kubernetes) = sources.kubernetes {
@@ -93,11 +93,11 @@ impl Observer {
                 .await
                 .map_err(pods::unreadable)
             {
-                Ok(pods) => survey.pods = pods,
-                Err(failure) => survey.failures.extend([(Source::Kubernetes, failure)]),
+                Ok(pods) => snapshot.pods = pods,
+                Err(failure) => snapshot.failures.extend([(Source::Kubernetes, failure)]),
             }
         }
-        survey
+        snapshot
     }
 
     async fn services(
@@ -107,16 +107,16 @@ impl Observer {
     ) -> Result<Services, Failure> {
         let mut found = services::read(cx, manager, Detail::Tasks).await?;
         if !self.specify(&mut found) {
-            found = services::read(cx, manager, Detail::Rules).await?;
+            found = services::read(cx, manager, Detail::Specs).await?;
             self.specify(&mut found);
         }
         Ok(found)
     }
 
     /// Returns what all watches together need.
-    fn wanted(&self) -> (Sources, Census) {
+    fn wanted(&self) -> (Sources, Workloads) {
         let mut all = Sources::default();
-        let mut controllers = Census::new();
+        let mut controllers = Workloads::new();
         for (sources, known) in lock(&self.watches).values() {
             all.swarm = sources.swarm.or(all.swarm);
             all.kubernetes = sources.kubernetes.clone().or(all.kubernetes);
@@ -127,16 +127,16 @@ impl Observer {
 }
 
 impl<'o> Watch<'o> {
-    /// Returns a survey that began after this watch, and after the last one that it has returned. No
-    /// other host decides anything while the guard is held. `annotate` is called once for a new survey.
+    /// Returns a snapshot that began after this watch, and after the last one that it has returned. No
+    /// other host decides anything while the guard is held. `annotate` is called once for a new snapshot.
     pub(crate) async fn next(
         &self,
         cx: &Context<MkeDomain>,
-        annotate: impl FnOnce(&mut Survey),
-    ) -> MutexGuard<'o, Survey> {
+        annotate: impl FnOnce(&mut Snapshot),
+    ) -> MutexGuard<'o, Snapshot> {
         let mut latest = self.observer.latest.lock().await;
         if latest.started <= self.seen.load(Relaxed) {
-            *latest = self.observer.survey(cx).await;
+            *latest = self.observer.snapshot(cx).await;
             annotate(&mut latest);
         }
         self.seen.store(latest.started, Relaxed);

@@ -10,10 +10,10 @@ use crate::run::Run;
 use crate::run::failure::Classify as _;
 use crate::swarm::node::Node;
 use crate::tool::origin::Origin;
-use crate::workloads::census::{
-    Census, Controller, Exit, Kind, Label, Pattern, Place, Slot, Workload,
-};
 use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
+use crate::workloads::model::{
+    Controller, Exit, Kind, Label, NodeRef, Pattern, Slot, Workload, Workloads,
+};
 
 /// The label that a Deployment gives to the pods of each of its ReplicaSets.
 const TEMPLATE_HASH: &str = "pod-template-hash";
@@ -36,12 +36,12 @@ pub(crate) fn workload(pod: &Pod) -> Option<Workload> {
 }
 
 /// Groups pods by their workload. The desired number is that of the pods that are not ending.
-pub(crate) fn group(run: &Run, pods: &[Pod]) -> Census {
+pub(crate) fn group(run: &Run, pods: &[Pod]) -> Workloads {
     let now = run.clock.now() as u64;
-    let mut census = Census::new();
+    let mut workloads = Workloads::new();
     for (pod, mut new) in pods.iter().filter_map(|pod| Some((pod, workload(pod)?))) {
         let revision = new.revisions.pop_first();
-        let workload = census.entry(new.key()).or_insert(new);
+        let workload = workloads.entry(new.key()).or_insert(new);
         workload.revisions.extend(revision);
         workload.is_starting |= pod.is_starting();
         workload.is_periodic |= pod.containers().any(|one| one.recycles(now));
@@ -53,8 +53,8 @@ pub(crate) fn group(run: &Run, pods: &[Pod]) -> Census {
             workload.problem = pod.problem();
         }
     }
-    census.values_mut().for_each(Workload::count_ready);
-    census
+    workloads.values_mut().for_each(Workload::count_ready);
+    workloads
 }
 
 /// `now` is in Unix seconds.
@@ -96,10 +96,10 @@ fn slot(pod: &Pod, now: u64) -> Option<Slot> {
 pub(crate) async fn on_node(
     run: &Run,
     kubernetes: Option<&Kubernetes>,
-    place: &Place,
-) -> Result<Census, Failure> {
-    let Some((kubernetes, name)) = kubernetes.zip(place.kubernetes_name.as_ref()) else {
-        return Ok(Census::new());
+    node_ref: &NodeRef,
+) -> Result<Workloads, Failure> {
+    let Some((kubernetes, name)) = kubernetes.zip(node_ref.kubernetes_name.as_ref()) else {
+        return Ok(Workloads::new());
     };
     let mut pods = kubernetes
         .pods_on(name.as_ref())
@@ -115,24 +115,24 @@ pub(crate) async fn of_node(
     run: &Run,
     kubernetes: Option<&Kubernetes>,
     node: &Node,
-) -> Result<(Place, Census), Failure> {
-    let mut place = Place::in_swarm(NodeId::new(&node.id));
+) -> Result<(NodeRef, Workloads), Failure> {
+    let mut node_ref = NodeRef::in_swarm(NodeId::new(&node.id));
     if let Some(kubernetes) = kubernetes {
         match kubernetes.find(&node.hostname, &node.addresses).await {
             // A drain reports this.
             Err(KubernetesError::UnknownNode(_)) => {}
             found => {
-                place.kubernetes_name =
+                node_ref.kubernetes_name =
                     Some(KubeName::new(found.map_err(unreadable)?.metadata.name))
             }
         }
     }
-    let own = on_node(run, kubernetes, &place).await?;
-    Ok((place, own))
+    let own = on_node(run, kubernetes, &node_ref).await?;
+    Ok((node_ref, own))
 }
 
 /// Adds workloads whose pods can move to the argument of [`refresh`].
-pub(crate) fn merge<'w>(known: &mut Census, more: impl Iterator<Item = &'w Workload>) {
+pub(crate) fn merge<'w>(known: &mut Workloads, more: impl Iterator<Item = &'w Workload>) {
     for one in more.filter(|one| matches!(one.kind, Kind::Pods(_))) {
         let empty = || Workload::new(one.name.clone(), one.kind.clone(), one.is_vendor);
         let merged = known.entry(one.key()).or_insert_with(empty);
@@ -165,13 +165,13 @@ fn kind(pod: &Pod, owner: &Owner) -> Kind {
 pub(crate) async fn refresh(
     run: &Run,
     kubernetes: &Kubernetes,
-    known: &Census,
-) -> Result<Census, KubernetesError> {
-    let mut census = list(run, kubernetes, known).await?;
+    known: &Workloads,
+) -> Result<Workloads, KubernetesError> {
+    let mut workloads = list(run, kubernetes, known).await?;
     let mut sizes = BTreeMap::new();
-    let mut updated = Census::new();
+    let mut updated = Workloads::new();
     // Pods can be missing because their controller was scaled down or updated, or cannot create them.
-    for (key, now) in census
+    for (key, now) in workloads
         .iter_mut()
         .filter(|(key, now)| now.desired < known[*key].desired)
     {
@@ -199,9 +199,9 @@ pub(crate) async fn refresh(
     }
     for (key, mut now) in list(run, kubernetes, &updated).await? {
         now.desired = updated[&key].desired;
-        census.insert(key, now);
+        workloads.insert(key, now);
     }
-    Ok(census)
+    Ok(workloads)
 }
 
 /// Takes the desired number from the controllers, and adds the other ReplicaSets of a Deployment.
@@ -226,8 +226,8 @@ fn resize(now: &mut Workload, sizes: &BTreeMap<String, usize>) {
 async fn list(
     run: &Run,
     kubernetes: &Kubernetes,
-    known: &Census,
-) -> Result<Census, KubernetesError> {
+    known: &Workloads,
+) -> Result<Workloads, KubernetesError> {
     let mut pods = Vec::new();
     for (selector, namespace) in lists(known.values()) {
         pods.extend(kubernetes.pods_with(namespace, &selector).await?);

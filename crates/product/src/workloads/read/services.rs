@@ -12,9 +12,9 @@ use crate::run::MkeDomain;
 use crate::run::failure::explain;
 use crate::run::retry::retry;
 use crate::tool::origin::Origin;
-use crate::workloads::census::{Census, Kind, Presence, Slot, Workload};
 use crate::workloads::ids::NodeId;
-use crate::workloads::rules::Rules;
+use crate::workloads::model::{Kind, Presence, Slot, Workload, Workloads};
+use crate::workloads::service_spec::ServiceSpec;
 
 const SCRIPT: &str = include_str!("read_services.sh");
 
@@ -25,22 +25,22 @@ const FAILED: &str = "cannot read the services of the swarm";
 const SHORT_ID: usize = 12;
 
 /// The specifications of services, by their ids.
-pub(crate) type Specifications = BTreeMap<String, Arc<Rules>>;
+pub(crate) type Specifications = BTreeMap<String, Arc<ServiceSpec>>;
 
 /// The argument of the script.
 #[derive(Clone, Copy)]
 pub(crate) enum Detail {
     Tasks,
-    Rules,
-    /// Like `Rules`, only for the services that may lack replicas.
+    Specs,
+    /// Like `Specs`, only for the services that may lack replicas.
     Incomplete,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Services {
-    pub(crate) census: Census,
+    pub(crate) workloads: Workloads,
     /// The specifications that were requested, until [`Self::specify`] takes them.
-    pub(crate) rules: BTreeMap<String, Rules>,
+    pub(crate) specs: BTreeMap<String, ServiceSpec>,
     /// The nodes that get no new tasks, by their ids.
     unavailable: BTreeMap<NodeId, Presence>,
     /// The names of the nodes that have not reported since the last election. The scheduler skips
@@ -70,7 +70,7 @@ pub(crate) async fn query(manager: &Host, detail: Detail) -> Result<Services, Fa
         .docker();
     let command = match detail {
         Detail::Tasks => command.arg("tasks"),
-        Detail::Rules => command.arg("rules").sensitive_output(),
+        Detail::Specs => command.arg("rules").sensitive_output(),
         Detail::Incomplete => command.arg("incomplete").sensitive_output(),
     };
     let output = manager.run(command).await;
@@ -98,22 +98,22 @@ impl Services {
 
     /// Moves the specifications to `known`, and gives each service its own. Returns whether all have one.
     pub(crate) fn specify(&mut self, known: &mut Specifications) -> bool {
-        let new = std::mem::take(&mut self.rules).into_iter();
-        known.extend(new.map(|(id, rules)| (id, Arc::new(rules))));
-        for service in self.census.values_mut() {
-            service.rules = known.get(&service.id).cloned();
+        let new = std::mem::take(&mut self.specs).into_iter();
+        known.extend(new.map(|(id, spec)| (id, Arc::new(spec))));
+        for service in self.workloads.values_mut() {
+            service.spec = known.get(&service.id).cloned();
             service.has_health_check = service
-                .rules
+                .spec
                 .as_deref()
-                .is_some_and(Rules::has_health_check);
+                .is_some_and(ServiceSpec::has_health_check);
         }
-        self.census.values().all(|one| one.rules.is_some())
+        self.workloads.values().all(|one| one.spec.is_some())
     }
 
-    /// Adds the history to each slot, and fills the census.
+    /// Adds the history to each slot, and fills `workloads`.
     fn interpret(&mut self) {
         // The global services of MKE cannot move, and the waits for MKE cover them.
-        self.census
+        self.listed
             .retain(|_, one| one.kind != Kind::Global || !one.is_agent());
         for (name, history) in std::mem::take(&mut self.history) {
             let service = name.get(..SHORT_ID).and_then(|id| self.listed.get_mut(id));
@@ -144,7 +144,7 @@ impl Services {
         }
         for mut service in std::mem::take(&mut self.listed).into_values() {
             service.count_ready();
-            self.census.insert(service.key(), service);
+            self.workloads.insert(service.key(), service);
         }
     }
 
@@ -200,9 +200,8 @@ impl Services {
                 });
             }
             ["rules", ""] => {
-                let rules: Rules = serde_json::from_str(json).ok()?;
-                self.rules
-                    .insert(rules.id.get(..SHORT_ID)?.to_owned(), rules);
+                let spec: ServiceSpec = serde_json::from_str(json).ok()?;
+                self.specs.insert(spec.id.get(..SHORT_ID)?.to_owned(), spec);
             }
             ["node", id, state, _, name, ..] => {
                 let presence = if state == "Ready" {
@@ -291,7 +290,7 @@ mod tests {
 
         services.interpret();
 
-        let web = &services.census[&WorkloadKey::new("service/web")];
+        let web = &services.workloads[&WorkloadKey::new("service/web")];
         assert_eq!((web.desired, web.total(), web.is_starting), (4, 2, true));
         assert_eq!(web.ready["n1"], ["t1", "t2"]);
         assert_eq!(web.problem.as_deref(), Some("no suitable node"));

@@ -9,13 +9,13 @@ use async_trait::async_trait;
 use phase::{Admission, AnyStep, ConcurrencyClass, Context, Effect, Failure, HostId, StepKind};
 
 use super::downtime::Downtime;
-use super::lookout::{Lookout, Wanted};
+use super::poller::{Poller, Wanted};
 use super::recovery::{self, Wait};
 use super::state::{State, warn_unknown};
 use crate::kubernetes::Kubernetes;
 use crate::run::{Hosts, MkeDomain};
-use crate::workloads::census::Source;
 use crate::workloads::ids::EntryId;
+use crate::workloads::model::Source;
 use crate::workloads::read::observer::Sources;
 
 struct AllWorkers {
@@ -97,7 +97,7 @@ impl Admission<MkeDomain> for AllWorkers {
         let ids = open_pods(state);
         let wait = Wait {
             host: step.host,
-            lookout: Lookout::new(cx, state, self.sources.clone(), Wanted::of(state, &ids)),
+            poller: Poller::new(cx, state, self.sources.clone(), Wanted::of(state, &ids)),
             subject: "pods of the workers".to_owned(),
             holds_node_back: false,
         };

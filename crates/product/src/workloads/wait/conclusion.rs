@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use phase::{Context, Failure, HostId, StopReason};
 use tokio::time::{Instant, timeout};
 
-use super::lookout::{Lookout, Wanted};
+use super::poller::{Poller, Wanted};
 use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::check_id::CheckId;
@@ -48,7 +48,7 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
     }
     state.forget_removed(hosts);
     let recent = Wanted::default().with_recent(state, usize::MAX);
-    Lookout::connect(cx, state, hosts, Sources::default(), recent)
+    Poller::connect(cx, state, hosts, Sources::default(), recent)
         .await
         .check_relapses()
         .await;
@@ -78,7 +78,7 @@ async fn warn_unproven(cx: &Context<MkeDomain>, state: &State, leader: HostId) {
         return;
     }
     let unproven = match services::read(cx, leader, Detail::Tasks).await {
-        Ok(found) => state.ledger().describe_unproven(&found.census),
+        Ok(found) => state.ledger().describe_unproven(&found.workloads),
         Err(failure) => return warn_unknown(cx, None, "services", &failure),
     };
     if !unproven.is_empty() {
@@ -122,7 +122,7 @@ pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(
     if !down.is_empty() {
         let is_planned = down
             .iter()
-            .all(|((_, key), _)| state.ledger().terms().limits.contains_key(key));
+            .all(|((_, key), _)| state.ledger().disruption().limits.contains_key(key));
         let check = if is_planned {
             CheckId::WillNotReturn
         } else {
@@ -148,10 +148,10 @@ async fn still_down(cx: &Context<MkeDomain>, state: &State, hosts: &Hosts) -> Fi
     }
     let waived = state.ledger().waived();
     for (node, entry) in &waived {
-        wanted.add(&state.ledger().place(node), entry);
+        wanted.add(&state.ledger().node_ref(node), entry);
     }
-    let lookout = Lookout::connect(cx, state, hosts, Sources::default(), wanted).await;
-    let view = lookout.look().await;
+    let poller = Poller::connect(cx, state, hosts, Sources::default(), wanted).await;
+    let view = poller.poll().await;
     let ids = open();
     let down = state.ledger().still_down(&ids, &view, Instant::now());
     drop(view);

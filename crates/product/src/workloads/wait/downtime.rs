@@ -8,20 +8,20 @@ use async_trait::async_trait;
 use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, Target};
 use tokio::time::Instant;
 
-use super::lookout::{Lookout, View, Wanted};
+use super::admit::AdmissionRequest;
+use super::poller::{Poller, View, Wanted};
 use super::recovery::{self, Ending, Wait};
 use super::state::{State, warn_unknown};
-use super::turn::Turn;
 use crate::check_id::CheckId;
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::run::retry::retry;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node::Node;
-use crate::workloads::census::{Source, Workload};
-use crate::workloads::decide::admission::Heed;
-use crate::workloads::decide::terms::Interruption;
+use crate::workloads::decide::admission::AdmissionScope;
+use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::ids::{EntryId, NodeId};
+use crate::workloads::model::{Source, Workload};
 use crate::workloads::read::containers::Container;
 use crate::workloads::read::observer::Sources;
 
@@ -29,7 +29,7 @@ use crate::workloads::read::observer::Sources;
 const RECHECKED: usize = 4;
 
 pub(super) struct Downtime {
-    turn: Turn,
+    request: AdmissionRequest,
     stage: Stage,
     /// The number of steps that have yet to stop or return workloads.
     steps_left: usize,
@@ -63,37 +63,37 @@ pub(crate) async fn admit(
         return Ok(Box::new(()));
     };
     downtime.connect(cx, hosts).await?;
-    let turn = &downtime.turn;
-    let heed = match turn.interruption {
-        _ if !cx.run.protects_workloads() => Heed::Nothing,
+    let request = &downtime.request;
+    let scope = match request.interruption {
+        _ if !cx.run.protects_workloads() => AdmissionScope::Nothing,
         // A removal cannot avoid any outage.
-        Interruption::Removal => Heed::Records,
-        _ => Heed::All,
+        Interruption::Removal => AdmissionScope::Records,
+        _ => AdmissionScope::All,
     };
-    if heed != Heed::Nothing {
-        turn.state.forget_removed(hosts);
-        let recent = Wanted::default().with_recent(&turn.state, RECHECKED);
-        let lookout = Box::pin(Lookout::connect(
+    if scope != AdmissionScope::Nothing {
+        request.state.forget_removed(hosts);
+        let recent = Wanted::default().with_recent(&request.state, RECHECKED);
+        let poller = Box::pin(Poller::connect(
             cx,
-            &turn.state,
+            &request.state,
             hosts,
-            turn.sources.clone(),
+            request.sources.clone(),
             recent,
         ))
         .await;
-        Box::pin(lookout.check_relapses()).await;
+        Box::pin(poller.check_relapses()).await;
     }
-    downtime.take_turn(cx, hosts, heed).await?;
+    downtime.await_admission(cx, hosts, scope).await?;
     Ok(Box::new(downtime))
 }
 
-/// Returns whether the change of a host may be the cure for what the other hosts would wait for.
+/// Returns whether the change of a host may repair what the other hosts would wait for.
 pub(crate) fn goes_first(hosts: &Hosts, host: HostId) -> bool {
     let state = hosts.run.cache::<State>();
     hosts[host]
         .facts
         .node_id()
-        .is_some_and(|node| state.ledger().needs_cure(&NodeId::new(node)))
+        .is_some_and(|node| state.ledger().needs_repair(&NodeId::new(node)))
 }
 
 #[async_trait]
@@ -109,11 +109,12 @@ impl Admission<MkeDomain> for Downtime {
             if self.stage == Stage::CutShort {
                 return Err(recovery::cut_short());
             }
-            recovery::allow_hooks(&self.turn.state, &self.turn.id)?;
+            recovery::allow_hooks(&self.request.state, &self.request.id)?;
         }
         // What the operator's hooks have stopped is theirs to start again.
         if self.stage == Stage::Outdated {
-            self.take_turn(cx, hosts, Heed::Nothing).await?;
+            self.await_admission(cx, hosts, AdmissionScope::Nothing)
+                .await?;
         }
         let changes_host = step.has(Effect::StopsEngine) || step.has(Effect::RunsCommand);
         if interrupts(step) && self.stage < Stage::Recorded {
@@ -122,11 +123,11 @@ impl Admission<MkeDomain> for Downtime {
             self.record_new_containers(cx).await;
         }
         if changes_host {
-            self.turn.state.ledger().begin_change(&self.turn.id);
+            self.request.state.ledger().begin_change(&self.request.id);
         }
         if changes_host || step.has(Effect::RestartsMke) {
             self.stage = Stage::Changed;
-            self.turn.state.ledger().mark_changed(&self.turn.id);
+            self.request.state.ledger().mark_changed(&self.request.id);
         }
         if changes_host || step.has(Effect::Drains) {
             self.save(cx).await?;
@@ -139,10 +140,10 @@ impl Admission<MkeDomain> for Downtime {
             self.stage = self.stage.max(Stage::Outdated);
         }
         if step.has(Effect::RunsCommand) {
-            self.turn
+            self.request
                 .state
                 .ledger()
-                .set_unfinished_command(&self.turn.id, false);
+                .set_unfinished_command(&self.request.id, false);
             self.record_new_containers(cx).await;
         }
         if !interrupts(step) {
@@ -153,13 +154,13 @@ impl Admission<MkeDomain> for Downtime {
             return Ok(());
         }
         let ending = Box::pin(self.wait(cx)).await;
-        let Turn {
+        let AdmissionRequest {
             state,
             host,
             node,
             id,
             ..
-        } = &self.turn;
+        } = &self.request;
         state.ledger().bring_back(id);
         state
             .save_all(cx, *host, node.as_ref().map(|one| one.leader), Some(id))
@@ -187,10 +188,14 @@ impl Drop for Downtime {
     fn drop(&mut self) {
         // A drain that fails is reverted.
         if self.stage == Stage::Recorded {
-            self.turn.state.ledger().bring_back(&self.turn.id);
+            self.request.state.ledger().bring_back(&self.request.id);
         }
-        self.turn.state.ledger().release(&self.turn.id);
-        self.turn.state.session().sources.remove(&self.turn.id);
+        self.request.state.ledger().release(&self.request.id);
+        self.request
+            .state
+            .session()
+            .sources
+            .remove(&self.request.id);
     }
 }
 
@@ -223,7 +228,7 @@ impl Downtime {
             _ if !hosts[first.host].facts.engine_runs() => return None,
             _ => Node::of(first.host, hosts).ok(),
         };
-        let turn = Turn {
+        let request = AdmissionRequest {
             state: cx.run.cache(),
             host: first.host,
             id: NodeId::new(
@@ -235,15 +240,15 @@ impl Downtime {
             sources: Sources::default(),
             unread,
         };
-        let mut downtime = Self::new(turn);
+        let mut downtime = Self::new(request);
         downtime.steps_left = steps.iter().filter(|step| interrupts(step)).count();
         downtime.runs_command = effects.contains(&Effect::RunsCommand);
         Some(downtime)
     }
 
-    fn new(turn: Turn) -> Self {
+    fn new(request: AdmissionRequest) -> Self {
         Self {
-            turn,
+            request,
             stage: Stage::Admitted,
             steps_left: 0,
             runs_command: false,
@@ -261,7 +266,7 @@ impl Downtime {
         sources: Sources,
     ) -> Result<Self, Failure> {
         let node = Node::of(host, hosts)?;
-        let mut downtime = Self::new(Turn {
+        let mut downtime = Self::new(AdmissionRequest {
             state: cx.run.cache(),
             host,
             id: NodeId::new(&node.id),
@@ -270,51 +275,57 @@ impl Downtime {
             sources,
             unread: BTreeSet::new(),
         });
-        downtime.take_turn(cx, hosts, Heed::Nothing).await?;
+        downtime
+            .await_admission(cx, hosts, AdmissionScope::Nothing)
+            .await?;
         downtime.open_record(cx);
-        downtime.turn.state.ledger().mark_changed(&downtime.turn.id);
+        downtime
+            .request
+            .state
+            .ledger()
+            .mark_changed(&downtime.request.id);
         downtime.save(cx).await?;
         Ok(downtime)
     }
 
     async fn connect(&mut self, cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
-        let turn = &mut self.turn;
-        let Some(leader) = turn.node.as_ref().map(|node| node.leader) else {
+        let request = &mut self.request;
+        let Some(leader) = request.node.as_ref().map(|node| node.leader) else {
             return Ok(());
         };
-        turn.sources.swarm = (turn.interruption != Interruption::Eviction).then_some(leader);
-        let knows_pods = turn.state.ledger().terms().knows_pods;
-        if turn.interruption.evicts_pods() {
+        request.sources.swarm = (request.interruption != Interruption::Eviction).then_some(leader);
+        let knows_pods = request.state.ledger().disruption().knows_pods;
+        if request.interruption.evicts_pods() {
             let connect = || Kubernetes::connect(cx, leader, hosts);
-            turn.sources.kubernetes = retry(cx, turn.host, "connect to Kubernetes", connect)
+            request.sources.kubernetes = retry(cx, request.host, "connect to Kubernetes", connect)
                 .await?
                 .map(Arc::new);
         } else if knows_pods {
             match Kubernetes::connect(cx, responding_manager(hosts).unwrap_or(leader), hosts).await
             {
-                Ok(kubernetes) => turn.sources.kubernetes = kubernetes.map(Arc::new),
-                Err(failure) => turn.do_without(cx, Source::Kubernetes, &failure),
+                Ok(kubernetes) => request.sources.kubernetes = kubernetes.map(Arc::new),
+                Err(failure) => request.do_without(cx, Source::Kubernetes, &failure),
             }
         }
-        if turn.sources.kubernetes.is_none() {
-            turn.unread.insert(Source::Kubernetes);
+        if request.sources.kubernetes.is_none() {
+            request.unread.insert(Source::Kubernetes);
         }
         Ok(())
     }
 
-    async fn take_turn(
+    async fn await_admission(
         &mut self,
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
-        heed: Heed,
+        scope: AdmissionScope,
     ) -> Result<(), Failure> {
-        let mut listed = Box::pin(self.turn.take(cx, hosts, heed)).await?;
+        let mut listed = Box::pin(self.request.take(cx, hosts, scope)).await?;
         listed.retain(Container::runs);
         self.replicas = running(&listed);
-        if hosts[self.turn.host].facts.is_hanging() {
+        if hosts[self.request.host].facts.is_hanging() {
             // Until the engine answers again, only the managers know its tasks.
             self.replicas
-                .extend(self.turn.state.ledger().admitted_tasks(&self.turn.id));
+                .extend(self.request.state.ledger().admitted_tasks(&self.request.id));
         }
         self.tasks = listed
             .iter()
@@ -326,13 +337,13 @@ impl Downtime {
 
     fn open_record(&mut self, cx: &Context<MkeDomain>) {
         self.stage = Stage::Recorded;
-        let Turn {
+        let AdmissionRequest {
             state,
             id,
             node,
             interruption,
             ..
-        } = &self.turn;
+        } = &self.request;
         state.ledger().open_record(id);
         state
             .ledger()
@@ -341,41 +352,41 @@ impl Downtime {
         session.changed.insert(id.clone());
         session
             .sources
-            .insert(id.clone(), self.turn.sources.clone());
+            .insert(id.clone(), self.request.sources.clone());
         if *interruption == Interruption::Removal {
             session.labels.remove(id);
             return;
         }
-        session.hosts.insert(id.clone(), self.turn.host);
+        session.hosts.insert(id.clone(), self.request.host);
         if node.is_some() && cx.run.protects_workloads() {
             session.labels.entry(id.clone()).or_default();
         }
     }
 
     async fn record_new_containers(&mut self, cx: &Context<MkeDomain>) {
-        let Turn { state, id, .. } = &self.turn;
-        let place = state.ledger().place(id);
+        let AdmissionRequest { state, id, .. } = &self.request;
+        let node_ref = state.ledger().node_ref(id);
         // The command of `roll` may have stopped the engine. The record then stays as it is.
-        let Ok((census, listed)) = self.turn.read_engine(cx, &place).await else {
+        let Ok((workloads, listed)) = self.request.read_engine(cx, &node_ref).await else {
             return;
         };
         self.replicas.extend(running(&listed));
-        state.ledger().record_new(id, census, Instant::now());
+        state.ledger().record_new(id, workloads, Instant::now());
     }
 
     /// Stores on the node what must return, before anything is stopped.
     async fn save(&self, cx: &Context<MkeDomain>) -> Result<(), Failure> {
-        let Turn {
+        let AdmissionRequest {
             state,
             host,
             node: Some(node),
             ..
-        } = &self.turn
+        } = &self.request
         else {
             return Ok(());
         };
         state
-            .save(cx, *host, node.leader, &self.turn.id)
+            .save(cx, *host, node.leader, &self.request.id)
             .await
             .or_else(|mut failure| {
                 failure
@@ -386,24 +397,24 @@ impl Downtime {
     }
 
     async fn wait(&self, cx: &Context<MkeDomain>) -> Result<Ending, Failure> {
-        let Turn { state, id, .. } = &self.turn;
+        let AdmissionRequest { state, id, .. } = &self.request;
         // The run has warned of the sources that it cannot read.
         let own = state
             .ledger()
-            .select(|node, _, entry| node == id && self.turn.reads(entry.kind.source()));
+            .select(|node, _, entry| node == id && self.request.reads(entry.kind.source()));
         if own.is_empty() {
             return Ok(Ending::Finished);
         }
-        let mut lookout = Lookout::new(
+        let mut poller = Poller::new(
             cx,
             state,
-            self.turn.sources.clone(),
+            self.request.sources.clone(),
             Wanted::of(state, &own),
         );
-        lookout.lists = (!self.replicas.is_empty()).then_some(id);
+        poller.lists = (!self.replicas.is_empty()).then_some(id);
         let wait = Wait {
-            host: self.turn.host,
-            lookout,
+            host: self.request.host,
+            poller,
             subject: "workloads".to_owned(),
             holds_node_back: true,
         };
@@ -412,7 +423,7 @@ impl Downtime {
 
     /// Returns the entries that the node waits for, or `None` to read again.
     fn awaited(&self, own: &[EntryId], view: &mut View<'_>) -> Option<Vec<EntryId>> {
-        let Turn { state, id, .. } = &self.turn;
+        let AdmissionRequest { state, id, .. } = &self.request;
         if let Some(failure) = self.staleness(view) {
             let all = [Source::Swarm, Source::Kubernetes, Source::Engine];
             view.nodes
@@ -430,28 +441,32 @@ impl Downtime {
     /// Returns why an observation cannot be trusted. An orchestrator lists a replica that has ended as
     /// ready until its node reports again.
     fn staleness(&self, view: &View<'_>) -> Option<Failure> {
-        let local = view.nodes.get(&self.turn.id)?;
+        let local = view.nodes.get(&self.request.id)?;
         if let Some(failure) = local.failures.get(&Source::Engine) {
             return Some(failure.clone());
         }
         let running = running(&local.containers);
-        let mut ledger = self.turn.state.ledger();
+        let mut ledger = self.request.state.ledger();
         // No task survives a restart of the engine.
-        if self.turn.interruption == Interruption::Command && !self.tasks.is_disjoint(&running) {
-            ledger.spare_tasks(&self.turn.id, &self.tasks);
+        if self.request.interruption == Interruption::Command && !self.tasks.is_disjoint(&running) {
+            ledger.spare_tasks(&self.request.id, &self.tasks);
         }
         let ended = &self.replicas - &running;
-        let place = ledger.place(&self.turn.id);
-        let is_stale = |one: &Workload| one.replicas_on(&place).iter().any(|id| ended.contains(id));
+        let node_ref = ledger.node_ref(&self.request.id);
+        let is_stale = |one: &Workload| {
+            one.replicas_on(&node_ref)
+                .iter()
+                .any(|id| ended.contains(id))
+        };
         let mut all = view
-            .survey
+            .snapshot
             .services
-            .census
+            .workloads
             .iter()
-            .chain(&view.survey.pods)
-            .chain(&local.census);
+            .chain(&view.snapshot.pods)
+            .chain(&local.workloads);
         let (_, stale) =
-            all.find(|(key, one)| ledger.entry(&self.turn.id, key).is_some() && is_stale(one))?;
+            all.find(|(key, one)| ledger.entry(&self.request.id, key).is_some() && is_stale(one))?;
         Some(Failure::new(format!(
             "the node has not reported that it has stopped {stale}"
         )))

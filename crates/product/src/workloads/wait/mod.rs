@@ -2,22 +2,22 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `stranded` | starts the containers that the engine could not |
+//! | `start_containers` | starts the containers that the engine could not |
 //! | `state` | what the hosts of a run share; loads and saves the records |
-//! | `lookout` | reads the workloads of some entries |
+//! | `poller` | reads the workloads of some entries |
 //! | `recovery` | waits for entries to close, and applies the drain policy |
-//! | `turn` | waits until a node may go down |
+//! | `admit` | waits until a node may go down |
 //! | `downtime` | the steps of one host |
 //! | `all_workers` | the step that restarts all workers together |
 //! | `moves` | what a drain must wait for |
 //! | `conclusion` | the end of a run |
 
+mod admit;
 pub(crate) mod all_workers;
 pub(crate) mod conclusion;
 pub(crate) mod downtime;
-pub(crate) mod lookout;
 pub(crate) mod moves;
+pub(crate) mod poller;
 mod recovery;
+pub(crate) mod start_containers;
 pub(crate) mod state;
-pub(crate) mod stranded;
-mod turn;

@@ -6,24 +6,24 @@ use std::sync::Mutex;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
 
-use super::lookout::{Lookout, Wanted};
+use super::poller::{Poller, Wanted};
 use super::recovery;
 use super::state::{READ_TIMEOUT, State};
 use crate::kubernetes::objects::Pod;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::{MkeDomain, Run};
 use crate::swarm::node::Node;
-use crate::workloads::census::Census;
 use crate::workloads::decide::moves::{Moves, Progress};
 use crate::workloads::decide::shortfall;
 use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::model::Workloads;
 use crate::workloads::read::observer::lock;
 use crate::workloads::read::pods;
 
 const UNMOVED: &str = "the replicas that the drain has moved do not work on other nodes";
 
 /// Paces the evictions of workloads whose ready pods are all on one node.
-pub(crate) struct Pace(Census);
+pub(crate) struct Pace(Workloads);
 
 impl Pace {
     pub(crate) fn of(cx: &Context<MkeDomain>, node: &Node) -> Self {
@@ -47,12 +47,12 @@ impl Pace {
         run: &Run,
         kubernetes: &Kubernetes,
     ) -> Result<BTreeSet<WorkloadKey>, KubernetesError> {
-        let mut census = pods::refresh(run, kubernetes, &self.0).await?;
+        let mut workloads = pods::refresh(run, kubernetes, &self.0).await?;
         let state = run.cache::<State>();
         let mut ledger = state.ledger();
-        ledger.observe(&mut census, None, Instant::now());
-        census.retain(|key, now| ledger.may_evict(&self.0[key], now));
-        Ok(census.into_keys().collect())
+        ledger.observe(&mut workloads, None, Instant::now());
+        workloads.retain(|key, now| ledger.may_evict(&self.0[key], now));
+        Ok(workloads.into_keys().collect())
     }
 }
 
@@ -119,11 +119,11 @@ pub(crate) async fn wait_for_last_replicas(
         .get(&node)
         .cloned()
         .unwrap_or_default();
-    let lookout = Lookout::new(cx, state, sources, Wanted::of(state, moves.entries()));
+    let poller = Poller::new(cx, state, sources, Wanted::of(state, moves.entries()));
     let moves = Mutex::new(moves);
     let poll = || async {
-        let view = lookout.look().await;
-        let services = &view.survey.services.census;
+        let view = poller.poll().await;
+        let services = &view.snapshot.services.workloads;
         match lock(&moves).judge(&mut state.ledger(), &view, services, Instant::now()) {
             Progress::Done => Ok(Polled::Done(Vec::new())),
             Progress::Failed(late) => Ok(Polled::Done(late)),

@@ -6,23 +6,23 @@ use config::{DrainPolicy, Suggest};
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
 
-use super::lookout::{Lookout, View, Wanted};
+use super::poller::{Poller, View, Wanted};
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::check_id::CheckId;
 use crate::run::{Hosts, MkeDomain, Run};
-use crate::workloads::census::Source;
 use crate::workloads::decide::findings::{Evidence as _, Finding, Findings};
-use crate::workloads::decide::shortfall::{self, Cure};
+use crate::workloads::decide::shortfall::{self, Remedy};
 use crate::workloads::decide::sightings::PROVEN;
 use crate::workloads::decide::verdict::Verdict;
 use crate::workloads::ids::{EntryId, NodeId};
+use crate::workloads::model::Source;
 use crate::workloads::read::observer::Sources;
 use crate::workloads::text::{DIAGNOSE, list, summarise};
 
 pub(super) struct Wait<'a> {
     /// The host that waits.
     pub(super) host: HostId,
-    pub(super) lookout: Lookout<'a>,
+    pub(super) poller: Poller<'a>,
     /// Describes the workloads, as a plural noun phrase.
     pub(super) subject: String,
     /// Whether a node may go down after the wait. An unknown state is then a failure.
@@ -69,10 +69,10 @@ pub(super) async fn resume(
         format!("workloads that have failed after the downtime of {names}")
     };
     let sources = next.cloned().unwrap_or_default();
-    let lookout = Lookout::connect(cx, state, hosts, sources, Wanted::of(state, &ids)).await;
+    let poller = Poller::connect(cx, state, hosts, sources, Wanted::of(state, &ids)).await;
     let wait = Wait {
         host,
-        lookout,
+        poller,
         subject,
         holds_node_back: next.is_some(),
     };
@@ -118,8 +118,8 @@ type Select<'a> = &'a (dyn Fn(&mut View<'_>) -> Option<Vec<EntryId>> + Sync);
 
 impl Wait<'_> {
     pub(super) async fn run(mut self, select: Select<'_>) -> Result<Ending, Failure> {
-        let Lookout { cx, state, .. } = self.lookout;
-        self.lookout.starts_containers = !state.session().is_read_only;
+        let Poller { cx, state, .. } = self.poller;
+        self.poller.starts_containers = !state.session().is_read_only;
         let start = Instant::now();
         let timeout = cx.run.drain_timeout();
         let what = format!("the {} to return", self.subject);
@@ -183,8 +183,8 @@ impl Wait<'_> {
         unread: &[EntryId],
         start: Instant,
     ) -> Result<Polled<Option<Findings>>, Failure> {
-        let Lookout { cx, state, .. } = self.lookout;
-        let mut view = self.lookout.look().await;
+        let Poller { cx, state, .. } = self.poller;
+        let mut view = self.poller.poll().await;
         let Some(mut ids) = select(&mut view) else {
             return Ok(Polled::NotYet("the node is back".to_owned()));
         };
@@ -266,7 +266,7 @@ pub(super) fn give_up(
     Ok(())
 }
 
-/// Returns the failure for findings. The cure for a container names its host.
+/// Returns the failure for findings. The remedy for a container names its host.
 pub(super) fn failure(run: &Run, title: &str, findings: &Findings) -> Failure {
     let state = run.cache::<State>();
     let shortfall = |((node, _), finding): &(EntryId, Finding)| {
@@ -279,7 +279,7 @@ pub(super) fn failure(run: &Run, title: &str, findings: &Findings) -> Failure {
                 host: run.name(*host),
                 command,
             });
-            shortfall.cure = Cure::Advice(format!(
+            shortfall.remedy = Remedy::Advice(format!(
                 "see `{logs}`, and correct the cause; the next run that selects its host starts the container"
             ));
         }

@@ -110,8 +110,11 @@ impl State {
         if !self.ledger().has_doubts() {
             return None;
         }
-        let survey = self.observer.latest().await;
-        let node = self.ledger().next_test(&survey.services.census)?.clone();
+        let snapshot = self.observer.latest().await;
+        let node = self
+            .ledger()
+            .next_test(&snapshot.services.workloads)?
+            .clone();
         self.session().hosts.get(&node).copied()
     }
 
@@ -201,19 +204,21 @@ async fn complete(
     node: &Node,
     mut record: Record,
 ) -> Result<Record, Failure> {
-    let mut census = services::read(cx, node.leader, Detail::Tasks).await?.census;
+    let mut workloads = services::read(cx, node.leader, Detail::Tasks)
+        .await?
+        .workloads;
     if Kubernetes::is_used(hosts) {
         let kubernetes = Kubernetes::connect_to_observe(cx, hosts).await?;
-        let (place, own) = pods::of_node(&cx.run, Some(&kubernetes), node).await?;
+        let (node_ref, own) = pods::of_node(&cx.run, Some(&kubernetes), node).await?;
         let all = kubernetes
             .pods_with(None, "")
             .await
             .map_err(pods::unreadable)?;
-        census.extend(own.into_iter().chain(pods::group(&cx.run, &all)));
-        record.kubernetes_name = place.kubernetes_name;
+        workloads.extend(own.into_iter().chain(pods::group(&cx.run, &all)));
+        record.kubernetes_name = node_ref.kubernetes_name;
     }
-    census.retain(|_, one| one.total() < one.desired && one.is_awaitable());
-    for (key, one) in census {
+    workloads.retain(|_, one| one.total() < one.desired && one.is_awaitable());
+    for (key, one) in workloads {
         let entry = Entry {
             name: one.name,
             kind: one.kind,

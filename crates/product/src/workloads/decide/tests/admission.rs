@@ -1,7 +1,7 @@
 //! Tests each rule of admission, and their precedence. In each row, w2 asks to go down.
 
 use super::*;
-use crate::workloads::decide::terms::Outage;
+use crate::workloads::decide::disruption::Outage;
 
 const PAIR: &str = "w1+a, w2+b";
 const STARTING: &str = "w1?d, w2+b";
@@ -15,7 +15,7 @@ type Row = (&'static str, fn(&mut Trial), &'static str, &'static str);
 #[test]
 fn a_node_waits_for_what_has_not_returned() {
     #[rustfmt::skip]
-    check(Heed::Records, &[
+    check(AdmissionScope::Records, &[
         ("nothing is open", |_| (), HEALTHY, "admitted"),
         ("a new replica", |run| run.has_settled = false, HEALTHY, "unsettled: the service `web` has only just started a replica"),
         ("an open entry", changed, "w1?d, w2+b, w3+c", "open: w1"),
@@ -42,7 +42,7 @@ fn a_node_waits_for_what_has_not_returned() {
 #[test]
 fn a_node_causes_no_outage_that_the_plan_has_not_announced() {
     #[rustfmt::skip]
-    check(Heed::All, &[
+    check(AdmissionScope::All, &[
         ("a spare", |_| (), PAIR, "admitted"),
         ("a single replica", |_| (), "w2+a", "admitted"),
         ("gathered replicas move", |run| run.take_down("w1", "bad", "w1+a, w1+b"), "w3?c, w3?d", "queued: w1 is changed alone"),
@@ -65,26 +65,29 @@ fn a_node_causes_no_outage_that_the_plan_has_not_announced() {
 #[test]
 fn records_precede_outages_and_an_override_leaves_the_temporary_obstacles() {
     #[rustfmt::skip]
-    check(Heed::All, &[
+    check(AdmissionScope::All, &[
         ("new replicas first", |run| { changed(run); run.has_settled = false }, GATHERED, "unsettled: the service `web` has only just started a replica"),
         ("then records", changed, GATHERED, "open: w1"),
         ("then outages, before crowding", |run| { run.nodes = workers(3); down(run) }, PAIR, "queued: …"),
     ]);
     #[rustfmt::skip]
-    check(Heed::OtherNodes, &[
+    check(AdmissionScope::OtherNodes, &[
         ("a record", changed, HEALTHY, "open: w1"),
         ("a downtime", down, PAIR, "queued: …"),
         ("a refusal", given_up, FAILING, "admitted"),
     ]);
-    check(Heed::Nothing, &[("a record", changed, HEALTHY, "admitted")]);
+    check(
+        AdmissionScope::Nothing,
+        &[("a record", changed, HEALTHY, "admitted")],
+    );
 }
 
-fn check(heed: Heed, rows: &[Row]) {
+fn check(scope: AdmissionScope, rows: &[Row]) {
     for (rule, arrange, now, expected) in rows {
         let mut run = Trial::new(Kind::Replicated, restarting("any"));
         arrange(&mut run);
 
-        let answer = run.ask("w2", now, heed);
+        let answer = run.ask("w2", now, scope);
 
         let expected = expected.replace(
             '…',
@@ -125,5 +128,5 @@ fn left_out(run: &mut Trial) {
 }
 
 fn announce(run: &mut Trial, outage: Outage) {
-    run.ledger.terms.outages.insert(web(), outage);
+    run.ledger.disruption.outages.insert(web(), outage);
 }

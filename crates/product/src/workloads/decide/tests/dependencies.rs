@@ -116,7 +116,7 @@ fn an_unproven_service_keeps_a_safe_place_and_changes_one_node_at_a_time() {
         ("a replica elsewhere", |_| (), "w2", MOVED, "admitted"),
         ("no safe place", |_| (), "w2", GATHERED, "final: this is the last node"),
         ("an unchanged node", |run| plan(run, "w4"), "w2", GATHERED, "admitted"),
-        ("changed by an earlier run", |run| { run.restart(); run.ledger.terms.changes.insert("w1".to_owned(), "bad".to_owned()); plan(run, "w1") }, "w2", GATHERED, "final: this is the last node"),
+        ("changed by an earlier run", |run| { run.restart(); run.ledger.disruption.changes.insert("w1".to_owned(), "bad".to_owned()); plan(run, "w1") }, "w2", GATHERED, "final: this is the last node"),
         ("a drain tests it", |run| run.interruption = Interruption::Drain, "w2", GATHERED, "admitted"),
         ("another downtime", |run| run.take_down("w4", "bad", MOVED), "w2", MOVED, "queued: w4 is changed alone"),
         ("a proof is under way", |_| (), "w2", "db=w1+y; w1+g, w2+b, w3+c", "recovering: the service `web` has not stayed ready for 60 s"),
@@ -127,9 +127,9 @@ fn an_unproven_service_keeps_a_safe_place_and_changes_one_node_at_a_time() {
     for (rule, arrange, node, now, expected) in rows {
         let mut run = in_doubt();
         arrange(&mut run);
-        run.ledger.terms.may_gather.insert(web());
+        run.ledger.disruption.may_gather.insert(web());
 
-        let answer = run.ask(node, now, Heed::All);
+        let answer = run.ask(node, now, AdmissionScope::All);
 
         assert!(answer.starts_with(expected), "{rule}: {answer}");
     }
@@ -197,11 +197,11 @@ fn in_doubt() -> Trial {
 
 /// Lets the run change a node later.
 fn plan(run: &mut Trial, node: &str) {
-    let terms = &mut run.ledger.terms;
-    terms
+    let disruption = &mut run.ledger.disruption;
+    disruption
         .upcoming
         .push((NodeId::new(node), Interruption::Restart));
-    terms
+    disruption
         .fallbacks
         .entry(web())
         .or_default()

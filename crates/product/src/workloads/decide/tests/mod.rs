@@ -12,19 +12,19 @@ use phase::Failure;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::admission::{Heed, Obstacle, Request};
+use super::admission::{AdmissionInput, AdmissionScope, Obstacle};
 use super::baseline::Baseline;
+use super::disruption::Interruption;
 use super::findings::Evidence;
 use super::ledger::Ledger;
 use super::record::{Entry, Record};
-use super::terms::Interruption;
 use super::verdict::{Seen, Verdict};
 use crate::facts::{Availability, Node, NodePlatform, NodeRole, NodeState};
-use crate::workloads::census::{
-    Census, Exit, Kind, Pattern, Place, Presence, Slot, Source, Workload,
-};
 use crate::workloads::ids::{EntryId, KubeName, NodeId, WorkloadKey};
-use crate::workloads::rules::Nodes;
+use crate::workloads::model::{
+    Exit, Kind, NodeRef, Pattern, Presence, Slot, Source, Workload, Workloads,
+};
+use crate::workloads::service_spec::Nodes;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const HEALTHY: &str = "w1+a, w2+b, w3+c";
@@ -35,7 +35,7 @@ const HEALTHY: &str = "w1+a, w2+b, w3+c";
 fn service(kind: &Kind, spec: &Value, slots: &str) -> Workload {
     let (name, slots) = slots.split_once('=').unwrap_or(("web", slots));
     let mut service = Workload::new(name.to_owned(), kind.clone(), false);
-    service.rules = Some(Arc::new(
+    service.spec = Some(Arc::new(
         serde_json::from_value(json!({ "ID": "a", "Spec": spec })).unwrap(),
     ));
     for (index, tasks) in slots.split_terminator(", ").enumerate() {
@@ -85,8 +85,8 @@ fn web() -> WorkloadKey {
     WorkloadKey::new("service/web")
 }
 
-fn place(node: &str) -> Place {
-    Place {
+fn node_ref(node: &str) -> NodeRef {
+    NodeRef {
         swarm_id: NodeId::new(node),
         kubernetes_name: Some(KubeName::new(node)),
     }
@@ -112,11 +112,11 @@ fn workers(count: usize) -> Nodes {
         .collect()
 }
 
-struct Observation(Result<Census, Failure>);
+struct Observation(Result<Workloads, Failure>);
 
 impl Evidence for Observation {
     fn seen(&self, (_, key): &EntryId, _: &Entry) -> Seen<'_> {
-        self.0.as_ref().map(|census| census.get(key))
+        self.0.as_ref().map(|workloads| workloads.get(key))
     }
 
     fn presence(&self, _: &NodeId) -> Presence {
@@ -171,20 +171,26 @@ impl Trial {
         Self::after(Kind::Replicated, restarting("any"), HEALTHY)
     }
 
-    fn admit(&mut self, node: &str, digest: &str, now: &str, heed: Heed) -> Result<(), Obstacle> {
+    fn admit(
+        &mut self,
+        node: &str,
+        digest: &str,
+        now: &str,
+        scope: AdmissionScope,
+    ) -> Result<(), Obstacle> {
         let services = self.observe(now);
-        let place = place(node);
+        let node_ref = node_ref(node);
         let mut own = services.clone();
-        own.retain(|_, one| one.slots_on(&place).count() + one.exits_on(&place).count() > 0);
+        own.retain(|_, one| one.slots_on(&node_ref).count() + one.exits_on(&node_ref).count() > 0);
         self.ledger
-            .terms
+            .disruption
             .changes
             .insert(node.to_owned(), digest.to_owned());
-        let request = Request {
+        let input = AdmissionInput {
             host: node,
-            place,
+            node_ref,
             interruption: self.interruption,
-            heed,
+            scope,
             has_settled: self.has_settled,
             services: &services,
             unreported: self.unreported.as_ref(),
@@ -195,12 +201,12 @@ impl Trial {
             presence: &|_| Presence::InService,
             spares: &BTreeMap::new(),
         };
-        self.ledger.admit(&request, own)
+        self.ledger.admit(&input, own)
     }
 
     /// Describes the answer to a node that asks for the change `bad`.
-    fn ask(&mut self, node: &str, now: &str, heed: Heed) -> String {
-        match self.admit(node, "bad", now, heed) {
+    fn ask(&mut self, node: &str, now: &str, scope: AdmissionScope) -> String {
+        match self.admit(node, "bad", now, scope) {
             Ok(()) => "admitted".to_owned(),
             Err(Obstacle::Unsettled(why)) => format!("unsettled: {why}"),
             Err(Obstacle::Queued(why)) => format!("queued: {why}"),
@@ -212,7 +218,8 @@ impl Trial {
     }
 
     fn take_down(&mut self, node: &str, digest: &str, before: &str) {
-        self.admit(node, digest, before, Heed::Nothing).unwrap();
+        self.admit(node, digest, before, AdmissionScope::Nothing)
+            .unwrap();
         self.ledger.open_record(&NodeId::new(node));
         self.observe(before);
         self.ledger.begin_change(&NodeId::new(node));
@@ -226,21 +233,21 @@ impl Trial {
     }
 
     /// Adds an observation of workloads, which are separated by semicolons.
-    fn observe(&mut self, text: &str) -> Census {
+    fn observe(&mut self, text: &str) -> Workloads {
         let all = text
             .split("; ")
             .map(|slots| service(&self.kind, &self.spec, slots));
-        let mut census = all.map(|one| (one.key(), one)).collect();
-        self.ledger.observe(&mut census, None, self.time);
-        census
+        let mut workloads = all.map(|one| (one.key(), one)).collect();
+        self.ledger.observe(&mut workloads, None, self.time);
+        workloads
     }
 
     /// Returns the verdict on the entry of w1, after an observation has held for some seconds.
     fn verdict(&mut self, slots: &str, seconds: u64) -> Verdict {
         self.observe(slots);
         self.time += Duration::from_secs(seconds);
-        let census = self.observe(slots);
-        self.judge(&Observation(Ok(census)))
+        let workloads = self.observe(slots);
+        self.judge(&Observation(Ok(workloads)))
     }
 
     fn judge(&mut self, seen: &Observation) -> Verdict {
@@ -251,8 +258,8 @@ impl Trial {
 
     /// Ends the run, and starts another one from the labels.
     fn restart(&mut self) {
-        for (node, account) in std::mem::take(&mut self.ledger).nodes {
-            if let Some(label) = account.record.label() {
+        for (node, node_entry) in std::mem::take(&mut self.ledger).nodes {
+            if let Some(label) = node_entry.record.label() {
                 self.ledger.adopt(&node, Record::parse(&label));
             }
         }

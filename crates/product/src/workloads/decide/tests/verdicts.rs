@@ -47,7 +47,7 @@ fn an_unreadable_workload_is_not_a_removed_one() {
         Verdict::Unknown
     );
     assert_eq!(
-        trial.judge(&Observation(Ok(Census::new()))),
+        trial.judge(&Observation(Ok(Workloads::new()))),
         Verdict::Removed
     );
 }
@@ -129,7 +129,9 @@ fn a_task_that_has_crashed_only_on_another_node_works() {
     ] {
         let mut trial = Trial::ordinary();
 
-        trial.admit("w2", "other", slots, Heed::Nothing).unwrap();
+        trial
+            .admit("w2", "other", slots, AdmissionScope::Nothing)
+            .unwrap();
         let node = trial.ledger.statuses.downtimes().next().unwrap();
 
         assert_eq!(
@@ -142,18 +144,20 @@ fn a_task_that_has_crashed_only_on_another_node_works() {
 
 #[test]
 fn a_pod_of_a_daemon_set_that_becomes_unready_reopens_its_entry() {
-    let place = place("w1");
+    let node_ref = node_ref("w1");
     let pod = |slots| service(&Kind::DaemonSet, &restarting("any"), slots);
     let key = pod("w1+a").key();
-    let entry = Entry::before_downtime(&pod("w1+a"), &place, &Baseline::default()).unwrap();
+    let entry = Entry::before_downtime(&pod("w1+a"), &node_ref, &Baseline::default()).unwrap();
     let mut ledger = Ledger::default();
-    let account = ledger.watch(&place, &Census::new());
-    account.closed.insert(key.clone(), (entry, Instant::now()));
+    let node_entry = ledger.watch(&node_ref, &Workloads::new());
+    node_entry
+        .closed
+        .insert(key.clone(), (entry, Instant::now()));
 
     for (slots, open) in [("w1+b", 0), ("w1?b", 1)] {
         ledger.observe(
             &mut [(key.clone(), pod(slots))].into(),
-            Some(&place.swarm_id),
+            Some(&node_ref.swarm_id),
             Instant::now(),
         );
 

@@ -20,7 +20,7 @@ use crate::workloads::text;
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the containers that the engine has failed to start again. This needs no record.
-async fn stranded(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container>, Failure> {
+async fn unstarted(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container>, Failure> {
     let find = || async {
         let mut all = list(cx, host).await?;
         all.retain(|one| one.status.starts_with("Exited"));
@@ -32,7 +32,7 @@ async fn stranded(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container
 /// Starts the containers of a node that an interrupted run had left drained. One that does not start
 /// may have been broken for long, so only the record of the downtime makes that a failure.
 pub(crate) async fn start_all(cx: &Context<MkeDomain>, host: HostId) {
-    let started = async { start_when_attached(cx, host, &stranded(cx, host).await?).await };
+    let started = async { start_when_attached(cx, host, &unstarted(cx, host).await?).await };
     if let Err(failure) = started.await {
         cx.warn(
             Some(host),
@@ -81,7 +81,7 @@ pub(crate) async fn start_replica(
     if cx.run.role(host) != Role::Msr && !hosts[host].facts.has_replica() {
         return Ok(());
     }
-    let mut down = stranded(cx, host).await?;
+    let mut down = unstarted(cx, host).await?;
     down.retain(Container::is_of_msr);
     if !down.is_empty() {
         Node::of(host, hosts)?

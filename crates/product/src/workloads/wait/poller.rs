@@ -8,25 +8,25 @@ use phase::{Context, Failure, Persistence};
 use tokio::sync::MutexGuard;
 use tokio::time::Instant;
 
+use super::start_containers;
 use super::state::{State, warn_unknown};
-use super::stranded;
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::run::{Hosts, MkeDomain, Run};
-use crate::workloads::census::{Census, Kind, Place, Presence, Source, Workload};
 use crate::workloads::decide::findings::Evidence;
 use crate::workloads::decide::record::Entry;
 use crate::workloads::decide::verdict::Seen;
 use crate::workloads::ids::{EntryId, NodeId};
+use crate::workloads::model::{Kind, NodeRef, Presence, Source, Workload, Workloads};
 use crate::workloads::read::containers::{self, Container};
-use crate::workloads::read::observer::{Sources, Survey, Watch};
+use crate::workloads::read::observer::{Snapshot, Sources, Watch};
 use crate::workloads::read::{PARALLEL_READS, pods};
 
 /// The workloads to read, by the id of the node that has recorded them.
 #[derive(Default)]
-pub(crate) struct Wanted(BTreeMap<NodeId, (Place, Census)>);
+pub(crate) struct Wanted(BTreeMap<NodeId, (NodeRef, Workloads)>);
 
-pub(crate) struct Lookout<'a> {
+pub(crate) struct Poller<'a> {
     pub(super) cx: &'a Context<MkeDomain>,
     pub(super) state: &'a State,
     sources: Sources,
@@ -44,14 +44,14 @@ pub(crate) struct Lookout<'a> {
 pub(crate) struct View<'a> {
     run: &'a Run,
     missing: &'a BTreeMap<Source, Failure>,
-    pub(super) survey: MutexGuard<'a, Survey>,
+    pub(super) snapshot: MutexGuard<'a, Snapshot>,
     pub(super) nodes: BTreeMap<NodeId, Local>,
 }
 
 /// What only a query for one node shows.
 #[derive(Default)]
 pub(super) struct Local {
-    pub(super) census: Census,
+    pub(super) workloads: Workloads,
     pub(super) containers: Vec<Container>,
     pub(super) failures: BTreeMap<Source, Failure>,
 }
@@ -62,22 +62,22 @@ impl Wanted {
         let mut wanted = Self::default();
         for (node, key) in ids {
             if let Some(entry) = ledger.entry(node, key) {
-                wanted.add(&ledger.place(node), entry);
+                wanted.add(&ledger.node_ref(node), entry);
             }
         }
         wanted
     }
 
-    pub(super) fn add(&mut self, place: &Place, entry: &Entry) {
-        let node = self.0.entry(place.swarm_id.clone());
-        let (_, census) = node.or_insert_with(|| (place.clone(), Census::new()));
-        census.insert(entry.workload().key(), entry.workload());
+    pub(super) fn add(&mut self, node_ref: &NodeRef, entry: &Entry) {
+        let node = self.0.entry(node_ref.swarm_id.clone());
+        let (_, workloads) = node.or_insert_with(|| (node_ref.clone(), Workloads::new()));
+        workloads.insert(entry.workload().key(), entry.workload());
     }
 
     /// Adds the workloads that have returned recently on the `most` nodes that were checked longest ago.
     pub(super) fn with_recent(mut self, state: &State, most: usize) -> Self {
-        for (place, entry) in state.ledger().take_rechecks(most, Instant::now()) {
-            self.add(place, entry);
+        for (node_ref, entry) in state.ledger().take_rechecks(most, Instant::now()) {
+            self.add(node_ref, entry);
         }
         self
     }
@@ -87,11 +87,13 @@ impl Wanted {
     }
 
     fn workloads(&self) -> impl Iterator<Item = &Workload> {
-        self.0.values().flat_map(|(_, census)| census.values())
+        self.0
+            .values()
+            .flat_map(|(_, workloads)| workloads.values())
     }
 }
 
-impl<'a> Lookout<'a> {
+impl<'a> Poller<'a> {
     pub(crate) fn new(
         cx: &'a Context<MkeDomain>,
         state: &'a State,
@@ -110,7 +112,7 @@ impl<'a> Lookout<'a> {
                 unavailable("this run has no access to Kubernetes"),
             );
         }
-        let mut known = Census::new();
+        let mut known = Workloads::new();
         pods::merge(&mut known, wanted.workloads());
         let watch = state.observer.watch(sources.clone(), known);
         Self {
@@ -147,33 +149,33 @@ impl<'a> Lookout<'a> {
                 }
             }
         }
-        let mut lookout = Self::new(cx, state, sources, wanted);
-        lookout.missing.extend(refusal);
-        lookout
+        let mut poller = Self::new(cx, state, sources, wanted);
+        poller.missing.extend(refusal);
+        poller
     }
 
-    pub(crate) async fn look(&self) -> View<'_> {
+    pub(crate) async fn poll(&self) -> View<'_> {
         let reads = Vec::from_iter(
             self.wanted
                 .0
                 .values()
-                .map(|(place, known)| self.on_node(place, known)),
+                .map(|(node_ref, known)| self.on_node(node_ref, known)),
         );
         let found: Vec<_> = stream::iter(reads).buffered(PARALLEL_READS).collect().await;
         View {
             run: &self.cx.run,
             missing: &self.missing,
-            survey: survey(self.cx, self.state, &self.watch).await,
+            snapshot: snapshot(self.cx, self.state, &self.watch).await,
             nodes: self.wanted.0.keys().cloned().zip(found).collect(),
         }
     }
 
     /// Reads once, which reopens the entries of the workloads that have failed again.
     pub(super) async fn check_relapses(&self) {
-        let view = self.look().await;
+        let view = self.poll().await;
         let local = view.nodes.values().flat_map(|one| &one.failures);
         let mut failures = view
-            .survey
+            .snapshot
             .failures
             .iter()
             .chain(local)
@@ -183,68 +185,69 @@ impl<'a> Lookout<'a> {
         }
     }
 
-    async fn on_node(&self, place: &Place, known: &Census) -> Local {
+    async fn on_node(&self, node_ref: &NodeRef, known: &Workloads) -> Local {
         let mut local = Local::default();
         if known.values().any(|one| one.kind == Kind::DaemonSet) {
-            match pods::on_node(&self.cx.run, self.sources.kubernetes.as_deref(), place).await {
-                Ok(census) => local.census = census,
+            match pods::on_node(&self.cx.run, self.sources.kubernetes.as_deref(), node_ref).await {
+                Ok(workloads) => local.workloads = workloads,
                 Err(failure) => local.failures.extend([(Source::Kubernetes, failure)]),
             }
-            local.census.retain(|_, one| one.kind == Kind::DaemonSet);
+            local.workloads.retain(|_, one| one.kind == Kind::DaemonSet);
         }
         let has_containers = known
             .values()
             .any(|one| one.kind.source() == Source::Engine);
-        if (has_containers || self.lists == Some(&place.swarm_id))
-            && let Err(failure) = self.read_engine(place, known, &mut local).await
+        if (has_containers || self.lists == Some(&node_ref.swarm_id))
+            && let Err(failure) = self.read_engine(node_ref, known, &mut local).await
         {
             local.failures.insert(Source::Engine, failure);
         }
-        self.state
-            .ledger()
-            .observe(&mut local.census, Some(&place.swarm_id), Instant::now());
+        self.state.ledger().observe(
+            &mut local.workloads,
+            Some(&node_ref.swarm_id),
+            Instant::now(),
+        );
         local
     }
 
     async fn read_engine(
         &self,
-        place: &Place,
-        known: &Census,
+        node_ref: &NodeRef,
+        known: &Workloads,
         local: &mut Local,
     ) -> Result<(), Failure> {
-        let host = self.state.session().hosts.get(&place.swarm_id).copied();
+        let host = self.state.session().hosts.get(&node_ref.swarm_id).copied();
         let host = host.ok_or_else(|| unavailable("the engine of its host was not read"))?;
         local.containers = containers::list(self.cx, host).await?;
         let mut own = local.containers.clone();
         own.retain(|one| known.contains_key(&one.key()));
         local
-            .census
-            .extend(containers::census(self.cx, host, place, &own, known).await?);
-        own.retain(|one| one.is_stopped() && local.census.contains_key(&one.key()));
+            .workloads
+            .extend(containers::workloads(self.cx, host, node_ref, &own, known).await?);
+        own.retain(|one| one.is_stopped() && local.workloads.contains_key(&one.key()));
         if self.starts_containers
             && self.cx.run.may_change(host)
-            && let Err(failure) = stranded::start(self.cx, host, &own).await
+            && let Err(failure) = start_containers::start(self.cx, host, &own).await
         {
             for one in own {
-                local
-                    .census
-                    .entry(one.key())
-                    .and_modify(|stopped| stopped.problem = Some(stranded::refusal(&failure)));
+                local.workloads.entry(one.key()).and_modify(|stopped| {
+                    stopped.problem = Some(start_containers::refusal(&failure))
+                });
             }
         }
         Ok(())
     }
 }
 
-/// Returns the next survey of a watch, which the ledger has seen.
-pub(super) async fn survey<'o>(
+/// Returns the next snapshot of a watch, which the ledger has seen.
+pub(super) async fn snapshot<'o>(
     cx: &Context<MkeDomain>,
     state: &State,
     watch: &Watch<'o>,
-) -> MutexGuard<'o, Survey> {
-    let annotate = |survey: &mut Survey| {
-        for census in [&mut survey.services.census, &mut survey.pods] {
-            state.ledger().observe(census, None, Instant::now());
+) -> MutexGuard<'o, Snapshot> {
+    let annotate = |snapshot: &mut Snapshot| {
+        for workloads in [&mut snapshot.services.workloads, &mut snapshot.pods] {
+            state.ledger().observe(workloads, None, Instant::now());
         }
     };
     watch.next(cx, annotate).await
@@ -257,23 +260,23 @@ fn unavailable(reason: &str) -> Failure {
 impl Evidence for View<'_> {
     fn seen(&self, (node, key): &EntryId, entry: &Entry) -> Seen<'_> {
         let local = self.nodes.get(node);
-        let mut failures = [self.missing, &self.survey.failures]
+        let mut failures = [self.missing, &self.snapshot.failures]
             .into_iter()
             .chain(local.map(|one| &one.failures));
         if let Some(failure) = failures.find_map(|all| all.get(&entry.kind.source())) {
             return Err(failure);
         }
         let shared = self
-            .survey
+            .snapshot
             .services
-            .census
+            .workloads
             .get(key)
-            .or(self.survey.pods.get(key));
-        Ok(shared.or_else(|| local?.census.get(key)))
+            .or(self.snapshot.pods.get(key));
+        Ok(shared.or_else(|| local?.workloads.get(key)))
     }
 
     fn presence(&self, node: &NodeId) -> Presence {
-        self.survey.services.presence(node)
+        self.snapshot.services.presence(node)
     }
 
     fn is_ignored(&self, workload: &Workload) -> bool {

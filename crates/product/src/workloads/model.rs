@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::run::Run;
 use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
-use crate::workloads::rules::Rules;
+use crate::workloads::service_spec::ServiceSpec;
 
 /// Workloads by their [key](Workload::key).
-pub(crate) type Census = BTreeMap<WorkloadKey, Workload>;
+pub(crate) type Workloads = BTreeMap<WorkloadKey, Workload>;
 
 /// A service, the pods of a controller or Deployment, or a container with a restart policy.
 #[derive(Debug, Clone, Default)]
@@ -40,7 +40,7 @@ pub(crate) struct Workload {
     /// The orchestrator's reason why a replica is not ready.
     pub(crate) problem: Option<String>,
     /// The specification of a service.
-    pub(crate) rules: Option<Arc<Rules>>,
+    pub(crate) spec: Option<Arc<ServiceSpec>>,
     /// The hashes of the known ReplicaSets of a Deployment.
     pub(crate) revisions: BTreeSet<String>,
 }
@@ -160,12 +160,12 @@ pub(crate) enum Presence {
 
 /// A node in both orchestrators.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct NodeRef {
     pub(crate) swarm_id: NodeId,
     pub(crate) kubernetes_name: Option<KubeName>,
 }
 
-impl Place {
+impl NodeRef {
     /// Returns a node whose name in Kubernetes is not known.
     pub(crate) fn in_swarm(swarm_id: NodeId) -> Self {
         Self {
@@ -273,7 +273,7 @@ impl Workload {
     pub(crate) fn has_data(&self) -> bool {
         self.has_claim
             || self
-                .rules
+                .spec
                 .as_ref()
                 .is_some_and(|one| !one.local_volumes().is_empty())
     }
@@ -303,22 +303,22 @@ impl Workload {
     }
 
     /// Returns the name of a node in [`Self::ready`] and [`Self::slots`].
-    pub(crate) fn node_name<'p>(&self, place: &'p Place) -> Option<&'p str> {
+    pub(crate) fn node_name<'p>(&self, node_ref: &'p NodeRef) -> Option<&'p str> {
         match self.kind.source() {
-            Source::Kubernetes => place.kubernetes_name.as_ref().map(KubeName::as_ref),
-            Source::Swarm | Source::Engine => Some(place.swarm_id.as_ref()),
+            Source::Kubernetes => node_ref.kubernetes_name.as_ref().map(KubeName::as_ref),
+            Source::Swarm | Source::Engine => Some(node_ref.swarm_id.as_ref()),
         }
     }
 
-    pub(crate) fn slots_on(&self, place: &Place) -> impl Iterator<Item = &Slot> {
-        let name = self.node_name(place);
+    pub(crate) fn slots_on(&self, node_ref: &NodeRef) -> impl Iterator<Item = &Slot> {
+        let name = self.node_name(node_ref);
         self.slots
             .values()
             .filter(move |slot| Some(slot.node.as_str()) == name)
     }
 
-    pub(crate) fn exits_on(&self, place: &Place) -> impl Iterator<Item = &Exit> {
-        let name = self.node_name(place);
+    pub(crate) fn exits_on(&self, node_ref: &NodeRef) -> impl Iterator<Item = &Exit> {
+        let name = self.node_name(node_ref);
         let all = self.slots.values().flat_map(|slot| &slot.exits);
         all.filter(move |exit| Some(exit.node.as_str()) == name)
     }
@@ -327,14 +327,14 @@ impl Workload {
         self.ready.values().map(Vec::len).sum()
     }
 
-    pub(crate) fn replicas_on(&self, place: &Place) -> &[String] {
-        self.node_name(place)
+    pub(crate) fn replicas_on(&self, node_ref: &NodeRef) -> &[String] {
+        self.node_name(node_ref)
             .and_then(|node| self.ready.get(node))
             .map_or(&[], Vec::as_slice)
     }
 
-    pub(crate) fn ready_on(&self, place: &Place) -> usize {
-        self.replicas_on(place).len()
+    pub(crate) fn ready_on(&self, node_ref: &NodeRef) -> usize {
+        self.replicas_on(node_ref).len()
     }
 
     /// Derives [`Self::ready`] from the slots.

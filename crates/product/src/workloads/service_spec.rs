@@ -17,7 +17,7 @@ pub(crate) type Nodes = BTreeMap<String, Node>;
 /// The output of `docker service inspect`. The engine omits empty values.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Rules {
+pub(crate) struct ServiceSpec {
     #[serde(rename = "ID")]
     pub(crate) id: String,
     spec: Spec,
@@ -81,7 +81,7 @@ pub(crate) enum Condition {
     None,
 }
 
-impl Rules {
+impl ServiceSpec {
     pub(crate) fn restart_policy(&self) -> &RestartPolicy {
         &self.spec.task_template.restart_policy
     }
@@ -248,8 +248,9 @@ mod tests {
     use super::*;
     use crate::facts::NodeRole;
 
-    fn rules(template: &Value) -> Rules {
-        Rules::deserialize(json!({ "ID": "a", "Spec": { "TaskTemplate": template } })).unwrap()
+    fn spec(template: &Value) -> ServiceSpec {
+        ServiceSpec::deserialize(json!({ "ID": "a", "Spec": { "TaskTemplate": template } }))
+            .unwrap()
     }
 
     #[test]
@@ -283,11 +284,11 @@ mod tests {
             (platform("linux", "arm64"), 0, true),
             (platform("windows", ""), 0, true),
         ] {
-            let rules = rules(&json!({ "Placement": placement }));
+            let spec = spec(&json!({ "Placement": placement }));
 
-            assert_eq!(rules.eligible(&nodes).count(), eligible, "{placement}");
+            assert_eq!(spec.eligible(&nodes).count(), eligible, "{placement}");
             assert_eq!(
-                rules.unknown_rule(&nodes["n1"]).is_none(),
+                spec.unknown_rule(&nodes["n1"]).is_none(),
                 is_known,
                 "{placement}"
             );
@@ -308,8 +309,8 @@ mod tests {
             json!({ "Type": "bind", "Source": "/srv" }),
         ];
 
-        let rules = rules(&json!({ "ContainerSpec": { "Mounts": mounts } }));
+        let spec = spec(&json!({ "ContainerSpec": { "Mounts": mounts } }));
 
-        assert_eq!(rules.local_volumes(), ["plain"]);
+        assert_eq!(spec.local_volumes(), ["plain"]);
     }
 }

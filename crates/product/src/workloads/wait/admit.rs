@@ -8,24 +8,24 @@ use config::{DrainPolicy, Suggest};
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
 
-use super::lookout::{self, Lookout, Wanted};
+use super::poller::{self, Poller, Wanted};
 use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::kubernetes::Kubernetes;
 use crate::run::{Hosts, MkeDomain, has_pending_hooks};
 use crate::swarm::node::Node;
-use crate::workloads::census::{Census, Kind, Place, Source, Workload};
-use crate::workloads::decide::admission::{Heed, Obstacle, Request};
-use crate::workloads::decide::terms::Interruption;
+use crate::workloads::decide::admission::{AdmissionInput, AdmissionScope, Obstacle};
+use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::decide::verdict::SETTLE_TIME;
 use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::model::{Kind, NodeRef, Source, Workload, Workloads};
 use crate::workloads::read::containers::{self, Container};
 use crate::workloads::read::observer::{Sources, lock};
 use crate::workloads::read::{PARALLEL_READS, pods};
 use crate::workloads::text::DIAGNOSE;
 
 /// A node that is about to go down.
-pub(super) struct Turn {
+pub(super) struct AdmissionRequest {
     pub(super) state: Arc<State>,
     /// The host that executes the steps.
     pub(super) host: HostId,
@@ -46,18 +46,18 @@ enum Delay {
 /// The containers of an admitted node, or the reason why it must wait.
 type Attempt = Result<Vec<Container>, Delay>;
 
-impl Turn {
+impl AdmissionRequest {
     /// Admits the node, and returns its containers.
     pub(super) async fn take(
         &mut self,
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
-        mut heed: Heed,
+        mut scope: AdmissionScope,
     ) -> Result<Vec<Container>, Failure> {
         let policy = cx.run.drain_policy();
         let mut has_settled = false;
         loop {
-            let delay = match self.poll(cx, hosts, heed, has_settled).await? {
+            let delay = match self.poll(cx, hosts, scope, has_settled).await? {
                 Ok(containers) => return Ok(containers),
                 Err(delay) => delay,
             };
@@ -68,7 +68,7 @@ impl Turn {
                 }
                 // A drain requires the orchestrators. A restart may be their repair.
                 Delay::Unreadable(source, failure)
-                    if self.requires(source, heed) && policy != DrainPolicy::Force =>
+                    if self.requires(source, scope) && policy != DrainPolicy::Force =>
                 {
                     *failure
                 }
@@ -106,7 +106,7 @@ impl Turn {
             } else {
                 cx.enforce(self.host, self.refusal(failure, policy))?;
             }
-            heed = Heed::OtherNodes;
+            scope = AdmissionScope::OtherNodes;
         }
     }
 
@@ -115,7 +115,7 @@ impl Turn {
     fn offer_slot(&self, hosts: &Hosts, mut failure: Failure) -> Failure {
         let is_in_the_way = has_pending_hooks(hosts, self.host)
             && !hosts.run.is_manager(self.host)
-            && !self.state.ledger().needs_cure(&self.id);
+            && !self.state.ledger().needs_repair(&self.id);
         if is_in_the_way
             && failure.stops_run
             && let Some(hint) = &mut failure.hint
@@ -159,8 +159,8 @@ impl Turn {
         }
     }
 
-    fn requires(&self, source: Source, heed: Heed) -> bool {
-        heed == Heed::All && self.interruption.evicts_pods() && source != Source::Engine
+    fn requires(&self, source: Source, scope: AdmissionScope) -> bool {
+        scope == AdmissionScope::All && self.interruption.evicts_pods() && source != Source::Engine
     }
 
     fn refusal(&self, failure: Failure, policy: DrainPolicy) -> Failure {
@@ -187,14 +187,14 @@ impl Turn {
         &self,
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
-        heed: Heed,
+        scope: AdmissionScope,
         has_settled: bool,
     ) -> Result<Attempt, Failure> {
         let start = Instant::now();
         let timeout = cx.run.drain_timeout();
         let streak = Mutex::new(None);
         let poll = || async {
-            let delay = match Box::pin(self.attempt(cx, hosts, heed, has_settled)).await {
+            let delay = match Box::pin(self.attempt(cx, hosts, scope, has_settled)).await {
                 Err(delay) => delay,
                 admitted => return Ok(Polled::Done(admitted)),
             };
@@ -209,7 +209,7 @@ impl Turn {
             Ok(match delay {
                 Delay::Unreadable(source, failure)
                     if !failure.is_permanent()
-                        && (lasted < READ_TIMEOUT || has_time && self.requires(source, heed)) =>
+                        && (lasted < READ_TIMEOUT || has_time && self.requires(source, scope)) =>
                 {
                     Polled::NotYet(failure.to_string())
                 }
@@ -244,11 +244,11 @@ impl Turn {
         &self,
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
-        heed: Heed,
+        scope: AdmissionScope,
         has_settled: bool,
     ) -> Attempt {
-        let (place, mut own, listed) = self.read_node(cx).await?;
-        let mut known = Census::new();
+        let (node_ref, mut own, listed) = self.read_node(cx).await?;
+        let mut known = Workloads::new();
         pods::merge(&mut known, own.values());
         own.retain(|_, one| one.kind.is_local());
         self.state
@@ -256,26 +256,26 @@ impl Turn {
             .observe(&mut own, Some(&self.id), Instant::now());
         let spares = self.find_spares(cx, hosts, &own).await;
         let watch = self.state.observer.watch(self.sources.clone(), known);
-        let survey = lookout::survey(cx, &self.state, &watch).await;
-        if let Some((source, failure)) = survey
+        let snapshot = poller::snapshot(cx, &self.state, &watch).await;
+        if let Some((source, failure)) = snapshot
             .failures
             .iter()
             .find(|(source, _)| self.reads(**source))
         {
             return Err(Delay::Unreadable(*source, Box::new(failure.clone())));
         }
-        let mut workloads = Census::new();
-        for (key, one) in survey
+        let mut workloads = Workloads::new();
+        for (key, one) in snapshot
             .services
-            .census
+            .workloads
             .iter()
-            .chain(&survey.pods)
+            .chain(&snapshot.pods)
             .chain(&own)
         {
-            if self.affects(cx, &place, one) {
+            if self.affects(cx, &node_ref, one) {
                 containers::refine(
                     workloads.entry(key.clone()).or_insert(one.clone()),
-                    &place,
+                    &node_ref,
                     &listed,
                 );
             }
@@ -283,15 +283,15 @@ impl Turn {
 
         let mut ledger = self.state.ledger();
         let name = cx.run.name(self.host);
-        let request = Request {
+        let input = AdmissionInput {
             host: name,
-            place,
+            node_ref,
             interruption: self.interruption,
-            heed,
+            scope,
             has_settled,
-            services: &survey.services.census,
-            presence: &|node| survey.services.presence(node),
-            unreported: survey.services.unreported.first(),
+            services: &snapshot.services.workloads,
+            presence: &|node| snapshot.services.presence(node),
+            unreported: snapshot.services.unreported.first(),
             nodes: &hosts.cluster.nodes,
             slots: if cx.run.is_manager(self.host) {
                 1
@@ -302,7 +302,7 @@ impl Turn {
             has_login: Kubernetes::is_used(hosts),
             spares: &spares,
         };
-        ledger.admit(&request, workloads).map_err(Delay::Blocked)?;
+        ledger.admit(&input, workloads).map_err(Delay::Blocked)?;
         // The facts do not list a node that has joined during the run.
         if self.interruption != Interruption::Removal {
             ledger.set_name(&self.id, name);
@@ -314,32 +314,32 @@ impl Turn {
     async fn read_node(
         &self,
         cx: &Context<MkeDomain>,
-    ) -> Result<(Place, Census, Vec<Container>), Delay> {
+    ) -> Result<(NodeRef, Workloads, Vec<Container>), Delay> {
         let unreadable = |source| move |failure| Delay::Unreadable(source, Box::new(failure));
-        let (place, mut own) = match &self.node {
+        let (node_ref, mut own) = match &self.node {
             Some(node) => pods::of_node(&cx.run, self.sources.kubernetes.as_deref(), node)
                 .await
                 .map_err(unreadable(Source::Kubernetes))?,
-            None => (Place::in_swarm(self.id.clone()), Census::new()),
+            None => (NodeRef::in_swarm(self.id.clone()), Workloads::new()),
         };
-        let (census, listed) = self
-            .read_engine(cx, &place)
+        let (workloads, listed) = self
+            .read_engine(cx, &node_ref)
             .await
             .map_err(unreadable(Source::Engine))?;
-        own.extend(census);
-        Ok((place, own, listed))
+        own.extend(workloads);
+        Ok((node_ref, own, listed))
     }
 
     pub(super) async fn read_engine(
         &self,
         cx: &Context<MkeDomain>,
-        place: &Place,
-    ) -> Result<(Census, Vec<Container>), Failure> {
+        node_ref: &NodeRef,
+    ) -> Result<(Workloads, Vec<Container>), Failure> {
         if !self.reads(Source::Engine) {
             return Ok(Default::default());
         }
         // A container that has become unhealthy must not pass as one that never was healthy.
-        let mut known = Census::new();
+        let mut known = Workloads::new();
         if let Some(record) = self.state.ledger().record_of(&self.id) {
             known.extend(
                 record
@@ -350,14 +350,14 @@ impl Turn {
         }
         let listed = containers::list(cx, self.host).await?;
         Ok((
-            containers::census(cx, self.host, place, &listed, &known).await?,
+            containers::workloads(cx, self.host, node_ref, &listed, &known).await?,
             listed,
         ))
     }
 
-    fn affects(&self, cx: &Context<MkeDomain>, place: &Place, workload: &Workload) -> bool {
-        let is_here =
-            workload.slots_on(place).next().is_some() || workload.exits_on(place).next().is_some();
+    fn affects(&self, cx: &Context<MkeDomain>, node_ref: &NodeRef, workload: &Workload) -> bool {
+        let is_here = workload.slots_on(node_ref).next().is_some()
+            || workload.exits_on(node_ref).next().is_some();
         // Only a drain can keep the agents of MKE available.
         let matters = !workload.is_agent() || self.interruption.evicts_pods();
         // An ignored container is still started, and an ignored job still blocks a drain.
@@ -371,7 +371,7 @@ impl Turn {
         &self,
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
-        own: &Census,
+        own: &Workloads,
     ) -> BTreeMap<WorkloadKey, NodeId> {
         let mut lacking = BTreeMap::new();
         for (key, entry) in self.state.ledger().stranded() {
@@ -392,18 +392,20 @@ impl Turn {
             .take(PARALLEL_READS)
             .map(|(id, node)| Node::listed(leader, id, &node.hostname, hosts));
         for node in Vec::from_iter(others) {
-            let Ok((place, _)) =
+            let Ok((node_ref, _)) =
                 pods::of_node(&cx.run, self.sources.kubernetes.as_deref(), &node).await
             else {
                 continue;
             };
             let mut wanted = Wanted::default();
-            lacking.values().for_each(|entry| wanted.add(&place, entry));
-            let lookout = Lookout::new(cx, &self.state, self.sources.clone(), wanted);
-            let view = lookout.look().await;
-            for (key, found) in &view.nodes[&place.swarm_id].census {
+            lacking
+                .values()
+                .for_each(|entry| wanted.add(&node_ref, entry));
+            let poller = Poller::new(cx, &self.state, self.sources.clone(), wanted);
+            let view = poller.poll().await;
+            for (key, found) in &view.nodes[&node_ref.swarm_id].workloads {
                 if found.total() > 0 && lacking.remove(key).is_some() {
-                    spares.insert(key.clone(), place.swarm_id.clone());
+                    spares.insert(key.clone(), node_ref.swarm_id.clone());
                 }
             }
             if lacking.is_empty() {

@@ -7,7 +7,7 @@ use phase::Effect;
 use crate::workloads::ids::{NodeId, WorkloadKey};
 
 #[derive(Default)]
-pub(crate) struct Terms {
+pub(crate) struct PlannedDisruption {
     /// The announced outages, by the key of the workload. They permit a stop, and excuse no loss.
     pub(crate) outages: BTreeMap<WorkloadKey, Outage>,
     /// The number of replicas that can return, if the plan has said that the others will not.
@@ -35,7 +35,7 @@ pub(crate) enum Outage {
     Always,
 }
 
-impl Terms {
+impl PlannedDisruption {
     /// Returns whether a node has yet to get the change that is being rolled out. Engines are changed before
     /// MKE, so a node that only awaits its eviction for MKE already has the new engine.
     pub(super) fn is_upcoming(&self, node: &NodeId, is_eviction: bool) -> bool {
