@@ -24,6 +24,9 @@ pub(crate) const CONTAINER_NAME_IN_USE: &str = "is already in use by container";
 /// The container has been removed.
 pub(crate) const NO_SUCH_CONTAINER: &str = "No such container";
 
+/// The start of the error of a task whose program the engine could not start.
+pub(crate) const CONTAINER_NOT_STARTED: &str = "starting container failed";
+
 /// The journal lines that explain why the engine has failed to start.
 pub(crate) const START_ERRORS: &[&str] = &["unable to configure", "failed to start daemon"];
 

@@ -137,7 +137,10 @@ impl Trial {
             limit = self.limit(&site, &history.lock().unwrap(), &last);
             // The operator does not continue before the database answers.
             tokio::time::sleep(self.stack.database.starts_in).await;
-            if last.status != 0 {
+            // A late crash between two runs passes for an old fault, so the manual says to check first.
+            let is_crashing =
+                !self.is_harmless && self.intact_replicas(&site) < self.stack.api.len();
+            if last.status != 0 || is_crashing {
                 break;
             }
         }
@@ -212,10 +215,7 @@ impl Trial {
         })?;
         let host = failed["failure"]["host"].as_str()?;
         let message = failed["failure"]["message"].as_str()?;
-        let is_subject = |name| {
-            message.contains(&format!("{name}` is complete"))
-                || message.contains(&format!("{name}` has "))
-        };
+        let is_subject = |name| message.contains(&format!("{name}` works with the change"));
         let (client, ..) = self.stack.clients().find(|(name, ..)| is_subject(*name))?;
         let replicas = self.stack.answering(site, client);
         let changed = hosts_with(ran, "stops-engine");
@@ -250,9 +250,9 @@ impl Trial {
                 "the change has reached {further:?} after `api` had failed"
             ));
         }
-        let is_intact = |worker: &String| !history.broken.contains_key(worker.as_str());
+
         // Kubernetes does not move a failing pod back by itself.
-        let is_left = self.stack.answering(site, "api").iter().any(is_intact)
+        let is_left = self.intact_replicas(site) > 0
             || self.stack.clients_are_pods
                 && history.broken.len() < self.workers
                 && printed.contains("to move the pod back");
@@ -267,6 +267,13 @@ impl Trial {
             history.broken.len(),
             self.workers
         ))
+    }
+
+    /// Counts the replicas of `api` that answer on a host that is not broken.
+    fn intact_replicas(&self, site: &Site) -> usize {
+        let all = self.stack.answering(site, "api").into_iter();
+        all.filter(|worker| !is_broken(&site.fleet, site.id(worker)))
+            .count()
     }
 
     /// Returns the workers that have got the change, although the service `api` had already failed twice on a

@@ -332,8 +332,9 @@ async fn a_run_whose_second_plan_is_empty_waits_for_what_another_run_has_stopped
         _ = &mut slow => panic!("the run has ended: {}", printed.text()),
     }
 
-    site.expect("apply --drain-timeout 10s", 1).await;
+    let other = site.run(&["apply", "--drain-timeout", "10s"], None).await;
 
+    assert_eq!(other.unwrap().status, 1);
     assert_eq!(slow.await, 1, "{}", printed.text());
     assert_has(&printed.text(), "that an earlier run has stopped on w1");
 }

@@ -175,7 +175,8 @@ impl Candidate<'_> {
                 // A free slot would pass the change on while its first node already shows trouble. A
                 // replica that never becomes ready does not exit, and cannot be told from a slow one.
                 let is_unready = self.ledger.statuses.has_returned(other) && node_entry.lacks(key);
-                if down.may_repair || entry.failures() > 0 || is_unready {
+                let has_failed = entry.failures() > 0 || entry.excuse.is_some();
+                if down.may_repair || has_failed || is_unready {
                     return Some(Obstacle::Queued(format!("{name} is changed first")));
                 }
             } else if node_entry.is_down(key) {
@@ -319,11 +320,9 @@ impl Candidate<'_> {
             return None;
         }
         // With a bad change, each concurrent downtime would lose another node of the service.
-        if let Some(other) = ledger
-            .statuses
-            .downtimes()
-            .find(|other| has_replica || other.stops(&key))
-        {
+        if let Some(other) = ledger.statuses.downtimes().find(|other| {
+            has_replica || other.stops(&key) || ledger.entry(other.id(), &key).is_some()
+        }) {
             return Some(Obstacle::Queued(format!(
                 "{} is changed alone",
                 ledger.name(other.id())
@@ -362,7 +361,7 @@ impl Candidate<'_> {
         if drain_tests || ledger.has_safe_place(node, now, input.presence) {
             return None;
         }
-        refuse("this is the last node on which a service is known to work")
+        refuse("no other node is known to work")
     }
 
     /// Objects to an outage that the plan has not announced.

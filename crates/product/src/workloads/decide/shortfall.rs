@@ -8,7 +8,7 @@ use phase::Failure;
 use super::names::Names;
 use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::check_id::CheckId;
-use crate::workloads::model::{Controller, Kind, Label, Source, Workload};
+use crate::workloads::model::{Controller, Kind, Label, Slot, Source, Workload};
 use crate::workloads::service_spec::ServiceSpec;
 use crate::workloads::text::{AWAIT_DELAY, MAX_NAMED, list};
 
@@ -45,18 +45,24 @@ impl Doubt<'_> {
     pub(super) fn about(self, now: &Workload) -> Shortfall {
         let hosts = list(self.failed_on.iter(), ", ");
         let missed = list(self.missed.iter().map(|name| format!("`{name}`")), ", ");
+        let undo = move_back(now)
+            .into_iter()
+            .chain([revert(&self.changed, &hosts)]);
+        let test = format!(
+            "to test it, run {} once that outage is over. If a replica stays ready on {}, you can continue. Otherwise, {}",
+            restart(now),
+            list(self.failed_on.iter(), " or "),
+            Vec::from_iter(undo).join(". Also ")
+        );
         Shortfall {
             name: now.stable_name().to_owned(),
             source: now.kind.source(),
             text: format!(
-                "{now} {}, but launchpad cannot tell whether it works with the change: its replicas failed on {hosts} during an outage of {missed}",
+                "launchpad cannot tell whether {now} works with the change, because its replicas failed on {hosts} \
+                 during an outage of {missed}. It {}",
                 completeness(now)
             ),
-            remedy: Remedy::Advice(format!(
-                "to test it, wait until that outage is over, and run {}. If a replica then stays ready on {hosts}, you can continue. Otherwise, {}",
-                restart(now),
-                revert(&self.changed, &hosts)
-            )),
+            remedy: Remedy::Advice(test),
             suspects: self.failed_on,
         }
     }
@@ -193,8 +199,13 @@ impl Shortfall {
                 "the swarm does not replace the task because of {limits}"
             ));
         }
-        if let Some(advice) = move_back(case, now) {
-            self.remedy = Remedy::Advice(advice);
+        if has_moved(case, now)
+            && let Some(advice) = move_back(now)
+        {
+            self.remedy = Remedy::Advice(format!(
+                "{advice}. Also {}",
+                revert(&changed(), "that node")
+            ));
         } else if case.entry.failures() > 0 {
             let mut advice = format!("see {}, and {}", inspect(now), revert(&changed(), host));
             if !now.kind.is_per_node() {
@@ -277,17 +288,25 @@ fn revert(changed: &BTreeSet<&str>, failed_on: &str) -> String {
     )
 }
 
+/// Returns whether a drain has moved a pod that is not ready.
+fn has_moved(case: &Case<'_>, now: &Workload) -> bool {
+    case.entry.replicas.is_empty()
+        || !now.slots_on(case.node_ref).any(Slot::is_pending)
+        || case
+            .others
+            .iter()
+            .any(|(entry, _, is_away)| *is_away && entry.is_last)
+}
+
 /// Says how to move a failing pod that has no ready sibling. Kubernetes never does that by itself.
-fn move_back(case: &Case<'_>, now: &Workload) -> Option<String> {
+fn move_back(now: &Workload) -> Option<String> {
     let Kind::Pods(controller) = &now.kind else {
         return None;
     };
     let slot = now.slots.values().find(|slot| slot.is_pending())?;
-    let has_moved =
-        case.entry.replicas.is_empty() || now.node_name(case.node_ref) != Some(&slot.node);
     let [node, namespace, pod] = [&slot.node, &controller.namespace, &slot.pod]
         .map(|word| rig::shell::show([word.as_str()]));
-    (has_moved && now.total() == 0).then(|| {
+    (now.total() == 0).then(|| {
         format!(
             "to move the pod back, run `kubectl cordon {node}` and `kubectl delete pod -n {namespace} {pod}`; \
              once {node} is repaired, run `kubectl uncordon {node}`"

@@ -116,7 +116,8 @@ impl Case<'_> {
             return 0;
         }
         let owed = |&(entry, node_ref, is_away): &(&Entry, &NodeRef, bool)| {
-            if !is_away && self.is_tried_here(now) {
+            // Inconclusive failures are tolerated only once the workload works elsewhere.
+            if !is_away && (self.is_tried_here(now) || self.entry.is_in_doubt()) {
                 return 0;
             }
             let placed = now

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::tool::messages::NO_SUCH_CONTAINER;
+use crate::tool::messages::{CONTAINER_NOT_STARTED, NO_SUCH_CONTAINER};
 use crate::workloads::model::{Exit, Pattern};
 
 /// How many crashes in a row make a loop. By default, the swarm keeps five tasks of each slot.
@@ -56,8 +56,7 @@ impl History {
             error: task.has_failed().then(|| task.error.clone()),
             lifetime: if index == 0 { self.lifetime() } else { None },
             is_old: task.age.is_none(),
-            is_rejected: task.state == "Rejected"
-                || task.error.starts_with("starting container failed"),
+            is_rejected: task.state == "Rejected" || task.error.starts_with(CONTAINER_NOT_STARTED),
         };
         let has_exited =
             |task: &EndedTask| task.has_completed() || task.has_failed() && !task.was_lost();

@@ -156,20 +156,22 @@ impl Wait<'_> {
                 .iter()
                 .map(|((_, key), _)| state.ledger().timeout_for(key))
                 .min();
-            let title = if late.iter().all(|(_, one)| one.verdict == Verdict::Avoided) {
-                format!(
-                    "{} have moved to other nodes after repeated failures",
-                    self.subject
-                )
-            } else if late.iter().all(|(_, one)| one.is_hopeless(Instant::now())) {
-                format!("{} will not return by themselves", self.subject)
-            } else {
-                format!(
-                    "{} have not returned after {} s",
-                    self.subject,
-                    waited.unwrap_or(timeout).as_secs()
-                )
-            };
+            let are_hopeless = late.iter().all(|(_, one)| one.is_hopeless(Instant::now()));
+            let title =
+                if are_hopeless && late.iter().all(|(_, one)| one.verdict == Verdict::Avoided) {
+                    format!(
+                        "{} have moved to other nodes after repeated failures",
+                        self.subject
+                    )
+                } else if are_hopeless {
+                    format!("{} will not return by themselves", self.subject)
+                } else {
+                    format!(
+                        "{} have not returned after {} s",
+                        self.subject,
+                        waited.unwrap_or(timeout).as_secs()
+                    )
+                };
             if !late.is_empty() {
                 give_up(cx, self.host, &title, &late)?;
             }

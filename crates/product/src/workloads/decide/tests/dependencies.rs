@@ -114,9 +114,9 @@ fn an_unproven_service_keeps_a_safe_place_and_changes_one_node_at_a_time() {
     #[rustfmt::skip]
     let rows: [Row; 10] = [
         ("a replica elsewhere", |_| (), "w2", MOVED, "admitted"),
-        ("no safe place", |_| (), "w2", GATHERED, "final: this is the last node"),
+        ("no safe place", |_| (), "w2", GATHERED, "final: no other node"),
         ("an unchanged node", |run| plan(run, "w4"), "w2", GATHERED, "admitted"),
-        ("changed by an earlier run", |run| { run.restart(); run.ledger.disruption.changes.insert("w1".to_owned(), "bad".to_owned()); plan(run, "w1") }, "w2", GATHERED, "final: this is the last node"),
+        ("changed by an earlier run", |run| { run.restart(); run.ledger.disruption.changes.insert("w1".to_owned(), "bad".to_owned()); plan(run, "w1") }, "w2", GATHERED, "final: no other node"),
         ("a drain tests it", |run| run.interruption = Interruption::Drain, "w2", GATHERED, "admitted"),
         ("another downtime", |run| run.take_down("w4", "bad", MOVED), "w2", MOVED, "queued: w4 is changed alone"),
         ("a proof is under way", |_| (), "w2", "db=w1+y; w1+g, w2+b, w3+c", "recovering: the service `web` has not stayed ready for 60 s"),
@@ -186,6 +186,26 @@ fn a_drain_stops_waiting_for_the_client_of_a_pinned_database_only_with_a_safe_pl
 
         assert_eq!(judge(now, seconds), expected, "{now} after {seconds} s");
     }
+}
+
+#[test]
+fn an_inconclusive_entry_stays_open_while_its_replica_fails_on_another_changed_node() {
+    let mut run = Trial::after(Kind::Replicated, restarting("any"), "db=w1+x; w1+a");
+    run.change("w2", "bad", "db=w1?y; w1?d");
+
+    let verdict = run.verdict("db=w1?y; w2?g w2!f w1!e w1!d", 5);
+
+    assert_eq!(verdict, Verdict::Lacking);
+}
+
+#[test]
+fn no_free_slot_is_used_while_a_client_fails_on_any_node() {
+    let mut run = Trial::new(Kind::Replicated, restarting("any"));
+    run.take_down("w1", "bad", BEFORE);
+
+    let answer = run.ask("w2", "db=w1.x; w4?e w4!d, w2+b, w3+c", AdmissionScope::All);
+
+    assert_eq!(answer, "queued: w1 is changed first");
 }
 
 fn in_doubt() -> Trial {
