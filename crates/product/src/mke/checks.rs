@@ -281,11 +281,20 @@ pub(crate) fn default_sans(hosts: &Hosts) -> Vec<Finding> {
         .filter(|id| !names.contains(&run.host_config(*id).address()))
         .map(|id| {
             let address = run.host_config(id).address();
-            let mut message = format!("no `--san` is given: `--san={address}` is used for this manager");
-if let Some(target) = hosts.facts_of(id).and_then(|facts| facts.probed.ssh_host_name.as_ref()) {
-message += &format!(", but that name is an alias for {target} in ssh_config, so browsers, kubectl and MSR may not resolve it");
-}
-CheckId::MkeNames.warning(id, message,
+            let mut message =
+                format!("no `--san` is given: `--san={address}` is used for this manager");
+            if let Some(target) = hosts
+                .facts_of(id)
+                .and_then(|facts| facts.probed.ssh_host_name.as_ref())
+            {
+                message += &format!(
+                    ", but that name is an alias for {target} in ssh_config, so browsers, \
+                     kubectl and MSR may not resolve it"
+                );
+            }
+            CheckId::MkeNames.warning(
+                id,
+                message,
                 "add the names that clients use for the cluster to `spec.mke.installFlags`",
             )
         })

@@ -147,20 +147,19 @@ pub(crate) fn unfit_engine(id: &str, node: &Node, problem: &str) -> Finding {
 
 /// Warns that a command reaches only the configured hosts.
 pub(crate) fn left_out(hosts: &Hosts) -> Option<Finding> {
-    let names = Vec::from_iter(
-        unlisted_nodes(hosts)
-            .into_iter()
-            .map(|node| node.hostname.as_str()),
-    );
-    (!names.is_empty() && hosts.run.inputs.only.is_none()).then(|| {
+    let nodes = unlisted(hosts);
+    let (id, first) = *nodes.first()?;
+    let names = Vec::from_iter(nodes.iter().map(|(_, node)| node.hostname.as_str()));
+    hosts.run.inputs.only.is_none().then(|| {
         let message = format!(
             "nodes that are not in the configuration are left out: {}",
             phase::fold::some(&names)
         );
-        CheckId::UnlistedNode.warning(
-            None,
-            message,
-            "add their hosts to `spec.hosts`, or maintain them in another way",
-        )
+        let hint = format!(
+            "add their hosts to `spec.hosts`, or maintain them in another way. To remove `{}` with the next `apply`, {}",
+            first.hostname,
+            removal(id, first)
+        );
+        CheckId::UnlistedNode.warning(None, message, hint)
     })
 }
