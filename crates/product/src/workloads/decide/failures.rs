@@ -43,9 +43,9 @@ impl Ledger {
             if now.kind.is_local() && !baseline.may_finish {
                 self.reopen_where_unready(now);
             }
-            // Upgrades of MKE restart its pods, and the successor of a crashing pod cannot be told from the others.
+            // Upgrades of MKE restart its core pods, and the successor of a crashing pod cannot be told from the others.
             let is_erratic = matches!(now.kind, Kind::Pods(_))
-                && (now.is_vendor || !baseline.looping.is_empty());
+                && (now.is_vendor && !now.is_add_on || !baseline.looping.is_empty());
             for slot in now.slots.values() {
                 for exit in &slot.exits {
                     if !self.take_exit(now, exit) {

@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::workloads::model::{Controller, Label};
 
 #[test]
 fn each_observation_has_one_verdict() {
@@ -162,6 +163,31 @@ fn a_pod_of_a_daemon_set_that_becomes_unready_reopens_its_entry() {
         );
 
         assert_eq!(ledger.open().count(), open, "{slots}");
+    }
+}
+
+#[test]
+fn crashes_count_for_the_pods_of_an_add_on_but_not_for_those_of_mke_itself() {
+    let kind = Kind::Pods(Controller {
+        namespace: "ingress".to_owned(),
+        label: Label::Neither,
+        has_size: true,
+    });
+    for (is_add_on, failures) in [(true, 1), (false, 0)] {
+        let mut trial = Trial::after(kind.clone(), restarting("any"), HEALTHY);
+        let pods = Workload {
+            is_vendor: true,
+            is_add_on,
+            ..service(&kind, &trial.spec, "w1?e w1!d, w2+b, w3+c")
+        };
+        let key = pods.key();
+
+        trial
+            .ledger
+            .observe(&mut [(key.clone(), pods)].into(), None, trial.time);
+
+        let entry = trial.ledger.entry(&NodeId::new("w1"), &key).unwrap();
+        assert_eq!(entry.failures(), failures);
     }
 }
 
