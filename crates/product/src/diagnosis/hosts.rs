@@ -164,7 +164,11 @@ fn restart(hosts: &Hosts, id: HostId, facts: &Facts) -> impl Iterator<Item = Fin
     let settings = facts.files.texts.daemon_json.as_deref();
     let hazard = next_start::hazard(hosts, facts, settings).filter(|_| facts.engine_runs());
     let hazards = hazard.into_iter().chain(next_start::boot_hazard(facts));
-    hazards.map(move |hazard| CheckId::EngineRestart.warning(id, hazard.reason, hazard.hint))
+    // Another engine may have another service, and read its settings from elsewhere.
+    let is_mcr = facts.engine.foreign.is_none();
+    hazards
+        .filter(move |_| is_mcr)
+        .map(move |hazard| CheckId::EngineRestart.warning(id, hazard.reason, hazard.hint))
 }
 
 fn unread_settings(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
