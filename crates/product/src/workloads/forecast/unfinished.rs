@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use config::{DrainPolicy, Suggest};
-use phase::{Context, Effect, Failure, PlanReport};
+use phase::{Context, Effect, Failure, PlanReport, PlannedStep};
 use rig::hash::sha256;
 use tokio::time::Instant;
 
 use super::Interruptions;
 use crate::check_id::CheckId;
+use crate::engine::download_packages;
 use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::objects::KubeNode;
@@ -33,7 +34,10 @@ const DIGEST_LENGTH: usize = 4;
 pub(super) fn changes(plan: &PlanReport) -> BTreeMap<String, String> {
     let mut digests: BTreeMap<&String, Vec<u8>> = BTreeMap::new();
     let accompanying = [Effect::RunsHooks, Effect::Drains, Effect::ReturnsToService];
-    for step in plan.steps.iter().filter(|step| step.changes_host()) {
+    // A download changes nothing on the host, and the records of 0.5.0 were made without one.
+    let is_change =
+        |step: &&PlannedStep| step.changes_host() && step.phase != download_packages::ID;
+    for step in plan.steps.iter().filter(is_change) {
         if !accompanying.into_iter().any(|effect| step.has(effect)) {
             digests.entry(&step.host).or_default().extend(step.digest);
         }
@@ -182,4 +186,32 @@ pub(super) fn spare_last_nodes(
             workloads,
         ),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_download_is_no_part_of_the_digest() {
+        let digest = |phases: &[&str]| {
+            let step = |phase: &&str| PlannedStep {
+                phase: (*phase).to_owned(),
+                host: "w1".to_owned(),
+                target: "host:w1".to_owned(),
+                ..PlannedStep::default()
+            };
+            changes(&PlanReport {
+                steps: phases.iter().map(step).collect(),
+                ..PlanReport::default()
+            })["w1"]
+                .clone()
+        };
+
+        assert_eq!(
+            digest(&[download_packages::ID, "upgrade"]),
+            digest(&["upgrade"])
+        );
+        assert_ne!(digest(&["configure", "upgrade"]), digest(&["upgrade"]));
+    }
 }
