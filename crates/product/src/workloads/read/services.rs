@@ -250,6 +250,7 @@ fn parse_error(json: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workloads::ids::WorkloadKey;
 
     #[test]
     fn counts_only_tasks_that_run_and_should_run() {
