@@ -2,7 +2,7 @@
 
 use super::repeating::has_record;
 use super::*;
-use crate::site::fragile::BREAKING_COMMAND;
+use crate::site::fragile::{BREAKING_COMMAND, BREAKING_SETTINGS};
 use crate::site::stack::Stack;
 
 const HARMLESS: (&str, &str) = ("role: worker", "role: worker, mcrConfig: {debug: true}");
@@ -33,7 +33,7 @@ async fn a_partial_run_leaves_a_notice_that_the_next_one_clears() {
     site.edits.push(HARMLESS);
     let second = site.expect("apply", 0).await;
 
-    assert_has(&second.stderr, "seen to work with that change: api (w1).");
+    assert_has(&second.stderr, "seen to work on a changed host: api (w1).");
     assert!(!has_record(&site).await);
 }
 
@@ -84,4 +84,45 @@ async fn a_stop_lists_the_changed_hosts_by_their_configured_names() {
     for text in [&ran.stderr, &status.stdout] {
         assert_has(text, "correct the change on worker-1, worker-2, and");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_immediate_repeat_spares_the_node_to_which_the_clients_are_returning() {
+    let site = with_stack(TWO, Stack::pinned("w2", &TWO[1..])).await;
+    let roll = |only| format!("roll --yes --only {only} --sudo -- {BREAKING_COMMAND}");
+    site.expect(&roll("worker"), 1).await;
+
+    site.expect(&roll("w2"), 1).await;
+
+    site.on("w2", "test ! -e /etc/broken").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_failed_test_the_hint_still_says_where_to_revert() {
+    let mut site = with_stack(TWO, Stack::pinned("w1", &TWO[1..])).await;
+    let keys = format!("role: worker, mcrConfig: {BREAKING_SETTINGS}");
+    site.edits.push(("role: worker", keys.leak()));
+    site.expect("apply", 1).await;
+    site.on("m1", "docker service update --detach --force api")
+        .await;
+    settle().await;
+
+    let ran = site.expect("apply", 1).await;
+
+    assert_has(&ran.stderr, "revert or correct the change on w1,");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_service_needs_no_proof_for_a_node_that_it_now_excludes() {
+    let mut site = with_stack(TWO, Stack::pinned("w1", &TWO[1..])).await;
+    site.edits.push(HARMLESS);
+    site.expect("apply", 1).await;
+
+    site.on(
+        "m1",
+        "docker service update --constraint-add node.hostname==w2 api",
+    )
+    .await;
+
+    site.expect("apply", 0).await;
 }

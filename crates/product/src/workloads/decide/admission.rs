@@ -212,6 +212,7 @@ impl Candidate<'_> {
         let own = self.ledger.entry(self.node.id(), key);
         let can_work_here = own.map_or(self.node.workloads.contains_key(key), |own| {
             own.failures() == 0
+                || own.has_inconclusive_failures() && !self.ledger.has_change(self.node.id())
         });
         can_work_here && entry.failures() > 0 && self.gets_change_of(node_entry) == Some(true)
     }
@@ -312,11 +313,7 @@ impl Candidate<'_> {
         } = self;
         let key = now.key();
         let has_replica = ledger.has_stable_replica(node, &key);
-        let spreads_change = doubts.iter().all(|(one, _)| one.id() != node.id())
-            && doubts
-                .iter()
-                .any(|(one, _)| self.gets_change_of(one) == Some(true));
-        if !has_replica && !spreads_change {
+        if !has_replica && !self.spreads_change(&key, doubts) {
             return None;
         }
         // With a bad change, each concurrent downtime would lose another node of the service.
@@ -347,21 +344,32 @@ impl Candidate<'_> {
         if downtimes.len() > 1 {
             return refuse("replicas have failed in two downtimes");
         }
-        if !has_replica {
-            // This node already has a slot, so it would overtake the one that tests the change.
-            let next = ledger.next_test(input.services)?;
-            let gives_way = input.slots > 1 && !input.has_settled;
-            return gives_way
-                .then(|| Obstacle::Unsettled(format!("{} is changed first", ledger.name(next))));
-        }
         // A bad change would leave no node on which the service works. A drain finds that out while the node
         // is unchanged, but one that has already failed to do so would only repeat its outage.
-        let drain_tests =
-            node.interruption == Interruption::Drain && !downtimes.contains(node.id());
-        if drain_tests || ledger.has_safe_place(node, now, input.presence) {
-            return None;
+        let drain_tests = has_replica
+            && node.interruption == Interruption::Drain
+            && !downtimes.contains(node.id());
+        if !drain_tests && !ledger.has_safe_place(node, now, input.presence) {
+            return refuse("no other node is known to work");
         }
-        refuse("no other node is known to work")
+        // This node already has a slot, so it would overtake the one that tests the change.
+        if !has_replica && input.slots > 1 && !input.has_settled {
+            let next = ledger.name(ledger.next_test(input.services)?);
+            return Some(Obstacle::Unsettled(format!("{next} is changed first")));
+        }
+        None
+    }
+
+    /// Returns whether the node may be one more to get the change with which a service has failed.
+    fn spreads_change(&self, key: &WorkloadKey, doubts: &Doubts<'_>) -> bool {
+        let mut nodes = doubts.iter().map(|(one, _)| *one);
+        let has_change = self.ledger.has_change(self.node.id());
+        if has_change && nodes.clone().any(|one| one.id() == self.node.id()) {
+            return false;
+        }
+        // After a drain that was undone, the replicas are still on their way back to this node.
+        let awaits_replicas = !has_change && self.ledger.entry(self.node.id(), key).is_some();
+        awaits_replicas || nodes.any(|one| self.gets_change_of(one) == Some(true))
     }
 
     /// Objects to an outage that the plan has not announced.

@@ -165,7 +165,7 @@ impl Ledger {
                 .entry(key.clone())
                 .or_insert((node.clone(), entry));
         }
-        self.retain_doubts(|other| other != key);
+        self.retain_doubts(|_, other| other != key);
     }
 
     pub(crate) fn waived(&self) -> Vec<(NodeId, Entry)> {

@@ -176,6 +176,10 @@ impl Ledger {
         self.names.of(node)
     }
 
+    pub(super) fn has_change(&self, node: &NodeId) -> bool {
+        self.nodes.get(node).is_some_and(|one| one.has_change)
+    }
+
     /// Returns the names of the nodes that are known to have had a change: from this run, or the same one
     /// as a node among `like`.
     pub(super) fn changed_hosts(&self, like: &[&NodeEntry]) -> BTreeSet<&str> {

@@ -98,12 +98,12 @@ impl Ledger {
     }
 
     /// Forgets the inconclusive entries of the workloads that no longer need protection.
-    pub(crate) fn retain_doubts(&mut self, is_protected: impl Fn(&WorkloadKey) -> bool) {
-        for node_entry in self.nodes.values_mut() {
+    pub(crate) fn retain_doubts(&mut self, is_protected: impl Fn(&NodeId, &WorkloadKey) -> bool) {
+        for (node, node_entry) in &mut self.nodes {
             node_entry
                 .record
                 .inconclusive
-                .retain(|key, _| is_protected(key));
+                .retain(|key, _| is_protected(node, key));
         }
     }
 

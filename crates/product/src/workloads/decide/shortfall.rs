@@ -48,10 +48,15 @@ impl Doubt<'_> {
         let undo = move_back(now)
             .into_iter()
             .chain([revert(&self.changed, &hosts)]);
+        let cost = if now.desired == 1 {
+            ", which replaces its only replica"
+        } else {
+            ""
+        };
         let test = format!(
-            "to test it, run {} once that outage is over. If a replica stays ready on {}, you can continue. Otherwise, {}",
+            "to test it once that outage is over, run {}{cost}. If a replica stays ready on {}, you can continue. Otherwise, {}",
             restart(now),
-            list(self.failed_on.iter(), " or "),
+            list(self.test_hosts().iter(), " or "),
             Vec::from_iter(undo).join(". Also ")
         );
         Shortfall {
@@ -65,6 +70,16 @@ impl Doubt<'_> {
             remedy: Remedy::Advice(test),
             suspects: self.failed_on,
         }
+    }
+
+    /// Returns the hosts on which a working replica shows that the change is harmless.
+    fn test_hosts(&self) -> BTreeSet<&str> {
+        let failed_on = self.failed_on.iter().map(String::as_str).collect();
+        let choices = [&self.changed & &failed_on, self.changed.clone()];
+        choices
+            .into_iter()
+            .find(|hosts| !hosts.is_empty())
+            .unwrap_or(failed_on)
     }
 }
 
@@ -180,7 +195,16 @@ impl Shortfall {
         let name = rig::shell::show([now.name.as_str()]);
 
         if spec.is_some_and(ServiceSpec::has_paused_update) {
-            self.remedy = Remedy::Command(format!("`docker service rollback {name}`"));
+            let rollback = format!("`docker service rollback {name}`");
+            // The update may be the test that an earlier stop has suggested.
+            self.remedy = if case.entry.failures() > 0 {
+                Remedy::Advice(format!(
+                    "on a manager, run {rollback}. If that update only restarted the service, first {}",
+                    revert(&changed(), host)
+                ))
+            } else {
+                Remedy::Command(rollback)
+            };
             return Some("new tasks get the specification of its failed update".to_owned());
         }
         if verdict == Verdict::Abandoned {

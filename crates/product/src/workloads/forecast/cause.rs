@@ -149,7 +149,7 @@ causes! {
         "an earlier run has not seen these workloads return, so this one waits for them"
         "repair them, or pass `--ignore-workload NAME`";
     Unproven "unproven" Unknown,
-        "these services failed during another outage, and have not yet been seen to work with that change"
+        "these services failed during another outage, and have not yet been seen to work on a changed host"
         "test each with `docker service update --force NAME` first";
     MayGather "may-gather" Unknown,
         "if these services cannot start during another outage, their replicas may gather on one node, and then go down together"

@@ -50,7 +50,11 @@ pub(super) async fn add(
         forecast.add(Cause::StaysStopped, &name, Some(list(hosts.iter(), ", ")));
     }
     (!unread.is_empty()).then(|| {
-        format!("Unknown: the plain containers on {}. Those without a restart policy stay stopped; see `docker ps` there.", list(unread.iter(), ", "))
+        format!(
+            "Unknown: the plain containers on {}. Those without a restart policy stay stopped; \
+             see `docker ps` there.",
+            list(unread.iter(), ", ")
+        )
     })
 }
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::workloads::decide::moves::{Moves, Progress};
+use crate::workloads::decide::shortfall::{Doubt, failure};
 
 const BEFORE: &str = "db=w1+x; w1+a, w2+b, w3+c";
 
@@ -112,9 +113,10 @@ fn an_unproven_service_keeps_a_safe_place_and_changes_one_node_at_a_time() {
         hold(run, "queue=w3+r; db=w1+y; w2+f, w2+b, w4+i w3!h w3!g", 5);
     };
     #[rustfmt::skip]
-    let rows: [Row; 10] = [
+    let rows: [Row; 11] = [
         ("a replica elsewhere", |_| (), "w2", MOVED, "admitted"),
         ("no safe place", |_| (), "w2", GATHERED, "final: no other node"),
+        ("replicas on their way back", |run| run.interruption = Interruption::Drain, "w2", "db=w1+y; w2?f", "final: no other node"),
         ("an unchanged node", |run| plan(run, "w4"), "w2", GATHERED, "admitted"),
         ("changed by an earlier run", |run| { run.restart(); run.ledger.disruption.changes.insert("w1".to_owned(), "bad".to_owned()); plan(run, "w1") }, "w2", GATHERED, "final: no other node"),
         ("a drain tests it", |run| run.interruption = Interruption::Drain, "w2", GATHERED, "admitted"),
@@ -128,6 +130,9 @@ fn an_unproven_service_keeps_a_safe_place_and_changes_one_node_at_a_time() {
         let mut run = in_doubt();
         arrange(&mut run);
         run.ledger.disruption.may_gather.insert(web());
+
+        run.observe(now);
+        run.time += Duration::from_secs(5);
 
         let answer = run.ask(node, now, AdmissionScope::All);
 
@@ -206,6 +211,26 @@ fn no_free_slot_is_used_while_a_client_fails_on_any_node() {
     let answer = run.ask("w2", "db=w1.x; w4?e w4!d, w2+b, w3+c", AdmissionScope::All);
 
     assert_eq!(answer, "queued: w1 is changed first");
+}
+
+#[test]
+fn the_suggested_test_names_only_hosts_that_have_the_change() {
+    let now = service(&Kind::Replicated, &restarting("any"), HEALTHY);
+    for (changed, expected) in [
+        (&["w1", "w3"][..], "w1"),
+        (&["w3"], "w3"),
+        (&[], "w1 or w2"),
+    ] {
+        let doubt = Doubt {
+            failed_on: ["w1", "w2"].map(str::to_owned).into(),
+            missed: ["db"].into(),
+            changed: changed.iter().copied().collect(),
+        };
+
+        let hint = failure("stop", &[doubt.about(&now)]).hint.unwrap();
+
+        assert!(hint.contains(&format!("ready on {expected},")), "{hint}");
+    }
 }
 
 fn in_doubt() -> Trial {
