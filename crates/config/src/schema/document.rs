@@ -147,7 +147,7 @@ pub(crate) static CLUSTER: Block = Block {
         ),
         key(
             "remove",
-            Kind::Texts,
+            Kind::NodeIds,
             "the full ids of nodes to remove, with their MSR replicas, regardless of `prune` and `protect`",
         )
         .example("[qhsk9kz506vb5a9wr7o5u5mkz]"),

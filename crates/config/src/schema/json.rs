@@ -224,6 +224,10 @@ fn value(kind: &Kind, is_optional: bool) -> Value {
             let one = json!({"type": "string", "pattern": digits});
             json!({"type": "array", "items": {"anyOf": [one, variable()]}})
         }
+        Kind::NodeIds => {
+            let one = json!({"type": "string", "pattern": "^[0-9a-z]{25}$"});
+            json!({"type": "array", "items": {"anyOf": [one, variable()]}})
+        }
         Kind::Sha256 => matching("^[0-9A-Fa-f]{64}$", is_optional),
         Kind::Flags => {
             let first = json!({"type": "string", "pattern": "^\\s*$|^\\s*[\"']?-|\\$"});

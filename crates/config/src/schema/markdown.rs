@@ -122,6 +122,7 @@ fn kind(kind: &Kind) -> String {
         Kind::Duration => "time".to_owned(),
         Kind::Texts => "list of texts".to_owned(),
         Kind::Fingerprints => "list of fingerprints".to_owned(),
+        Kind::NodeIds => "list of node ids".to_owned(),
         Kind::Sha256 => "SHA-256".to_owned(),
         Kind::Flags => "[flags](#flags)".to_owned(),
         Kind::Free | Kind::Variables | Kind::Labels | Kind::Options => "map".to_owned(),

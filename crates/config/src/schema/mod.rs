@@ -119,6 +119,8 @@ pub(crate) enum Kind {
     Texts,
     /// A list of OpenPGP key fingerprints.
     Fingerprints,
+    /// A list of full ids of swarm nodes.
+    NodeIds,
     /// The SHA-256 checksum of a file.
     Sha256,
     /// A list of command-line flags.

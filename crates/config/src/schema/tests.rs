@@ -148,6 +148,7 @@ fn valid_values(kind: &Kind) -> Vec<String> {
         Kind::Share => texts(&["3", "'3'", "10%"]),
         Kind::Duration => texts(&["90", "90s", "1h30m"]),
         Kind::Texts => texts(&["[]", "[a, 1, true]"]),
+        Kind::NodeIds => texts(&["[]", "[qhsk9kz506vb5a9wr7o5u5mkz]"]),
         Kind::Fingerprints => vec![
             "[]".to_owned(),
             format!("['{}', {}]", "AB ".repeat(20), "f".repeat(64)),
@@ -198,6 +199,7 @@ fn invalid_values(kind: &Kind) -> Vec<String> {
         Kind::Share => texts(&["0", "0%", "-1", "1.5", "all", "[1]"]),
         Kind::Duration => texts(&["5d", "1h30", "-1s", "[1]"]),
         Kind::Texts => texts(&["a", "[[a]]", "{a: b}"]),
+        Kind::NodeIds => texts(&["a", "[w3]", "[qhsk9kz506vb]"]),
         Kind::Fingerprints => texts(&["a", "[6D085F96]", "[[a]]"]),
         Kind::Sha256 => texts(&["00ff", "[a]"]),
         Kind::Flags => texts(&["--a", "[san]", "[[--a]]"]),
