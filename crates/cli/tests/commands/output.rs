@@ -283,7 +283,9 @@ async fn runs_are_listed_with_their_whole_command() {
 
     let table = listed.stdout;
     assert!(table.contains("rehearse-apply  my-cluster"), "{table}");
-    assert_eq!(too_wide(&table), [""; 0]);
+    // On a narrow terminal, the last two columns form a second table.
+    let (first_columns, _) = table.split_once("  OPERATOR").unwrap();
+    assert_eq!(too_wide(first_columns), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -67,7 +67,7 @@ async fn permanent_errors_end_the_wait_for_a_reboot_with_their_own_hint() {
 
     for (trouble, hint) in [
         (AccessFault::HostKeyChanged, "ssh-keygen -R"),
-        (AccessFault::LoginRefused, "set `keyPath`"),
+        (AccessFault::LoginRefused, "set its `keyPath`"),
         (AccessFault::ShellEnds, "ForceCommand"),
         (AccessFault::SudoPassword, "NOPASSWD"),
     ] {

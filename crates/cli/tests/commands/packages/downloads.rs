@@ -226,7 +226,12 @@ async fn a_saved_plan_continues_after_a_run_that_left_its_downloads() {
         .await;
     let apply = format!("apply --plan {}", file.display());
     let (sender, signals) = unbounded_channel();
+    let fleet = site.fleet.clone();
+    let manager = site.id("m1");
     in_first_turn(&site, &APT, async move {
+        // An interrupted dpkg would need a repair, which no saved plan has.
+        let upgraded = "while ls -d /var/cache/launchpad-packages-*; do sleep 0.1; done";
+        fleet.run_script(manager, upgraded).await;
         sender.send(2).unwrap();
         sender.send(2).unwrap();
     });
