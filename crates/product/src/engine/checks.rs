@@ -129,8 +129,9 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
             )
         });
     }
-    let stays =
-        |(id, facts): &(HostId, &Facts)| has_newer(facts) && outdated(run, *id, facts).is_none();
+    let stays = |(id, facts): &(HostId, &Facts)| {
+        facts.engine.foreign.is_none() && has_newer(facts) && outdated(run, *id, facts).is_none()
+    };
     let old: Vec<&Facts> = all.filter(stays).map(|(_, facts)| facts).collect();
     let newest = old
         .iter()

@@ -15,6 +15,13 @@ use crate::swarm::unlisted_nodes::unlisted_nodes;
 
 type Installed = fn(&Facts) -> Option<&str>;
 
+fn mcr_version(facts: &Facts) -> Option<&str> {
+    if facts.engine.foreign.is_some() {
+        return None;
+    }
+    facts.engine_version()
+}
+
 /// Returns the running versions of each product, oldest first.
 pub(super) fn check(
     hosts: &Hosts,
@@ -22,7 +29,7 @@ pub(super) fn check(
 ) -> BTreeMap<&'static str, Vec<String>> {
     let run = &hosts.run;
     let products: [(&str, Installed, Option<&Version>); 3] = [
-        ("mcr", Facts::engine_version, None),
+        ("mcr", mcr_version, None),
         (
             "mke",
             |facts| facts.mke.proxy_version.as_deref(),

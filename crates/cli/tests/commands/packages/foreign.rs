@@ -80,6 +80,8 @@ async fn a_node_with_a_foreign_engine_blocks_only_its_upgrade_and_keeps_it_in_a_
 
     assert!(!plan.stderr.contains(message), "{}", plan.stderr);
     assert_has(&status.stdout, message);
+    assert!(!plan.stderr.contains("engine-outdated"), "{}", plan.stderr);
+    assert!(!status.stdout.contains("MCR is "), "{}", status.stdout);
     assert_has(&reset.stderr, "so the reset keeps it and its data");
     site.on("w1", "docker volume inspect own").await;
 }
