@@ -81,6 +81,22 @@ async fn managers_are_lost_only_if_another_host_answers() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_removed_worker_can_join_again_while_the_cluster_is_protected() {
+    let mut site = Site::installed(PAIR, &[]).await;
+    site.hosts.remove("w1");
+    site.cluster = "prune: true";
+    site.expect("apply", 0).await;
+    site.hosts.insert("w1", "");
+    site.cluster = "protect: true";
+    let leave = "docker swarm leave --force";
+
+    site.expect_refusal("apply", leave).await;
+
+    site.on("w1", leave).await;
+    site.expect("apply", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn protect_refuses_an_empty_mke_in_place_of_one_with_backups() {
     let mut site = Site::installed(PAIR, &[]).await;
     site.cluster = "protect: true";

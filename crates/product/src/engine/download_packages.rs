@@ -21,7 +21,8 @@ use crate::run::{Hosts, Job, MkeDomain, Run};
 
 pub(crate) const ID: &str = "download-packages";
 
-const HINT: &str = "correct the error of the package manager on the host, then run again";
+pub(super) const HINT: &str =
+    "correct the error of the package manager on the host, then run again";
 
 pub struct DownloadPackages;
 

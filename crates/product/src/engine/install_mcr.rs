@@ -176,6 +176,7 @@ async fn install_packages(
         with_module_hint(refused_setting::with_hint(
             failure, text, path, configured, &service,
         ))
+        .or_hint(download_packages::HINT)
     })
 }
 

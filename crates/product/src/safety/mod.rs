@@ -217,7 +217,10 @@ fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
             Target::Node(id) if removes_node(step) => {
                 removal_of(start.cluster.nodes.get_key_value(id))
             }
-            _ => "set `spec.cluster.protect: false` for one run".to_owned(),
+            // A former manager also has a copy of MKE's data, which only this step removes.
+_ if step.loses(LossKind::Membership) && start.run.role(step.host) == config::Role::Worker => {
+"run `docker swarm leave --force` on the host, or set `spec.cluster.protect: false` for one run".to_owned() }
+_ => "set `spec.cluster.protect: false` for one run".to_owned(),
         };
         return Err(Hazard::new(
             format!(
