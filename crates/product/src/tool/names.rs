@@ -32,8 +32,14 @@ pub(crate) const POD_PREFIX: &str = "k8s_";
 /// The namespaces of MKE's pods. Users also install software in `kube-system`.
 pub(crate) const MKE_POD_NAMESPACES: &[&str] = &["kube-system", "node-feature-discovery"];
 
-/// The prefixes of MKE's pods in those namespaces, besides [`MKE_PREFIX`].
-pub(crate) const MKE_POD_PREFIXES: &[&str] = &["calico-", "coredns", "kube-dns"];
+/// The prefixes of MKE's pods in those namespaces that are recognised without their image.
+pub(crate) const MKE_POD_PREFIXES: &[&str] = &[
+    "calico-",
+    "coredns",
+    "kube-dns",
+    "ucp-metrics",
+    "ucp-node-feature-discovery",
+];
 
 /// The prefix of the services of Interlock, MKE's layer 7 routing.
 pub(crate) const MKE_INTERLOCK: &str = "ucp-interlock";

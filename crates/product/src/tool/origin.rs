@@ -28,10 +28,12 @@ impl Origin {
         if let Some((namespace, pod)) = name.split_once('/') {
             return Self::of_pod(namespace, pod, image);
         }
+        // Names are unique, so a user's workload cannot have one that MKE has taken.
+        let has_known_name = is_mke_part(name, "");
         // Interlock can be configured to use other images.
         if name.starts_with(MKE_INTERLOCK) {
             Self::AddOn
-        } else if is_mke_part(name, image) && !is_foreign(image) {
+        } else if has_known_name || is_mke_part(name, image) && !is_foreign(image) {
             Self::Mke
         } else if is_msr_part(name, image) {
             Self::Msr
@@ -90,6 +92,8 @@ mod tests {
         for (name, image, expected) in [
             ("ucp-kv", "hub:5000/mke/ucp-etcd:3.8.8@sha256:ab", Mke),
             ("ucp-auth-api", "mirantis/ucp-auth@sha256:ab", Mke),
+            ("ucp-auth-api", "hub:5000/auth:patched", Mke),
+            ("kube-system/ucp-metrics-x", "", Mke),
             ("ucp-proxy", "059996616c0b", Mke),
             ("ucp-interlock-proxy", "nginx:1", AddOn),
             ("ucp-exporter", "busybox", User),
