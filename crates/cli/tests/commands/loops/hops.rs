@@ -142,7 +142,13 @@ impl Sink for Trigger {
 }
 
 /// Runs `apply --multi-hop`, and drops it without any cleanup shortly after a step has started.
-async fn kill(fleet: &fleet::Fleet, config: String, what: &'static str, skip: usize) {
+/// Returns its output as the error if it ends earlier.
+async fn kill(
+    fleet: &fleet::Fleet,
+    config: String,
+    what: &'static str,
+    skip: usize,
+) -> Result<(), String> {
     let trigger = Arc::new(Trigger {
         what,
         skip: skip.into(),
@@ -157,8 +163,8 @@ async fn kill(fleet: &fleet::Fleet, config: String, what: &'static str, skip: us
         tokio::time::sleep(Duration::from_secs(5)).await;
     };
     tokio::select! {
-        _ = running => panic!("ended before `{what}`:\n{}", printed.text()),
-        () = killed => {}
+        _ = running => Err(format!("ended before `{what}`:\n{}", printed.text())),
+        () = killed => Ok(()),
     }
 }
 
@@ -203,7 +209,12 @@ fn upgrade_continues_after_it_is_killed_in_each_hop() {
             ("→ 29.8.0", 3),
             ("upgrade MKE 3.8.17 → 3.9.7", 0),
         ] {
-            kill(&fleet, new.clone(), what, skip).await;
+            // If the killed run has just restarted a manager, no other may stop until that one has rejoined.
+            if let Err(printed) = kill(&fleet, new.clone(), what, skip).await {
+                assert!(printed.contains("a quorum needs 2 (down: "), "{printed}");
+                assert!(printed.contains("nothing was changed"), "{printed}");
+                kill(&fleet, new.clone(), what, skip).await.unwrap();
+            }
         }
         let last = trace::run(&fleet, new.clone(), &APPLY, None).await;
 
