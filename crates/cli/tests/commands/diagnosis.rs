@@ -5,7 +5,7 @@ use fleet::fault::Fault;
 use serde_json::Value;
 
 use super::describe::inject;
-use super::site::{Site, assert_has, settle};
+use super::site::{Site, assert_has};
 
 const THREE: &[&str] = &["m1", "m2", "m3", "w1"];
 const PAIR: &[&str] = &["m1", "w1"];
@@ -56,7 +56,7 @@ async fn a_refused_login_is_reported_once_and_leaves_the_cluster_unknown() {
 
 #[tokio::test(start_paused = true)]
 async fn managers_are_lost_only_if_another_host_answers() {
-    let site = Site::installed(PAIR, &[]).await;
+    let mut site = Site::installed(PAIR, &[]).await;
     site.fleet.power_off(site.id("m1"));
     assert_eq!(ids(&unhealthy(&site).await), ["managers-lost", "host-lost"]);
 

@@ -213,14 +213,16 @@ fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
         return Ok(());
     };
     if start.run.config.cluster.protect && !is_named_removal(step, start) {
+        let unprotect = "set `spec.cluster.protect: false` for one run";
         let permit = match &step.target {
             Target::Node(id) if removes_node(step) => {
                 removal_of(start.cluster.nodes.get_key_value(id))
             }
             // A former manager also has a copy of MKE's data, which only this step removes.
-_ if step.loses(LossKind::Membership) && start.run.role(step.host) == config::Role::Worker => {
-"run `docker swarm leave --force` on the host, or set `spec.cluster.protect: false` for one run".to_owned() }
-_ => "set `spec.cluster.protect: false` for one run".to_owned(),
+            _ if step.loses(LossKind::Membership) && start.run.role(step.host) == Role::Worker => {
+                format!("run `docker swarm leave --force` on the host, or {unprotect}")
+            }
+            _ => unprotect.to_owned(),
         };
         return Err(Hazard::new(
             format!(

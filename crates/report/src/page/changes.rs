@@ -55,7 +55,7 @@ pub(crate) fn summary(history: &History) -> String {
     match parts.len() {
         0 if history.changes().next().is_none() => "no changes".to_owned(),
         0 => "no change was completed".to_owned(),
-        ..=MAX_NAMED => parts.join(", "),
+        1..=MAX_NAMED => parts.join(", "),
         all => format!(
             "{} and {} more",
             parts[..MAX_NAMED].join(", "),
