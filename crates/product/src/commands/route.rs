@@ -13,6 +13,7 @@ use crate::engine::versions::is_upgraded;
 use crate::facts::{Facts, LABEL_DRAINED};
 use crate::mke::upgrade_mke;
 use crate::mke::worker_upgrade::WorkerUpgrade;
+use crate::msr;
 use crate::run::{ApplyJob, Hosts, Job, MkeDomain, Run};
 use crate::swarm::node_changes::chosen_availability;
 use crate::swarm::unlisted_nodes::orphans;
@@ -127,7 +128,25 @@ pub(crate) fn after_hop(hosts: &Hosts, predicted: &Facts) -> Facts {
             node.labels.remove(LABEL_DRAINED);
         }
     }
+    predict_returning_replicas(hosts, &mut facts);
     facts
+}
+
+/// An interrupted run can leave an MSR host drained and its replica stopped. A hop passes its checks only
+/// if it starts that replica, and the next one is checked again with observed facts.
+fn predict_returning_replicas(hosts: &Hosts, facts: &mut Facts) {
+    let is_checked = !hosts.run.skips(CheckId::MsrHealthAnswer);
+    let Some(own) = facts.replica_id().filter(|_| is_checked).cloned() else {
+        return;
+    };
+    for replica in msr::troubled(hosts).filter_map(|(id, _)| hosts[id].facts.replica_id()) {
+        if *replica == own {
+            facts.msr_problem = None;
+            facts.probed.msr_members.insert(own.clone(), true);
+        } else if let Some(is_up) = facts.probed.msr_members.get_mut(replica) {
+            *is_up = true;
+        }
+    }
 }
 
 /// The position of a hop in its route.
