@@ -65,6 +65,10 @@ struct History {
     outages: BTreeMap<&'static str, usize>,
 }
 
+#[expect(
+    clippy::print_stdout,
+    reason = "the outcomes of many seeds are counted"
+)]
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     let trial = Trial::draw(&mut SmallRng::seed_from_u64(seed));
     let outcome = block_on_simulated(trial.play()).map_err(|why| format!("{trial:?}\n{why}"))?;
