@@ -4,6 +4,7 @@ mod adopt;
 mod adopted;
 mod again;
 mod air_gap;
+mod backup_signals;
 mod change;
 mod converged;
 mod current_engine;
@@ -12,6 +13,7 @@ mod downloads;
 mod engine;
 mod fault;
 mod files;
+mod foreign_engines;
 mod frozen;
 mod images;
 mod install;
@@ -42,7 +44,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use futures_util::future::BoxFuture;
 
-use crate::lab::launchpad::Launchpad;
+use crate::lab::launchpad::{DEADLINE, Launchpad, Running};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Config, Flavour, Lab, Name};
 use crate::progress::seconds;
@@ -213,6 +215,16 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(downloads::run(test)),
     },
     Case {
+        name: "hard/foreign-engines",
+        about: "engines that are not MCR are refused before any change, and the printed commands remove them",
+        // The test case starts the hosts with foreign engines itself.
+        hosts: &["m1"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        run: |test| Box::pin(foreign_engines::run(test)),
+    },
+    Case {
         name: "hard/reset",
         about: "reset with and without prune leaves hosts as they were, twice, and usable",
         hosts: &["m1", "m2", "m3", "w1"],
@@ -257,6 +269,15 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(interrupted::run(test)),
+    },
+    Case {
+        name: "hard/backup-signals",
+        about: "after one or two signals during the MKE, MSR or swarm backup, the next backup works",
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(backup_signals::run(test)),
     },
     Case {
         name: "hard/adopt",
@@ -531,6 +552,28 @@ impl TestContext {
             .context("this test case does not run launchpad")
     }
 
+    /// Starts a command with `config`.
+    pub(crate) fn start(&self, config: &Config, words: &[&str]) -> Result<Running> {
+        let path = self.save(config)?;
+        self.launchpad()?.start(&[words, &["-c", &path]].concat())
+    }
+
+    /// Runs a command that must exit with `status`, and returns its output.
+    pub(crate) async fn expect(
+        &self,
+        config: &Config,
+        words: &[&str],
+        status: i32,
+    ) -> Result<String> {
+        let run = self
+            .start(config, words)?
+            .finish(DEADLINE)
+            .await?
+            .expect(status)?;
+        self.say(format!("{} took {}", words[0], seconds(run.took)));
+        Ok(run.text())
+    }
+
     /// Records a problem unless `is_true`. The test case continues, so that one run reports all problems.
     pub(crate) fn check(&mut self, is_true: bool, problem: impl FnOnce() -> String) {
         if !is_true {
@@ -548,6 +591,13 @@ impl TestContext {
         if found != wanted {
             self.problem(format!("{what}: {found:?} instead of {wanted:?}"));
         }
+    }
+
+    /// Records a problem unless `output` contains `words`.
+    pub(crate) fn check_contains(&mut self, output: &str, words: &str) {
+        self.check(output.contains(words), || {
+            format!("`{words}` is missing from:\n{output}")
+        });
     }
 
     /// Prints and records a problem.

@@ -9,6 +9,7 @@ pub(crate) mod logs;
 pub(crate) mod services;
 pub(crate) mod slow;
 pub(crate) mod watch;
+pub(crate) mod wrappers;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

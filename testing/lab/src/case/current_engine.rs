@@ -9,8 +9,8 @@ use serde_json::json;
 use super::interrupted::wait_for;
 use super::{TestContext, converged};
 use crate::lab::services::{MKE_VERSIONS, renew_repositories};
+use crate::lab::wrappers::RELEASE;
 use crate::lab::{Config, Host};
-use crate::progress::seconds;
 use crate::recipe::packages::{NEW_CHANNEL, current};
 use crate::recipe::rpms::Engines;
 
@@ -35,8 +35,9 @@ const CHANGE_STORE: &str = "set -e
 /// Makes a backup larger than all buffers between launchpad and the installer.
 const PADDING: &str = "--sim-padding 12000000";
 
-/// The volume that resumes an installer after `--sim-hold`.
-const RELEASE: &str = "ucp-sim-release";
+/// Patterns for the commands that start MKE's tools.
+const BACKUP: &str = r#"*"/ucp:3.8.8 backup"*"#;
+const RESTORE: &str = r#"*"/ucp:3.8.8 restore"*"#;
 
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let mut images = test.lab.images.clone();
@@ -49,8 +50,8 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
 
     let config = config.with("/spec/mcr/channel", json!(NEW_CHANNEL));
     apply(test, &config).await?;
-    inject(&manager, "backup", PADDING).await?;
-    let backup = launchpad(test, &config, &["backup"], 0).await?;
+    manager.add_tool_flags(BACKUP, PADDING).await?;
+    let backup = test.expect(&config, &["backup"], 0).await?;
     let backup = backup.lines().find(|line| line.starts_with('/'));
     let backup = backup.context("`backup` has printed no path")?;
     restore(test, &config, &manager, backup).await?;
@@ -61,7 +62,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     full_store(test, &config, &worker).await?;
     let config = archives(test, config, &manager, &worker).await?;
 
-    launchpad(test, &config, &["reset", "--force"], 0).await?;
+    test.expect(&config, &["reset", "--force"], 0).await?;
     for host in [manager, worker] {
         let left = "ls -d /var/lib/docker /var/lib/containerd /usr/bin/dockerd 2>/dev/null; :";
         let what = format!("left on {}", host.name);
@@ -90,16 +91,8 @@ async fn upgrade(test: &mut TestContext, config: &Config, channel: &str) -> Resu
         test.check_equal(&what, host.sh(IDS).await?.stdout, ids);
         let versions = host.sh(VERSIONS).await?;
         test.say(format!("{} has {}", host.name, versions.text()));
-        says(
-            test,
-            versions.text(),
-            &format!("client {}.", current::CLIENT),
-        );
-        says(
-            test,
-            versions.text(),
-            &channel.replace("stable-", "Engine "),
-        );
+        test.check_contains(versions.text(), &format!("client {}.", current::CLIENT));
+        test.check_contains(versions.text(), &channel.replace("stable-", "Engine "));
     }
     Ok(())
 }
@@ -107,13 +100,13 @@ async fn upgrade(test: &mut TestContext, config: &Config, channel: &str) -> Resu
 /// Restores with a failure, with signals before and after the end of the input, and undisturbed.
 async fn restore(test: &mut TestContext, config: &Config, host: &Host, backup: &str) -> Result<()> {
     let command = ["restore", backup, "--yes"];
-    inject(host, "restore", "--sim-fail etcd-did-not-start").await?;
+    host.add_tool_flags(RESTORE, "--sim-fail etcd-did-not-start")
+        .await?;
     test.moment("before-restore").await?;
-    let failed = launchpad(test, config, &command, 1).await?;
-    says(test, &failed, "the MKE installer failed: restore");
-    says(test, &failed, "etcd-did-not-start");
+    let failed = test.expect(config, &command, 1).await?;
+    test.check_contains(&failed, "the MKE installer failed: restore");
+    test.check_contains(&failed, "etcd-did-not-start");
 
-    let path = test.save(config)?;
     for (point, signal, message, status) in [
         ("started", Signal::KILL, None, "137"),
         (
@@ -129,15 +122,15 @@ async fn restore(test: &mut TestContext, config: &Config, host: &Host, backup: &
             "0",
         ),
     ] {
-        inject(host, "restore", &format!("--sim-hold --sim-at {point}")).await?;
-        let words = [&command[..], &["-c", &path]].concat();
-        let mut running = test.launchpad()?.start(&words)?;
+        host.add_tool_flags(RESTORE, &format!("--sim-hold --sim-at {point}"))
+            .await?;
+        let mut running = test.start(config, &command)?;
         let is_held = "sleep 0.3; docker top ucp && docker logs ucp 2>&1 | grep Held";
         running.until(wait_for(host, is_held)).await?;
         running.signal(signal)?;
         let stopped = running.finish(Duration::from_secs(60)).await?;
         if let Some(message) = message {
-            says(test, &stopped.expect(130)?.text(), message);
+            test.check_contains(&stopped.expect(130)?.text(), message);
         }
         let resume = format!(
             "docker volume create {RELEASE} >&2; docker wait ucp; docker volume rm -f {RELEASE} >&2"
@@ -145,24 +138,11 @@ async fn restore(test: &mut TestContext, config: &Config, host: &Host, backup: &
         let what = format!("the status of the installer after {signal:?} at `{point}`");
         test.check_equal(&what, host.sh(&resume).await?.text(), status);
     }
-    host.sh("rm /usr/local/bin/docker").await?;
-    let joined = launchpad(test, config, &command, 0).await?;
-    says(test, &joined, "an earlier run has started the restore");
-    launchpad(test, config, &command, 0).await?;
+    host.remove_wrapper("docker").await?;
+    let joined = test.expect(config, &command, 0).await?;
+    test.check_contains(&joined, "an earlier run has started the restore");
+    test.expect(config, &command, 0).await?;
     converged::check(test, MKE_VERSIONS[0]).await.map(drop)
-}
-
-/// Wraps the client, so that it passes `flags` to an operation of the fake MKE.
-async fn inject(host: &Host, operation: &str, flags: &str) -> Result<()> {
-    let script = format!(
-        r#"cat >/usr/local/bin/docker <<'END'
-#!/bin/sh
-case "$*" in *--help*) ;; *"/ucp:3.8.8 {operation}"*) set -- "$@" {flags} ;; esac
-exec /usr/bin/docker "$@"
-END
-chmod 755 /usr/local/bin/docker"#
-    );
-    host.sh(&script).await.map(drop)
 }
 
 /// Covers the store with a full file system for a moment.
@@ -170,8 +150,8 @@ async fn full_store(test: &mut TestContext, config: &Config, host: &Host) -> Res
     host.sh("mount -t tmpfs -o size=4k full /var/lib/containerd && echo >/var/lib/containerd/all")
         .await?;
     for command in [&["status"][..], &["roll", "--reboot", "--dry-run"]] {
-        let refused = launchpad(test, config, command, 1).await?;
-        says(test, &refused, "/var/lib/containerd");
+        let refused = test.expect(config, command, 1).await?;
+        test.check_contains(&refused, "/var/lib/containerd");
     }
     host.sh("umount /var/lib/containerd").await.map(drop)
 }
@@ -189,12 +169,12 @@ async fn archives(
     manager.sh(SAVE).await?;
     let (from, file) = (manager.ip.to_string(), file.display().to_string());
     let download = ["download", "--target", &from, "/var/tmp/all.tar", &file];
-    launchpad(test, &config, &download, 0).await?;
+    test.expect(&config, &download, 0).await?;
     let config = config.with_host(worker, "imageDir", json!(directory));
     apply(test, &config).await?;
     worker.sh("docker image inspect lab/own:1").await?;
-    let again = launchpad(test, &config, &["apply"], 0).await?;
-    says(test, &again, "nothing to change");
+    let again = test.expect(&config, &["apply"], 0).await?;
+    test.check_contains(&again, "nothing to change");
 
     worker.sh(CHANGE_STORE).await?;
     let config = with_store(config, worker, false);
@@ -204,26 +184,7 @@ async fn archives(
 }
 
 async fn apply(test: &mut TestContext, config: &Config) -> Result<()> {
-    launchpad(test, config, &["apply", "--yes", "--no-backup"], 0).await?;
+    test.expect(config, &["apply", "--yes", "--no-backup"], 0)
+        .await?;
     converged::check(test, MKE_VERSIONS[0]).await.map(drop)
-}
-
-/// Runs a command that must exit with `status`, and returns its output.
-async fn launchpad(
-    test: &TestContext,
-    config: &Config,
-    words: &[&str],
-    status: i32,
-) -> Result<String> {
-    let path = test.save(config)?;
-    let words = [words, &["-c", &path]].concat();
-    let run = test.launchpad()?.run(&words).await?.expect(status)?;
-    test.say(format!("{} took {}", words[0], seconds(run.took)));
-    Ok(run.text())
-}
-
-fn says(test: &mut TestContext, output: &str, words: &str) {
-    test.check(output.contains(words), || {
-        format!("`{words}` is missing from:\n{output}")
-    });
 }

@@ -53,7 +53,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         test.lab.add_hosts(&[name.parse()?], flavour).await?;
     }
     let config = test.lab.config();
-    apply(test, &config, &[], 0).await?;
+    test.expect(&config, &["apply"], 0).await?;
     let manager = test.lab.host("m1")?.clone();
     cluster::wait_named(&manager).await?;
     let config = config.with("/spec/mcr/channel", json!(NEW_CHANNEL));
@@ -64,7 +64,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     check_unchanged(test, &before, "with dead repositories").await?;
 
     manager.sh(BREAK_APT).await?;
-    let text = apply(test, &config, &[], 1).await?;
+    let text = test.expect(&config, &["apply"], 1).await?;
     test.check(text.contains("has changed no package"), || {
         format!("the upgrade of m1 was not reverted:\n{text}")
     });
@@ -81,7 +81,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let worker = test.lab.host("w1")?.clone();
     worker.sh(BREAK_APT).await?;
     let only = format!("{},{}", manager.ip, worker.ip);
-    let text = apply(test, &config, &["--only", &only], 1).await?;
+    let text = test.expect(&config, &["apply", "--only", &only], 1).await?;
     test.check(text.contains("has changed no package"), || {
         format!("the upgrade of w1 was not reverted:\n{text}")
     });
@@ -113,7 +113,9 @@ async fn dead_repositories(test: &mut TestContext, config: &Config) -> Result<()
     let path = test.save(config)?;
     refused(test, &["plan", "-c", &path], &refusal).await?;
 
-    let text = apply(test, config, &["--skip-check", "package-refresh"], 1).await?;
+    let text = test
+        .expect(config, &["apply", "--skip-check", "package-refresh"], 1)
+        .await?;
 
     for error in [
         "E: The repository",
@@ -137,7 +139,7 @@ async fn upgrade_without_repositories(test: &mut TestContext, mut config: Config
         config = config.with_host(test.lab.host(host)?, "hooks", hooks);
     }
 
-    apply(test, &config, &[], 0).await?;
+    test.expect(&config, &["apply"], 0).await?;
 
     let version = NEW_CHANNEL.trim_start_matches("stable-");
     let is_upgraded = format!(
@@ -149,23 +151,6 @@ async fn upgrade_without_repositories(test: &mut TestContext, mut config: Config
         test.lab.host(host)?.sh(&is_upgraded).await?;
     }
     Ok(())
-}
-
-/// Runs `apply`, which must exit with `status`, and returns its output.
-async fn apply(
-    test: &mut TestContext,
-    config: &Config,
-    flags: &[&str],
-    status: i32,
-) -> Result<String> {
-    let path = test.save(config)?;
-    let command = [&["apply", "-c", &path], flags].concat();
-    Ok(test
-        .launchpad()?
-        .run(&command)
-        .await?
-        .expect(status)?
-        .text())
 }
 
 /// Returns the name and the [`STATE`] of each host.

@@ -542,6 +542,34 @@ END
         sign: "the sources and packages of w2",
         plant: |lab| Box::pin(on(lab, "w2", "echo >>/etc/yum.repos.d/docker-ee.repo")),
     },
+    Fault {
+        name: "foreign-engine-changed",
+        case: "hard/foreign-engines",
+        moment: "after-refusal",
+        about: "a refused run writes settings for a foreign engine",
+        sign: "launchpad has changed w2",
+        plant: |lab| {
+            Box::pin(on(
+                lab,
+                "w2",
+                "mkdir -p /etc/docker && echo {} >/etc/docker/daemon.json",
+            ))
+        },
+    },
+    Fault {
+        name: "backup-tool-killed",
+        case: "hard/backup-signals",
+        moment: "after-second-signal",
+        about: "the second signal reaches the backup tool",
+        sign: "the tool has not survived",
+        plant: |lab| {
+            Box::pin(on(
+                lab,
+                "m1",
+                "docker stop $(docker ps -q -f label=com.mirantis.launchpad.backup)",
+            ))
+        },
+    },
 ];
 
 async fn on(lab: &mut Lab, host: &str, script: &'static str) -> Result<()> {

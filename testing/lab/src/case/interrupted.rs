@@ -18,7 +18,7 @@ const REACH: Duration = Duration::from_secs(180);
 const END: Duration = Duration::from_secs(120);
 
 /// The exit status after Ctrl-C.
-const INTERRUPTED: i32 = 130;
+pub(super) const INTERRUPTED: i32 = 130;
 
 /// The container name of the MKE bootstrapper.
 const BOOTSTRAPPER: &str = "ucp";

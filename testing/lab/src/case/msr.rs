@@ -70,7 +70,7 @@ fn registries(test: &TestContext) -> Vec<Host> {
 }
 
 /// Returns a configuration for the running hosts, in which every worker has the role `msr`.
-fn config(test: &TestContext, version: &str) -> Config {
+pub(super) fn config(test: &TestContext, version: &str) -> Config {
     let config = test.lab.config();
     let config = registries(test).iter().fold(config, |config, host| {
         config.with_host(host, "role", json!("msr"))

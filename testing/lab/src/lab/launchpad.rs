@@ -15,7 +15,7 @@ use crate::command::{exit_code, last_lines};
 use crate::paths::write;
 
 /// The default timeout of a run.
-const DEADLINE: Duration = Duration::from_secs(600);
+pub(crate) const DEADLINE: Duration = Duration::from_secs(600);
 
 /// The binary under test, and its environment.
 #[derive(Clone, Debug)]
@@ -190,6 +190,19 @@ impl Running {
                 );
             }
         }
+    }
+
+    /// Waits until launchpad has printed `words`.
+    pub(crate) async fn until_output(&mut self, words: &str, deadline: Duration) -> Result<()> {
+        let output = self.output.clone();
+        let printed = tokio::time::timeout(deadline, async {
+            while !shown(&output.lines()).contains(words) {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        });
+        let missing = || format!("launchpad has not printed `{words}`");
+        self.until(async { printed.await.with_context(missing) })
+            .await
     }
 
     /// Waits for launchpad to exit, and saves its output. Kills it after `deadline`.
