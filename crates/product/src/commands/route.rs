@@ -135,8 +135,10 @@ pub(crate) fn after_hop(hosts: &Hosts, predicted: &Facts) -> Facts {
 /// An interrupted run can leave an MSR host drained and its replica stopped. A hop passes its checks only
 /// if it starts that replica, and the next one is checked again with observed facts.
 fn predict_returning_replicas(hosts: &Hosts, facts: &mut Facts) {
-    let is_checked = !hosts.run.skips(CheckId::MsrHealthAnswer);
-    let Some(own) = facts.replica_id().filter(|_| is_checked).cloned() else {
+    if hosts.run.skips(CheckId::MsrHealthAnswer) {
+        return;
+    }
+    let Some(own) = facts.replica_id().cloned() else {
         return;
     };
     for replica in msr::troubled(hosts).filter_map(|(id, _)| hosts[id].facts.replica_id()) {
