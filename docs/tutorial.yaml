@@ -8,7 +8,7 @@ spec:
     worker:
       mcrConfig:
         log-opts: {max-size: 10m}
-  # The fleet replaces the SSH addresses. The swarm addresses then identify managers that are down.
+  # `fleet up` replaces the SSH addresses. The swarm addresses then identify managers that are down.
   hosts:
     - {name: m1, role: manager, ssh: {address: 10.0.0.11, user: ubuntu}, swarmAddress: 10.0.0.11}
     - {name: m2, role: manager, ssh: {address: 10.0.0.12, user: ubuntu}, swarmAddress: 10.0.0.12}

@@ -135,7 +135,7 @@ impl BackupStore for DirectoryStore {
 
     async fn open_part(&self, part: Part, details: Details) -> io::Result<Box<dyn BackupWriter>> {
         let last = self.manifests().last().cloned();
-        let last = last.ok_or_else(|| io::Error::other("this run has made no backup of MKE"))?;
+        let last = last.ok_or_else(|| io::Error::other("this run has made no MKE backup"))?;
         self.begin(last, part, details)
     }
 

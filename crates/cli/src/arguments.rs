@@ -108,7 +108,7 @@ pub(crate) enum Command {
     /// Replace MKE with a backup, in the same swarm or on new hosts
     #[command(after_help = "Example: launchpad restore -c prod.yaml BACKUP.tar.gpg --dry-run")]
     Restore(RestoreArguments),
-    /// Recover a cluster that has lost the majority of its managers
+    /// Recover a cluster that has lost its manager quorum
     #[command(after_help = "Example: launchpad recover prod.yaml --lost m2,m3 --dry-run")]
     Recover(RecoverArguments),
     /// Bundle packages and images for offline installation
@@ -159,7 +159,7 @@ pub(crate) enum Command {
     #[cfg(feature = "fleet")]
     #[command(after_help = "Example: launchpad rehearse prod.yaml --from old.yaml")]
     Rehearse(RehearseArguments),
-    /// Start simulated hosts for the tutorial and for drills
+    /// Start simulated hosts for the tutorial, or to practise
     #[cfg(feature = "fleet")]
     #[command(subcommand, arg_required_else_help = true)]
     Fleet(FleetCommand),

@@ -153,9 +153,9 @@ pub(crate) fn from_drill(config: &Config, backup: &VerifiedBackup) -> Option<Cli
     (is_simulated && !config.is_simulated()).then(|| {
         let file = &backup.file;
         CliError::Prepare(format!(
-            "the backup `{file}` is from a drill on simulated hosts"
+            "the backup `{file}` is from a simulated cluster"
         ))
-        .hint("use a backup of the real cluster, or pass the fleet's copy with `--config`")
+        .hint("use a backup of the real cluster, or pass the simulated cluster's configuration with `--config`")
     })
 }
 

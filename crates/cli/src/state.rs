@@ -60,14 +60,14 @@ impl State {
         let shown = usual.display();
         if self.is_drill {
             mark(&usual).map_err(|source| CliError::Local {
-                what: format!("cannot use `{shown}` for a drill"),
+                what: format!("cannot use `{shown}` for a simulated cluster"),
                 source,
             })?;
         } else if !self.is_rehearsal && is_marked(&usual) {
             let separate = self.separate();
             move_drill(&usual, &separate).map_err(|source| CliError::Local {
                 what: format!(
-                    "cannot move the files of a drill from `{shown}` to `{}`",
+                    "cannot move the files of a simulated cluster from `{shown}` to `{}`",
                     separate.display()
                 ),
                 source,

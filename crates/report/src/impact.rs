@@ -53,9 +53,9 @@ pub(crate) fn effect(step: &PlannedStep) -> &'static str {
         Impact::Command => "depends on your command",
         Impact::Restart if step.has(Effect::StopsEngine) => "restarts the engine",
         Impact::Restart if of_mke.iter().any(|effect| step.has(*effect)) => {
-            "restarts containers of MKE"
+            "restarts MKE containers"
         }
-        Impact::Restart if step.has(Effect::RestartsMsr) => "restarts containers of MSR",
+        Impact::Restart if step.has(Effect::RestartsMsr) => "restarts MSR containers",
         Impact::Restart => "restarts the engine or containers",
         Impact::Reboot => "reboots the host",
         Impact::Removal => "removes software or data",

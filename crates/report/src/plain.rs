@@ -159,7 +159,7 @@ fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
         Event::HopStarted {
             hop, hops, title, ..
         } => vec![Line::info(printable(&format!(
-            "==> Hop {hop} of {hops}: {title}"
+            "==> Upgrade {hop} of {hops}: {title}"
         )))],
         Event::PhaseStarted { phase } => vec![phase_started(fold, phase)],
         Event::PhaseFinished { phase, ok, .. } if *ok && is_complete(fold, phase) => Vec::new(),

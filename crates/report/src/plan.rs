@@ -272,7 +272,7 @@ fn hops(plan: &PlanReport) -> impl Iterator<Item = (String, PlanReport)> {
     let all = plan.hops.len();
     (1..).zip(&plan.hops).map(move |(number, title)| {
         (
-            format!("Hop {number} of {all} ({title})"),
+            format!("Upgrade {number} of {all} ({title})"),
             plan.of_hop(number),
         )
     })

@@ -31,7 +31,7 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
         all.extend(names.map(|name| format!("`{name}` points to the managers")));
     }
     if config.hosts.iter().any(|host| host.image_dir.is_some()) {
-        all.push("the archives in `imageDir` hold the images of MKE".to_owned());
+        all.push("the archives in `imageDir` hold the MKE images".to_owned());
     }
     if config.hosts.iter().flat_map(file_owners).next().is_some() {
         all.push("the users and groups in `files` exist".to_owned());
@@ -63,7 +63,7 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
         all.push("the proxies in `environment` reach every site".to_owned());
     }
     if config.mke.license.is_some() {
-        all.push("the license of MKE is valid".to_owned());
+        all.push("the MKE license is valid".to_owned());
     }
     if config.mcr.license.is_some() {
         all.push("the license of the engine is valid".to_owned());

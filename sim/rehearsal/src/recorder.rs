@@ -79,7 +79,7 @@ impl Recorded {
             PhaseTime {
                 title: match one.hop {
                     0 => title.to_owned(),
-                    hop => format!("Hop {hop}: {title}"),
+                    hop => format!("{title} (upgrade {hop})"),
                 },
                 hosts: one.hosts.len(),
                 periods: one.periods,

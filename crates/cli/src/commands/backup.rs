@@ -158,7 +158,7 @@ fn contents(backup: &StoredBackup, config: &Config) -> String {
     let has_msr = config.hosts.iter().any(|host| host.role == Role::Msr);
     let all = [
         (Part::Mke, "MKE with its Kubernetes objects"),
-        (Part::Msr, "the metadata of MSR"),
+        (Part::Msr, "the MSR metadata"),
         (Part::Swarm, "the swarm's services, configs and secrets"),
     ];
     let names = |is_included: bool| {

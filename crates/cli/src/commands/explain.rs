@@ -176,7 +176,7 @@ fn guide(check: CheckId) -> &'static str {
         OldNode => "change.md#replace-a-dead-host",
         FailedUpgrade => "upgrade.md#if-the-upgrade-fails",
         NoLeader | MkeStore | UnfinishedRecovery | LostManagers | RecoverySource
-        | NeedlessRecovery => "recovery.md#recover-a-lost-majority",
+        | NeedlessRecovery => "recovery.md#recover-a-lost-quorum",
         NoSwarm | ManagersLost | RestoreTarget => "recovery.md#restore-on-new-hosts",
         FormerManager => "recovery.md#an-old-manager-returns",
         Autolock => "safety.md#autolock",

@@ -1,4 +1,4 @@
-//! `launchpad recover`: recovers a swarm that has lost the majority of its managers.
+//! `launchpad recover`: recovers a swarm that has lost its manager quorum.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

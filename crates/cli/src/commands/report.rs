@@ -117,7 +117,7 @@ fn find(world: &mut World, arguments: &ReportArguments) -> Result<PathBuf, CliEr
             .unwrap_or(0);
         if index > 0 {
             world.inform(&format!(
-                "A drill has run later. For its report, pass its id: {}",
+                "A simulated cluster has a newer run. For its report, pass its id: {}",
                 runs[0].id
             ));
         }

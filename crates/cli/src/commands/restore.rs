@@ -29,10 +29,10 @@ pub(crate) struct RestoreArguments {
     /// Also restore the swarm, on new hosts; the backup must have been made with `--swarm`
     #[arg(long)]
     pub(crate) swarm: bool,
-    /// Also restore the metadata of MSR, after MKE; volumes with images are kept
+    /// Also restore the MSR metadata, after MKE; volumes with images are kept
     #[arg(long)]
     pub(crate) msr: bool,
-    /// Restore only the metadata of MSR, and leave MKE as it is
+    /// Restore only the MSR metadata, and leave MKE as it is
     #[arg(long, conflicts_with_all = ["swarm", "msr"])]
     pub(crate) only_msr: bool,
     /// Do not back up the current MKE and MSR before the restore

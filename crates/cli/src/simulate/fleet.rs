@@ -62,7 +62,7 @@ fn files(world: &World, given: &FleetDirectory) -> Result<Files, CliError> {
         (Some(path), _) => world.current_dir.join(path),
         (None, Some(home)) => home.join(".mirantis-launchpad/fleet"),
         (None, None) => {
-            let text = "no home directory: pass the fleet's directory with `--directory PATH`";
+            let text = "no home directory: pass a directory with `--directory PATH`";
             return Err(CliError::Usage(text.to_owned()));
         }
     };
@@ -218,7 +218,7 @@ async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     let socket = files.socket();
     if UnixStream::connect(&socket).await.is_ok() {
         return Err(CliError::Usage(format!(
-            "a fleet is already running in `{shown}`: stop it, or use another directory"
+            "a simulated cluster is already running in `{shown}`: stop it, or use another directory"
         ))
         .hint(down(files)));
     }
@@ -399,9 +399,15 @@ async fn call_with(
             };
             let hint =
                 format!("start one with `{up}`, or pass its directory with `--directory PATH`");
-            return Err(CliError::Usage(format!("no fleet is running in `{shown}`")).hint(hint));
+            return Err(
+                CliError::Usage(format!("no simulated cluster is running in `{shown}`")).hint(hint),
+            );
         }
-        Err(error) => return Err(local(format!("cannot reach the fleet in `{shown}`"))(error)),
+        Err(error) => {
+            return Err(local(format!(
+                "cannot reach the simulated cluster in `{shown}`"
+            ))(error));
+        }
     };
     // This future never completes, so it cannot make `select!` drop a partially read frame.
     let feed = async {
@@ -418,7 +424,9 @@ async fn call_with(
                 return Err(CliError::Interrupted(signal));
             }
         };
-        match frame.map_err(local(format!("the fleet in `{shown}` has stopped")))? {
+        match frame.map_err(local(format!(
+            "the simulated cluster in `{shown}` has stopped"
+        )))? {
             Frame::Out(bytes) => put(&mut world.stdout, &bytes),
             Frame::Err(bytes) => put(&mut world.stderr, &bytes),
             Frame::Report(bytes) => received = bytes,
@@ -479,7 +487,7 @@ async fn inspect(world: &mut World, arguments: &FleetInspectArguments) -> Result
     let host = arguments.host.clone();
     let response = call(world, &files, &Request::Inspect { host }).await?;
     let received: Value = serde_json::from_slice(&response.received)
-        .map_err(|error| local("cannot read the answer of the fleet")(error.into()))?;
+        .map_err(|error| local("cannot read the simulated cluster's response")(error.into()))?;
     let text = match arguments.output {
         OutputFormat::Json => output::pretty(&received),
         OutputFormat::Table => tables(world, &received, arguments.host.is_some()),

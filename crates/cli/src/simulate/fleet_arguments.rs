@@ -24,7 +24,7 @@ pub(crate) enum FleetCommand {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetDirectory {
-    /// Fleet directory [default: ~/.mirantis-launchpad/fleet]
+    /// Directory of the simulated cluster [default: ~/.mirantis-launchpad/fleet]
     #[arg(long, value_name = "PATH")]
     pub(crate) directory: Option<PathBuf>,
 }

@@ -301,7 +301,7 @@ fn refuse_without_change(
         ),
         (Start::Bare, RehearsedCommand::Restore | RehearsedCommand::Recover) => (
             "bare hosts have nothing to back up or to lose",
-            omit("the drill"),
+            omit("the recovery"),
         ),
         _ => return Ok(()),
     };

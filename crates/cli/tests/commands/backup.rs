@@ -146,7 +146,7 @@ async fn msr_is_backed_up_from_a_reachable_replica_and_gpg_opens_it() {
 
     let ran = run(&hosts, msr::CONFIG, "backup").await;
 
-    assert_has(&ran.stderr, "objects; the metadata of MSR\n");
+    assert_has(&ran.stderr, "objects; the MSR metadata\n");
     let files = backups(ran.home.path());
     assert_eq!(ran.stdout, format!("{}\n", files[0].display()));
     let paths = open_with_gpg(&files[2], &files[1]);
@@ -166,7 +166,7 @@ async fn failure_of_the_msr_part_is_a_warning_and_keeps_older_msr_backups() {
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_has(&ran.stderr, "the backup does not include MSR");
-    assert_has(&ran.stderr, "images; volumes; the metadata of MSR");
+    assert_has(&ran.stderr, "images; volumes; the MSR metadata");
     assert!(Path::new(complete.stdout.trim()).exists());
     let status = run_in(ran.home, &hosts, msr::CONFIG, "status --all").await;
     assert_has(

@@ -122,7 +122,7 @@ async fn drill_beside_a_real_cluster_gets_its_own_directory_and_context() {
         .await;
     assert_has(&page, "simulated hosts");
     let ran = run_in(machine.home.unwrap(), &machine.site.fleet, "", "report").await;
-    assert_has(&ran.stderr, "A drill has run later");
+    assert_has(&ran.stderr, "A simulated cluster has a newer run");
 }
 
 #[tokio::test(start_paused = true)]
@@ -204,9 +204,12 @@ async fn backups_stay_apart_in_a_shared_directory() {
         .run(Real, &format!("restore {} --yes", drill.display()), 1)
         .await;
 
-    assert_has(&refusal, "is from a drill");
+    assert_has(&refusal, "is from a simulated cluster");
     let verify = format!("backup verify {} -c launchpad.yaml", drill.display());
-    assert_has(&machine.run(Real, &verify, 1).await, "is from a drill");
+    assert_has(
+        &machine.run(Real, &verify, 1).await,
+        "is from a simulated cluster",
+    );
     assert_eq!(machine.backups(Real).await, [real]);
     assert_eq!(machine.backups(Drill).await, [drill]);
 }

@@ -196,7 +196,7 @@ async fn a_silent_member_has_not_rejoined_if_its_peers_cannot_be_asked() {
         .expect("roll --sudo --yes -- docker pause ucp-kv", 1)
         .await;
 
-    assert_has(&ran.stderr, "the restarted member of etcd does not answer");
+    assert_has(&ran.stderr, "the restarted etcd member does not answer");
 }
 
 #[tokio::test(start_paused = true)]

@@ -74,10 +74,7 @@ async fn with_an_older_manifest_the_replicas_are_asked() {
         &other.stderr,
         "MSR runs with the NFS storage `nfs://nas.lab/msr`",
     );
-    assert_has(
-        &unknown.stderr,
-        "the storage of MSR in the backup is unknown",
-    );
+    assert_has(&unknown.stderr, "the MSR storage in the backup is unknown");
 }
 
 #[tokio::test(start_paused = true)]
@@ -105,5 +102,5 @@ async fn a_registry_with_other_mounts_has_an_unknown_storage() {
         .expect(&backup.restore("--only-msr --dry-run"), 3)
         .await;
 
-    assert_has(&ran.stderr, "the storage of MSR in the backup is unknown");
+    assert_has(&ran.stderr, "the MSR storage in the backup is unknown");
 }

@@ -9,7 +9,7 @@ use super::site::{Site, assert_has, settle};
 use super::*;
 
 const MESSAGE: &str = "Calico-node pod is unhealthy";
-const FALLBACK: &str = "so only the containers of MKE on each host are checked";
+const FALLBACK: &str = "so only the MKE containers on each host are checked";
 
 async fn assert_kubelet(site: &Site, name: &str, version: &str) {
     let images = "docker ps -f name=ucp-kubelet --format '{{.Image}}'";

@@ -106,6 +106,6 @@ async fn unsafe_changes_are_refused_with_a_way_forward() {
         .await;
     site.expect_refusal(APPLY, "is not ready and active").await;
     site.edits = vec![("r1, role: msr", "r1, role: manager")];
-    site.expect_refusal(APPLY, "has a replica of MSR").await;
+    site.expect_refusal(APPLY, "has an MSR replica").await;
     site.expect("apply --change-roles --only w1", 2).await;
 }

@@ -340,7 +340,7 @@ async fn unfinished_restore_of_msr_does_not_hide_an_unhealthy_mke() {
 
     let ran = site.expect("status", 1).await;
 
-    assert_has(&ran.stdout, "the restore of MSR");
+    assert_has(&ran.stdout, "the MSR restore");
     assert_has(&ran.stdout, "MKE is not healthy");
 }
 

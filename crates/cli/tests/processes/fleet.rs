@@ -197,7 +197,7 @@ fn fleet_serves_ssh_accepts_control_commands_and_shuts_down() {
     assert_eq!(up.child.wait().unwrap().code(), Some(0));
     let gone = up.fleet(&["down"]);
     assert!(
-        text(&gone.stderr).contains("no fleet is running"),
+        text(&gone.stderr).contains("no simulated cluster is running"),
         "{}",
         text(&gone.stderr)
     );

@@ -101,17 +101,17 @@ fn registry(draft: &mut Draft) {
             let span = draft.value_span(&path);
             match draft.non_empty_text(key) {
                 Some(same) if same == value => {
-                    draft.drop(&path, syntactic("it is the administrator of MKE"));
+                    draft.drop(&path, syntactic("it is the MKE administrator"));
                 }
                 Some(_) => {
-                    let why = format!("`{name}` is not the administrator of MKE");
+                    let why = format!("`{name}` is not the MKE administrator");
                     draft.leave(
                         &path,
                         semantic(why, "the flag is kept; check that it is intended"),
                     );
                 }
                 None => {
-                    draft.drop(&path, syntactic("the administrator of MKE is used"));
+                    draft.drop(&path, syntactic("the MKE administrator is used"));
                     draft.set(key, value, span, syntactic("it was a flag of the registry"));
                 }
             }

@@ -1,4 +1,4 @@
-//! The TOML document with the settings of MKE: compares the configured one with that of a cluster.
+//! The TOML document with the MKE settings: compares the configured one with that of a cluster.
 
 use secrecy::SecretString;
 use serde::Serialize;

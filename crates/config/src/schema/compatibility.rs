@@ -100,7 +100,7 @@ pub(crate) static TESTED: Block = Block {
         key(
             "mke",
             Kind::Version,
-            "the first release of MKE that was tested with it",
+            "the first MKE release that was tested with it",
         )
         .required(),
     ],

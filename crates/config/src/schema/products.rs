@@ -165,7 +165,7 @@ pub(crate) static MKE: Block = Block {
         key(
             "configFile",
             Kind::File,
-            "TOML file with the configuration of MKE",
+            "TOML file with the MKE configuration",
         )
         .example("./mke.toml"),
         key(
@@ -177,7 +177,7 @@ pub(crate) static MKE: Block = Block {
         key(
             "licenseFilePath",
             Kind::File,
-            "license of MKE",
+            "MKE license",
         )
         .example("./mke.lic"),
         key(

@@ -26,7 +26,7 @@ pub enum Reads {
     Backups,
     /// The hosts, the MKE endpoint and the MKE credentials: `client-config`.
     Login,
-    /// Like `Login`, with the settings of MKE: `check settings`.
+    /// Like `Login`, with the MKE settings: `check settings`.
     Settings,
     /// The hosts and the MCR, MKE and MSR releases to install: `bundle`.
     Supplies,

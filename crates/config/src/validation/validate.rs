@@ -241,12 +241,12 @@ impl Check<'_> {
             (false, _) if config.has_msr => (
                 "spec.msr",
                 "`spec.msr` has no effect: no host has the role `msr`",
-                "set `role: msr` for the hosts of MSR, or remove `spec.msr`",
+                "set `role: msr` for the MSR hosts, or remove `spec.msr`",
             ),
             (false, "mke+msr") => (
                 "kind",
                 "`mke+msr` has no effect: no host has the role `msr`",
-                "set `role: msr` for the hosts of MSR, or write `kind: mke`",
+                "set `role: msr` for the MSR hosts, or write `kind: mke`",
             ),
             (true, "mke") => (
                 "kind",

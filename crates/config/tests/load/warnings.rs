@@ -75,14 +75,14 @@ fn warns_if_kind_or_msr_block_contradicts_host_roles() {
         found("mke+msr", "", ""),
         [
             "2: `mke+msr` has no effect: no host has the role `msr` | kind | \
-             set `role: msr` for the hosts of MSR, or write `kind: mke`"
+             set `role: msr` for the MSR hosts, or write `kind: mke`"
         ]
     );
     assert_eq!(
         found("mke+msr", "", msr),
         [
             "13: `spec.msr` has no effect: no host has the role `msr` | spec.msr | \
-             set `role: msr` for the hosts of MSR, or remove `spec.msr`"
+             set `role: msr` for the MSR hosts, or remove `spec.msr`"
         ]
     );
 }

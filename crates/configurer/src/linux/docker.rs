@@ -104,7 +104,7 @@ impl DockerOps for Linux {
 
     fn stop_mke_kubelet(&self) -> Option<Command> {
         let command =
-            Command::script(STOP_MKE_KUBELET, Effect::Change).title("stop the kubelet of MKE");
+            Command::script(STOP_MKE_KUBELET, Effect::Change).title("stop the MKE kubelet");
         Some(command.timeout(Duration::from_secs(180)).elevated())
     }
 

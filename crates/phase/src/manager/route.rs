@@ -17,7 +17,7 @@ use crate::hosts::Hosts;
 use crate::permission::unannounced;
 use crate::plan::PlanReport;
 
-const CONTINUE_HINT: &str = "run the same command again: it plans the remaining hops";
+const CONTINUE_HINT: &str = "run the same command again: it plans the remaining upgrades";
 
 impl<D: Domain> Manager<D> {
     /// Plans `course`, and the hops that follow it. Returns `None` if a hop fails its checks.
@@ -92,7 +92,10 @@ impl<D: Domain> Manager<D> {
         let excluded = outcome.report.excluded.iter();
         let names: Vec<&str> = excluded.map(|(host, _)| cx.roster.name(*host)).collect();
         if outcome.may_continue(cx) && !names.is_empty() {
-            let message = format!("the next hop requires all hosts; missing: {}", some(&names));
+            let message = format!(
+                "the next upgrade requires all hosts; missing: {}",
+                some(&names)
+            );
             let hint = "bring these hosts back, then run the same command again";
             self.refuse(cx, outcome, Failure::new(message).hint(hint));
         }
@@ -102,7 +105,7 @@ impl<D: Domain> Manager<D> {
 
 /// Names a hop in messages.
 pub(super) fn name<D: Domain>(route: &[Hop<D>], index: usize) -> String {
-    format!("hop {} ({})", index + 1, route[index].title)
+    format!("upgrade {} ({})", index + 1, route[index].title)
 }
 
 /// Returns a failure if the plan of a hop goes beyond what was confirmed for it.

@@ -173,7 +173,7 @@ fn add_facts(host: &mut AdoptedHost, facts: &Facts, channel: &str) {
         host.notes.push(note.to_owned());
     }
     if host.role == Role::Manager && facts.has_replica() {
-        let note = "the manager also runs a replica of MSR, which launchpad does not manage";
+        let note = "the manager also runs an MSR replica, which launchpad does not manage";
         host.notes.push(note.to_owned());
     }
     let Some(joined) = facts.swarm.address else {

@@ -48,7 +48,7 @@ impl ImageFile {
         names.any(|one| one == plain_name(name))
     }
 
-    /// Returns whether the archive has an image of this release of MKE.
+    /// Returns whether the archive has an image of this MKE release.
     pub fn has_mke(&self, version: &str) -> bool {
         let names = self.images.iter().flat_map(|image| &image.names);
         let mut names = names.filter_map(|name| name.rsplit_once(':'));

@@ -343,7 +343,7 @@ fn obstacles(hosts: &Hosts, stops: &[Stop]) -> Vec<Finding> {
     {
         found.push(CheckId::MultiHop.error(
             None,
-            "`--multi-hop` has to upgrade the workers in each hop, and `--manual-worker-upgrade` prevents that",
+            "`--multi-hop` has to upgrade the workers to each intermediate release, and `--manual-worker-upgrade` prevents that",
             "remove `--manual-worker-upgrade` from `spec.mke.upgradeFlags`, or upgrade one release at a time",
         ));
     }
@@ -358,7 +358,7 @@ fn membership(hosts: &Hosts) -> Vec<Finding> {
         let needs_replica = run.role(id) == Role::Msr && run.msr().is_some() && !is_upgrading;
         let what = match facts.node_id() {
             None => "this host to the cluster",
-            Some(_) if needs_replica && !facts.has_replica() => "a replica of MSR to this host",
+            Some(_) if needs_replica && !facts.has_replica() => "an MSR replica to this host",
             Some(_) => return None,
         };
         Some(CheckId::MultiHop.error(

@@ -281,7 +281,7 @@ pub(super) fn failed_upgrade(hosts: &Hosts) -> Option<Finding> {
     let undo = Catalogue::of(hosts).undo_upgrade();
     let undo = undo.map(|restore| format!(". To go back if that fails, {restore}"));
     let hint = format!("run `{apply}` to finish it{}", undo.unwrap_or_default());
-    Some(CheckId::FailedUpgrade.warning(id, "an upgrade of MKE has failed", hint))
+    Some(CheckId::FailedUpgrade.warning(id, "an MKE upgrade has failed", hint))
 }
 
 /// Reports an MKE that serves on no manager, although no installer is at work.
@@ -315,10 +315,10 @@ pub(super) fn lost_msr(hosts: &Hosts) -> Option<Finding> {
     };
     (run.msr().is_some() && run.msr_hosts().into_iter().all(is_gone)).then(|| {
         let hint = format!(
-            "start the hosts of MSR. Only if all are lost for good, replace them in `spec.hosts`, and \
+            "start the MSR hosts. Only if all are lost for good, replace them in `spec.hosts`, and \
              {restore}"
         );
-        CheckId::ReplicasLost.error(None, "no replica of MSR answers", hint)
+        CheckId::ReplicasLost.error(None, "no MSR replica answers", hint)
     })
 }
 

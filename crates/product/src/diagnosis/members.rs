@@ -196,7 +196,7 @@ fn rejoin(hosts: &Hosts, id: HostId, facts: &Facts) -> String {
         hosts.facts().filter(|one| is_sound(*one)).count() <= voters.clone().count() / 2;
     match cluster.nodes.get(own) {
         _ if facts.swarm.is_manager && is_needed => {
-            ". The majority needs this manager: do not take it out of the swarm".to_owned()
+            ". The quorum needs this manager: do not take it out of the swarm".to_owned()
         }
         Some(node) if facts.swarm.is_manager || facts.has_replica() => {
             let remove = format!(

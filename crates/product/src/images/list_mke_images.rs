@@ -28,7 +28,7 @@ pub struct ListImages {
 
 impl fmt::Display for ListImages {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "pull `{}` and list the images of MKE", self.image)
+        write!(f, "pull `{}` and list the MKE images", self.image)
     }
 }
 

@@ -62,7 +62,7 @@ impl Phase<MkeDomain> for PullMkeImages {
                 version: mke.version.to_string(),
                 repository: mke.image_repo.clone(),
             };
-            let why = "the host will run this release of MKE";
+            let why = "the host will run this MKE release";
             needs_images(hosts, id).then(|| {
                 Step::new(id, change, why, Disruption::Live)
                     .doing([Effect::LoadsImages])

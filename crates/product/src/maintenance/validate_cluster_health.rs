@@ -50,9 +50,9 @@ impl Phase<MkeDomain> for ValidateClusterHealth {
     fn plan(&self, hosts: &Hosts) -> Plan<WaitForCluster> {
         let leader = hosts.cluster.leader;
         let Some(leader) = leader.filter(|_| hosts.run.apply_options().requires_health) else {
-            return Plan::skip("no new hop begins");
+            return Plan::skip("no intermediate upgrade begins");
         };
-        let why = "each hop requires a healthy cluster";
+        let why = "each intermediate upgrade requires a healthy cluster";
         let step = Step::new(leader, WaitForCluster {}, why, Disruption::None);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }

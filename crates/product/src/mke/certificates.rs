@@ -45,7 +45,7 @@ pub(crate) async fn wait_until_served(cx: &Context<MkeDomain>, id: HostId) -> Re
         })
     });
     let hint = format!(
-        "see `docker logs {MKE_CONTROLLER}` on that manager, or upload the certificate in the web interface of MKE"
+        "see `docker logs {MKE_CONTROLLER}` on that manager, or upload the certificate in the MKE web interface"
     );
     done.await.or_else(|failure| {
         let failure = failure.on_host(cx.run.name(id)).or_hint(hint);

@@ -80,14 +80,14 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
         && !flags.is_on(Flags::FORCE_MINIMUMS)
     {
         found.push(CheckId::MkeUpgradeFlags.warning(None,
-        "`--force-minimums` is only in `installFlags`: on small hosts, the installer refuses the upgrade of MKE, after that of the engines",
+        "`--force-minimums` is only in `installFlags`: on small hosts, the installer refuses the MKE upgrade after the engines are upgraded",
         "if a host has less than 8 GB of memory or 40 GB of disk, add the flag to `spec.mke.upgradeFlags`"));
     }
     if !flags.is_on(Flags::FORCE_MINIMUMS) {
         found.extend(small_hosts(hosts));
     }
     if let Some((message, hint)) = upgrade_mke::held_back(hosts) {
-        let message = format!("an earlier upgrade of MKE is not finished: {message}");
+        let message = format!("an earlier MKE upgrade is not finished: {message}");
         found.push(CheckId::MkeWorkers.error(None, message, hint));
     } else if let held @ [_, ..] = &*upgrade_mke::held(hosts) {
         found.push(hops::unfinished(hosts, held));

@@ -44,7 +44,7 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
         let Some(host) = unfinished_upgrade(hosts) else {
-            return Plan::skip("no upgrade of MKE is in progress");
+            return Plan::skip("no MKE upgrade is in progress");
         };
         let installed = hosts
             .cluster

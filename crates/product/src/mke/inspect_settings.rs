@@ -23,7 +23,7 @@ impl Observe<MkeDomain> for InspectSettings {
     }
 
     fn title(&self) -> &'static str {
-        "Inspect the settings of MKE"
+        "Inspect the MKE settings"
     }
 
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {

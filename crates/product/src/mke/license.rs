@@ -68,7 +68,7 @@ impl Fingerprint {
     /// Reads the license of the swarm. Fails if there is none, or if it cannot be read.
     pub(crate) async fn read(run: &Run, manager: HostId) -> Result<Self, Failure> {
         let command = Command::script(READ, Effect::Read)
-            .title("read the license of MKE")
+            .title("read the MKE license")
             .timeout(Duration::from_secs(30));
         let output = run
             .host(manager)?

@@ -114,7 +114,7 @@ fn waive(cx: &Context<MkeDomain>, id: HostId, failure: Failure) -> Result<(), Fa
 }
 
 async fn remove_services(cx: &Context<MkeDomain>, leader: HostId) -> Result<(), Failure> {
-    let what = "the services of MKE to be removed";
+    let what = "the MKE services to be removed";
     let removed = poll_facts(cx, leader, what, TIMEOUT, |facts| async move {
         if !facts.engine_runs() || facts.is_without_leader() {
             return Ok(Polled::NotYet("the services cannot be listed".to_owned()));
@@ -168,7 +168,7 @@ pub(crate) async fn remove_volumes(
     id: HostId,
     command: Command,
 ) -> Result<(), Failure> {
-    run_with_retry(cx, id, "the volumes of MKE cannot be removed", command)
+    run_with_retry(cx, id, "the MKE volumes cannot be removed", command)
         .await
         .map(drop)
 }

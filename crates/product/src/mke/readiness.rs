@@ -127,7 +127,7 @@ pub(crate) async fn note_down_nodes(cx: &Context<MkeDomain>, hosts: &Hosts, plan
         let names = phase::fold::some(&Vec::from_iter(down.iter().map(|(name, ..)| *name)));
         let message = format!("{names}: {report}");
         if is_upgrade && !hosts.cluster.has_upgrade_under_way {
-            let hint = "the installer may refuse the upgrade, so first see the node in the web interface of MKE";
+            let hint = "the installer may refuse the upgrade, so first see the node in the MKE web interface";
             cx.warn_of(CheckId::MkeNodeReady.as_str(), None, message, Some(hint));
         } else {
             plan.general_notices.push(format!("Unknown: {message}. After a restart, the run relies on the containers and the kubelet instead."));
@@ -232,7 +232,7 @@ async fn poll(
     let ready = cx.wait_until(id, "the node to be ready in MKE", polling, || async {
         Ok(problem().await.map_or(Polled::Done(()), Polled::failed))
     });
-    let hint = "see `docker ps -a` on the host, and the node in the web interface of MKE";
+    let hint = "see `docker ps -a` on the host, and the node in the MKE web interface";
     ready.await.map_err(|failure| failure.or_hint(hint))
 }
 
@@ -311,7 +311,7 @@ fn warn_once(cx: &Context<MkeDomain>, why: &Failure) {
     let shared = cx.run.cache::<Shared>();
     if !shared.has_warned.swap(true, Ordering::Relaxed) {
         let message = format!(
-            "cannot ask MKE whether nodes are ready, so only the containers of MKE on each host are checked: {why}"
+            "cannot ask MKE whether nodes are ready, so only the MKE containers on each host are checked: {why}"
         );
         cx.warn(None, message, None);
     }

@@ -49,9 +49,9 @@ pub(crate) async fn remove(
 
 async fn remove_services(leader: &LinuxHost) -> Result<(), Failure> {
     let command = Command::script(REMOVE_SERVICES, Effect::Change)
-        .title("remove the services of MKE")
+        .title("remove the MKE services")
         .timeout(Duration::from_secs(180))
         .docker();
     let removed = leader.run(command).await.map(drop);
-    removed.map_err(|error| explain("the services of MKE could not be removed", &error))
+    removed.map_err(|error| explain("the MKE services could not be removed", &error))
 }

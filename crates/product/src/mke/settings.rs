@@ -77,7 +77,7 @@ impl Observe<MkeDomain> for ReadSettings {
     }
 
     fn title(&self) -> &'static str {
-        "Read the settings of MKE"
+        "Read the MKE settings"
     }
 
     fn is_needed(&self, _: &Run, _: HostId, facts: &Facts) -> bool {

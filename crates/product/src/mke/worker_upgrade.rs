@@ -192,7 +192,7 @@ async fn until_handed_over(
     let polling = cx
         .run
         .polling_for(CheckId::MkeWorkerAgent, Polling::until(HANDOVER_TIMEOUT));
-    let ended = cx.wait_until(id, "the new agent of MKE to take over", polling, || async {
+    let ended = cx.wait_until(id, "the new MKE agent to take over", polling, || async {
         Ok(poll(cx, id, seen, release, unfinished_handover).await)
     });
     let hint = "see `docker ps --filter name=agent` on the worker";
@@ -223,7 +223,7 @@ fn other_release(seen: &MkeOnHost, release: &str) -> Option<String> {
     match seen.proxy_version.as_deref() {
         Some(version) if version == release => None,
         Some(version) => Some(format!("it runs MKE {version}")),
-        None => Some("the containers of MKE are being replaced".to_owned()),
+        None => Some("the MKE containers are being replaced".to_owned()),
     }
 }
 
@@ -231,7 +231,7 @@ fn other_release(seen: &MkeOnHost, release: &str) -> Option<String> {
 /// during that time.
 fn unfinished_handover(seen: &MkeOnHost, release: &str) -> Option<String> {
     if seen.agents > 1 {
-        return Some("the old agent of MKE still runs".to_owned());
+        return Some("the old MKE agent still runs".to_owned());
     }
     other_release(seen, release)
 }

@@ -81,7 +81,7 @@ impl Phase<MkeDomain> for BackUpMsr {
             Some((!Health::of_ping(found?.ping).is_healthy(), id, change))
         });
         let Some((_, id, change)) = replicas.min_by_key(|(is_unhealthy, ..)| *is_unhealthy) else {
-            return Plan::skip("no host of this run has a replica of MSR");
+            return Plan::skip("no host of this run has an MSR replica");
         };
         let step = Step::new(id, change, "MSR is part of the backup", Disruption::Live)
             .doing([Effect::BacksUp]);
@@ -131,7 +131,7 @@ impl Phase<MkeDomain> for BackUpMsr {
 fn not_upgraded(failure: Failure) -> Failure {
     let advice = failure.hint.as_deref().unwrap_or("run again");
     let hint = format!(
-        "the backup of MSR has failed, so the upgrade has not started: {advice}. To upgrade without \
+        "the MSR backup has failed, so the upgrade has not started: {advice}. To upgrade without \
          a backup, run the same command with `--no-backup`"
     );
     failure.hint(hint).stopping_run()
@@ -175,7 +175,7 @@ impl BackUpMsr {
             is_empty: true,
         };
         let transfer = Transfer {
-            name: "backup of MSR",
+            name: "MSR backup",
             failed: FAILED,
             silence: IDLE_TIMEOUT,
         };

@@ -140,7 +140,7 @@ pub(crate) async fn wait(
         .all(|served| is_configured_chain(&cx.run, served))
     {
         let failure = Failure::new("MSR serves the new certificate, but not its configured chain")
-            .hint("upload the certificate in the web interface of MSR, under System > General");
+            .hint("upload the certificate in the MSR web interface, under System > General");
         cx.enforce(id, CheckId::CertificateServed.failure(failure))?;
     }
     record(hosts, wanted);

@@ -145,7 +145,7 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
             return Some(CheckId::MsrVersion.error(
                 id,
                 format!("cannot parse the installed MSR version `{text}`"),
-                "see the containers of MSR on the host: `docker ps -a`",
+                "see the MSR containers on the host: `docker ps -a`",
             ));
         };
         let is_next =
@@ -185,7 +185,7 @@ fn password(hosts: &Hosts) -> Option<Finding> {
     (is_missing && is_needed).then(|| {
         CheckId::MkeLogin.error(
             None,
-            "MSR needs the password of MKE's administrator",
+            "MSR needs the MKE administrator's password",
             "set `spec.mke.adminPassword`",
         )
     })
@@ -216,7 +216,9 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
         {
             return CheckId::MsrHealthAnswer.error(
                 id,
-                format!("the replica of MSR on this host does not report the health of the others: {said}"),
+                format!(
+                    "the MSR replica on this host does not report the health of the others: {said}"
+                ),
                 "check the replicas in MSR's web interface",
             );
         }
@@ -244,7 +246,7 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
                  containers"
             ),
         };
-        let message = format!("the replica of MSR on this host does not serve: {trouble}");
+        let message = format!("the MSR replica on this host does not serve: {trouble}");
         CheckId::MsrHealth.error(id, message, hint)
     };
     msr::troubled(hosts).map(finding).collect()
@@ -377,7 +379,7 @@ fn unmanaged(hosts: &Hosts) -> Vec<Finding> {
             *id,
             "this host has an MSR replica, but no configured host has the role `msr`: the replica \
              is left unchanged",
-            "set `role: msr` for the hosts of MSR, and `spec.msr.version`, so that launchpad \
+            "set `role: msr` for the MSR hosts, and `spec.msr.version`, so that launchpad \
              upgrades MSR and checks its replicas",
         )
     };
@@ -402,7 +404,7 @@ fn unmanaged_on_new_engine(hosts: &Hosts) -> Option<Finding> {
             CheckId::MsrCompatibility.error(
                 id,
                 format!("the host has a replica of MSR {installed}, which does not run on MCR {}", engine.major()),
-                "set `role: msr` for the hosts of MSR and a newer `spec.msr.version`, or a channel with older engines",
+                "set `role: msr` for the MSR hosts and a newer `spec.msr.version`, or a channel with older engines",
             )
         })
     })

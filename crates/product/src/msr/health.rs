@@ -58,8 +58,7 @@ pub(crate) fn of_replica(run: &Run, facts: &Facts) -> Health {
 }
 
 pub(crate) fn no_password() -> Failure {
-    Failure::new("MSR needs the password of MKE's administrator")
-        .hint("set `spec.mke.adminPassword`")
+    Failure::new("MSR needs the MKE administrator's password").hint("set `spec.mke.adminPassword`")
 }
 
 /// One replica's view of the MSR cluster.

@@ -473,8 +473,8 @@ pub(crate) async fn wait(
         Ok(worst.map_or(Polled::Done(known), Polled::failed))
     });
     gate.await.or_else(|failure| {
-        let failure = failure
-            .or_hint("see `docker ps -a` on the hosts of MSR, then run the same command again");
+        let failure =
+            failure.or_hint("see `docker ps -a` on the MSR hosts, then run the same command again");
         if !is_unreadable.load(Relaxed) {
             return Err(failure);
         }
@@ -509,7 +509,7 @@ pub(crate) async fn gate_after_restart(
     let port = port(&cx.run, msr);
     let host = cx.run.host(id)?;
     let polling = Polling::until(HEALTH_TIMEOUT);
-    let what = "the replica of MSR to serve";
+    let what = "the MSR replica to serve";
     cx.wait_until(id, what, polling, || async { Ok(ping(host, port).await) })
         .await
 }

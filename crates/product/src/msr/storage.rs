@@ -52,13 +52,13 @@ async fn inspect<T: DeserializeOwned>(
 ) -> Result<Option<T>, Failure> {
     let command = Command::read("docker")
         .args([kind, "inspect", "--format", format, name])
-        .title("read the storage of MSR")
+        .title("read the MSR storage")
         .timeout(Duration::from_secs(30))
         .docker();
     match host.run(command).await {
         Ok(output) => Ok(serde_json::from_str(&output.stdout_text()).ok()),
         Err(error) if error.is_connection_lost() => {
-            Err(explain("cannot read the storage of MSR", &error))
+            Err(explain("cannot read the MSR storage", &error))
         }
         // A damaged replica may lack the container.
         Err(_) => Ok(None),

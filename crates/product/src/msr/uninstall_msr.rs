@@ -74,6 +74,6 @@ impl Phase<MkeDomain> for UninstallMsr {
         let removed = cx.run.host(step.host)?.run(platform.remove_msr()).await;
         removed
             .map(drop)
-            .map_err(|error| explain("the containers of MSR cannot be removed", &error))
+            .map_err(|error| explain("the MSR containers cannot be removed", &error))
     }
 }

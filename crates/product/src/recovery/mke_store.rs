@@ -35,7 +35,7 @@ pub(super) async fn confirm(
         return Ok(());
     };
     let hint = format!(
-        "MKE passes its health check, but may have lost its majority. Run the same command again in a few \
+        "MKE passes its health check, but may have lost its quorum. Run the same command again in a few \
          minutes. If this error remains, remove the other managers from `spec.hosts`, and restore a backup \
          (`{}` lists them)",
         cx.run.config.command_line(Suggest::ListBackups)

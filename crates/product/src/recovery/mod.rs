@@ -1,4 +1,4 @@
-//! Recovers a swarm that has lost the majority of its managers, following
+//! Recovers a swarm that has lost its manager quorum, following
 //! <https://docs.mirantis.com/mke/3.7/ops/disaster-recovery/disaster-recovery-swarm/recover-losing-quorum.html>.
 
 pub(crate) mod addresses;

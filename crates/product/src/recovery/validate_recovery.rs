@@ -98,7 +98,7 @@ pub(super) fn select<'h>(hosts: &'h Hosts, swarm: &Leaderless<'h>) -> Result<Sel
         return Err(CheckId::NeedlessRecovery.error(
             None,
             format!(
-                "{count} of {all} managers still have their state ({names}), which is a majority"
+                "{count} of {all} managers still have their state ({names}), which is a quorum"
             ),
             "start and unlock their engines, and check that they reach each other on port 2377: they then \
              elect a leader, and nothing is lost",

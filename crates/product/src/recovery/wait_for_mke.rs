@@ -60,7 +60,7 @@ impl Phase<MkeDomain> for WaitForMke {
         let Some(leader) = hosts.cluster.leader.filter(|_| is_due) else {
             return Plan::skip("MKE has been healthy since the recovery, or is not installed");
         };
-        let why = "MKE may have lost its majority, too";
+        let why = "MKE may have lost its quorum, too";
         let step = Step::new(leader, Wait, why, Disruption::Live);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }

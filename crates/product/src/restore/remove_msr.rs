@@ -27,7 +27,7 @@ pub(crate) struct Remove;
 
 impl fmt::Display for Remove {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("remove the containers and the metadata of MSR, and keep its images")
+        f.write_str("remove MSR's containers and metadata, and keep its images")
     }
 }
 

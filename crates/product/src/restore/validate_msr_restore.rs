@@ -24,7 +24,7 @@ impl Check<MkeDomain> for ValidateMsrRestore {
     }
 
     fn title(&self) -> &'static str {
-        "Validate the restore of MSR"
+        "Validate the MSR restore"
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
@@ -58,7 +58,7 @@ impl Check<MkeDomain> for ValidateMsrRestore {
 fn left_out(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     backup.detail(Part::Msr, MSR_VERSION).zip(hosts.run.msr())?;
     let message = match hosts.cluster.situation.msr.restoring().is_some() {
-        true => "the restore of MSR has not finished, and this run will not finish it",
+        true => "the MSR restore has not finished, and this run will not finish it",
         false => "MSR is not restored, and the next `apply` installs an empty one",
     };
     let warning =
@@ -80,7 +80,7 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         return Some(CheckId::BackupContents.error(None, "the backup does not include MSR", hint));
     };
     let Some(wanted) = run.msr().map(|msr| msr.version.as_str()) else {
-        let hint = "add the hosts of MSR to `spec.hosts`, or restore only MKE";
+        let hint = "add the MSR hosts to `spec.hosts`, or restore only MKE";
         return Some(CheckId::RestoreTarget.error(None, "no host has the role `msr`", hint));
     };
     if wanted != version {
@@ -90,7 +90,7 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
             format!("only the same release can restore it: set `spec.msr.version` to {version}"),
         ));
     }
-    let message = "MSR needs the password of MKE's administrator";
+    let message = "MSR needs the MKE administrator's password";
     let hint = "set `spec.mke.adminPassword` to the password at the time of the backup";
     msr::login(run)
         .is_none()
@@ -122,7 +122,7 @@ fn absent_hosts(hosts: &Hosts) -> Vec<Finding> {
         let name = hosts.run.name(id);
         CheckId::HostLost.error(
             None,
-            format!("the replica of MSR on `{name}` cannot be removed: the host does not answer"),
+            format!("the MSR replica on `{name}` cannot be removed: the host does not answer"),
             "start its host, or remove the host from `spec.hosts` if it is lost",
         )
     });
@@ -146,7 +146,7 @@ fn other_replica(hosts: &Hosts) -> Option<Finding> {
     let name = listed.map(|id| run.name(id)).chain(unlisted).next()?;
     Some(CheckId::MsrReplicas.error(
         None,
-        format!("the replica of MSR on `{name}` cannot be removed by this run"),
+        format!("the MSR replica on `{name}` cannot be removed by this run"),
         "list its host with `role: msr`, or remove the host from `spec.hosts` if it is lost. Do not run the \
          vendor's `destroy`: it deletes the images",
     ))
@@ -190,7 +190,7 @@ fn storage(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         ),
         (None, None) if running.is_empty() => check.warning(
             None,
-            format!("the storage of MSR in the backup is unknown; the restore uses {wanted}"),
+            format!("the MSR storage in the backup is unknown; the restore uses {wanted}"),
             "check `--nfs-storage-url` and `--dtr-storage-volume` in `spec.msr.installFlags`",
         ),
         (_, None) => return None,
@@ -222,7 +222,7 @@ fn other_host(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
             None,
             format!("the backup contains no images, and its source host `{name}` is not an MSR \
                  host"),
-            format!("unless MSR uses shared storage, copy the volume `{MSR_REGISTRY}{replica}` to the first host of MSR"),
+            format!("unless MSR uses shared storage, copy the volume `{MSR_REGISTRY}{replica}` to the first MSR host"),
         )
     })
 }

@@ -1,7 +1,7 @@
 //! Finds the configured managers that are in another swarm than the cluster.
 //!
 //! A leader proves nothing: after `docker swarm init`, a host leads a swarm of its own, while the
-//! cluster may have lost its majority.
+//! cluster may have lost its quorum.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -260,7 +260,7 @@ pub(crate) async fn admit(
 /// What it means if no member answers.
 #[derive(Clone, Copy)]
 enum Silence {
-    /// The query may not work on this release of MKE.
+    /// The query may not work on this MKE release.
     IsUnknown,
     /// The query has worked before, or the container is known to be stopped.
     IsAbsence,
@@ -365,7 +365,7 @@ impl Guard {
             .with_health(Health::Unhealthy)
             .find(|member| is_awaited(member))
         {
-            Some(member) => format!("the member of etcd on {} has not rejoined", member.name),
+            Some(member) => format!("the etcd member on {} has not rejoined", member.name),
             None if etcd.leader.is_none() => "etcd has no leader after the restart".to_owned(),
             None => return None,
         };
@@ -413,7 +413,7 @@ impl Guard {
             // If the list lacks it, MKE has replaced the member.
             None => !etcd.is_listed,
         };
-        let message = "the restarted member of etcd does not answer";
+        let message = "the restarted etcd member does not answer";
         self.awaited
             .iter()
             .any(is_silent)

@@ -169,7 +169,7 @@ fn check_force(witnesses: &Hosts) -> Result<(), Hazard> {
     match Leaderless::of(witnesses) {
         Some(swarm) if !swarm.has_majority() => Ok(()),
         _ => Err(Hazard::new(
-            "the managers have a majority",
+            "the managers have a quorum",
             format!(
                 "run `{}` to see the state of the cluster",
                 witnesses.run.config.command_line(Suggest::Plan)
@@ -229,7 +229,7 @@ fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
                 "`spec.cluster.protect` is set, and this would destroy {}",
                 loss.what
             ),
-            format!("check the configuration; if the loss is intended, {permit}"),
+            format!("check the configuration; if you intend this destructive change, {permit}"),
         ));
     }
     match cluster_name::mismatch(start) {

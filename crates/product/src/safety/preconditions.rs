@@ -158,7 +158,7 @@ pub(super) fn check_witnesses(
         return Ok(());
     }
     Err(Hazard::new(
-        "MKE is not healthy on a majority of the managers",
+        "MKE is not healthy on enough managers for a quorum",
         format!(
             "MKE may be starting: run again in a few minutes. Managers need `curl` to report its health. If it \
              stays down, set `spec.mke.version` back to {installed}, and see `{}` for a repair",

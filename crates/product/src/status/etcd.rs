@@ -34,8 +34,8 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Etcd> 
     }
     if etcd.leader.is_none() {
         let hint = format!(
-            "start the managers and the containers `{MKE_ETCD}` that are down. If a majority of them is lost, the \
-            vendor's procedure is to restore a backup of MKE"
+            "start the managers and the containers `{MKE_ETCD}` that are down. If the quorum is lost for good, the \
+            vendor's procedure is to restore an MKE backup"
         );
         problems.push(CheckId::Etcd.error(None, "etcd has no leader", hint));
     }
@@ -50,7 +50,7 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Etcd> 
         };
         problems.add(
             Some(&member.name),
-            CheckId::Etcd.error(None, "the member of etcd is down", hint),
+            CheckId::Etcd.error(None, "the etcd member is down", hint),
         );
     }
     let percent = etcd

@@ -88,7 +88,7 @@ fn not_ready_in_mke(
             id,
             &format!("docker ps -a -f name={MKE_PREFIX}"),
         ),
-        None => "see the node in the web interface of MKE".to_owned(),
+        None => "see the node in the MKE web interface".to_owned(),
     };
     problems.add(
         Some(name),

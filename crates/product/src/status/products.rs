@@ -157,7 +157,7 @@ fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>
             let hint = "check `spec.mke.adminUsername` and `spec.mke.adminPassword`";
             return problems.push(CheckId::MkeLogin.error(
                 id,
-                "MSR refuses the login of MKE's administrator",
+                "MSR refuses the MKE administrator's login",
                 hint,
             ));
         }

@@ -59,8 +59,12 @@ impl Observe<MkeDomain> for CollectLogs {
         // A failure on this host must not prevent collection from the other hosts.
         match ended {
             Ok(ended) if ended.status.success() => {}
-            Ok(ended) => bundle.record_missing(&directory, &format!("cut off: {}", ended.status)),
-            Err(error) => bundle.record_missing(&directory, &format!("cut off: {}", chain(&error))),
+            Ok(ended) => {
+                bundle.record_missing(&directory, &format!("incomplete: {}", ended.status))
+            }
+            Err(error) => {
+                bundle.record_missing(&directory, &format!("incomplete: {}", chain(&error)))
+            }
         }
         Ok(())
     }

@@ -48,7 +48,7 @@ const MKE_FLAGS: &str = "com.mirantis.launchpad.installed.mke-flags";
 pub(super) const MSR_FLAGS: &str = "com.mirantis.launchpad.installed.msr-flags";
 
 pub(crate) const UPLOAD_LICENSE: &str =
-    "upload the license in the web interface of MKE, under Admin Settings > License";
+    "upload the license in the MKE web interface, under Admin Settings > License";
 
 pub(crate) const MKE_LICENSE: Setting = Setting {
     label: "com.mirantis.launchpad.installed.mke-license",
@@ -65,7 +65,7 @@ pub(crate) const MKE_CONFIG: Setting = Setting {
     keys: "`spec.mke.configData` or `configFile`",
     role: Role::Manager,
     value: |run| lines(run.config.mke.config_data.as_ref()),
-    procedure: "make the change in the web interface of MKE, under Admin Settings",
+    procedure: "make the change in the MKE web interface, under Admin Settings",
     in_mke: Some(|inputs| inputs.settings),
     comparison: Some(Suggest::CheckSettings),
 };
@@ -78,7 +78,7 @@ const SETTINGS: [Setting; 6] = [
         value: |run| vec![run.install_flags_digest()],
         in_mke: None,
         comparison: None,
-        procedure: "undo the change, or make it in the web interface of MKE, under Admin Settings; some \
+        procedure: "undo the change, or make it in the MKE web interface, under Admin Settings; some \
                     settings, such as the network of pods, cannot be changed",
     },
     MKE_LICENSE,
@@ -112,7 +112,7 @@ const SETTINGS: [Setting; 6] = [
         },
         in_mke: None,
         comparison: None,
-        procedure: "upload a new license in the web interface of MSR, under System > General; make other \
+        procedure: "upload a new license in the MSR web interface, under System > General; make other \
                     changes with `reconfigure` of the MSR installer",
     },
 ];
@@ -340,7 +340,7 @@ pub(crate) async fn update_records(cx: &Context<MkeDomain>, hosts: &Hosts) {
             {
                 cx.warn(
                     Some(leader),
-                    format!("cannot record the settings of MKE: {failure}"),
+                    format!("cannot record the MKE settings: {failure}"),
                     None,
                 );
             }

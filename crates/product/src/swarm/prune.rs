@@ -130,7 +130,7 @@ fn labelled_replica(id: &str, node: &Node) -> Finding {
         "add the host to the configuration with the role `msr`, or remove MSR first, as docs/msr.md says. \
          If MSR is gone from that host, run `docker node update --label-rm {LABEL_MSR} {id}` on a manager"
     );
-    let message = format!("{}, and has a replica of MSR", about(node));
+    let message = format!("{}, and has an MSR replica", about(node));
     CheckId::MsrReplicas.error(None, message, hint)
 }
 

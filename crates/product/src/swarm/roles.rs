@@ -44,7 +44,7 @@ fn obstacle(hosts: &Hosts, facts: &Facts) -> Option<(&'static str, &'static str)
     });
     if facts.has_replica() {
         Some((
-            "while it has a replica of MSR",
+            "while it has an MSR replica",
             "first take the host out of `spec.hosts`, and add its node id to `spec.cluster.remove`, which removes its replica; then add it as a manager",
         ))
     } else if cluster.outdated_mke(run).is_some()

@@ -38,7 +38,7 @@ impl Paint {
     /// Returns the CSS class and the text in the legend.
     fn names(self) -> (&'static str, &'static str) {
         match self {
-            Self::Span => ("span", "phase or hop"),
+            Self::Span => ("span", "phase or upgrade"),
             Self::Drained => ("drained", "drained"),
             Self::Step => ("step", "step without disruption"),
             Self::Command => ("command", "your command"),

@@ -213,7 +213,7 @@ fn effect_depends_on_the_step() {
     };
     assert_eq!(effect("drain"), "moves workloads to other nodes");
     assert_eq!(effect("engine"), "restarts the engine");
-    assert_eq!(effect("agent"), "restarts containers of MKE");
+    assert_eq!(effect("agent"), "restarts MKE containers");
     assert_eq!(effect("run"), "depends on your command");
 }
 

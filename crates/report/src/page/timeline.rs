@@ -42,7 +42,7 @@ fn write_hops(chart: &mut Chart<'_>, history: &History) {
     for (index, (from, title)) in history.hops.iter().enumerate() {
         let next = history.hops.get(index + 1);
         let to = next.map_or(history.duration_ms(), |(from, _)| *from);
-        let name = format!("Hop {}: {title}", index + 1);
+        let name = format!("Upgrade {}: {title}", index + 1);
         write_spans(chart, &name, Paint::Span, &[(*from, to)]);
     }
 }

@@ -21,7 +21,12 @@ fn each_of_five_hosts_has_its_bars_in_its_own_row() {
         assert_eq!(paints(HOSTILE), ["drained", "failure"]);
         assert_eq!(row(&layout, HOSTILE).note, "failed");
         assert_at(&layout, "MKE API seen down", "outage", rollout.part(20, 50));
-        assert_at(&layout, "Hop 2: reboots", "span", rollout.part(100, 220));
+        assert_at(
+            &layout,
+            "Upgrade 2: reboots",
+            "span",
+            rollout.part(100, 220),
+        );
         assert_at(&layout, "w1", "reboot", rollout.part(110, 150));
         assert_at(&layout, HOSTILE, "failure", rollout.part(170, 210));
     }

@@ -106,7 +106,7 @@ async fn readdress_a_needed_manager(test: &mut TestContext, config: Config) -> R
     let hint = hint_of_stale_address(test, &path).await?;
 
     let hint = hint.context("`status` does not warn of the stale address of m2")?;
-    let is_safe = hint.contains("majority needs this manager") && !hint.contains("swarm leave");
+    let is_safe = hint.contains("quorum needs this manager") && !hint.contains("swarm leave");
     test.check(is_safe, || {
         format!("the hint gives up a manager of the majority: {hint}")
     });

@@ -112,7 +112,7 @@ END
         name: "replica-stopped",
         case: "hard/msr",
         moment: "after-apply",
-        about: "a replica of MSR does not serve",
+        about: "an MSR replica does not serve",
         sign: "the replica on w2",
         plant: |lab| {
             let stop = "docker stop $(docker ps -q --filter name=dtr-nginx)";

@@ -31,7 +31,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let plan = test.launchpad()?.run(&["plan", "-c", &path]).await?;
     plan.expect(0)?;
 
-    apply(test, MSR_VERSIONS[1], "the upgrade of MSR").await?;
+    apply(test, MSR_VERSIONS[1], "the MSR upgrade").await?;
     check(test, MSR_VERSIONS[1]).await?;
 
     let lost = test.lab.host(OTHERS[1].0)?.clone();

@@ -64,7 +64,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
 
     let config = config.with("/spec/mke/version", json!(MKE_VERSIONS[1]));
     mke(test, &config).await?;
-    canaries.check(test, "after the upgrade of MKE").await
+    canaries.check(test, "after the MKE upgrade").await
 }
 
 /// Upgrades the engines and MKE of a healthy cluster, and then replaces a lost manager.
@@ -240,7 +240,7 @@ async fn check_engines(test: &mut TestContext, hosts: &[Host]) -> Result<()> {
 
 /// Upgrades MKE, which must not interrupt swarm services.
 async fn mke(test: &mut TestContext, config: &Config) -> Result<()> {
-    let took = watched(test, config, 0, "the upgrade of MKE").await?;
+    let took = watched(test, config, 0, "the MKE upgrade").await?;
     test.say(format!("MKE was upgraded in {}", seconds(took)));
     converged::check(test, MKE_VERSIONS[1]).await?;
     let path = test.save(config)?;

@@ -32,6 +32,6 @@ pub(crate) enum CheckCommand {
     Ports(CheckPortsArguments),
     /// Test launchpad's assumptions on an existing cluster, and show which commands work there
     Cluster(CheckClusterArguments),
-    /// Compare `configData` or `configFile` with the settings of MKE
+    /// Compare `configData` or `configFile` with the MKE settings
     Settings(settings::CheckSettingsArguments),
 }

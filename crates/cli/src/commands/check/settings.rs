@@ -136,7 +136,7 @@ pub(crate) async fn run(
 
 fn unreadable(config: &Config, failure: Failure) -> CliError {
     let message = format!(
-        "cannot read the settings of MKE: {}",
+        "cannot read the MKE settings: {}",
         printable(&config.masked(&failure.to_string()))
     );
     CliError::Hinted {

@@ -340,7 +340,7 @@ async fn cluster_is_restored_and_recovered() {
     }
     settle().await;
     reader
-        .follow("recovery", "Recover a lost majority", &[3, 0])
+        .follow("recovery", "Recover a lost quorum", &[3, 0])
         .await;
 
     for name in &MANAGERS[1..] {

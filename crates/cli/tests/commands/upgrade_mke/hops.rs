@@ -131,11 +131,11 @@ async fn one_question_covers_all_hops_and_each_has_a_backup() {
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(ran.asked.matches("[y/N]").count(), 1, "{}", ran.asked);
-    assert_has(&ran.asked, "Hop 4 of 4");
+    assert_has(&ran.asked, "Upgrade 4 of 4");
     let backups = ran
         .stderr
         .lines()
-        .filter_map(|line| line.strip_prefix("The backup of MKE "));
+        .filter_map(|line| line.strip_prefix("The MKE backup "));
     let releases: Vec<&str> = backups.filter_map(|line| line.split(' ').next()).collect();
     assert_eq!(releases, ["3.6.11", "3.7.25", "3.8.17", "3.8.17"]);
     fleet.forget_counts();
@@ -203,7 +203,7 @@ async fn saved_plan_covers_all_hops() {
 #[tokio::test(start_paused = true)]
 async fn missing_packages_or_images_of_a_later_hop_are_found_first() {
     let fleet = without_channel().await;
-    let reason = "hop 2 (engines to stable-23.0, MKE 3.7.25 → 3.8.17): the channel `stable-23.0` has no packages";
+    let reason = "upgrade 2 (engines to stable-23.0, MKE 3.7.25 → 3.8.17): the channel `stable-23.0` has no packages";
     assert_refused(&fleet, &newest(), reason).await;
 
     fleet.add_engine_repository(config::REPO_URL, "stable-23.0");
@@ -264,7 +264,10 @@ async fn workers_that_would_miss_a_hop_are_refused() {
     let ran = run(&fleet, &newest(), "apply --multi-hop --allow-unreachable 1").await;
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
-    assert_has(&ran.stderr, "the next hop requires all hosts; missing: w1");
+    assert_has(
+        &ran.stderr,
+        "the next upgrade requires all hosts; missing: w1",
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -276,7 +279,7 @@ async fn hop_with_an_unannounced_step_does_not_start() {
     let ran = disturbed(&fleet, &config, edit).await;
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
-    assert_has(&ran.stderr, "refusing to start hop 2");
+    assert_has(&ran.stderr, "refusing to start upgrade 2");
     assert_has(&ran.stderr, "the plan did not announce this step: w1");
     assert_eq!(mke_version(&fleet).await, "3.7.25");
 }
@@ -318,7 +321,7 @@ async fn stopped_engine_is_started_before_the_hops_are_planned() {
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_has(&ran.stderr, "Then plan again");
-    assert_has(&ran.stderr, "Hop 4 of 4");
+    assert_has(&ran.stderr, "Upgrade 4 of 4");
 }
 
 #[tokio::test(start_paused = true)]
@@ -332,7 +335,7 @@ async fn rehearsal_of_all_hops_passes() {
     let ran = run(&bare(), &newest(), &line).await;
 
     assert_eq!(ran.status, 0, "{}{}", ran.stdout, ran.stderr);
-    assert_has(&ran.stdout, "Hop 3: Upgrade MSR");
+    assert_has(&ran.stdout, "Upgrade MSR (upgrade 3)");
 }
 
 #[tokio::test(start_paused = true)]
@@ -355,7 +358,7 @@ async fn flag_does_not_prevent_a_first_install() {
     let ran = run(&bare(), crate::CONFIG, "apply --multi-hop").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert!(!ran.stderr.contains("Hop 1"), "{}", ran.stderr);
+    assert!(!ran.stderr.contains("Upgrade 1"), "{}", ran.stderr);
 }
 
 #[tokio::test(start_paused = true)]
@@ -368,7 +371,7 @@ async fn msr_is_upgraded_one_minor_release_at_a_time() {
     let ran = run(&fleet, &config("2.10.0"), "apply --multi-hop").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert_has(&ran.stderr, "Hop 2 of 2: MSR 2.9.30 → 2.10.0");
+    assert_has(&ran.stderr, "Upgrade 2 of 2: MSR 2.9.30 → 2.10.0");
 }
 
 #[tokio::test(start_paused = true)]

@@ -168,8 +168,8 @@ codes! {
     0096 Error Fingerprint "invalid key fingerprint"
     0097 Error Sha256 "invalid SHA-256 checksum"
     // Cloud providers.
-    0098 Error BrokenProvider "the cloud provider does not work in this release of MKE"
-    0099 Warning RemovedProvider "this release of MKE may not support the cloud provider"
+    0098 Error BrokenProvider "the cloud provider does not work in this MKE release"
+    0099 Warning RemovedProvider "this MKE release may not support the cloud provider"
     // Licenses.
     0100 Warning NoLicense "a license file does not contain a license"
     // Node labels.
@@ -190,7 +190,7 @@ codes! {
     0114 Error ManagedPath "`dst` is a path that launchpad manages"
     0115 Error UnlikelyMode "an unquoted `perm` gives others more rights than the owner"
     0116 Warning ExecutableSource "an executable `src` has no `perm`"
-    0117 Warning NotToml "the settings of MKE are not valid TOML"
+    0117 Warning NotToml "the MKE settings are not valid TOML"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.

@@ -129,7 +129,7 @@ pub(super) fn repair_first(hosts: &Hosts, plan: &PlanReport) -> Option<String> {
     } else {
         format!("--only {}", rig::shell::show([host]))
     };
-    (repair.phase != first.phase).then(|| format!("Other hosts come before {host}. If its change is the cure, make it first, with `{command}`."))
+    (repair.phase != first.phase).then(|| format!("Other hosts come before {host}. If its change is the fix, make it first, with `{command}`."))
 }
 
 /// Returns the nodes that an earlier run has drained, and that this one does not return to service.
