@@ -1,4 +1,4 @@
-//! The command list, grouped by task, and suggestions for command names from other tools.
+//! The command list, grouped by task, the short help, and suggestions for command names from other tools.
 
 use std::fmt::Write as _;
 
@@ -37,6 +37,24 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Try it on simulated hosts", &["rehearse", "fleet"]),
 ];
 
+/// The flags that `apply -h` and `plan -h` show, so that they fit on one screen. `--help` shows all flags.
+const EVERYDAY_FLAGS: &[&str] = &[
+    "bundle",
+    "concurrency",
+    "config",
+    "debug",
+    "dry-run",
+    "multi-hop",
+    "only",
+    "out",
+    "output",
+    "path",
+    "plan",
+    "skip-check",
+    "verbose",
+    "yes",
+];
+
 /// Command names from other tools, and their launchpad equivalents.
 const SUGGESTIONS: &[(&[&str], &str)] = &[
     (&["show", "get", "list", "ls"], "describe hosts"),
@@ -71,7 +89,7 @@ const FOREIGN_FLAGS: &[(&[&str], &[&str])] = &[
 
 /// Returns the command line definition, with commands grouped in the help text.
 pub(crate) fn command() -> clap::Command {
-    let plain = with_json_flag(Arguments::command());
+    let plain = with_json_flag(Arguments::command()).mut_subcommands(with_short_help);
     let mut command = plain.clone();
     // Adds the `help` subcommand and assigns the display order.
     command.build();
@@ -79,6 +97,18 @@ pub(crate) fn command() -> clap::Command {
     plain.help_template(format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n{list}\nOptions:\n{{options}}{{after-help}}"
     ))
+}
+
+fn with_short_help(command: clap::Command) -> clap::Command {
+    if !matches!(command.get_name(), "apply" | "plan") {
+        return command;
+    }
+    command.mut_args(|flag| {
+        let is_rare = flag
+            .get_long()
+            .is_some_and(|name| !EVERYDAY_FLAGS.contains(&name));
+        flag.hide_short_help(is_rare)
+    })
 }
 
 fn list(command: &clap::Command) -> String {

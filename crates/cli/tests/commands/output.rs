@@ -136,6 +136,28 @@ async fn the_help_of_every_command_fits_80_columns() {
     }
 }
 
+#[tokio::test]
+async fn the_short_help_of_apply_and_plan_leaves_rare_flags_to_the_long_help() {
+    for name in ["apply", "plan"] {
+        let short = run(&empty_fleet(), CONFIG, &format!("{name} -h"))
+            .await
+            .stdout;
+        let long = run(&empty_fleet(), CONFIG, &format!("{name} --help"))
+            .await
+            .stdout;
+
+        assert!(short.lines().count() <= 48, "{short}");
+        assert!(
+            short.contains("--only") && short.contains("see more with '--help'"),
+            "{short}"
+        );
+        assert!(
+            !short.contains("--rename") && long.contains("--rename"),
+            "{long}"
+        );
+    }
+}
+
 /// Returns what a command prints on a terminal of 80 columns, without colours.
 async fn on_terminal(fleet: &Fleet, config: &str, line: &str) -> String {
     let home = tempfile::tempdir().unwrap();
