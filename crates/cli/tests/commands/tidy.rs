@@ -162,8 +162,8 @@ fn modules_use_only_lower_layers() {
         assert_layered(&format!("{name}/src/lib.rs"), "crate::");
     }
     assert_layered("crates/product/src/workloads/mod.rs", "crate::workloads::");
-    assert_layered("crates/product/src/workloads/decide/mod.rs", "super::");
-    assert_layered("crates/product/src/workloads/wait/mod.rs", "super::");
+    assert_layered("crates/product/src/workloads/decide/mod.rs", "crate::");
+    assert_layered("crates/product/src/workloads/wait/mod.rs", "crate::");
 }
 
 /// Checks the paths that start with `prefix` against the module table on a front page, which lists

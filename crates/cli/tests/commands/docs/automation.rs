@@ -10,8 +10,8 @@ use serde_json::json;
 
 use super::read;
 use super::snippets::{self, blocks};
-use crate::cleanups::fail_installers_at;
 use crate::harness::binary::BINARY;
+use crate::reset::cleanups::fail_installers_at;
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, PASSWORD, run_words};
 

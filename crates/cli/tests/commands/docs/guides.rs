@@ -7,7 +7,7 @@ use clap::error::ErrorKind;
 use fleet::fault::{Fault, Trigger};
 
 use super::{manual, read};
-use crate::bundle::install_engine;
+use crate::images::bundle::install_engine;
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, run_words, shrink_images};
 
@@ -456,7 +456,7 @@ async fn mke_is_checked_and_a_setting_is_changed() {
         .unwrap()
         .path()
         .join("work/mke-config.toml");
-    crate::mke_settings::edit_in_mke(&reader.site, 1, &std::fs::read_to_string(file).unwrap())
+    crate::mke::settings::edit_in_mke(&reader.site, 1, &std::fs::read_to_string(file).unwrap())
         .await;
     let applied = reader.enter(&commands[2..], &[0]).await;
 

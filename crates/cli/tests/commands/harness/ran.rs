@@ -12,7 +12,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::site::PASSWORD;
 use super::{move_in, run_judged, world};
-use crate::hints;
+use crate::command_line;
 
 /// The exit status, output and home directory of a finished command.
 pub(crate) struct Ran {
@@ -144,7 +144,7 @@ pub(crate) async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given
         home,
     };
     if !is_help {
-        hints::assert_valid(&ran);
+        command_line::hints::assert_valid(&ran);
     }
     ran
 }

@@ -9,9 +9,9 @@ use fleet::fault::Fault;
 use fleet::scenario::{EventKind, Scenario};
 use fleet::{Fleet, HostId};
 
-use crate::describe::inject;
 use crate::harness::trace::block_on_simulated;
 use crate::site::settle;
+use crate::status::describe::inject;
 use crate::{EPOCH, reinstall};
 
 #[derive(Debug, Clone)]
@@ -261,14 +261,14 @@ pub(crate) fn all() -> Vec<Damage> {
             "full etcd",
             "m1",
             "m1",
-            Harm::Script(crate::etcd::FILL),
+            Harm::Script(crate::mke::etcd::FILL),
             &["restore"],
         ),
         state(
             "MKE 4",
             "m1",
             "m1",
-            Harm::Script(crate::mke4::ENABLE_K0S),
+            Harm::Script(crate::mke::mke4::ENABLE_K0S),
             &[],
         ),
         state("frozen MKE", "m1", "m1", FROZEN, &["restore"]),

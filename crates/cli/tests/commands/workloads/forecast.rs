@@ -4,7 +4,7 @@ use fleet::daemon::mke::kubernetes::{Budget, Limit};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::restarts::ALWAYS;
+use crate::engine::restarts::ALWAYS;
 
 const VOLUME: &str = "--mount type=volume,src=data,dst=/data --constraint node.role==worker";
 const JOB: &str = "--mode replicated-job --constraint node.hostname==w1";

@@ -206,8 +206,13 @@ async fn no_node_goes_down_if_the_recorded_workloads_become_unreadable() {
     let line = roll("w1", BREAK);
     let fail = async {
         tokio::time::sleep(Duration::from_secs(30)).await;
-        crate::failed_queries::fail_program(&site.fleet, site.id("m1"), "docker", "'service ls'*")
-            .await;
+        crate::safety::failed_queries::fail_program(
+            &site.fleet,
+            site.id("m1"),
+            "docker",
+            "'service ls'*",
+        )
+        .await;
     };
 
     let (ran, ()) = tokio::join!(site.expect(&line, 1), fail);

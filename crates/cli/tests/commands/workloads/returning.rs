@@ -1,7 +1,7 @@
 //! Tests that what a host was running is back before the next host goes down.
 
 use super::*;
-use crate::failed_queries::fail_program;
+use crate::safety::failed_queries::fail_program;
 
 const FRAGILE: &str = "--replicas 2 --constraint node.role==worker --restart-condition on-failure";
 const SETTING: &str = "mcrConfig: {log-level: warn}";

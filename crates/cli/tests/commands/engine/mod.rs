@@ -1,0 +1,10 @@
+//! Tests how MCR is installed, configured, restarted and upgraded.
+
+pub(crate) mod packages;
+pub(crate) mod restarts;
+mod settings;
+mod storage;
+pub(crate) mod turns;
+mod upgrade;
+mod upgrade_settings;
+mod version_29;

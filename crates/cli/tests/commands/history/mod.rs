@@ -1,0 +1,6 @@
+//! Tests what runs leave on this machine.
+
+mod audit;
+mod released_state;
+mod runs;
+pub(crate) mod support_bundle;

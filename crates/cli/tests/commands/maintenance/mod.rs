@@ -1,0 +1,6 @@
+//! Tests how nodes are taken out of service, and returned to it.
+
+mod drains;
+mod hooks;
+mod inactive_workers;
+pub(crate) mod roll;

@@ -1,0 +1,4 @@
+//! Tests plans, and `apply --plan`.
+
+mod saved;
+mod saved_values;

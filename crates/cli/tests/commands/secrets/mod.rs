@@ -1,0 +1,4 @@
+//! Tests that secrets reach only the programs that need them.
+
+mod files;
+mod leaks;

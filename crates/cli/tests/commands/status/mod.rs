@@ -1,0 +1,5 @@
+//! Tests `status` and `describe`.
+
+pub(crate) mod describe;
+mod diagnosis;
+mod health;

@@ -1,0 +1,6 @@
+//! Tests the addresses, labels, roles and membership of nodes.
+
+mod addresses;
+mod labels;
+mod pruned_hosts;
+mod roles;
