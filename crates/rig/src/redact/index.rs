@@ -109,7 +109,7 @@ impl Part {
         };
         let (mut found, mut open) = (BTreeSet::new(), BTreeSet::new());
         let mut next = Some((0, *start));
-        while let Some((offset, from)) = next {
+        while let Some((offset, from)) = next.take().or_else(|| open.pop_first()) {
             readings(&text[offset..], |c, length| {
                 let mut state = from;
                 for byte in c.encode_utf8(&mut [0; 4]).bytes() {
@@ -122,9 +122,14 @@ impl Part {
                         found.extend(matches.map(|index| automaton.match_pattern(state, index)));
                     }
                 }
-                open.insert((offset + length, state));
+                // Plain text has only one reading, which needs no allocation.
+                if next.is_none() && open.is_empty() {
+                    next = Some((offset + length, state));
+                } else {
+                    open.extend(next.take());
+                    open.insert((offset + length, state));
+                }
             });
-            next = open.pop_first();
         }
         found
             .iter()
