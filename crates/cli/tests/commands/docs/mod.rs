@@ -5,6 +5,7 @@ mod checks;
 mod guides;
 mod help;
 mod links;
+mod phases;
 mod picture;
 mod releases;
 mod snippets;
