@@ -163,7 +163,9 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
                 let reverted = U::revert(cx, step.host, hosts).await;
                 // The drain of an earlier run may have another cause.
                 if matches!(reverted, Ok(true)) && !hosts.cluster.drained.contains(&step.host) {
-                    return undo_drain(cx, step.host, hosts).await;
+                    undo_drain(cx, step.host, hosts).await?;
+                    cx.warn(Some(step.host), "the drain of this run was undone", None);
+                    return Ok(true);
                 }
                 let name = &hosts[step.host].facts.system.hostname;
                 let message = format!("the node `{name}` stays drained");

@@ -200,6 +200,7 @@ async fn an_upgrade_that_changes_no_package_is_reverted() {
         let ran = site.expect("apply", 1).await;
 
         assert!(!ran.stderr.contains("stays drained"), "{}", ran.stderr);
+        assert_has(&ran.stderr, "w1: the drain of this run was undone");
         site.on("m1", IS_IN_SERVICE).await;
         assert_on_channel(&site, &APT, "w1", CHANNELS[0]).await;
         site.on(
